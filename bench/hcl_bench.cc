@@ -1,9 +1,8 @@
-// How long a job file of about 1 MB takes: its text to a tree, and all the way to a job. The fastest
-// of the rounds, by the clock and by the processor's time, which other work on the machine does not
-// change much.
-// usage: hcl_bench [rounds]
+// How long a job file of about 1 MB takes: its text to a tree, and all the way to a job. The
+// fastest of the rounds, by the clock and by the processor's time, which other work on the machine
+// does not change much. usage: hcl_bench [rounds]
 
-#include "hcl/parser.h"
+#include "hcl/syntax/parser.h"
 #include "jobspec/jobspec.h"
 
 #include <fmt/format.h>
@@ -78,7 +77,8 @@ int main(int argc, char** argv) {
         return 1;
     }
     fmt::print(
-        "bytes {}\ntree_ms {:.1f}\ntree_processor_ms {:.1f}\njob_ms {:.1f}\njob_processor_ms {:.1f}\n",
+        "bytes {}\ntree_ms {:.1f}\ntree_processor_ms {:.1f}\njob_ms {:.1f}\njob_processor_ms "
+        "{:.1f}\n",
         text.size(),
         tree.clock_ms,
         tree.processor_ms,

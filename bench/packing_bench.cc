@@ -10,7 +10,7 @@
 // JSON line and one readable line for each of the trace's lists.
 
 #include "base/rng.h"
-#include "sched/fit.h"
+#include "sched/place/fit.h"
 #include "sched/scheduler.h"
 #include "state/command.h"
 #include "state/commands/job.h"

@@ -1,4 +1,4 @@
-// What may stand in a job file, read from the tables that the agent itself reads it by (src/jobspec/rules_*.cc, driver_options.cc).
+// What may stand in a job file, read from the tables that the agent itself reads it by (src/jobspec/hcl/rules_*.cc, driver_options.cc).
 import { readdirSync, readFileSync } from 'node:fs';
 
 const ROW =
@@ -7,8 +7,8 @@ const ROW =
 /** Blocks by the name of their table: `job` has arguments and blocks, each with the table of its inside ("" for free content). */
 export function hclNames(folder) {
   const tables = {};
-  for (const file of readdirSync(folder).filter((name) => /^rules_.*\.cc$/.test(name))) {
-    const text = readFileSync(`${folder}/${file}`, 'utf8');
+  for (const file of readdirSync(`${folder}/hcl`).filter((name) => /^rules_.*\.cc$/.test(name))) {
+    const text = readFileSync(`${folder}/hcl/${file}`, 'utf8');
     const functions = text.split(/^const Rules& (\w+)_rules\(\) \{$/m);
     for (let at = 1; at < functions.length; at += 2) {
       const table = { arguments: [], blocks: {} };

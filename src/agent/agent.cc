@@ -1,21 +1,21 @@
 #include "agent/agent.h"
 
-#include "agent/address_template.h"
 #include "agent/agent_main.h"
 #include "agent/agent_view.h"
-#include "agent/client_options.h"
+#include "agent/config/address_template.h"
+#include "agent/config/client_options.h"
+#include "agent/config/server_settings.h"
+#include "agent/config/value_options.h"
 #include "agent/host_data.h"
-#include "agent/metric_rules.h"
+#include "agent/metrics/metric_rules.h"
+#include "agent/metrics/telemetry.h"
 #include "agent/requests/region_request.h"
-#include "agent/server_settings.h"
-#include "agent/telemetry.h"
-#include "agent/value_options.h"
-#include "api/global_writes.h"
+#include "api/regions/global_writes.h"
 #include "io/code_pages.h"
 #include "io/entropy.h"
 #include "io/files.h"
 #include "io/log.h"
-#include "telemetry/tracer.h"
+#include "telemetry/traces/tracer.h"
 #include "wire/value_json.h"
 
 #include <stdlib.h>
@@ -418,9 +418,9 @@ Result<void> Agent::begin_http() {
         }
         addresses = {options_.seed->dashboard};
     }
-    NL_TRY_VOID(http_->open(
-        options_.config, std::move(addresses), options_.http_tls, {name_, host_name()}
-    ));
+    NL_TRY_VOID(
+        http_->open(options_.config, std::move(addresses), options_.http_tls, {name_, host_name()})
+    );
     http_addresses_ = http_->addresses();
     http_advertised_ = options_.seed
                            ? http_addresses_.front()
@@ -618,10 +618,7 @@ void Agent::publish_metrics() {
     const ValueMap& telemetry = options_.config.telemetry;
     const Instant begun = io::now();
     api::Metrics collected = collect_metrics(
-        server_.get(),
-        client_.get(),
-        Instant{},
-        http_ ? http_->counts() : RequestCounts{}
+        server_.get(), client_.get(), Instant{}, http_ ? http_->counts() : RequestCounts{}
     );
     tls_expiry_.add_gauges(collected, io::wall_now());
     if (replication_) {

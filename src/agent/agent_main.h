@@ -3,7 +3,7 @@
 // until SIGTERM or SIGINT and returns the process's exit code; messages go to stderr, progress to
 // stdout. cli parses flags into these structs and knows nothing else.
 
-#include "agent/config.h"
+#include "agent/config/config.h"
 
 #include <cstdint>
 #include <string>
@@ -46,7 +46,8 @@ int run_server(const ServerArgs& args);
 /// Our version, and the version of Nomad whose API this is.
 inline constexpr const char* kVersion = "0.1.0";
 inline constexpr const char* kNomadVersion = "2.0.6";
-/// The commit it was built from, 12 digits; empty where the build could not tell (NlRevision.cmake).
+/// The commit it was built from, 12 digits; empty where the build could not tell
+/// (NlRevision.cmake).
 const char* revision();
 
 }  // namespace nl::agent

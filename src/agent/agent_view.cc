@@ -1,10 +1,10 @@
 #include "agent/agent_view.h"
 
 #include "agent/agent_main.h"
-#include "agent/config_view.h"
-#include "agent/server_settings.h"
-#include "agent/ui_block.h"
-#include "agent/value_options.h"
+#include "agent/config/config_view.h"
+#include "agent/config/server_settings.h"
+#include "agent/config/ui_block.h"
+#include "agent/config/value_options.h"
 #include "client/node.h"
 
 #include <fmt/format.h>

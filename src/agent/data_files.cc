@@ -1,13 +1,13 @@
 #include "agent/data_files.h"
 
-#include "agent/applier_host.h"
-#include "agent/saved_lists.h"
+#include "agent/consensus/applier_host.h"
+#include "agent/consensus/saved_lists.h"
 #include "client/local_state.h"
-#include "drivers/blob_store.h"
-#include "io/file_snapshot_store.h"
+#include "drivers/files/blob_store.h"
 #include "io/files.h"
-#include "io/rocksdb_log_store.h"
-#include "server/saved_state.h"
+#include "io/storage/file_snapshot_store.h"
+#include "io/storage/rocksdb_log_store.h"
+#include "server/replica/saved_state.h"
 #include "state/command.h"
 #include "storage/log.h"
 #include "wire/json.h"
@@ -43,7 +43,8 @@ Result<OpenLog> open_log(const std::string& path) {
     NL_TRY(std::string directory, raft_directory(path));
     OpenLog out;
     out.store = std::make_unique<io::RocksDbLogStore>(
-        io::RocksDbLogStore::Options{.directory = directory + "/log"}, [](const std::vector<env::Completion>&) {}
+        io::RocksDbLogStore::Options{.directory = directory + "/log"},
+        [](const std::vector<env::Completion>&) {}
     );
     NL_TRY(out.found, out.store->recover());
     out.path = std::move(directory);
@@ -130,10 +131,10 @@ public:
             NL_TRY(const Bytes saved, *restored);
             BytesView left = saved;
             NL_TRY(auto loaded, state::Store::load([&](std::size_t max) -> Result<Bytes> {
-                Bytes part(left.substr(0, max));
-                left.remove_prefix(part.size());
-                return part;
-            }));
+                       Bytes part(left.substr(0, max));
+                       left.remove_prefix(part.size());
+                       return part;
+                   }));
             const Index now = std::max(index, loaded.index().next());
             shift_ = now - entry.index;
             store_ = std::move(loaded);
@@ -168,7 +169,9 @@ private:
 
 Result<LogSummary> summarize_log(const std::string& path) {
     NL_TRY(const OpenLog log, open_log(path));
-    LogSummary out{.path = log.path, .first = log.found.first, .last = log.found.last, .snapshot = {}};
+    LogSummary out{
+        .path = log.path, .first = log.found.first, .last = log.found.last, .snapshot = {}
+    };
     if (io::exists(log.path + "/snapshots")) {
         NL_TRY(auto snapshots, io::FileSnapshotStore::open(log.path + "/snapshots"));
         NL_TRY(const auto newest, snapshots->latest());

@@ -3,8 +3,8 @@
 // error; and what an agent logged before, from that file or from a systemd unit's journal, for
 // `agent/monitor/export`. The process has one log, so this has one file.
 
-#include "agent/api_backend.h"
-#include "agent/config.h"
+#include "agent/config/config.h"
+#include "agent/http/api_backend.h"
 #include "api/outcome.h"
 #include "base/error.h"
 

@@ -1,11 +1,11 @@
 #include "agent/agent.h"
 #include "agent/agent_main.h"
-#include "agent/client_options.h"
-#include "agent/config_file.h"
+#include "agent/config/client_options.h"
+#include "agent/config/config_file.h"
+#include "agent/config/unused_settings.h"
 #include "agent/log_file.h"
-#include "agent/peer_roles.h"
+#include "agent/membership/peer_roles.h"
 #include "agent/service_manager.h"
-#include "agent/unused_settings.h"
 #include "io/log.h"
 
 #include <pthread.h>

@@ -23,9 +23,9 @@ set(ui_source ${CMAKE_CURRENT_BINARY_DIR}/page_files.cc)
 add_custom_command(
   OUTPUT ${ui_source}
   COMMAND ${ui}/build ${ui_files} ${ui_mode}
-  COMMAND ${CMAKE_COMMAND} -DFROM=${ui_files} -DTO=${ui_source} -P ${CMAKE_CURRENT_SOURCE_DIR}/embed_page.cmake
+  COMMAND ${CMAKE_COMMAND} -DFROM=${ui_files} -DTO=${ui_source} -P ${CMAKE_CURRENT_SOURCE_DIR}/web/embed_page.cmake
   DEPENDS ${ui_sources} ${ui}/build ${ui}/setup ${ui}/index.html ${ui}/package-lock.json ${ui}/tsconfig.json ${ui}/vite.config.ts
-    ${CMAKE_CURRENT_SOURCE_DIR}/embed_page.cmake
+    ${CMAKE_CURRENT_SOURCE_DIR}/web/embed_page.cmake
   COMMENT "Building the web interface"
   VERBATIM)
 target_sources(nl_api PRIVATE ${ui_source})

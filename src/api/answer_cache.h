@@ -1,9 +1,9 @@
 #pragma once
 // What reads found, for whoever asks the same of the same state: ten thousand parked queries that
-// one change wakes get one answer made once, and a dashboard's readers share one text. An interface,
-// because api knows no locks; the agent keeps the answers (agent/answer_cache.h).
+// one change wakes get one answer made once, and a dashboard's readers share one text. An
+// interface, because api knows no locks; the agent keeps the answers (agent/http/answer_cache.h).
 
-#include "api/reading.h"
+#include "api/handling/reading.h"
 #include "base/strong.h"
 
 #include <array>

@@ -3,8 +3,8 @@
 // knows of itself and of the cluster. Made afresh for every call by the agent (or a test); holds no
 // reference that outlives the call.
 
-#include "api/metrics.h"
-#include "api/ui_settings.h"
+#include "api/cluster/metrics.h"
+#include "api/web/ui_settings.h"
 #include "base/fields.h"
 #include "base/strong.h"
 #include "base/time.h"
@@ -171,7 +171,7 @@ struct Context {
     std::shared_ptr<AnswerCache> answers;
     /// The root keys this server can read; null before there are any.
     std::shared_ptr<const policy::Keyring> keyring;
-    /// Who asks (api/access.h): handle() finds out before it calls anything that looks.
+    /// Who asks (api/access/access.h): handle() finds out before it calls anything that looks.
     mutable std::shared_ptr<const Caller> caller;
     /// A server has admitted the request (`/v1/acl/admission`): set on an agent without one, which
     /// cannot know tokens itself, and only for routes that this agent answers alone.

@@ -1,7 +1,7 @@
 // The OpenAPI 3.0 description, made from the table of routes and the model's field lists. Only what
 // neither knows stands here: which noun a route takes and answers.
-#include "api/json_text.h"
-#include "api/params.h"
+#include "api/handling/json_text.h"
+#include "api/handling/params.h"
 #include "api/routes.h"
 #include "wire/schema.h"
 
@@ -138,9 +138,7 @@ std::string schema_of(std::string_view type) {
     }
     if (type.starts_with('{')) {
         const std::string_view noun = type.substr(1, type.size() - 2);
-        return fmt::format(
-            "{{\"type\":\"object\",\"properties\":{{\"{}\":{}}}}}", noun, ref(noun)
-        );
+        return fmt::format("{{\"type\":\"object\",\"properties\":{{\"{}\":{}}}}}", noun, ref(noun));
     }
     return type.empty() ? "{}" : ref(type);
 }
@@ -282,8 +280,9 @@ std::string openapi_json(std::string_view version) {
         }
         out += "}";
     }
-    out += "},\"components\":{\"securitySchemes\":{\"token\":{\"type\":\"apiKey\",\"in\":\"header\","
-           "\"name\":\"X-Nomad-Token\"}},\"schemas\":{";
+    out +=
+        "},\"components\":{\"securitySchemes\":{\"token\":{\"type\":\"apiKey\",\"in\":\"header\","
+        "\"name\":\"X-Nomad-Token\"}},\"schemas\":{";
     out += wire::schemas_json();
     return out + "}}}";
 }

@@ -14,7 +14,7 @@
 // A continuation holds no snapshot: a parked read costs its captures and
 // a watch.
 
-#include "api/login_memory.h"
+#include "api/access/login_memory.h"
 #include "api/request.h"
 #include "base/bytes.h"
 #include "base/error.h"
@@ -159,8 +159,8 @@ struct SetSchedulers {
     std::int64_t count = 0;
     std::vector<std::string> kinds;
 };
-/// Work that takes longer than an answer may: done on a thread of its own, one after another, so that
-/// it holds up neither the API nor the schedulers. What it makes stays with whoever asked.
+/// Work that takes longer than an answer may: done on a thread of its own, one after another, so
+/// that it holds up neither the API nor the schedulers. What it makes stays with whoever asked.
 struct RunAside {
     std::function<void()> work;
 };
@@ -193,14 +193,14 @@ struct TakeLogin {
 struct LogLogin {
     std::vector<std::string> lines;
 };
-/// What the receivers of notifications (`notify` in the configuration) are about, and, with `test`, a
-/// message to each, or to the one that is named. Errors: NotFound: there is no such receiver.
+/// What the receivers of notifications (`notify` in the configuration) are about, and, with `test`,
+/// a message to each, or to the one that is named. Errors: NotFound: there is no such receiver.
 struct AskNotifications {
     bool test = false;
     std::string receiver;
 };
-/// Requests to other regions, all at once, each as a client of its API. Ends when all have answered;
-/// of one that did not in time, or cannot be reached, with an error.
+/// Requests to other regions, all at once, each as a client of its API. Ends when all have
+/// answered; of one that did not in time, or cannot be reached, with an error.
 struct AskRegions {
     struct One {
         std::string region;
@@ -209,8 +209,8 @@ struct AskRegions {
     std::vector<One> all;
     Duration timeout;
 };
-/// Until all regions of a job have what this one was given (state/commands/region_job.h). Answers the
-/// names of those that have not after `timeout`, as a text.
+/// Until all regions of a job have what this one was given (state/commands/region_job.h). Answers
+/// the names of those that have not after `timeout`, as a text.
 struct AwaitRegions {
     std::string namespace_;
     std::string job_id;
@@ -273,9 +273,9 @@ struct ServerAnswered {
     std::vector<LogLine> log;
     /// ReadProfile. SaveSnapshot: the file. AskProvider: the body. ReadLoginFile.
     Bytes bytes;
-    /// ReadBootstrapReset: the file's text, "" without one. RotateRootKey: the key's id. SaveSnapshot: what
-    /// the file's Digest header says. AskNotifications, AskAutoscaler: the answer's
-    /// body. AwaitRegions.
+    /// ReadBootstrapReset: the file's text, "" without one. RotateRootKey: the key's id.
+    /// SaveSnapshot: what the file's Digest header says. AskNotifications, AskAutoscaler: the
+    /// answer's body. AwaitRegions.
     std::string text;
     /// RotateRootKey. RestoreSnapshot: the index from which the restored state counts.
     Index index;
@@ -296,8 +296,8 @@ using WaitEnd = std::variant<Woken, Proposed, NodeAnswered, ServerAnswered>;
 
 /// A call on a node whose items are passed on as they come, with credit for what was taken.
 using NodeSource = WaitNode;
-/// Several at once. Each of their inputs says which call it is of; the stream goes on after the end of
-/// one, until its machine ends it.
+/// Several at once. Each of their inputs says which call it is of; the stream goes on after the end
+/// of one, until its machine ends it.
 struct NodeSources {
     std::vector<NodeSource> calls;
     /// Filled in by the pump before the first input: begins one more call, which gets the next

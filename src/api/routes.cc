@@ -1,8 +1,8 @@
 #include "api/routes.h"
 
-#include "api/access.h"
-#include "api/body.h"
-#include "api/elsewhere.h"
+#include "api/access/access.h"
+#include "api/handling/body.h"
+#include "api/regions/elsewhere.h"
 #include "api/route_list.h"
 #include "api/status.h"
 #include "wire/value_json.h"
@@ -281,8 +281,8 @@ constexpr auto kBelowJob = std::to_array<std::string_view>({
     "/action",
 });
 
-/// Whether a row that takes ids with slashes in them must leave a path to others. What is nothing but
-/// such an end is a name: a job may be called "plan".
+/// Whether a row that takes ids with slashes in them must leave a path to others. What is nothing
+/// but such an end is a name: a job may be called "plan".
 bool is_below(const Route& route, std::string_view path) {
     path.remove_prefix(std::min(route.pattern.find('{'), path.size()));
     if (route.pattern == "/v1/node/pool/{name*}") {

@@ -2,7 +2,7 @@
 // The table of routes: what the API is. From it come the dispatch, the OpenAPI page, the metrics'
 // labels and the tests of access. A pattern is a path with parameters: `{id}` takes one segment,
 // `{id*}` one or more (ids of jobs and variables contain slashes). The first row that fits wins, so
-// longer patterns stand before shorter ones. One file for each noun adds its rows (api/jobs.cc
+// longer patterns stand before shorter ones. One file for each noun adds its rows (api/jobs/jobs.cc
 // ...), listed in api/route_list.h.
 
 #include "api/context.h"
@@ -40,7 +40,8 @@ enum class Where : unsigned char {
 /// How a row speaks.
 enum class Speaks : unsigned char {
     Http,
-    /// A session: its handler checks access itself, once the token is known, and refuses by closing.
+    /// A session: its handler checks access itself, once the token is known, and refuses by
+    /// closing.
     WebSocket,
 };
 

@@ -1,9 +1,9 @@
 #include "api/routes.h"
 
-#include "api/seed.h"
+#include "api/batch_queue/batch_queue.h"
 #include "api/status.h"
 #include "api/testing/cluster_rig.h"
-#include "model/client_stats.h"
+#include "model/answers/client_stats.h"
 #include "state/commands/job.h"
 #include "state/commands/node.h"
 #include "state/commands/records.h"

@@ -1,9 +1,9 @@
 #include "cli/context.h"
 
 #include "base/check.h"
-#include "cli/answer_shape.h"
-#include "cli/connection.h"
-#include "cli/template.h"
+#include "cli/output/answer_shape.h"
+#include "cli/output/template.h"
+#include "cli/requests/connection.h"
 
 #include <algorithm>
 

@@ -2,10 +2,10 @@
 // One running command: its arguments, flags, voice and connections. Connections are made at the
 // first use, so that a command without need for a server works without one.
 
-#include "cli/api.h"
 #include "cli/command.h"
-#include "cli/format.h"
-#include "cli/ui.h"
+#include "cli/output/format.h"
+#include "cli/output/ui.h"
+#include "cli/requests/api.h"
 
 #include <memory>
 #include <optional>

@@ -7,8 +7,8 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "base/value.h"
-#include "cli/http.h"
-#include "io/grpc/seed_client.h"
+#include "cli/requests/http.h"
+#include "io/grpc/batch_queue_client.h"
 
 #include <functional>
 #include <map>

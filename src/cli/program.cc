@@ -1,8 +1,8 @@
 #include "cli/program.h"
 
-#include "cli/command_trace.h"
 #include "cli/completion.h"
 #include "cli/context.h"
+#include "cli/requests/command_trace.h"
 
 #include <algorithm>
 #include <array>

@@ -1,9 +1,9 @@
 #include "cli/text_file.h"
 
-#include "hcl/json.h"
+#include "hcl/syntax/json.h"
 #include "hcl/user_text.h"
 #include "jobspec/canonicalize.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "wire/json.h"
 
 #include <algorithm>

@@ -13,9 +13,9 @@
 #include "base/time.h"
 #include "base/uuid.h"
 #include "base/value.h"
-#include "model/client_stats.h"
+#include "model/answers/client_stats.h"
+#include "model/job/resources.h"
 #include "model/node.h"
-#include "model/resources.h"
 
 #include <compare>
 #include <cstdint>

@@ -7,10 +7,10 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "base/uuid.h"
-#include "client/check_runner.h"
 #include "client/driver.h"
 #include "client/network.h"
-#include "client/vault_call.h"
+#include "client/services/check_runner.h"
+#include "client/vault/vault_call.h"
 #include "env/blob_store.h"
 #include "env/task_files.h"
 #include "protocol/node_session.h"
@@ -92,8 +92,8 @@ struct Effects {
     bool empty() const {
         return state.empty() && files.empty() && drivers.empty() && networks.empty() &&
                send.empty() && send_more.empty() && reads.empty() && cancelled.empty() &&
-               credits.empty() && inputs.empty() && checks.empty() && scripts.empty() && vault.empty() &&
-               !keep_only && !look_at_disk && log.empty();
+               credits.empty() && inputs.empty() && checks.empty() && scripts.empty() &&
+               vault.empty() && !keep_only && !look_at_disk && log.empty();
     }
 };
 

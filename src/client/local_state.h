@@ -6,10 +6,10 @@
 
 #include "client/driver.h"
 #include "client/effects.h"
-#include "client/restart_tracker.h"
-#include "client/vault_token.h"
+#include "client/task/restart_tracker.h"
+#include "client/vault/vault_token.h"
 #include "env/blob_store.h"
-#include "model/allocation.h"
+#include "model/allocation/allocation.h"
 
 #include <cstdint>
 #include <map>

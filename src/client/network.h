@@ -9,7 +9,7 @@
 #include "base/strong.h"
 #include "base/uuid.h"
 #include "base/value.h"
-#include "model/allocation.h"
+#include "model/allocation/allocation.h"
 
 #include <string>
 #include <variant>

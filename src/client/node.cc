@@ -1,6 +1,6 @@
 #include "client/node.h"
 
-#include "client/task_env.h"
+#include "client/task/task_env.h"
 #include "protocol/node_session.h"
 #include "protocol/node_watches.h"
 

@@ -11,10 +11,10 @@
 
 #include "base/rng.h"
 #include "base/uuid.h"
-#include "client/alloc_runner.h"
+#include "client/alloc/alloc_runner.h"
 #include "client/effects.h"
 #include "client/local_state.h"
-#include "client/service_catalogue.h"
+#include "client/services/service_catalogue.h"
 #include "client/status_batcher.h"
 #include "client/tickets.h"
 #include "protocol/node_session.h"

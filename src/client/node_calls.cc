@@ -1,9 +1,9 @@
 // What users ask of a node and its allocations: what the node answers itself, and what others read
 // for it (Effects::reads).
 #include "client/node.h"
-#include "client/signals.h"
-#include "model/node_answers.h"
-#include "model/task_event_words.h"
+#include "client/task/signals.h"
+#include "model/allocation/task_event_words.h"
+#include "model/answers/node_answers.h"
 #include "protocol/node_session.h"
 #include "protocol/output_calls.h"
 

@@ -1,6 +1,6 @@
 // What the node and its allocations look like from outside: for metrics, tests and the agent's
 // routes.
-#include "client/alloc_runner.h"
+#include "client/alloc/alloc_runner.h"
 #include "client/node.h"
 
 #include <algorithm>

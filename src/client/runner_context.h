@@ -4,12 +4,12 @@
 
 #include "base/rng.h"
 #include "client/effects.h"
-#include "client/service_batcher.h"
+#include "client/services/service_batcher.h"
 #include "client/tickets.h"
 #include "client/watches.h"
 #include "expr/zone.h"
+#include "model/job/task.h"
 #include "model/node.h"
-#include "model/task.h"
 
 #include <memory>
 #include <string>

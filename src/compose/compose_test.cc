@@ -11,13 +11,13 @@
 
 #include "base/rng.h"
 #include "base/testing/source_dir.h"
-#include "compose/env_file.h"
 #include "compose/import.h"
+#include "compose/reading/env_file.h"
+#include "compose/reading/yaml_adapter.h"
 #include "compose/words.h"
-#include "compose/yaml_adapter.h"
 #include "jobspec/canonicalize.h"
 #include "jobspec/jobspec.h"
-#include "jobspec/validate.h"
+#include "jobspec/validate/validate.h"
 
 #include <gtest/gtest.h>
 

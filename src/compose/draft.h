@@ -4,8 +4,8 @@
 #include "base/error.h"
 #include "compose/import.h"
 #include "compose/notes.h"
-#include "compose/project.h"
-#include "compose/world.h"
+#include "compose/reading/project.h"
+#include "compose/reading/world.h"
 
 #include <cstdint>
 #include <set>

@@ -4,9 +4,9 @@
 #include "compose/draft.h"
 #include "compose/hcl_text.h"
 #include "compose/keys.h"
-#include "compose/order.h"
-#include "compose/service.h"
-#include "hcl/format.h"
+#include "compose/services/order.h"
+#include "compose/services/service.h"
+#include "hcl/syntax/format.h"
 #include "jobspec/capabilities.h"
 
 #include <algorithm>

@@ -3,7 +3,7 @@
 // (World), and answers text. docs/compose.md says what becomes of each word.
 
 #include "base/error.h"
-#include "compose/project.h"
+#include "compose/reading/project.h"
 
 #include <optional>
 #include <string>

@@ -1,6 +1,6 @@
 #include "compose/keys.h"
 
-#include "compose/addresses.h"
+#include "compose/services/addresses.h"
 #include "hcl/source.h"
 
 #include <algorithm>

@@ -3,7 +3,7 @@
 // here, and typing mistakes.
 
 #include "compose/draft.h"
-#include "compose/order.h"
+#include "compose/services/order.h"
 
 #include <vector>
 

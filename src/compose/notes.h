@@ -1,7 +1,7 @@
 #pragma once
 // What a compose file says and a job file cannot, in sentences with their place.
 
-#include "compose/node.h"
+#include "compose/reading/node.h"
 
 #include <fmt/format.h>
 

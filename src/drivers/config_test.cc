@@ -2,11 +2,11 @@
 
 #include "drivers/config.h"
 
-#include "drivers/capabilities.h"
-#include "drivers/cgroups.h"
-#include "drivers/oci_spec.h"
+#include "drivers/oci/capabilities.h"
+#include "drivers/oci/oci_spec.h"
+#include "drivers/processes/cgroups.h"
+#include "drivers/processes/users.h"
 #include "drivers/task_options.h"
-#include "drivers/users.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

@@ -1,7 +1,7 @@
 #include "drivers/reads.h"
 
-#include "drivers/disk_tar.h"
-#include "drivers/task_paths.h"
+#include "drivers/files/disk_tar.h"
+#include "drivers/files/task_paths.h"
 #include "protocol/node_calls.h"
 #include "protocol/output_calls.h"
 

@@ -6,8 +6,8 @@
 // granted. Frames and methods: protocol/node_session.h; JSON conventions 5.2.
 
 #include "client/driver.h"
-#include "drivers/host_stats.h"
-#include "model/overview.h"
+#include "drivers/usage/host_stats.h"
+#include "model/answers/overview.h"
 #include "protocol/node_calls.h"
 
 #include <atomic>

@@ -7,8 +7,8 @@
 #include "client/driver.h"
 #include "drivers/event_sink.h"
 #include "drivers/network/manager.h"
-#include "drivers/oci_tasks.h"
-#include "drivers/supervised.h"
+#include "drivers/oci/oci_tasks.h"
+#include "drivers/processes/supervised.h"
 #include "io/loop.h"
 
 #include <map>

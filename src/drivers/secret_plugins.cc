@@ -1,6 +1,6 @@
 #include "drivers/secret_plugins.h"
 
-#include "drivers/plugin_program.h"
+#include "drivers/processes/plugin_program.h"
 #include "io/files.h"
 #include "io/log.h"
 #include "wire/value_json.h"
@@ -56,8 +56,9 @@ SecretPlugins::SecretPlugins(std::string common_plugin_dir)
 
 StringMap SecretPlugins::attributes() const {
     StringMap out;
-    const auto names = directory_.empty() ? Result<std::vector<std::string>>(std::vector<std::string>{})
-                                          : io::list_directory(directory_);
+    const auto names = directory_.empty()
+                           ? Result<std::vector<std::string>>(std::vector<std::string>{})
+                           : io::list_directory(directory_);
     for (const std::string& name : names ? *names : std::vector<std::string>{}) {
         const std::string program = directory_ + "/" + name;
         if (!is_plugin_name(name) || access(program.c_str(), X_OK) != 0) {
@@ -80,7 +81,8 @@ void SecretPlugins::fetch(
     const env::FetchSecret& work, std::function<void(Result<env::SecretItems>)> done
 ) {
     const std::string program = directory_ + "/" + work.provider;
-    if (directory_.empty() || !is_plugin_name(work.provider) || access(program.c_str(), X_OK) != 0) {
+    if (directory_.empty() || !is_plugin_name(work.provider) ||
+        access(program.c_str(), X_OK) != 0) {
         done(fail(ErrorCode::NotFound, "this node has no provider \"{}\"", work.provider));
         return;
     }

@@ -1,8 +1,8 @@
 #include "hcl/body.h"
 
 #include "base/check.h"
-#include "hcl/hcl1.h"
-#include "hcl/parser.h"
+#include "hcl/syntax/hcl1.h"
+#include "hcl/syntax/parser.h"
 #include "hcl/user_text.h"
 
 #include <algorithm>

@@ -4,9 +4,9 @@
 // borrow the trees. Source: HCL2 specification, "Structural Elements" and "JSON Syntax"; the
 // dynamic blocks extension.
 
-#include "hcl/ast.h"
 #include "hcl/eval.h"
-#include "hcl/json.h"
+#include "hcl/syntax/ast.h"
+#include "hcl/syntax/json.h"
 
 #include <memory>
 #include <optional>

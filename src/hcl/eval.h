@@ -3,8 +3,8 @@
 // on. Work is counted against a budget, since a few lines of loops can ask for any amount of it.
 // Source: HCL2 native syntax specification, "Expressions".
 
-#include "hcl/ast.h"
 #include "hcl/functions.h"
+#include "hcl/syntax/ast.h"
 
 #include <string>
 #include <string_view>

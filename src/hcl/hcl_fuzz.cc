@@ -3,10 +3,10 @@
 
 #include "base/check.h"
 #include "hcl/body.h"
-#include "hcl/format.h"
-#include "hcl/hcl1.h"
-#include "hcl/lexer.h"
-#include "hcl/parser.h"
+#include "hcl/syntax/format.h"
+#include "hcl/syntax/hcl1.h"
+#include "hcl/syntax/lexer.h"
+#include "hcl/syntax/parser.h"
 
 namespace nl::hcl {
 namespace {
@@ -121,7 +121,8 @@ void fuzz_hcl1(std::string_view input) {
     std::size_t steps = 0;
     std::size_t made = 0;
     const EvalContext context{.steps = &steps};
-    for (const BodyAttribute& a : document->view().read({}, context, diagnostics, made).attributes) {
+    for (const BodyAttribute& a :
+         document->view().read({}, context, diagnostics, made).attributes) {
         static_cast<void>(to_plain(a.evaluate(context, diagnostics)));
     }
     for (const Diagnostic& d : diagnostics.items()) {

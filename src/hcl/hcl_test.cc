@@ -2,9 +2,9 @@
 #include "base/testing/source_dir.h"
 #include "hcl/body.h"
 #include "hcl/eval.h"
-#include "hcl/format.h"
-#include "hcl/json.h"
-#include "hcl/parser.h"
+#include "hcl/syntax/format.h"
+#include "hcl/syntax/json.h"
+#include "hcl/syntax/parser.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>

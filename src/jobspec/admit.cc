@@ -1,6 +1,6 @@
 #include "jobspec/admit.h"
 
-#include "model/service_provider.h"
+#include "model/job/service_provider.h"
 
 #include <fmt/format.h>
 
@@ -92,7 +92,8 @@ void admit_networks(std::vector<model::NetworkResource>& networks) {
     }
 }
 
-/// A task with a vault block needs an identity for that cluster: its own, or the servers' usual one.
+/// A task with a vault block needs an identity for that cluster: its own, or the servers' usual
+/// one.
 void add_vault_identity(Task& task, const AdmitOptions& options) {
     if (!task.vault) {
         return;

@@ -5,7 +5,7 @@
 // sections 5 and 6, defaults.
 
 #include "jobspec/canonicalize.h"
-#include "model/job.h"
+#include "model/job/job.h"
 
 #include <string_view>
 

@@ -4,7 +4,7 @@
 // group's over its job's); `to_job` turns the result into the form that is stored, with the
 // servers' own defaults. Both are pure and idempotent. Source: jobspec.md sections 2 to 6.
 
-#include "model/job.h"
+#include "model/job/job.h"
 
 #include <map>
 #include <string>
@@ -17,7 +17,7 @@ void canonicalize(model::JobSpec& job);
 /// What the servers that take a job in are joined to.
 struct AdmitOptions {
     /// Without a Consul the built-in catalogue serves what Consul would
-    /// (model/service_provider.h).
+    /// (model/job/service_provider.h).
     bool consul{false};
     /// What a task logs in to Vault with if it brings no identity of its own, by cluster.
     std::map<std::string, model::WorkloadIdentity> vault_identities{};

@@ -2,7 +2,7 @@
 // What the drivers of this program take in a task's `config` block, so that a job is checked before
 // a node refuses it. drivers/config_test.cc compares the table with what the drivers really read.
 
-#include "model/job.h"
+#include "model/job/job.h"
 
 #include <map>
 #include <string>

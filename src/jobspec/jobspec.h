@@ -9,7 +9,7 @@
 #include "hcl/functions.h"
 #include "hcl/source.h"
 #include "jobspec/given_empty.h"
-#include "model/job.h"
+#include "model/job/job.h"
 
 #include <cstdint>
 #include <functional>

@@ -5,8 +5,8 @@
 
 #include "base/check.h"
 #include "jobspec/canonicalize.h"
-#include "jobspec/diff.h"
-#include "jobspec/validate.h"
+#include "jobspec/diff/diff.h"
+#include "jobspec/validate/validate.h"
 #include "wire/json.h"
 
 namespace nl::jobspec {

@@ -2,9 +2,9 @@
 // is gets written, read, laid out, turned into JSON and back, and must stay the same job.
 
 #include "base/rng.h"
-#include "hcl/format.h"
+#include "hcl/syntax/format.h"
 #include "jobspec/canonicalize.h"
-#include "jobspec/decoder.h"
+#include "jobspec/hcl/decoder.h"
 #include "jobspec/jobspec.h"
 #include "wire/json.h"
 

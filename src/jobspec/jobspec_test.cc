@@ -2,7 +2,7 @@
 
 #include "base/rng.h"
 #include "jobspec/canonicalize.h"
-#include "jobspec/validate.h"
+#include "jobspec/validate/validate.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 

@@ -3,7 +3,7 @@
 // Source: Nomad's jobspec, multiregion.
 
 #include "base/error.h"
-#include "model/job.h"
+#include "model/job/job.h"
 
 #include <string_view>
 

@@ -5,7 +5,7 @@
 #include "expr/zone.h"
 #include "jobspec/canonicalize.h"
 #include "jobspec/jobspec.h"
-#include "jobspec/validate.h"
+#include "jobspec/validate/validate.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 

@@ -8,7 +8,7 @@
 #include "base/time.h"
 #include "base/value.h"
 #include "jobspec/scaling_window.h"
-#include "model/task.h"
+#include "model/job/task.h"
 
 #include <cstddef>
 #include <cstdint>

@@ -4,7 +4,7 @@
 
 #include "jobspec/canonicalize.h"
 #include "jobspec/jobspec.h"
-#include "jobspec/validate.h"
+#include "jobspec/validate/validate.h"
 #include "wire/value_json.h"
 
 #include <gmock/gmock.h>

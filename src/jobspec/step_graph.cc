@@ -1,8 +1,8 @@
 #include "jobspec/step_graph.h"
 
 #include "hcl/body.h"
-#include "model/outside_work.h"
-#include "model/steps.h"
+#include "model/runs/outside_work.h"
+#include "model/runs/steps.h"
 
 #include <fmt/format.h>
 

@@ -1,10 +1,10 @@
 #pragma once
 // The groups of a workflow and what they wait for, as numbers: what validation checks, the leader
-// follows (server/step_walk.h) and `job graph` draws.
+// follows (server/runs/step_walk.h) and `job graph` draws.
 
 #include "base/error.h"
-#include "model/job.h"
-#include "model/run.h"
+#include "model/job/job.h"
+#include "model/runs/run.h"
 
 #include <cstdint>
 #include <optional>
@@ -33,7 +33,7 @@ public:
         std::vector<Edge> after;
         /// It waits for "*".
         std::optional<Until> after_all;
-        /// Other jobs and services (model/outside_work.h).
+        /// Other jobs and services (model/runs/outside_work.h).
         std::vector<model::Dependency> outside;
         /// Who names it.
         std::vector<std::uint32_t> next;

@@ -3,7 +3,7 @@
 
 #include "jobspec/canonicalize.h"
 #include "jobspec/jobspec.h"
-#include "jobspec/validate.h"
+#include "jobspec/validate/validate.h"
 
 #include <gtest/gtest.h>
 

@@ -1,17 +1,17 @@
 // The binary forms of these nouns are compiled once, here; their headers name them.
 
-#include "model/connect.h"
-#include "model/constraint.h"
-#include "model/dependency.h"
-#include "model/job.h"
-#include "model/job_records.h"
-#include "model/region_job.h"
-#include "model/resources.h"
-#include "model/run.h"
-#include "model/service.h"
-#include "model/task.h"
-#include "model/task_blocks.h"
-#include "model/volume_request.h"
+#include "model/job/connect.h"
+#include "model/job/constraint.h"
+#include "model/job/dependency.h"
+#include "model/job/job.h"
+#include "model/job/job_records.h"
+#include "model/job/region_job.h"
+#include "model/job/resources.h"
+#include "model/job/service.h"
+#include "model/job/task.h"
+#include "model/job/task_blocks.h"
+#include "model/job/volume_request.h"
+#include "model/runs/run.h"
 
 namespace nl::codec {
 

@@ -1,16 +1,16 @@
 // The binary forms of these nouns are compiled once, here; their headers name them.
 
-#include "model/alloc_list_stub.h"
-#include "model/alloc_metric.h"
-#include "model/allocation.h"
-#include "model/client_stats.h"
+#include "model/allocation/alloc_list_stub.h"
+#include "model/allocation/alloc_metric.h"
+#include "model/allocation/allocation.h"
+#include "model/allocation/task_state.h"
+#include "model/answers/client_stats.h"
+#include "model/answers/node_answers.h"
 #include "model/csi.h"
 #include "model/csi_info.h"
 #include "model/host_volume.h"
 #include "model/node.h"
-#include "model/node_answers.h"
 #include "model/node_pool.h"
-#include "model/task_state.h"
 
 namespace nl::codec {
 

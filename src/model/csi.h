@@ -5,11 +5,11 @@
 // Unix epoch unless said otherwise; absent text is "". Plain values, no behaviour.
 
 #include "base/codec.h"
-#include "model/alloc_list_stub.h"
-#include "model/allocation.h"
+#include "model/allocation/alloc_list_stub.h"
+#include "model/allocation/allocation.h"
 #include "model/csi_info.h"
 #include "model/enums.h"
-#include "model/volume_request.h"
+#include "model/job/volume_request.h"
 
 #include <optional>
 #include <string>

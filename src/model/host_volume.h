@@ -5,9 +5,9 @@
 // Unix epoch unless said otherwise; absent text is "". Plain values, no behaviour.
 
 #include "base/codec.h"
-#include "model/alloc_list_stub.h"
-#include "model/constraint.h"
+#include "model/allocation/alloc_list_stub.h"
 #include "model/enums.h"
+#include "model/job/constraint.h"
 
 #include <optional>
 #include <string>

@@ -7,7 +7,7 @@
 #include "base/codec.h"
 #include "model/csi_info.h"
 #include "model/enums.h"
-#include "model/resources.h"
+#include "model/job/resources.h"
 
 #include <optional>
 #include <string>

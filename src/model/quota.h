@@ -4,7 +4,7 @@
 // negative one forbids. Plain values, no behaviour.
 
 #include "base/codec.h"
-#include "model/resources.h"
+#include "model/job/resources.h"
 
 #include <optional>
 #include <string>

@@ -7,7 +7,7 @@
 #include "base/time.h"
 #include "base/value.h"
 #include "model/acl.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "model/namespace.h"
 #include "model/sentinel_policy.h"
 

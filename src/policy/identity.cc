@@ -1,8 +1,8 @@
 #include "policy/identity.h"
 
 #include "crypto/keys.h"
-#include "hcl/json.h"
 #include "hcl/source.h"
+#include "hcl/syntax/json.h"
 #include "hcl/value.h"
 
 #include <fmt/format.h>
@@ -47,8 +47,7 @@ Result<Value> object_of(std::string_view part) {
 
 std::string text_of(const Value& object, std::string_view name) {
     const auto found = object.as_map()->find(name);
-    const std::string* text =
-        found == object.as_map()->end() ? nullptr : found->second.as_string();
+    const std::string* text = found == object.as_map()->end() ? nullptr : found->second.as_string();
     return text == nullptr ? "" : *text;
 }
 
@@ -68,9 +67,7 @@ bool looks_like_identity(std::string_view token) {
     return std::ranges::count(token, '.') == 2;
 }
 
-Result<std::string> sign_identity(
-    const Claims& claims, const RootKey& key, SigningAlgorithm with
-) {
+Result<std::string> sign_identity(const Claims& claims, const RootKey& key, SigningAlgorithm with) {
     const bool rsa = with == SigningAlgorithm::RS256;
     if (rsa && key.rsa.empty()) {
         return fail(ErrorCode::FailedPrecondition, "root key {} has no RSA key yet", key.id);
@@ -127,8 +124,8 @@ Result<std::string> sign_identity(
         {"kid", rsa ? key.id : key.id + std::string(kEdSuffix)},
         {"typ", "JWT"}
     });
-    std::string signed_text = base64url_encode(json_of(head)) + '.' +
-                              base64url_encode(json_of(Value(std::move(body))));
+    std::string signed_text =
+        base64url_encode(json_of(head)) + '.' + base64url_encode(json_of(Value(std::move(body))));
     Bytes signature;
     if (rsa) {
         NL_TRY(signature, crypto::rsa_sign(key.rsa, signed_text));

@@ -1,7 +1,7 @@
 #pragma once
 // Who may see what: the one answer to "may this identity see this object". Whatever shows objects
 // asks here: lists, search, the event stream, templates, metrics and the page. What may be done to
-// an object is another question, which a route's rule asks (api/access.h).
+// an object is another question, which a route's rule asks (api/access/access.h).
 
 #include "policy/acl.h"
 #include "policy/capability.h"

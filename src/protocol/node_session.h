@@ -14,8 +14,8 @@
 #include "base/fields.h"
 #include "base/time.h"
 #include "base/uuid.h"
-#include "model/alloc_status.h"
-#include "model/allocation.h"
+#include "model/allocation/alloc_status.h"
+#include "model/allocation/allocation.h"
 #include "model/node.h"
 #include "protocol/node_calls.h"
 

@@ -2,7 +2,7 @@
 // The second kind of frames of a node's session (io::Frame::kind "more"): services the node offers
 // and what its tasks want to know of the servers' state. Each frame is the binary form of NodeMore
 // or ServerMore with exactly one member set; order and loss are those of the session. Owned by the
-// node side, the server side is server/node_watches.cc. Plain values, no behaviour.
+// node side, the server side is server/nodes/node_watches.cc. Plain values, no behaviour.
 
 #include "base/codec.h"
 #include "base/fields.h"

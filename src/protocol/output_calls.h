@@ -1,12 +1,12 @@
 #pragma once
-// Calls about kept outputs (model/output.h), apart from the others (node_calls.h) because few need
-// them, and what a node asks a server for: the cluster's store, and the right to one request there.
-// Nodes hold no key of the store. Plain values, no behaviour.
+// Calls about kept outputs (model/runs/output.h), apart from the others (node_calls.h) because few
+// need them, and what a node asks a server for: the cluster's store, and the right to one request
+// there. Nodes hold no key of the store. Plain values, no behaviour.
 
 #include "base/codec.h"
 #include "base/fields.h"
 #include "base/uuid.h"
-#include "model/output.h"
+#include "model/runs/output.h"
 #include "protocol/node_calls.h"
 
 #include <cstdint>

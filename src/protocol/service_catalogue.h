@@ -7,8 +7,8 @@
 // Both may repeat what the node knows already; a repetition changes nothing.
 //
 // Carried by protocol/node_watches.h (NodeMore::catalogue, ServerMore::catalogue). The server's
-// side is server/catalogue_feed.h, the node's is client/service_catalogue.h. Servers that do not
-// know these fields skip them, and the node goes on without a catalogue.
+// side is server/nodes/catalogue_feed.h, the node's is client/services/service_catalogue.h. Servers
+// that do not know these fields skip them, and the node goes on without a catalogue.
 
 #include "base/bytes.h"
 #include "base/codec.h"

@@ -1,7 +1,7 @@
 #include "sched/assemble.h"
 
 #include "base/check.h"
-#include "model/steps.h"
+#include "model/runs/steps.h"
 
 #include <fmt/format.h>
 
@@ -34,7 +34,8 @@ Assembly::Assembly(const Input& input, std::shared_ptr<const model::Job> job, Rn
     eval_.snapshot_index = in_.snapshot.index();
     if (job_ != nullptr) {
         plan_.all_at_once = job_->all_at_once;
-        is_sparse_ = in_.proposed == nullptr && (job_->type == "batch" || job_->type == "service") &&
+        is_sparse_ = in_.proposed == nullptr &&
+                     (job_->type == "batch" || job_->type == "service") &&
                      model::is_workflow(*job_);
         for (const auto& group : job_->task_groups) {
             if (!job_->stop && !is_sparse_) {

@@ -4,9 +4,9 @@
 // Used by sched/scheduler and sched/system; no decision is taken here.
 
 #include "base/rng.h"
-#include "model/plan.h"
-#include "sched/placer.h"
-#include "sched/reconcile.h"
+#include "model/allocation/plan.h"
+#include "sched/place/placer.h"
+#include "sched/reconcile/reconcile.h"
 #include "sched/scheduler.h"
 
 #include <map>
@@ -62,7 +62,8 @@ private:
     /// By allocation: the evaluation that looks at it again.
     std::map<Uuid, Uuid> followed_;
     std::uint32_t next_number_{0};
-    /// Of a workflow, which may have thousands of groups, only those are named that a pass is about.
+    /// Of a workflow, which may have thousands of groups, only those are named that a pass is
+    /// about.
     bool is_sparse_{false};
 };
 

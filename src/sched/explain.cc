@@ -1,12 +1,12 @@
 #include "sched/explain.h"
 
 #include "base/rng.h"
-#include "sched/assign.h"
-#include "sched/candidates.h"
-#include "sched/devices.h"
-#include "sched/feasible.h"
-#include "sched/operators.h"
-#include "sched/quota_use.h"
+#include "sched/assign/assign.h"
+#include "sched/assign/devices.h"
+#include "sched/feasible/candidates.h"
+#include "sched/feasible/feasible.h"
+#include "sched/feasible/operators.h"
+#include "sched/feasible/quota_use.h"
 
 #include <fmt/format.h>
 

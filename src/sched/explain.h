@@ -5,7 +5,7 @@
 // the node that fails the fewest conditions shows it. Reads a snapshot; changes nothing; costs
 // nodes times conditions, so it is for people who ask, not for every pass.
 
-#include "model/job.h"
+#include "model/job/job.h"
 #include "state/snapshot.h"
 
 #include <cstdint>

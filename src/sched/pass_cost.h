@@ -3,7 +3,7 @@
 // it. Waking another thread takes longer than most passes, asking another server longer still.
 
 #include "base/time.h"
-#include "model/evaluation.h"
+#include "model/allocation/evaluation.h"
 #include "state/snapshot.h"
 
 namespace nl::sched {

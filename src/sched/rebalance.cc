@@ -1,8 +1,8 @@
 #include "sched/rebalance.h"
 
-#include "model/steps.h"
-#include "sched/placer.h"
-#include "sched/update_kind.h"
+#include "model/runs/steps.h"
+#include "sched/place/placer.h"
+#include "sched/reconcile/update_kind.h"
 
 #include <algorithm>
 #include <map>

@@ -7,7 +7,7 @@
 #include "state/commands/quota.h"
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
-#include "state/quotas.h"
+#include "state/queries/quotas.h"
 
 #include <gtest/gtest.h>
 
@@ -209,8 +209,7 @@ public:
             }
         }
         std::vector<std::int64_t> free = free_devices(node);
-        return take(free, Wish::of(group())) &&
-               cpu <= node.node_resources->cpu->cpu_shares &&
+        return take(free, Wish::of(group())) && cpu <= node.node_resources->cpu->cpu_shares &&
                memory <= node.node_resources->memory->memory_mb &&
                (node.node_max_allocs == 0 || allocs <= node.node_max_allocs);
     }
@@ -323,8 +322,9 @@ public:
             }
             const double others = std::min(cpu / wish.cpu, memory / wish.memory);
             const double each = static_cast<double>(wish.count * wish.percent);
-            const double times =
-                std::floor(std::min(others, static_cast<double>(fills) / static_cast<double>(wish.count)));
+            const double times = std::floor(
+                std::min(others, static_cast<double>(fills) / static_cast<double>(wish.count))
+            );
             sum += wish.weight * (0.4 * (others >= 1 && serves >= wish.count ? rests : total) +
                                   0.6 * (total - times * each));
         }
@@ -338,7 +338,8 @@ public:
         const Wish wish = Wish::of(group());
         std::vector<std::int64_t> free = free_devices(node);
         const auto cpu = static_cast<double>(node.node_resources->cpu->cpu_shares) - cpu_then;
-        const auto memory = static_cast<double>(node.node_resources->memory->memory_mb) - memory_then;
+        const auto memory =
+            static_cast<double>(node.node_resources->memory->memory_mb) - memory_then;
         const double before = waste(free, cpu + wish.cpu, memory + wish.memory);
         take(free, wish);
         const double gain = (before - waste(free, cpu, memory)) / 100;

@@ -1,7 +1,7 @@
 // Whole passes over generated clusters: never over-commits, never breaks a constraint, is
 // deterministic, and comes to rest.
 
-#include "sched/operators.h"
+#include "sched/feasible/operators.h"
 #include "sched/testing/world.h"
 
 #include <gtest/gtest.h>

@@ -1,13 +1,13 @@
 #include "sched/scheduler.h"
 
 #include "base/check.h"
-#include "model/steps.h"
+#include "model/runs/steps.h"
 #include "sched/assemble.h"
-#include "sched/placer.h"
+#include "sched/place/placer.h"
 #include "sched/rebalance.h"
-#include "sched/reconcile.h"
+#include "sched/reconcile/reconcile.h"
 #include "sched/system.h"
-#include "state/region_jobs.h"
+#include "state/queries/region_jobs.h"
 
 #include <fmt/format.h>
 
@@ -23,8 +23,8 @@ bool is_template(const model::Job& job) {
     return (job.periodic && job.periodic->enabled) || (job.parameterized_job && !job.dispatched);
 }
 
-/// The steps of the job's runs, as they will stand when the plan is carried out. The reconciler asks
-/// for them in the order of the job's groups: then none of thousands is searched for.
+/// The steps of the job's runs, as they will stand when the plan is carried out. The reconciler
+/// asks for them in the order of the job's groups: then none of thousands is searched for.
 class StepRows {
 public:
     explicit StepRows(const Input& in) : in_(in) {}
@@ -241,8 +241,8 @@ model::Plan schedule(Input input) {
         return plan;
     }
     model::Plan plan = schedule_once(input);
-    const bool lacks_room = !plan.preemptions.empty() ||
-                            (plan.eval && !plan.eval->failed_tg_allocs.empty());
+    const bool lacks_room =
+        !plan.preemptions.empty() || (plan.eval && !plan.eval->failed_tg_allocs.empty());
     if (!lacks_room || input.taken.empty()) {
         return plan;
     }

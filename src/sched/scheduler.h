@@ -9,9 +9,9 @@
 #include "base/codec.h"
 #include "base/rng.h"
 #include "base/time.h"
-#include "model/evaluation.h"
-#include "model/plan.h"
-#include "model/run.h"
+#include "model/allocation/evaluation.h"
+#include "model/allocation/plan.h"
+#include "model/runs/run.h"
 #include "state/snapshot.h"
 
 #include <cstdint>
@@ -48,10 +48,11 @@ struct Input {
     /// By node. The plan avoids it where it can; that there is no room is concluded from the
     /// snapshot alone, since these plans may yet fail.
     std::span<const NodeTaken> taken{};
-    /// Nodes that the servers have no connection to: they get nothing new, and what is on them stays.
+    /// Nodes that the servers have no connection to: they get nothing new, and what is on them
+    /// stays.
     std::span<const Uuid> unreachable{};
-    /// Steps of the job's run as they will stand when the plan is carried out, where the snapshot has
-    /// them otherwise (server/step_plans.h).
+    /// Steps of the job's run as they will stand when the plan is carried out, where the snapshot
+    /// has them otherwise (server/runs/step_plans.h).
     std::span<const model::RunStep> steps{};
 };
 

@@ -3,10 +3,10 @@
 #include "base/check.h"
 #include "sched/assemble.h"
 #include "sched/causes.h"
-#include "sched/placer.h"
-#include "sched/reconcile.h"
-#include "sched/update_kind.h"
-#include "state/region_jobs.h"
+#include "sched/place/placer.h"
+#include "sched/reconcile/reconcile.h"
+#include "sched/reconcile/update_kind.h"
+#include "state/queries/region_jobs.h"
 
 #include <algorithm>
 #include <map>
@@ -28,7 +28,8 @@ WallTime came_at(const model::Node& node) {
 
 /// Whether a periodic job has not been launched again since.
 bool is_newest_launch(const state::Snapshot& snapshot, const model::Job& run) {
-    const auto parent = run.parent_id.empty() ? nullptr : snapshot.job(run.namespace_, run.parent_id);
+    const auto parent =
+        run.parent_id.empty() ? nullptr : snapshot.job(run.namespace_, run.parent_id);
     return parent == nullptr || !parent->periodic ||
            std::ranges::none_of(
                snapshot.jobs_of_parent(run.namespace_, run.parent_id),
@@ -108,9 +109,8 @@ private:
             if (active) {
                 end_deployment(*latest, Status::Cancelled, "Cancelled because job is stopped");
             }
-        } else if (
-            latest->job_create_index != job_->create_index || latest->job_version != job_->version
-        ) {
+        } else if (latest->job_create_index != job_->create_index ||
+                   latest->job_version != job_->version) {
             if (active) {
                 end_deployment(*latest, Status::Cancelled, "Cancelled due to newer version of job");
             }
@@ -136,8 +136,7 @@ private:
     /// `canary` of a system job is a share of its nodes, in percent, rounded up; never more than
     /// max_parallel.
     static std::int64_t canaries_of(const model::UpdateStrategy& update, std::int64_t nodes) {
-        const std::int64_t share =
-            (nodes * std::min<std::int64_t>(update.canary, 100) + 99) / 100;
+        const std::int64_t share = (nodes * std::min<std::int64_t>(update.canary, 100) + 99) / 100;
         return std::min({nodes, share, update.max_parallel});
     }
 
@@ -186,7 +185,8 @@ private:
         }
         std::set<std::string_view> healthy;
         for (const ExistingAlloc& alloc : allocs_) {
-            if (alloc.deployment_id != deployment_->id || alloc.desired != AllocDesiredStatus::Run) {
+            if (alloc.deployment_id != deployment_->id ||
+                alloc.desired != AllocDesiredStatus::Run) {
                 continue;
             }
             // One that has failed holds its node, and the deployment's end is not for us to say.
@@ -209,13 +209,12 @@ private:
             return;
         }
         end_deployment(
-            *deployment_,
-            model::DeploymentStatus::Successful,
-            "Deployment completed successfully"
+            *deployment_, model::DeploymentStatus::Successful, "Deployment completed successfully"
         );
     }
 
-    /// What goes on under a new version is part of its deployment, which may consist of nothing else.
+    /// What goes on under a new version is part of its deployment, which may consist of nothing
+    /// else.
     void update_in_place(const model::TaskGroup& group) {
         const bool joins =
             (deployment_state(group) != nullptr && model::is_active(deployment_->status)) ||
@@ -343,7 +342,8 @@ private:
 
     /// How many destructive updates may go at once: the group's max_parallel, counting what is
     /// being replaced and is not known to be well yet; canaries first where they are asked for.
-    std::size_t update_limit(const model::TaskGroup& group, bool canaries, std::int64_t nodes) const {
+    std::size_t update_limit(const model::TaskGroup& group, bool canaries, std::int64_t nodes)
+        const {
         if (!group.update || group.update->max_parallel <= 0) {
             return allocs_.size();
         }
@@ -394,9 +394,8 @@ private:
             return alloc.group == group.name && is_well(alloc);
         });
         const auto all = static_cast<std::int64_t>(held_[group.name].size() + uncovered);
-        const std::int64_t most = std::max(
-            group.update->max_parallel, canaries ? canaries_of(*group.update, nodes) : 0
-        );
+        const std::int64_t most =
+            std::max(group.update->max_parallel, canaries ? canaries_of(*group.update, nodes) : 0);
         return most - (all - well);
     }
 
@@ -414,10 +413,10 @@ private:
         const std::vector<std::uint32_t> uncovered = uncovered_nodes(group);
         const bool canaries = in_steps && group.update->canary > 0 && !updates.empty() &&
                               !(state != nullptr && state->promoted);
-        const auto nodes = state != nullptr ? state->desired_total
-                                            : static_cast<std::int64_t>(
-                                                  held_[group.name].size() + uncovered.size()
-                                              );
+        const auto nodes =
+            state != nullptr
+                ? state->desired_total
+                : static_cast<std::int64_t>(held_[group.name].size() + uncovered.size());
         std::size_t limit = update_limit(group, canaries, nodes);
         std::int64_t placed_new = 0;
         const bool waits = in_steps && waits_for_turn_;

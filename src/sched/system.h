@@ -4,7 +4,7 @@
 // A sysbatch allocation that is done stays done. Source: Nomad's scheduler types.
 
 #include "base/rng.h"
-#include "model/plan.h"
+#include "model/allocation/plan.h"
 #include "sched/scheduler.h"
 
 #include <memory>

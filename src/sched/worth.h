@@ -7,7 +7,7 @@
 // potential, as in a weighted congestion game), each allocation weighing as much as it takes of the
 // cluster. As it only rises, moves come to an end. Pure.
 
-#include "sched/fit.h"
+#include "sched/place/fit.h"
 
 #include <cstdint>
 

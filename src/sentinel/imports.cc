@@ -2,7 +2,7 @@
 #include "sentinel/internal/imports.h"
 
 #include "base/bytes.h"
-#include "hcl/json.h"
+#include "hcl/syntax/json.h"
 #include "hcl/text.h"
 
 #include <algorithm>

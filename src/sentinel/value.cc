@@ -1,7 +1,7 @@
 #include "sentinel/internal/value.h"
 
 #include "expr/dyn.h"
-#include "hcl/json.h"
+#include "hcl/syntax/json.h"
 #include "hcl/value.h"
 
 #include <cmath>

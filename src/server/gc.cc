@@ -1,7 +1,6 @@
 #include "server/gc.h"
 
-#include "model/steps.h"
-#include "state/region_jobs.h"
+#include "model/runs/steps.h"
 #include "state/commands/deployment.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"
@@ -9,7 +8,8 @@
 #include "state/commands/records.h"
 #include "state/commands/run.h"
 #include "state/features.h"
-#include "state/run_values.h"
+#include "state/queries/region_jobs.h"
+#include "state/queries/run_values.h"
 
 #include <algorithm>
 #include <functional>
@@ -33,7 +33,7 @@ bool is_old(std::int64_t time_ns, WallTime wall, Duration threshold) {
 constexpr std::int64_t kRunsKept = 100'000;
 constexpr std::int64_t kRunStepsKept = 2'000'000;
 constexpr std::size_t kRunValuesKept = 256U << 20;
-/// Of one copy of a step at most (client/step_values.h): fewer rows need no measuring.
+/// Of one copy of a step at most (client/alloc/step_values.h): fewer rows need no measuring.
 constexpr std::size_t kCopyValuesMax = 16U << 10;
 
 /// What a purged job leaves stays as long as somebody may follow its end.
@@ -94,8 +94,8 @@ std::map<Uuid, std::size_t> measured_values(const state::Snapshot& snapshot) {
     return out;
 }
 
-/// Runs that are over, beyond these numbers of runs, of their steps and of the bytes that these gave
-/// to each other: the oldest go first.
+/// Runs that are over, beyond these numbers of runs, of their steps and of the bytes that these
+/// gave to each other: the oldest go first.
 state::commands::RunsReap spent_runs(const state::Snapshot& snapshot, std::size_t max) {
     const std::map<Uuid, std::size_t> sizes = measured_values(snapshot);
     std::size_t bytes = 0;
@@ -137,8 +137,7 @@ state::commands::RunsReap spent_runs(const state::Snapshot& snapshot, std::size_
 /// Looks each parent and job up once.
 class Retention {
 public:
-    Retention(const state::Snapshot& snapshot, WallTime wall)
-        : snapshot_(snapshot), wall_(wall) {}
+    Retention(const state::Snapshot& snapshot, WallTime wall) : snapshot_(snapshot), wall_(wall) {}
 
     Keep of(const model::Job& job) {
         if (job.status != "dead" || (job.stop && job.parent_id.empty())) {
@@ -238,7 +237,9 @@ std::vector<state::Command> Gc::tick(const state::Snapshot& snapshot, Instant no
     return commands;
 }
 
-std::vector<state::Command> Gc::collect(const state::Snapshot& snapshot, WallTime wall, bool force) {
+std::vector<state::Command> Gc::collect(
+    const state::Snapshot& snapshot, WallTime wall, bool force
+) {
     std::vector<state::Command> commands;
     left_over_ = false;
     Retention retention(snapshot, wall);
@@ -261,7 +262,8 @@ std::vector<state::Command> Gc::collect(const state::Snapshot& snapshot, WallTim
         }
         const Duration usual =
             is_batch(eval.type) ? options_.batch_eval_threshold : options_.eval_threshold;
-        const Duration age = job == nullptr ? std::min(usual, kPurgedKept) : keep.age.value_or(usual);
+        const Duration age =
+            job == nullptr ? std::min(usual, kPurgedKept) : keep.age.value_or(usual);
         const bool at_once = force || keep.never;
         if (!at_once && !is_old(eval.modify_time, wall, age)) {
             continue;
@@ -308,8 +310,7 @@ std::vector<state::Command> Gc::collect(const state::Snapshot& snapshot, WallTim
         }
         const Keep keep = retention.of(job);
         const Duration threshold = keep.age.value_or(options_.job_threshold);
-        if (keep.always ||
-            (!force && !keep.never && !is_old(job.submit_time, wall, threshold))) {
+        if (keep.always || (!force && !keep.never && !is_old(job.submit_time, wall, threshold))) {
             continue;
         }
         bool clean = !has_named_version(snapshot, job);
@@ -382,8 +383,11 @@ std::vector<state::Command> Gc::collect(const state::Snapshot& snapshot, WallTim
     // A token that has expired is refused anyway; it goes whoever asks.
     state::commands::AclTokenDelete tokens;
     for (const model::ACLToken& token : snapshot.acl_tokens()) {
-        if (token.expiration_time &&
-            is_old(token.expiration_time->unix_ns, wall, force ? Duration{} : options_.acl_token_threshold)) {
+        if (token.expiration_time && is_old(
+                                         token.expiration_time->unix_ns,
+                                         wall,
+                                         force ? Duration{} : options_.acl_token_threshold
+                                     )) {
             if (tokens.names.size() >= options_.max_per_command) {
                 left_over_ = true;
                 break;

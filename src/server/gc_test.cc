@@ -2,7 +2,7 @@
 
 #include "server/gc.h"
 
-#include "server/node_evals.h"
+#include "server/nodes/node_evals.h"
 #include "server/testing/cluster.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"

@@ -1,22 +1,22 @@
 #include "server/leader.h"
 
 #include "base/check.h"
-#include "server/blocked_evals.h"
-#include "server/eval_delivery.h"
-#include "server/eval_ends.h"
-#include "server/missed_heartbeats.h"
-#include "server/node_evals.h"
-#include "server/node_reach.h"
-#include "server/rebalancer.h"
-#include "server/restarts.h"
-#include "server/rollouts.h"
-#include "server/run_input.h"
-#include "server/run_triggers.h"
-#include "server/step_plans.h"
-#include "server/steps.h"
+#include "server/evals/blocked_evals.h"
+#include "server/evals/eval_delivery.h"
+#include "server/evals/eval_ends.h"
+#include "server/nodes/missed_heartbeats.h"
+#include "server/nodes/node_evals.h"
+#include "server/nodes/node_reach.h"
+#include "server/runs/run_input.h"
+#include "server/runs/run_triggers.h"
+#include "server/runs/step_plans.h"
+#include "server/runs/steps.h"
+#include "server/updates/rebalancer.h"
+#include "server/updates/restarts.h"
+#include "server/updates/rollouts.h"
 #include "state/commands/eval.h"
 #include "state/commands/node.h"
-#include "state/quotas.h"
+#include "state/queries/quotas.h"
 
 #include <fmt/format.h>
 
@@ -269,7 +269,8 @@ struct Leader::Duties {
         }
     }
 
-    /// Which allocations should move takes long to find out: a worker does it beside the evaluations.
+    /// Which allocations should move takes long to find out: a worker does it beside the
+    /// evaluations.
     void plan_moves(WallTime wall) {
         if (!rebalancer.take_wish()) {
             return;
@@ -388,10 +389,9 @@ struct Leader::Duties {
             propose(std::move(command));
         }
         settle_evals(now, wall);
-        while (auto command =
-                   applier.take_command(
-                       snapshot, Ticket{next_ticket}, wall, reach.missing(), &disruptions
-                   )) {
+        while (auto command = applier.take_command(
+                   snapshot, Ticket{next_ticket}, wall, reach.missing(), &disruptions
+               )) {
             const Ticket ticket = propose(state::make_command(*command, wall, rng.next()));
             disruptions.proposed(ticket);
             for (const state::commands::AcceptedPlan& plan : command->plans) {

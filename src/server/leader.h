@@ -21,18 +21,18 @@
 #include "base/rng.h"
 #include "base/strong.h"
 #include "base/time.h"
-#include "model/plan.h"
+#include "model/allocation/plan.h"
 #include "protocol/node_session.h"
 #include "protocol/node_watches.h"
-#include "server/broker.h"
-#include "server/deployments.h"
-#include "server/dispatcher.h"
-#include "server/drainer.h"
+#include "server/evals/broker.h"
+#include "server/evals/plan_applier.h"
 #include "server/gc.h"
-#include "server/heartbeats.h"
-#include "server/node_streams.h"
-#include "server/periodic.h"
-#include "server/plan_applier.h"
+#include "server/nodes/heartbeats.h"
+#include "server/nodes/node_streams.h"
+#include "server/runs/dispatcher.h"
+#include "server/runs/periodic.h"
+#include "server/updates/deployments.h"
+#include "server/updates/drainer.h"
 #include "state/command.h"
 #include "state/effects.h"
 #include "state/snapshot.h"
@@ -60,11 +60,11 @@ struct LeaderOptions {
     /// Evaluations that may be with workers at once.
     std::size_t workers{2};
     /// Only nodes with a connection get new work; a new leader waits so long for them
-    /// (server/node_reach.h). 0: connections do not matter.
+    /// (server/nodes/node_reach.h). 0: connections do not matter.
     Duration reconnect_grace{0};
     /// RPC addresses nodes are told.
     std::vector<std::string> servers;
-    /// How a node's tasks read variables (server/node_streams.h).
+    /// How a node's tasks read variables (server/nodes/node_streams.h).
     NodeStreams::OpenVariable open_variable;
     NodeStreams::MaySee may_see;
     /// Who tasks are, in a signed token.

@@ -1,15 +1,15 @@
 // Whole lives of jobs through the leader's duties, in virtual time.
 
-#include "server/node_evals.h"
-#include "server/restarts.h"
+#include "server/nodes/node_evals.h"
 #include "server/testing/cluster.h"
+#include "server/updates/restarts.h"
 #include "state/commands/alloc.h"
 #include "state/commands/eval.h"
 #include "state/commands/node.h"
 #include "state/commands/quota.h"
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
-#include "state/quotas.h"
+#include "state/queries/quotas.h"
 
 #include <gtest/gtest.h>
 
@@ -349,9 +349,9 @@ Uuid restart(Cluster& cluster, const std::string& id, std::uint64_t number = 900
     const auto snapshot = cluster.snapshot();
     const auto job = snapshot.job("default", id);
     const Uuid eval = node_id(number);
-    EXPECT_TRUE(cluster.command(state::commands::EvalUpsert{
-        {restart_evaluation(snapshot, *job, eval, WallTime{1})}
-    }));
+    EXPECT_TRUE(cluster.command(
+        state::commands::EvalUpsert{{restart_evaluation(snapshot, *job, eval, WallTime{1})}}
+    ));
     return eval;
 }
 
@@ -489,9 +489,9 @@ TEST(Leader, ADrainWaitsForWhatNodesFindHealthyWhateverTheClockSays) {
         }
     }
     Rng rng(3);
-    stop.evals.push_back(job_evaluation(
-        *cluster.snapshot().job("default", "web"), "alloc-stop", cluster.wall, rng
-    ));
+    stop.evals.push_back(
+        job_evaluation(*cluster.snapshot().job("default", "web"), "alloc-stop", cluster.wall, rng)
+    );
     ASSERT_TRUE(cluster.command(stop));
     cluster.advance(minutes(1));
     EXPECT_EQ(left(), 0);
@@ -692,8 +692,8 @@ TEST(Leader, ManyJobsForOneNodeAreNoFaultOfTheNode) {
     for (const state::JobRow& row : snapshot.jobs()) {
         EXPECT_EQ(row.job->status, "dead") << row.job->id;
     }
-    // Once for each when it came and once when there was room for it, and some that lost a race: not
-    // once more for each place that became free.
+    // Once for each when it came and once when there was room for it, and some that lost a race:
+    // not once more for each place that became free.
     EXPECT_LT(cluster.scheduled, 250U * 5);
 }
 
@@ -772,8 +772,7 @@ TEST(Leader, SeveralSchedulersNeverOvershootAQuota) {
     ASSERT_TRUE(cluster.command(all).has_value());
     std::int64_t most = 0;
     for (int step = 0; step < 400; ++step) {
-        const std::int64_t held =
-            state::held_under_quota(cluster.snapshot(), "team").sum.cpu;
+        const std::int64_t held = state::held_under_quota(cluster.snapshot(), "team").sum.cpu;
         ASSERT_LE(held, kLimit);
         most = std::max(most, held);
         cluster.advance(milliseconds(100));

@@ -9,10 +9,10 @@ set_tests_properties(sim/replicas PROPERTIES LABELS sim TIMEOUT 600)
 # The same sources once more with bugs that can be switched on (src/raft/planted.h); nothing of it is in any other target.
 file(GLOB planted_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/raft/*.cc ${CMAKE_SOURCE_DIR}/src/storage/*.cc
   ${CMAKE_SOURCE_DIR}/src/fakes/*.cc ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
-list(FILTER planted_sources EXCLUDE REGEX "(_test|/sim_main|/machines|/lookups|/job_[a-z]+)\\.cc$")
+list(FILTER planted_sources EXCLUDE REGEX "(_test|/sim_main)\\.cc$")
 # Of the servers only the replica takes part.
-set(replica_sources ${CMAKE_SOURCE_DIR}/src/server/replica.cc ${CMAKE_SOURCE_DIR}/src/server/snapshot_stream.cc
-  ${CMAKE_SOURCE_DIR}/src/server/request_window.cc)
+set(replica_sources ${CMAKE_SOURCE_DIR}/src/server/replica/replica.cc ${CMAKE_SOURCE_DIR}/src/server/replica/snapshot_stream.cc
+  ${CMAKE_SOURCE_DIR}/src/server/replica/request_window.cc)
 add_executable(sim_planted ${planted_sources} ${replica_sources})
 # One translation unit: the headers cost more than the code.
 set_target_properties(sim_planted PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0

@@ -3,7 +3,7 @@
 // variable, and what the processes of the service run with. Private to sim.
 
 #include "sim/life.h"
-#include "sim/machines.h"
+#include "sim/lives/machines.h"
 #include "sim/places.h"
 #include "state/commands/settings.h"
 

@@ -289,7 +289,7 @@ Instant Cluster::next_event() const {
         if (!node->replica) {
             continue;
         }
-        Instant mine = node->unfinished       ? node->unfinished->due
+        Instant mine = node->unfinished      ? node->unfinished->due
                        : node->inbox.empty() ? global(*node, node->replica->next_deadline())
                                              : now_;
         if (!node->disk_due.empty() && !node->log.is_full()) {
@@ -411,7 +411,7 @@ void Cluster::turn(Node& node) {
     go_on(node);
 }
 
-// In the order of agent/replica_host.cc.
+// In the order of agent/consensus/replica_host.cc.
 void Cluster::go_on(Node& node) {
     using Step = Unfinished::Step;
     while (node.unfinished && node.unfinished->due <= now_) {
@@ -526,7 +526,9 @@ void Cluster::start(Node& node) {
         if (!state) {
             node.fatal = state.error();
             return broken(fmt::format(
-                "s{} cannot read its snapshot {}: {}", node.id, snapshot->index,
+                "s{} cannot read its snapshot {}: {}",
+                node.id,
+                snapshot->index,
                 state.error().message
             ));
         }
@@ -552,7 +554,8 @@ void Cluster::start(Node& node) {
     const raft::Status status = node.replica->status().raft;
     counts_.repairs += status.repairing ? 1 : 0;
     if (status.repairing && !node.harmed) {
-        return broken(fmt::format("s{} takes its log for damaged, and nothing happened to it", node.id)
+        return broken(
+            fmt::format("s{} takes its log for damaged, and nothing happened to it", node.id)
         );
     }
     say(node,
@@ -659,7 +662,8 @@ void Cluster::apply(Node& node, const server::Committed& entry) {
     if (entry.kind == raft::EntryKind::Command) {
         const auto command = decode<KvCommand>(entry.data);
         if (!command) {
-            return broken(fmt::format("s{} applies entry {} that nobody wrote", node.id, entry.index)
+            return broken(
+                fmt::format("s{} applies entry {} that nobody wrote", node.id, entry.index)
             );
         }
         attempt = command->attempt;
@@ -691,8 +695,7 @@ void Cluster::apply(Node& node, const server::Committed& entry) {
 }
 
 void Cluster::check_hash(const Node& node) {
-    const auto [known, fresh] =
-        hashes_.emplace(node.position.meta().index, node.state.hash());
+    const auto [known, fresh] = hashes_.emplace(node.position.meta().index, node.state.hash());
     if (!fresh && known->second != node.state.hash()) {
         broken(fmt::format("s{} has another state at {}", node.id, node.position.meta().index));
     }
@@ -759,7 +762,9 @@ void Cluster::check_record(const Node& node, const env::LogRecord& record, Term 
     }
     if (known->second.first != crc) {
         return broken(fmt::format(
-            "s{} stores another entry {} of term {} than others did", node.id, record.index,
+            "s{} stores another entry {} of term {} than others did",
+            node.id,
+            record.index,
             record.term
         ));
     }

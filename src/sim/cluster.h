@@ -3,16 +3,16 @@
 // a state machine, on disks, clocks and a network that misbehave as they are told, and clients that
 // use them. Every step is watched; the first broken promise is kept in `violation`:
 //     at most one leader a term; logs that agree at a place agree before it; a leader has all that
-//     was committed; what is applied is the same everywhere, once and in order; equal state at equal
-//     index; an answer is of a committed entry and lies in real time where it must; what was refused
-//     for sure is never applied; queues keep their bounds.
+//     was committed; what is applied is the same everywhere, once and in order; equal state at
+//     equal index; an answer is of a committed entry and lies in real time where it must; what was
+//     refused for sure is never applied; queues keep their bounds.
 // Whether the answers fit together is judged afterwards, from history() alone (sim/history.h).
 
 #include "base/rng.h"
 #include "fakes/log_store.h"
 #include "fakes/network.h"
 #include "fakes/snapshot_store.h"
-#include "server/replica.h"
+#include "server/replica/replica.h"
 #include "sim/history.h"
 #include "sim/kv.h"
 
@@ -167,7 +167,7 @@ private:
         Index index;
         Instant valid_until;
     };
-    /// A read on a thread of the API (agent/api_pump.h), between two of its steps.
+    /// A read on a thread of the API (agent/http/api_pump.h), between two of its steps.
     struct Reading {
         enum class Step : unsigned char { Arrived, HasLease, MayRead, HasRead };
         Instant due;

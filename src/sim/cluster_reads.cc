@@ -1,4 +1,4 @@
-// How a server of a simulated cluster answers reads: the steps of agent/api_pump.cc and
+// How a server of a simulated cluster answers reads: the steps of agent/http/api_pump.cc and
 // agent/requests/confirmed_request.cc, each on a thread that may stand still before the next one.
 #include "sim/cluster.h"
 

@@ -2,7 +2,7 @@
 // The whole nodes of a simulated life, and faults of theirs. Private to sim.
 
 #include "sim/life.h"
-#include "sim/machines.h"
+#include "sim/lives/machines.h"
 
 #include <fmt/format.h>
 

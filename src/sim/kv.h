@@ -7,8 +7,8 @@
 #include "base/error.h"
 #include "base/fields.h"
 #include "base/uuid.h"
-#include "server/replica.h"
-#include "server/request_window.h"
+#include "server/replica/replica.h"
+#include "server/replica/request_window.h"
 #include "sim/history.h"
 
 #include <cstdint>

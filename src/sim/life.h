@@ -3,7 +3,7 @@
 // job for whoever reads of a violation. Private to sim.
 
 #include "server/testing/cluster.h"
-#include "sim/job_life.h"
+#include "sim/lives/job_life.h"
 
 #include <fmt/format.h>
 
@@ -70,7 +70,8 @@ inline std::string picture(const state::Snapshot& snapshot, const std::string& j
         );
         for (const auto& [name, s] : d.task_groups) {
             out += fmt::format(
-                "    {}: {} of {} healthy, {} unhealthy, {} canaries wanted, {} placed, promoted {}\n",
+                "    {}: {} of {} healthy, {} unhealthy, {} canaries wanted, {} placed, promoted "
+                "{}\n",
                 name,
                 s.healthy_allocs,
                 s.desired_total,
@@ -84,7 +85,9 @@ inline std::string picture(const state::Snapshot& snapshot, const std::string& j
     for (const model::Evaluation& e : snapshot.evals_of_job("default", job)) {
         if (!model::is_terminal(e.status)) {
             out += fmt::format(
-                "  eval {} {} {}\n", e.id.str().substr(0, 8), e.triggered_by,
+                "  eval {} {} {}\n",
+                e.id.str().substr(0, 8),
+                e.triggered_by,
                 model::to_string(e.status)
             );
         }
@@ -94,7 +97,7 @@ inline std::string picture(const state::Snapshot& snapshot, const std::string& j
 
 class Life {
 public:
-    /// The cluster's own nodes, which do as they are told, or whole ones (sim/machines.h).
+    /// The cluster's own nodes, which do as they are told, or whole ones (sim/lives/machines.h).
     enum class Nodes { Fake, Elsewhere };
 
     Life(
@@ -115,7 +118,9 @@ public:
         }
         const std::uint64_t count = 3 + rng.below(3);
         for (std::uint64_t n = 1; n <= count; ++n) {
-            cluster.add_node(sched::testing::make_node(node_id(n), fmt::format("n{}", n), 40'000, 80'000));
+            cluster.add_node(
+                sched::testing::make_node(node_id(n), fmt::format("n{}", n), 40'000, 80'000)
+            );
         }
     }
 
@@ -208,7 +213,10 @@ public:
     void remember(const state::Snapshot& snapshot, const std::string& job) {
         if (faults_.trace) {
             states_.push_back(fmt::format(
-                "at {} index {}: {}", to_rfc3339(cluster.wall), snapshot.index(), picture(snapshot, job)
+                "at {} index {}: {}",
+                to_rfc3339(cluster.wall),
+                snapshot.index(),
+                picture(snapshot, job)
             ));
             if (states_.size() > kStatesTold) {
                 states_.pop_front();

@@ -10,7 +10,7 @@
 // Private to sim.
 
 #include "base/uuid.h"
-#include "model/rollout.h"
+#include "model/allocation/rollout.h"
 #include "state/snapshot.h"
 
 #include <fmt/format.h>

@@ -2,11 +2,12 @@
 // first broken promise and says how to see it again.
 //     sim --seeds N [--seed FIRST]       N seeds from FIRST (1) on
 //     sim --seed S --trace               one seed, with its story
-//     sim --life NAME --seeds N          lives of jobs under every fault (sim/job_life.h), or under
+//     sim --life NAME --seeds N          lives of jobs under every fault (sim/lives/job_life.h), or
+//     under
 //         [--faults leader,commands,...] some of them
 //     sim --check FILE                   judges a history of clients (sim/history.h)
 #include "sim/history.h"
-#include "sim/job_life.h"
+#include "sim/lives/job_life.h"
 #include "sim/replica_world.h"
 
 #include <fmt/format.h>

@@ -2,7 +2,7 @@
 // What the simulated updates share: how an update block is drawn, and operators who promote, pause
 // and resume. Private to sim.
 
-#include "server/node_evals.h"
+#include "server/nodes/node_evals.h"
 #include "sim/life.h"
 #include "state/commands/deployment.h"
 

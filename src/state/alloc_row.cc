@@ -2,7 +2,7 @@
 
 #include "base/check.h"
 #include "base/codec.h"
-#include "state/keys.h"
+#include "state/containers/keys.h"
 
 #include <fmt/format.h>
 

@@ -1,15 +1,15 @@
 #pragma once
-// How allocations are kept: a fixed-size row of an id, counted pointers, states and times; what most
-// allocations lack stands in `AllocDetails`, what those placed together have in common in `Origin`
-// and what all of a group have in `GroupShare`. Readers see
-// an AllocView, whose getters cost nothing and whose `expand()` makes the whole model::Allocation.
-// Rows and details are immutable. Layout is no one else's business: use the view.
+// How allocations are kept: a fixed-size row of an id, counted pointers, states and times; what
+// most allocations lack stands in `AllocDetails`, what those placed together have in common in
+// `Origin` and what all of a group have in `GroupShare`. Readers see an AllocView, whose getters
+// cost nothing and whose `expand()` makes the whole model::Allocation. Rows and details are
+// immutable. Layout is no one else's business: use the view.
 
-#include "model/alloc_list_stub.h"
-#include "model/allocation.h"
+#include "model/allocation/alloc_list_stub.h"
+#include "model/allocation/allocation.h"
+#include "state/containers/range.h"
+#include "state/containers/ref.h"
 #include "state/packed_states.h"
-#include "state/range.h"
-#include "state/ref.h"
 
 #include <cstdint>
 #include <memory>

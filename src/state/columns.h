@@ -5,8 +5,8 @@
 // the snapshot they were taken from and have its index. Readers compute nothing here but lookups.
 
 #include "state/alloc_row.h"
-#include "state/heap.h"
-#include "state/slots.h"
+#include "state/containers/heap.h"
+#include "state/containers/slots.h"
 
 #include <array>
 #include <cstdint>

@@ -8,9 +8,9 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "base/uuid.h"
-#include "model/deployment.h"
+#include "model/allocation/deployment.h"
+#include "model/allocation/evaluation.h"
 #include "model/enums.h"
-#include "model/evaluation.h"
 
 #include <cstdint>
 #include <memory>

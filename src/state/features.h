@@ -10,7 +10,8 @@
 //        JobRef::job_modify_index (commands/job.h), NodeDeregister::only_down (commands/node.h)
 //     3  workflows: registering one begins a run (commands/run.h); commands/sentinel.h
 //     4  writes of variables and volumes are checked against quotas when they are applied
-//        (state/quota_storage.h), for which ClusterMeta::region is kept; node classes in decimal
+//        (state/queries/quota_storage.h), for which ClusterMeta::region is kept; node classes in
+//        decimal
 //     5  jobs in many regions, rolling changes of templates, rebalancing and autoscaling: the
 //        commands from 130 on (command.h) and the fields that these add to older ones; steps of
 //        workflows that begin with the plan that places them (commands/plan_results.h)
@@ -38,7 +39,7 @@ inline bool commands_may_expect(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 2;
 }
 
-/// Jobs may be workflows (model/steps.h).
+/// Jobs may be workflows (model/runs/steps.h).
 inline bool workflows_have_runs(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 3;
 }

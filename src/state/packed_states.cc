@@ -1,7 +1,7 @@
 #include "state/packed_states.h"
 
 #include "base/check.h"
-#include "model/task_event_words.h"
+#include "model/allocation/task_event_words.h"
 
 #include <algorithm>
 #include <array>

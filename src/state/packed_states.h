@@ -5,7 +5,7 @@
 #include "base/bytes.h"
 #include "base/codec.h"
 #include "base/value.h"
-#include "model/task_state.h"
+#include "model/allocation/task_state.h"
 
 #include <cstdint>
 #include <utility>
@@ -35,7 +35,8 @@ public:
 private:
     void hold(BytesView bytes);
 
-    /// Followed by the content. The count is no atomic, for the reason state/ref.h gives.
+    /// Followed by the content. The count is no atomic, for the reason state/containers/ref.h
+    /// gives.
     struct Head {
         std::uint32_t count;
         std::uint32_t size;

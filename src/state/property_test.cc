@@ -1,10 +1,10 @@
 // Properties under random histories: the tree and slots against std::map, snapshots that never
 // change, a saved state that is the state, equal commands that give equal states.
 
-#include "state/heap.h"
-#include "state/quotas.h"
+#include "state/containers/heap.h"
+#include "state/containers/table.h"
+#include "state/queries/quotas.h"
 #include "state/store.h"
-#include "state/table.h"
 #include "state/tables.h"
 #include "state/testing/world.h"
 
@@ -266,9 +266,9 @@ void expect_uses_follow(const Snapshot& s) {
             for (const auto& device : r.devices) {
                 for (const std::string& id : device.device_ids) {
                     const auto share = model::device_share(id);
-                    devices[alloc.node_id()][device_hash(
-                        device.vendor, device.type, device.name, share.name
-                    )] += share.percent;
+                    devices[alloc.node_id()]
+                           [device_hash(device.vendor, device.type, device.name, share.name)] +=
+                        share.percent;
                 }
             }
         }

@@ -4,7 +4,7 @@
 
 #include "state/commands/quota.h"
 #include "state/features.h"
-#include "state/quota_storage.h"
+#include "state/queries/quota_storage.h"
 #include "state/testing/world.h"
 
 #include <gtest/gtest.h>

@@ -3,8 +3,8 @@
 // All have field lists, for the log and the saved state.
 
 #include "model/acl.h"
-#include "model/job.h"
-#include "model/job_records.h"
+#include "model/job/job.h"
+#include "model/job/job_records.h"
 #include "model/operator.h"
 #include "model/variable.h"
 #include "state/alloc_row.h"

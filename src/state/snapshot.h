@@ -5,20 +5,20 @@
 // keeps replaced rows in memory. Text arguments are read before the accessor returns.
 
 #include "model/acl.h"
-#include "model/deployment.h"
-#include "model/evaluation.h"
-#include "model/job.h"
-#include "model/job_records.h"
+#include "model/allocation/deployment.h"
+#include "model/allocation/evaluation.h"
+#include "model/job/job.h"
+#include "model/job/job_records.h"
 #include "model/namespace.h"
 #include "model/node.h"
 #include "model/node_pool.h"
 #include "model/operator.h"
-#include "model/run.h"
+#include "model/runs/run.h"
 #include "model/service_registration.h"
 #include "state/alloc_row.h"
 #include "state/columns.h"
+#include "state/containers/range.h"
 #include "state/effects.h"
-#include "state/range.h"
 #include "state/rows.h"
 
 #include <initializer_list>

@@ -1,7 +1,7 @@
 #include "state/store.h"
 
 #include "base/check.h"
-#include "state/applying.h"
+#include "state/apply/applying.h"
 #include "state/commands/alloc.h"
 #include "state/commands/apply_job.h"
 #include "state/commands/apply_records.h"
@@ -17,7 +17,7 @@
 #include "state/commands/run.h"
 #include "state/commands/sentinel.h"
 #include "state/commands/settings.h"
-#include "state/load.h"
+#include "state/saving/load.h"
 #include "state/version.h"
 
 #include <algorithm>

@@ -1,6 +1,6 @@
 #include "state/uses.h"
 
-#include "state/use_keeper.h"
+#include "state/apply/use_keeper.h"
 
 #include <fmt/format.h>
 

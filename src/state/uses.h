@@ -5,7 +5,7 @@
 // while a state is loaded; never stored.
 
 #include "base/uuid.h"
-#include "model/device_share.h"
+#include "model/allocation/device_share.h"
 #include "state/alloc_row.h"
 
 #include <cstdint>

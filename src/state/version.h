@@ -3,7 +3,7 @@
 // core outlives the store as long as a handle is held; the last user frees it.
 
 #include "base/snapshot_count.h"
-#include "state/heap.h"
+#include "state/containers/heap.h"
 #include "state/tables.h"
 
 #include <cstdint>

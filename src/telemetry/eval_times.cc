@@ -1,6 +1,6 @@
 #include "telemetry/eval_times.h"
 
-#include "telemetry/command_trace.h"
+#include "telemetry/traces/command_trace.h"
 
 #include <algorithm>
 #include <utility>

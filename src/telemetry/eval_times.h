@@ -3,7 +3,7 @@
 // has it, and how many of each type there are. It hears of them as the leader's duties do, and
 // nothing is kept beyond a term, as in Nomad.
 
-#include "api/metrics.h"
+#include "api/cluster/metrics.h"
 #include "base/time.h"
 #include "base/uuid.h"
 #include "state/effects.h"

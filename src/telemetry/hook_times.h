@@ -6,9 +6,9 @@
 
 #include "base/time.h"
 #include "client/effects.h"
-#include "telemetry/first_output.h"
 #include "telemetry/registry.h"
-#include "telemetry/tracer.h"
+#include "telemetry/traces/first_output.h"
+#include "telemetry/traces/tracer.h"
 
 #include <map>
 #include <string>

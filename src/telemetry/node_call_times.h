@@ -4,7 +4,7 @@
 
 #include "base/time.h"
 #include "protocol/node_session.h"
-#include "server/node_streams.h"
+#include "server/nodes/node_streams.h"
 
 #include <map>
 

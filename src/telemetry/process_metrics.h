@@ -2,7 +2,7 @@
 // What the kernel knows of this process, under the names that Prometheus' own libraries give it and
 // its users' dashboards ask for.
 
-#include "api/metrics.h"
+#include "api/cluster/metrics.h"
 
 namespace nl::telemetry {
 

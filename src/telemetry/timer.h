@@ -2,7 +2,7 @@
 // How long something takes, as the metrics that Nomad calls timers show it: how often, the sum, the
 // extremes and quantiles. Writing takes no lock, so that it may stand where every request passes.
 
-#include "api/metrics.h"
+#include "api/cluster/metrics.h"
 #include "base/time.h"
 
 #include <array>

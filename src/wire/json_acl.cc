@@ -1,5 +1,5 @@
 #include "model/acl.h"
-#include "model/client_stats.h"
+#include "model/answers/client_stats.h"
 #include "model/csi.h"
 #include "model/host_volume.h"
 #include "model/service_registration.h"

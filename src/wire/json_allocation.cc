@@ -1,8 +1,8 @@
-#include "model/alloc_list_stub.h"
-#include "model/alloc_metric.h"
-#include "model/allocation.h"
-#include "model/evaluation.h"
-#include "model/task_state.h"
+#include "model/allocation/alloc_list_stub.h"
+#include "model/allocation/alloc_metric.h"
+#include "model/allocation/allocation.h"
+#include "model/allocation/evaluation.h"
+#include "model/allocation/task_state.h"
 #include "wire/json_codec.h"
 
 #include <utility>

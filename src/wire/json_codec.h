@@ -3,17 +3,17 @@
 // files that instantiate them.
 
 #include "base/codec.h"
-#include "model/alloc_list_stub.h"
-#include "model/alloc_metric.h"
-#include "model/allocation.h"
-#include "model/deployment.h"
+#include "model/allocation/alloc_list_stub.h"
+#include "model/allocation/alloc_metric.h"
+#include "model/allocation/allocation.h"
+#include "model/allocation/deployment.h"
+#include "model/allocation/evaluation.h"
+#include "model/allocation/plan_annotations.h"
+#include "model/allocation/task_state.h"
+#include "model/answers/job_diff.h"
 #include "model/enums.h"
-#include "model/evaluation.h"
-#include "model/job.h"
-#include "model/job_diff.h"
+#include "model/job/job.h"
 #include "model/node.h"
-#include "model/plan_annotations.h"
-#include "model/task_state.h"
 #include "wire/json.h"
 #include "wire/json_type.h"
 #include "wire/value_json.h"
@@ -172,7 +172,8 @@ public:
         } else if constexpr (std::is_same_v<T, Duration>) {
             return duration_text
                        ? "{\"type\":\"string\",\"description\":\"a duration such as 30m0s\"}"
-                       : "{\"type\":\"integer\",\"format\":\"int64\",\"description\":\"nanoseconds\"}";
+                       : "{\"type\":\"integer\",\"format\":\"int64\",\"description\":"
+                         "\"nanoseconds\"}";
         } else if constexpr (std::is_same_v<T, WallTime>) {
             return "{\"type\":\"string\",\"format\":\"date-time\",\"nullable\":true}";
         } else if constexpr (std::is_same_v<T, Uuid>) {
@@ -229,10 +230,8 @@ std::vector<JsonStruct::Seed> json_seeds() {
 template <class T>
 const JsonType& json_type() {
     if constexpr (kIsBox<T> || kIsOptional<T> || detail::SharedPointer<T>) {
-        static const JsonNullable kType(
-            codec::detail::kNullable<T>,
-            json_type<std::remove_cvref_t<decltype(*std::declval<T&>())>>
-        );
+        static const JsonNullable
+            kType(codec::detail::kNullable<T>, json_type<std::remove_cvref_t<decltype(*std::declval<T&>())>>);
         return kType;
     } else if constexpr (kIsVector<T>) {
         static const JsonList kType(codec::detail::kList<T>, json_type<typename T::value_type>);

@@ -1,5 +1,5 @@
-#include "model/answers.h"
-#include "model/deployment.h"
+#include "model/allocation/deployment.h"
+#include "model/answers/answers.h"
 #include "model/namespace.h"
 #include "model/operator.h"
 #include "model/quota.h"

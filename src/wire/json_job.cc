@@ -1,4 +1,4 @@
-#include "model/job.h"
+#include "model/job/job.h"
 #include "wire/json_codec.h"
 
 NL_WIRE_BOTH(nl::model::TaskGroup)

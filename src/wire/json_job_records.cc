@@ -1,8 +1,8 @@
-#include "model/job_answers.h"
-#include "model/job_diff.h"
-#include "model/job_records.h"
-#include "model/plan_annotations.h"
-#include "model/region_job.h"
+#include "model/allocation/plan_annotations.h"
+#include "model/answers/job_answers.h"
+#include "model/answers/job_diff.h"
+#include "model/job/job_records.h"
+#include "model/job/region_job.h"
 #include "wire/json_codec.h"
 
 NL_WIRE_BOTH(nl::model::TaskGroupSummary)

@@ -1,6 +1,6 @@
+#include "model/answers/node_answers.h"
 #include "model/csi_info.h"
 #include "model/node.h"
-#include "model/node_answers.h"
 #include "model/node_pool.h"
 #include "wire/json_codec.h"
 

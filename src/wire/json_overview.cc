@@ -1,4 +1,4 @@
-#include "model/overview.h"
+#include "model/answers/overview.h"
 #include "wire/json_codec.h"
 
 NL_WIRE_WRITE(nl::model::ResourceTotals)

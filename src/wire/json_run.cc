@@ -1,4 +1,4 @@
-#include "model/run_answers.h"
+#include "model/answers/run_answers.h"
 #include "wire/json_codec.h"
 
 NL_WIRE_WRITE(nl::model::RunInfo)

@@ -1,7 +1,7 @@
 #include "model/acl.h"
-#include "model/allocation.h"
-#include "model/client_stats.h"
-#include "model/job.h"
+#include "model/allocation/allocation.h"
+#include "model/answers/client_stats.h"
+#include "model/job/job.h"
 #include "model/node.h"
 #include "wire/json.h"
 #include "wire/names.h"
@@ -49,7 +49,9 @@ TEST(Json, APartHasOnlyTheFieldsThatAreNamed) {
     }();
     ASSERT_EQ(part.as_map()->size(), 2U);
     // What a field holds is whole.
-    EXPECT_TRUE(part.as_map()->at("Drivers").as_map()->at("exec").as_map()->contains("HealthDescription"));
+    EXPECT_TRUE(
+        part.as_map()->at("Drivers").as_map()->at("exec").as_map()->contains("HealthDescription")
+    );
     // And the next object is whole again.
     EXPECT_EQ(to_value(node).as_map()->at("Name"), Value("n1"));
     EXPECT_GT(to_value(node).as_map()->size(), 20U);

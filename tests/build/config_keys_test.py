@@ -7,12 +7,13 @@ import sys
 
 ROOT = os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "..")
 AGENT = os.path.join(ROOT, "src", "agent")
+CONFIG = os.path.join(AGENT, "config")
 # They read, lay over one another, and show all settings alike.
 ABOUT_ALL = {"config.h", "config.cc", "config_file.cc", "config_view.cc", "unused_settings.cc", "config_test.cc"}
 
 
 def read(name):
-    with open(os.path.join(AGENT, name), encoding="utf-8") as f:
+    with open(os.path.join(CONFIG, name), encoding="utf-8") as f:
         return f.read()
 
 
@@ -34,7 +35,7 @@ def keys_of_maps():
 
 
 def main():
-    sources = [os.path.relpath(os.path.join(folder, n), AGENT) for folder, _, names in os.walk(AGENT) for n in names]
+    sources = [os.path.relpath(os.path.join(folder, n), CONFIG) for folder, _, names in os.walk(AGENT) for n in names]
     code = "".join(read(n) for n in sources if n.endswith((".cc", ".h")) and n not in ABOUT_ALL)
     if "strict_hardening(" in code:
         code += re.search(r"^bool strict_hardening.*?^}", read("config.cc"), re.S | re.M)[0]

@@ -339,7 +339,7 @@ def test_every_page_with_commands_is_run():
 
 def test_programs_of_developers():
     """Benchmarks and the like run for long; what their commands name is there."""
-    sources = "".join(read(path) for path in glob.glob(f"{ROOT}/bench/*.cc") + glob.glob(f"{ROOT}/bench/*.py") + glob.glob(f"{ROOT}/src/sim/*.cc"))
+    sources = "".join(read(path) for path in glob.glob(f"{ROOT}/bench/*.cc") + glob.glob(f"{ROOT}/bench/*.py") + glob.glob(f"{ROOT}/src/sim/**/*.cc", recursive=True))
     seen, wrong = 0, []
     for page in PAGES:
         text = read(page)

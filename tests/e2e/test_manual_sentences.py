@@ -123,7 +123,7 @@ ELSEWHERE = {
     "job eval -force-reschedule": "tests/e2e/test_job_operators.py",
     "job cancel -version 0 etl": "tests/e2e/test_steps_cases.py",
     "job import compose docker-compose.yml": "tests/e2e/test_compose.py",
-    "job status ID": "tests/e2e/test_seed.py",
+    "job status ID": "tests/e2e/test_batch_queue.py",
     "job stop -global": "tests/e2e/test_multiregion.py",
     "nomad-lite alloc keep ID": "tests/e2e/test_outputs.py",
     "nomad-lite operator snapshot restore s3://backups/nomad-snapshot": "tests/e2e/test_snapshot_s3.py",

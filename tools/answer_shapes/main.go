@@ -1,8 +1,8 @@
-// Writes src/cli/answer_shapes.cc: the fields of the answers that Nomad's Go package `api` knows, with what each is when an answer leaves it
+// Writes src/cli/output/answer_shapes.cc: the fields of the answers that Nomad's Go package `api` knows, with what each is when an answer leaves it
 // out. To run it on a checkout of Nomad's source:
 //
 //	cd tools/answer_shapes && go mod edit -replace github.com/hashicorp/nomad/api=NOMAD/api && go mod tidy
-//	go run . > ../../src/cli/answer_shapes.cc && git checkout go.mod
+//	go run . > ../../src/cli/output/answer_shapes.cc && git checkout go.mod
 package main
 
 import (
@@ -126,7 +126,7 @@ func main() {
 		names = append(names, name)
 	}
 	sort.Strings(names)
-	fmt.Print("// Made by tools/answer_shapes: do not edit.\n#include \"cli/answer_shape.h\"\n\nnamespace nl::cli {\n\n" +
+	fmt.Print("// Made by tools/answer_shapes: do not edit.\n#include \"cli/output/answer_shape.h\"\n\nnamespace nl::cli {\n\n" +
 		"std::string_view answer_shapes() {\n    return R\"(\n")
 	for _, name := range names {
 		line := name

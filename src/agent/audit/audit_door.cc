@@ -1,9 +1,9 @@
 #include "agent/audit/audit_door.h"
 
 #include "agent/requests/single_answer.h"
-#include "api/access.h"
-#include "api/audited.h"
-#include "api/body.h"
+#include "api/access/access.h"
+#include "api/access/audited.h"
+#include "api/handling/body.h"
 #include "api/status.h"
 #include "crypto/hash.h"
 #include "io/clock.h"

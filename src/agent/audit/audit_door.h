@@ -4,10 +4,10 @@
 // queue's gRPC API and, on a server, what agents pass on that have not recorded it. A request that
 // is passed on says so in a header, which other servers believe, and no client and no node.
 
-#include "agent/api_pump.h"
 #include "agent/audit/audit_log.h"
+#include "agent/http/api_pump.h"
 #include "api/context.h"
-#include "io/grpc/seed_types.h"
+#include "io/grpc/batch_queue_types.h"
 
 #include <functional>
 #include <map>

@@ -2,7 +2,7 @@
 // The `audit` block of the configuration, with Nomad's keys: one sink, which is a file or, beyond
 // Nomad's, a socket, and any number of filters.
 
-#include "agent/config.h"
+#include "agent/config/config.h"
 #include "audit/event.h"
 
 #include <optional>

@@ -1,15 +1,15 @@
 #pragma once
-// The servers' autoscaler (server/autoscaler.h) with what it needs to act: while this server leads
-// it measures for each policy whose turn it is, and scales through the API's own handler, so that
-// admission policies and limits hold for it as for anybody. It also tells operators what it makes
-// of a policy. On a thread of its own, which begins with the first need.
+// The servers' autoscaler (server/autoscaling/autoscaler.h) with what it needs to act: while this
+// server leads it measures for each policy whose turn it is, and scales through the API's own
+// handler, so that admission policies and limits hold for it as for anybody. It also tells
+// operators what it makes of a policy. On a thread of its own, which begins with the first need.
 
-#include "agent/api_backend.h"
 #include "agent/autoscaling/autoscaler_settings.h"
 #include "agent/autoscaling/prometheus.h"
+#include "agent/http/api_backend.h"
 #include "api/outcome.h"
 #include "io/loop.h"
-#include "server/autoscaler.h"
+#include "server/autoscaling/autoscaler.h"
 
 #include <atomic>
 #include <cstddef>

@@ -5,7 +5,7 @@
 
 #include "base/error.h"
 #include "base/value.h"
-#include "server/autoscaler_look.h"
+#include "server/autoscaling/autoscaler_look.h"
 
 #include <cstddef>
 #include <string>

@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "io/loop.h"
-#include "server/autoscaler_look.h"
+#include "server/autoscaling/autoscaler_look.h"
 
 #include <atomic>
 #include <cstddef>

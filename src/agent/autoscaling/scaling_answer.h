@@ -3,7 +3,7 @@
 // (docs/autoscaling.md).
 
 #include "base/value.h"
-#include "server/autoscaler_look.h"
+#include "server/autoscaling/autoscaler_look.h"
 
 #include <string>
 

@@ -1,6 +1,6 @@
 #include "agent/dns/dns_settings.h"
 
-#include "agent/value_options.h"
+#include "agent/config/value_options.h"
 #include "base/letters.h"
 #include "dns/message.h"
 #include "dns/service_name.h"

@@ -8,11 +8,11 @@
 
 #include "agent/dns/dns_settings.h"
 #include "agent/dns/names_protocol.h"
-#include "api/metrics.h"
+#include "api/cluster/metrics.h"
 #include "io/frame_socket.h"
 #include "io/peer/reactor.h"
 #include "io/process_handle.h"
-#include "model/resources.h"
+#include "model/job/resources.h"
 
 #include <condition_variable>
 #include <functional>

@@ -3,7 +3,7 @@
 // most the receiver's timeout, so each receiver has a thread of its own (notification_host.h).
 
 #include "agent/notifications/receiver_settings.h"
-#include "server/notification_plan.h"
+#include "server/notifications/notification_plan.h"
 
 #include <atomic>
 #include <cstdint>

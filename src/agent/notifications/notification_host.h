@@ -1,15 +1,15 @@
 #pragma once
 // Notifications of a server: finds what is worth telling in applied batches, and while this server
-// leads, sends it (server/notification_plan.h). One thread decides; each receiver has one that
-// sends. There is none of this without `notify` in the configuration.
+// leads, sends it (server/notifications/notification_plan.h). One thread decides; each receiver has
+// one that sends. There is none of this without `notify` in the configuration.
 
-#include "agent/applier_host.h"
+#include "agent/consensus/applier_host.h"
 #include "agent/notifications/delivery.h"
 #include "agent/notifications/receiver_settings.h"
 #include "api/outcome.h"
 #include "io/loop.h"
-#include "server/notices.h"
-#include "server/notification_plan.h"
+#include "server/notifications/notices.h"
+#include "server/notifications/notification_plan.h"
 
 #include <atomic>
 #include <functional>

@@ -1,6 +1,6 @@
 #include "agent/notifications/receiver_settings.h"
 
-#include "agent/value_options.h"
+#include "agent/config/value_options.h"
 
 #include <fmt/ranges.h>
 

@@ -3,7 +3,7 @@
 
 #include "base/error.h"
 #include "base/value.h"
-#include "server/notification_text.h"
+#include "server/notifications/notification_text.h"
 
 #include <cstddef>
 #include <string>

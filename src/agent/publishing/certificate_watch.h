@@ -4,7 +4,7 @@
 // `certificate` and `key`. One thread; it asks the servers as any client does, with the token it
 // was given.
 
-#include "agent/api_pump.h"
+#include "agent/http/api_pump.h"
 #include "agent/publishing/publish_settings.h"
 #include "io/proxy/certificates.h"
 

@@ -34,8 +34,8 @@ struct PublishSettings {
     bool is_on() const { return !proxy.http.empty() || !proxy.https.empty() || !proxy.tcp.empty(); }
 };
 
-/// The configuration has refused unknown keys (agent/known_settings.h). Errors: InvalidArgument,
-/// naming the setting.
+/// The configuration has refused unknown keys (agent/config/known_settings.h). Errors:
+/// InvalidArgument, naming the setting.
 Result<PublishSettings> publish_settings(const ValueMap& publish);
 
 }  // namespace nl::agent

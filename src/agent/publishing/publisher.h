@@ -5,8 +5,8 @@
 
 #include "agent/publishing/certificate_watch.h"
 #include "agent/publishing/publish_settings.h"
-#include "api/metrics.h"
-#include "client/published_services.h"
+#include "api/cluster/metrics.h"
+#include "client/services/published_services.h"
 #include "io/loop.h"
 #include "telemetry/timer.h"
 

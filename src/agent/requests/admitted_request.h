@@ -3,7 +3,7 @@
 // tokens: a server is asked whether the caller may (`/v1/acl/admission`). This takes that server's
 // answer; once it is a yes, the request is handled here.
 
-#include "agent/api_pump.h"
+#include "agent/http/api_pump.h"
 
 namespace nl::agent {
 

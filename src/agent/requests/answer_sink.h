@@ -1,10 +1,10 @@
 #pragma once
-// Where the answer to a request goes: an HTTP connection (agent/http_sink.h), a server that
-// forwarded the request (agent/rpc_sink.h), or a part of this agent that asked.
+// Where the answer to a request goes: an HTTP connection (agent/http/http_sink.h), a server that
+// forwarded the request (agent/http/rpc_sink.h), or a part of this agent that asked.
 
 #include "api/request.h"
 #include "base/bytes.h"
-#include "telemetry/trace_context.h"
+#include "telemetry/traces/trace_context.h"
 
 #include <cstdint>
 #include <functional>

@@ -3,7 +3,7 @@
 // asked, on a leader whose state does not at the moment: it is handled when what is committed is
 // applied. Where the lease has run out, a quorum is asked first whether this server still leads.
 
-#include "agent/api_pump.h"
+#include "agent/http/api_pump.h"
 
 #include <memory>
 

@@ -3,7 +3,7 @@
 // after another, one timer, and an end when the client leaves. Who derives from it says with
 // start() that it begins; it then lives until close(), which everything comes to.
 
-#include "agent/api_pump.h"
+#include "agent/http/api_pump.h"
 
 #include <functional>
 #include <memory>

@@ -3,7 +3,7 @@
 // answer was taken, and what a session's client said, in calls of their own ("api-control",
 // docs/formats/transport.md).
 
-#include "agent/api_backend.h"
+#include "agent/http/api_backend.h"
 
 #include <functional>
 #include <map>

@@ -1,7 +1,7 @@
 #include "agent/requests/forwarded_request.h"
 
 #include "agent/requests/forwarded_stream.h"
-#include "api/elsewhere.h"
+#include "api/regions/elsewhere.h"
 #include "api/routes.h"
 #include "api/status.h"
 #include "io/clock.h"

@@ -6,7 +6,7 @@
 // It is sent again only while nothing can have come of it: it was refused before anything was done,
 // it did not arrive, or it reads.
 
-#include "agent/api_pump.h"
+#include "agent/http/api_pump.h"
 
 #include <atomic>
 #include <functional>

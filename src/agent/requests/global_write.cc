@@ -1,8 +1,8 @@
 #include "agent/requests/global_write.h"
 
 #include "agent/requests/forwarded_request.h"
-#include "api/elsewhere.h"
-#include "api/global_writes.h"
+#include "api/regions/elsewhere.h"
+#include "api/regions/global_writes.h"
 #include "api/status.h"
 
 #include <fmt/format.h>

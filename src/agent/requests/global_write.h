@@ -1,9 +1,9 @@
 #pragma once
 // A write of something that all regions share, asked of a region that is not the authoritative one:
 // it is carried out there, as Nomad does, and comes back with the copy
-// (agent/access_replication.h).
+// (agent/regions/access_replication.h).
 
-#include "agent/api_pump.h"
+#include "agent/http/api_pump.h"
 
 namespace nl::agent {
 

@@ -4,7 +4,7 @@
 // for all that were woken meanwhile with one Context. While it waits it costs this object and a
 // watch, and no thread.
 
-#include "agent/api_pump.h"
+#include "agent/http/api_pump.h"
 #include "agent/requests/read_deadlines.h"
 
 #include <memory>

@@ -3,7 +3,7 @@
 // themselves. Requests of clients go there as a ForwardedRequest; both try servers in the order of
 // ApiBackend::region_servers().
 
-#include "agent/api_pump.h"
+#include "agent/http/api_pump.h"
 #include "api/request.h"
 #include "base/error.h"
 #include "base/time.h"

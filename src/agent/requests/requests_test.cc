@@ -1,5 +1,5 @@
 // What a request waits for and what ends it, with a backend that does nothing by itself.
-#include "agent/api_pump.h"
+#include "agent/http/api_pump.h"
 #include "io/clock.h"
 #include "state/store.h"
 

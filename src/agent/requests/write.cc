@@ -1,6 +1,6 @@
 #include "agent/requests/write.h"
 
-#include "telemetry/tracer.h"
+#include "telemetry/traces/tracer.h"
 
 #include <utility>
 

@@ -1,7 +1,7 @@
 #pragma once
 // A command of the API on its way through the log.
 
-#include "agent/api_pump.h"
+#include "agent/http/api_pump.h"
 
 namespace nl::agent {
 

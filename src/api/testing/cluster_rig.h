@@ -5,7 +5,7 @@
 #include "api/context.h"
 #include "api/outcome.h"
 #include "api/routes.h"
-#include "model/job.h"
+#include "model/job/job.h"
 #include "protocol/node_calls.h"
 #include "state/store.h"
 

@@ -1,6 +1,6 @@
 #include "api/testing/cluster_rig.h"
 
-#include "model/plan.h"
+#include "model/allocation/plan.h"
 #include "policy/acl.h"
 #include "policy/keyring.h"
 #include "state/commands/alloc.h"
@@ -155,8 +155,8 @@ void ClusterRig::add_root_key() {
     row.meta.algorithm = "aes256-gcm";
     row.public_key.bytes = encode(policy::public_keys(key));
     apply_body(commands::RootKeyUpsert{{row}});
-    auto fresh = keyring ? std::make_shared<policy::Keyring>(*keyring)
-                         : std::make_shared<policy::Keyring>();
+    auto fresh =
+        keyring ? std::make_shared<policy::Keyring>(*keyring) : std::make_shared<policy::Keyring>();
     fresh->keys.insert_or_assign(key.id, std::make_shared<const policy::RootKey>(key));
     keyring = std::move(fresh);
 }

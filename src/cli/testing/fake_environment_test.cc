@@ -1,6 +1,6 @@
 #include "cli/testing/fake_environment.h"
 
-#include "cli/json.h"
+#include "cli/requests/json.h"
 
 #include <utility>
 

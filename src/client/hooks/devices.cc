@@ -3,7 +3,7 @@
 // looks.
 
 #include "client/hooks/task_hook.h"
-#include "model/device_share.h"
+#include "model/allocation/device_share.h"
 
 #include <string>
 

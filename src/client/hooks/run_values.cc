@@ -2,9 +2,9 @@
 // what is too long for an environment variable, and one for its own values, without those of a try
 // that is over.
 
+#include "client/alloc/step_values.h"
 #include "client/hooks/task_hook.h"
-#include "client/step_values.h"
-#include "model/steps.h"
+#include "model/runs/steps.h"
 #include "wire/value_json.h"
 
 namespace nl::client {

@@ -5,9 +5,9 @@
 // client/allocrunner/taskrunner hooks; one file a hook.
 
 #include "client/runner_context.h"
-#include "client/task_env.h"
+#include "client/task/task_env.h"
 #include "env/task_files.h"
-#include "model/allocation.h"
+#include "model/allocation/allocation.h"
 
 #include <memory>
 #include <string_view>

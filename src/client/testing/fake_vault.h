@@ -3,7 +3,7 @@
 // tokens, a KV store of both versions, and whatever a test puts in the way. Included by tests only.
 
 #include "client/testing/world.h"
-#include "expr/template_functions.h"
+#include "expr/template/template_functions.h"
 
 #include <fmt/format.h>
 

@@ -1,6 +1,6 @@
 #include "drivers/artifacts/copy.h"
 
-#include "drivers/task_paths.h"
+#include "drivers/files/task_paths.h"
 #include "io/files.h"
 
 #include <fcntl.h>

@@ -5,7 +5,7 @@
 
 #include "base/error.h"
 #include "drivers/artifacts/extract.h"
-#include "drivers/task_paths.h"
+#include "drivers/files/task_paths.h"
 
 #include <string>
 

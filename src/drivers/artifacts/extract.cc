@@ -1,6 +1,6 @@
 #include "drivers/artifacts/extract.h"
 
-#include "drivers/task_paths.h"
+#include "drivers/files/task_paths.h"
 
 #include <archive.h>
 #include <archive_entry.h>

@@ -7,7 +7,7 @@
 #include "drivers/artifacts/object_store.h"
 #include "drivers/artifacts/source.h"
 #include "drivers/artifacts/url.h"
-#include "drivers/task_paths.h"
+#include "drivers/files/task_paths.h"
 #include "io/clock.h"
 
 #include <curl/curl.h>

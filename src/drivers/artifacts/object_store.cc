@@ -1,6 +1,6 @@
 #include "drivers/artifacts/object_store.h"
 
-#include "drivers/task_paths.h"
+#include "drivers/files/task_paths.h"
 
 #include <filesystem>
 

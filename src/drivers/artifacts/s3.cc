@@ -1,7 +1,7 @@
 #include "drivers/artifacts/object_store.h"
 #include "drivers/artifacts/url.h"
 #include "io/files.h"
-#include "io/s3_answer.h"
+#include "io/s3/s3_answer.h"
 #include "wire/value_json.h"
 
 #include <unistd.h>

@@ -1,18 +1,18 @@
 #pragma once
 // The containerd driver, over containerd's gRPC API (1.6 and later): a task is a container with a
-// snapshot of its image, a task of containerd, and a small folder of ours. Its output goes through a
-// program that containerd starts beside it (programs/shim_main.cc, `log`) into the task's log files,
-// whether an agent runs or not. No thread waits for a task: containerd answers when it ends.
+// snapshot of its image, a task of containerd, and a small folder of ours. Its output goes through
+// a program that containerd starts beside it (programs/shim_main.cc, `log`) into the task's log
+// files, whether an agent runs or not. No thread waits for a task: containerd answers when it ends.
 // ContainerdTasks does the work; ContainerdDriver gives it a name, and there are two: jobs written
 // for the community's plugin say "containerd-driver".
 
 #include "client/driver.h"
-#include "drivers/cgroups.h"
 #include "drivers/containerd/plan.h"
-#include "drivers/core_pool.h"
-#include "drivers/cpu_meter.h"
-#include "drivers/engine/http.h"
+#include "drivers/engine/connection/http.h"
 #include "drivers/event_sink.h"
+#include "drivers/processes/cgroups.h"
+#include "drivers/processes/core_pool.h"
+#include "drivers/usage/cpu_meter.h"
 #include "drivers/workers.h"
 #include "io/loop.h"
 

@@ -1,8 +1,8 @@
 #include "drivers/containerd/exec.h"
 
-#include "drivers/exec_input.h"
-#include "drivers/oci_files.h"
-#include "drivers/oci_tasks.h"
+#include "drivers/oci/oci_files.h"
+#include "drivers/oci/oci_tasks.h"
+#include "drivers/processes/exec_input.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "wire/value_json.h"
@@ -124,7 +124,9 @@ private:
                 close.set_exec_id(exec_);
                 close.set_stdin(true);
                 api_->raw().start(
-                    containerd_method("Tasks/CloseIO"), close.SerializeAsString(), [](const auto&) {}
+                    containerd_method("Tasks/CloseIO"),
+                    close.SerializeAsString(),
+                    [](const auto&) {}
                 );
             }
             pollfd items[] = {
@@ -226,8 +228,8 @@ Result<std::unique_ptr<client::ExecProcess>> start_containerd_exec(
                    ? ::open(path.c_str(), flags | O_NONBLOCK | O_CLOEXEC)
                    : -1;
     };
-    // Open before containerd's end is, so that neither waits for the other. What is written stays in
-    // the FIFO when this end goes, and the program then reads to the end of it.
+    // Open before containerd's end is, so that neither waits for the other. What is written stays
+    // in the FIFO when this end goes, and the program then reads to the end of it.
     ends.in = fifo("in", O_RDWR);
     ends.out = fifo("out", O_RDONLY);
     ends.err = spec.tty ? -1 : fifo("err", O_RDONLY);
@@ -238,8 +240,7 @@ Result<std::unique_ptr<client::ExecProcess>> start_containerd_exec(
     request.set_stdout(mine + "/out");
     request.set_stderr(spec.tty ? "" : mine + "/err");
     request.set_terminal(spec.tty);
-    request.mutable_spec()->set_type_url(
-        "types.containerd.io/opencontainers/runtime-spec/1/Process"
+    request.mutable_spec()->set_type_url("types.containerd.io/opencontainers/runtime-spec/1/Process"
     );
     request.mutable_spec()->set_value(wire::write_json(Value(std::move(process))));
     Result<void> begun = api->tell("Tasks/Exec", request);
@@ -268,9 +269,8 @@ Result<std::unique_ptr<client::ExecProcess>> start_containerd_exec(
         }
         return std::unexpected(std::move(error));
     }
-    auto out = std::make_unique<ContainerdExec>(
-        api, container, exec, mine, ends, std::move(handlers)
-    );
+    auto out =
+        std::make_unique<ContainerdExec>(api, container, exec, mine, ends, std::move(handlers));
     if (spec.tty && spec.rows > 0) {
         out->resize(spec.rows, spec.columns);
     }

@@ -5,8 +5,8 @@
 
 #include "base/error.h"
 #include "base/time.h"
-#include "drivers/engine/create.h"
-#include "drivers/engine/http.h"
+#include "drivers/engine/connection/http.h"
+#include "drivers/engine/options/create.h"
 
 #include <functional>
 #include <string>

@@ -3,7 +3,7 @@
 // /etc/group where its snapshot lies, without mounting it and without leaving it.
 
 #include "base/error.h"
-#include "drivers/users.h"
+#include "drivers/processes/users.h"
 
 #include <string>
 #include <vector>
@@ -17,8 +17,6 @@ std::vector<std::string> snapshot_folders(
 
 /// "name", "uid", "name:group" or "uid:gid"; "" is root. Errors: NotFound (no such name in the
 /// image).
-Result<TaskUser> find_image_user(
-    const std::vector<std::string>& folders, const std::string& text
-);
+Result<TaskUser> find_image_user(const std::vector<std::string>& folders, const std::string& text);
 
 }  // namespace nl::drivers

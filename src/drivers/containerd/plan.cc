@@ -1,12 +1,12 @@
 #include "drivers/containerd/plan.h"
 
-#include "drivers/capabilities.h"
 #include "drivers/config.h"
 #include "drivers/describe_options.h"
-#include "drivers/engine/mounts.h"
-#include "drivers/engine/rights.h"
-#include "drivers/engine/task_config.h"
-#include "drivers/oci_files.h"
+#include "drivers/engine/options/mounts.h"
+#include "drivers/engine/options/rights.h"
+#include "drivers/engine/options/task_config.h"
+#include "drivers/oci/capabilities.h"
+#include "drivers/oci/oci_files.h"
 #include "io/files.h"
 #include "wire/value_json.h"
 

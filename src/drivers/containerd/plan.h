@@ -6,8 +6,8 @@
 #include "base/error.h"
 #include "base/value.h"
 #include "client/driver.h"
-#include "drivers/engine/create.h"
-#include "drivers/oci_spec.h"
+#include "drivers/engine/options/create.h"
+#include "drivers/oci/oci_spec.h"
 
 #include <optional>
 #include <string>

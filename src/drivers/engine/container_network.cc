@@ -1,9 +1,9 @@
 #include "drivers/engine/container_network.h"
 
-#include "drivers/engine/answer.h"
-#include "drivers/engine/create.h"
-#include "drivers/engine/http.h"
-#include "drivers/engine/task_config.h"
+#include "drivers/engine/connection/answer.h"
+#include "drivers/engine/connection/http.h"
+#include "drivers/engine/options/create.h"
+#include "drivers/engine/options/task_config.h"
 #include "drivers/engine/task_networks.h"
 
 #include <algorithm>

@@ -6,7 +6,7 @@
 #include "base/error.h"
 #include "base/value.h"
 #include "client/driver.h"
-#include "drivers/engine/policy.h"
+#include "drivers/engine/options/policy.h"
 
 #include <string>
 #include <string_view>

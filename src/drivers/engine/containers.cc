@@ -1,6 +1,6 @@
 #include "drivers/engine/containers.h"
 
-#include "drivers/engine/answer.h"
+#include "drivers/engine/connection/answer.h"
 #include "io/clock.h"
 #include "io/log.h"
 #include "wire/value_json.h"

@@ -2,8 +2,8 @@
 // Containers as an engine keeps them, told apart by the labels of this agent: made, found, removed
 // once however many ask for it, and swept up when no task owns them any more. Blocking; any thread.
 
-#include "drivers/engine/create.h"
-#include "drivers/engine/http.h"
+#include "drivers/engine/connection/http.h"
+#include "drivers/engine/options/create.h"
 
 #include <condition_variable>
 #include <functional>

@@ -5,15 +5,15 @@
 // back. The engine is asked on threads of this driver, never on the node's loop.
 
 #include "client/driver.h"
-#include "drivers/core_pool.h"
-#include "drivers/cpu_meter.h"
+#include "drivers/engine/connection/http.h"
 #include "drivers/engine/containers.h"
-#include "drivers/engine/create.h"
-#include "drivers/engine/http.h"
 #include "drivers/engine/images.h"
+#include "drivers/engine/options/create.h"
 #include "drivers/engine/sandboxes.h"
 #include "drivers/engine/task_networks.h"
 #include "drivers/event_sink.h"
+#include "drivers/processes/core_pool.h"
+#include "drivers/usage/cpu_meter.h"
 #include "drivers/workers.h"
 #include "io/loop.h"
 

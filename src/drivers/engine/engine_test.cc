@@ -1,10 +1,10 @@
 // What a task becomes at an engine, what it is refused, and logs read back exactly once.
 
-#include "drivers/engine/answer.h"
+#include "drivers/engine/connection/answer.h"
 #include "drivers/engine/container_network.h"
-#include "drivers/engine/create.h"
 #include "drivers/engine/images.h"
 #include "drivers/engine/logs.h"
+#include "drivers/engine/options/create.h"
 #include "drivers/fingerprint/cpu.h"
 #include "drivers/network/cni.h"
 #include "wire/value_json.h"

@@ -1,7 +1,7 @@
 #include "drivers/engine/exec.h"
 
-#include "drivers/engine/answer.h"
-#include "drivers/exec_input.h"
+#include "drivers/engine/connection/answer.h"
+#include "drivers/processes/exec_input.h"
 #include "wire/value_json.h"
 
 #include <fcntl.h>
@@ -116,7 +116,10 @@ private:
             columns = columns_;
         }
         static_cast<void>(engine_.call(
-            "POST", fmt::format("/exec/{}/resize?h={}&w={}", id_, rows, columns), {}, kExecCallTimeout
+            "POST",
+            fmt::format("/exec/{}/resize?h={}&w={}", id_, rows, columns),
+            {},
+            kExecCallTimeout
         ));
     }
 

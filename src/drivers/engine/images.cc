@@ -1,7 +1,7 @@
 #include "drivers/engine/images.h"
 
 #include "drivers/engine/advice.h"
-#include "drivers/engine/answer.h"
+#include "drivers/engine/connection/answer.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"

@@ -2,8 +2,8 @@
 
 #include "base/bytes.h"
 #include "base/value.h"
-#include "drivers/engine/answer.h"
-#include "drivers/run_program.h"
+#include "drivers/engine/connection/answer.h"
+#include "drivers/processes/run_program.h"
 #include "io/files.h"
 #include "wire/value_json.h"
 

@@ -4,7 +4,7 @@
 
 #include "base/bytes.h"
 #include "drivers/engine/advice.h"
-#include "drivers/engine/answer.h"
+#include "drivers/engine/connection/answer.h"
 #include "wire/value_json.h"
 
 #include <gmock/gmock.h>

@@ -1,8 +1,8 @@
 #include "drivers/engine/sandboxes.h"
 
 #include "base/bytes.h"
-#include "drivers/engine/answer.h"
-#include "drivers/shim.h"
+#include "drivers/engine/connection/answer.h"
+#include "drivers/oci/shim.h"
 
 #include <algorithm>
 #include <cstring>

@@ -1,8 +1,8 @@
 #include "drivers/engine/task_networks.h"
 
 #include "drivers/engine/advice.h"
-#include "drivers/engine/answer.h"
-#include "drivers/engine/create.h"
+#include "drivers/engine/connection/answer.h"
+#include "drivers/engine/options/create.h"
 #include "io/log.h"
 #include "wire/value_json.h"
 

@@ -6,8 +6,8 @@
 #include "base/error.h"
 #include "base/uuid.h"
 #include "client/driver.h"
-#include "drivers/engine/http.h"
-#include "drivers/engine/policy.h"
+#include "drivers/engine/connection/http.h"
+#include "drivers/engine/options/policy.h"
 
 #include <map>
 #include <mutex>

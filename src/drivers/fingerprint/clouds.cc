@@ -3,8 +3,8 @@
 // AWS_EC2_METADATA_SERVICE_ENDPOINT name another address, which is asked whatever the firmware
 // says.
 
-#include "drivers/engine/answer.h"
-#include "drivers/engine/http.h"
+#include "drivers/engine/connection/answer.h"
+#include "drivers/engine/connection/http.h"
 #include "drivers/fingerprint/slow.h"
 #include "io/files.h"
 #include "wire/value_json.h"

@@ -1,6 +1,6 @@
 #include "drivers/network/cni.h"
 
-#include "drivers/run_program.h"
+#include "drivers/processes/run_program.h"
 #include "io/files.h"
 #include "wire/value_json.h"
 

@@ -1,6 +1,6 @@
 #include "drivers/network/manager.h"
 
-#include "drivers/run_program.h"
+#include "drivers/processes/run_program.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"

@@ -1,8 +1,8 @@
 #include "drivers/outputs/output_files.h"
 
 #include "base/bytes.h"
+#include "drivers/files/task_paths.h"
 #include "drivers/outputs/outputs.h"
-#include "drivers/task_paths.h"
 #include "io/files.h"
 
 #include <fcntl.h>

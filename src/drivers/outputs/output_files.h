@@ -4,8 +4,8 @@
 
 #include "base/codec.h"
 #include "base/error.h"
-#include "io/s3_objects.h"
-#include "model/output.h"
+#include "io/s3/s3_objects.h"
+#include "model/runs/output.h"
 
 #include <cstdint>
 #include <string>

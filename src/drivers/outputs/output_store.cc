@@ -1,9 +1,9 @@
 #include "drivers/outputs/output_store.h"
 
+#include "drivers/files/task_paths.h"
 #include "drivers/outputs/node_outputs.h"
-#include "drivers/task_paths.h"
 #include "io/files.h"
-#include "model/output.h"
+#include "model/runs/output.h"
 
 #include <fcntl.h>
 #include <sys/stat.h>

@@ -1,11 +1,11 @@
 #pragma once
 // Where outputs are kept, as the node uses it: a folder that all nodes mount, an S3 store, or the
-// nodes themselves (node_outputs.h). Names are those of model/output.h. Calls block; any thread,
-// one call at a time.
+// nodes themselves (node_outputs.h). Names are those of model/runs/output.h. Calls block; any
+// thread, one call at a time.
 
 #include "base/bytes.h"
 #include "base/error.h"
-#include "io/s3_objects.h"
+#include "io/s3/s3_objects.h"
 #include "protocol/output_calls.h"
 
 #include <cstdint>

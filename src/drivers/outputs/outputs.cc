@@ -1,7 +1,7 @@
 #include "drivers/outputs/outputs.h"
 
+#include "drivers/files/task_paths.h"
 #include "drivers/outputs/output_files.h"
-#include "drivers/task_paths.h"
 #include "io/files.h"
 #include "wire/value_json.h"
 

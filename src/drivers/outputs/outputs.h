@@ -1,14 +1,14 @@
 #pragma once
-// What a node does with the outputs of steps (model/output.h): takes them to the cluster's store
-// when a step has ended, removes those of older runs, fetches them for later steps, and reads them
-// for whoever asks the API. What was taken already stands in a file beside the allocation's
+// What a node does with the outputs of steps (model/runs/output.h): takes them to the cluster's
+// store when a step has ended, removes those of older runs, fetches them for later steps, and reads
+// them for whoever asks the API. What was taken already stands in a file beside the allocation's
 // directories, so that neither a new try nor a restart of the agent begins anew.
 
 #include "drivers/artifacts/download.h"
 #include "drivers/outputs/output_store.h"
 #include "drivers/workers.h"
 #include "env/task_files.h"
-#include "model/output.h"
+#include "model/runs/output.h"
 
 #include <atomic>
 #include <condition_variable>

@@ -3,7 +3,7 @@
 // again. Judges every address that is connected to, follows redirects itself, and lets the
 // headers of a job go nowhere but to the server that the job named.
 
-#include "drivers/http_request.h"
+#include "drivers/builtin/http_request.h"
 
 #include <cstdint>
 #include <string>

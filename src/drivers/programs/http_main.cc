@@ -3,7 +3,7 @@
 // arguments; it reads the request there (http_request.h), becomes the task's user, and tells by its
 // exit code, its output, local/response and the result file what became of it.
 
-#include "drivers/http_request.h"
+#include "drivers/builtin/http_request.h"
 #include "drivers/programs/http_exchange.h"
 
 #include <curl/curl.h>

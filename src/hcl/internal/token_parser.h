@@ -2,9 +2,9 @@
 // The recursive descent behind parser.h: bodies in parser.cc, expressions in parse_expression.cc,
 // templates in parse_template.cc.
 
-#include "hcl/ast.h"
-#include "hcl/lexer.h"
-#include "hcl/parser.h"
+#include "hcl/syntax/ast.h"
+#include "hcl/syntax/lexer.h"
+#include "hcl/syntax/parser.h"
 
 #include <fmt/format.h>
 

@@ -1,8 +1,8 @@
 #include "io/grpc/grpc_server.h"
 
 #include "base/check.h"
+#include "io/internal/batch_queue_services.h"
 #include "io/internal/grpc_support.h"
-#include "io/internal/seed_services.h"
 #include "io/peer/inbound.h"
 #include "io/peer/shared_port.h"
 #include "io/turns.h"

@@ -1,17 +1,18 @@
 #pragma once
 // The RPC listener (4647, or the seed's --port): messages between servers, forwarded calls, node
 // sessions, and the seed's services. Servers send frames (io/peer/), everybody else speaks gRPC. No
-// protobuf here: everything is handed to plain handlers, which are called on gRPC's few threads or a
-// peer::Reactor's and must not block; answers may come later from any thread. On stop() every stream ends and no handler is called afterwards. Services:
-// proto/nomad_lite.proto, proto/scheduler.proto; docs/formats/transport.md.
+// protobuf here: everything is handed to plain handlers, which are called on gRPC's few threads or
+// a peer::Reactor's and must not block; answers may come later from any thread. On stop() every
+// stream ends and no handler is called afterwards. Services: proto/nomad_lite.proto,
+// proto/scheduler.proto; docs/formats/transport.md.
 
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/strong.h"
 #include "base/time.h"
 #include "env/transport.h"
+#include "io/grpc/batch_queue_types.h"
 #include "io/grpc/frame.h"
-#include "io/grpc/seed_types.h"
 #include "io/grpc/tls_options.h"
 
 #include <cstddef>

@@ -1,9 +1,9 @@
 #include "io/files.h"
+#include "io/grpc/batch_queue_client.h"
 #include "io/grpc/grpc_server.h"
 #include "io/grpc/grpc_transport.h"
 #include "io/grpc/node_client.h"
 #include "io/grpc/peer_client.h"
-#include "io/grpc/seed_client.h"
 #include "io/testing/certificates.h"
 #include "io/testing/temp_dir.h"
 

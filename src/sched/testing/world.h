@@ -3,9 +3,9 @@
 // of whole structs. Nothing here decides anything.
 
 #include "base/rng.h"
-#include "model/job.h"
+#include "model/allocation/plan.h"
+#include "model/job/job.h"
 #include "model/node.h"
-#include "model/plan.h"
 #include "sched/scheduler.h"
 #include "state/command.h"
 #include "state/commands/alloc.h"

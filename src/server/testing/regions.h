@@ -1,13 +1,13 @@
 #pragma once
 // Several regions in one virtual time: each a cluster (testing/cluster.h) whose leader speaks with
-// the others as in production (server/region_jobs.h), over links that can be cut. Used by tests and
-// the simulator.
+// the others as in production (server/regions/region_jobs.h), over links that can be cut. Used by
+// tests and the simulator.
 
-#include "server/region_jobs.h"
+#include "server/regions/region_jobs.h"
 #include "server/testing/cluster.h"
 #include "state/commands/settings.h"
 #include "state/features.h"
-#include "state/region_jobs.h"
+#include "state/queries/region_jobs.h"
 
 #include <fmt/format.h>
 

@@ -8,7 +8,7 @@
 #include "fakes/log_store.h"
 #include "fakes/network.h"
 #include "fakes/snapshot_store.h"
-#include "server/replica.h"
+#include "server/replica/replica.h"
 
 #include <fmt/format.h>
 

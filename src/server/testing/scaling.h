@@ -3,8 +3,8 @@
 // agent/autoscaling runs it: measurements take a while, and an order is checked and carried out as
 // the API's handler does it.
 
-#include "server/autoscaler.h"
-#include "server/node_evals.h"
+#include "server/autoscaling/autoscaler.h"
+#include "server/nodes/node_evals.h"
 #include "server/testing/cluster.h"
 #include "state/commands/job.h"
 

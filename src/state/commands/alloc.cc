@@ -1,8 +1,8 @@
 #include "state/commands/alloc.h"
 
-#include "model/steps.h"
-#include "state/applied_level.h"
-#include "state/applying.h"
+#include "model/runs/steps.h"
+#include "state/apply/applied_level.h"
+#include "state/apply/applying.h"
 
 #include <utility>
 

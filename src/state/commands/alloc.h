@@ -1,9 +1,9 @@
 #pragma once
 // Commands about allocations beside plans: what nodes report, what operators and duties wish.
 
-#include "model/alloc_status.h"
-#include "model/allocation.h"
-#include "model/evaluation.h"
+#include "model/allocation/alloc_status.h"
+#include "model/allocation/allocation.h"
+#include "model/allocation/evaluation.h"
 #include "state/command.h"
 
 #include <string>

@@ -2,7 +2,7 @@
 // Applies commands that register jobs and takes them apart on the way: a job goes from the log into
 // the state without a copy. Internal to state.
 
-#include "state/applying.h"
+#include "state/apply/applying.h"
 #include "state/commands/job.h"
 
 namespace nl::state::commands {

@@ -1,7 +1,7 @@
 #pragma once
 // The `apply` of state/commands/records.h, one for each table. Internal to state.
 
-#include "state/applying.h"
+#include "state/apply/applying.h"
 #include "state/commands/records.h"
 
 namespace nl::state::commands {

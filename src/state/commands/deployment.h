@@ -1,7 +1,7 @@
 #pragma once
 // Commands about deployments. Creation is part of a plan.
 
-#include "model/plan.h"
+#include "model/allocation/plan.h"
 #include "state/command.h"
 #include "state/commands/job.h"
 

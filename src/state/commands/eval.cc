@@ -1,6 +1,6 @@
 #include "state/commands/eval.h"
 
-#include "state/applying.h"
+#include "state/apply/applying.h"
 
 namespace nl::state::commands {
 

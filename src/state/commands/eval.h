@@ -1,7 +1,7 @@
 #pragma once
 // Commands about evaluations, and the removal of finished ones with their allocations.
 
-#include "model/evaluation.h"
+#include "model/allocation/evaluation.h"
 #include "state/command.h"
 
 #include <vector>

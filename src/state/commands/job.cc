@@ -1,6 +1,6 @@
 #include "state/commands/job.h"
 
-#include "state/applying.h"
+#include "state/apply/applying.h"
 #include "state/commands/apply_job.h"
 
 #include <algorithm>
@@ -495,8 +495,8 @@ Result<void> apply(Applying& a, const PeriodicLaunchUpsert& command) {
     const Slot slot = table.slot_of<ById>({row.namespace_, row.job_id, {}});
     const PeriodicLaunch* known = slot == kNoSlot ? nullptr : table.at(slot);
     const bool follows = row.followed != Index{};
-    const bool is_done = known != nullptr && (follows ? known->followed >= row.followed
-                                                      : known->launch >= row.launch);
+    const bool is_done = known != nullptr &&
+                         (follows ? known->followed >= row.followed : known->launch >= row.launch);
     if (is_done || find_job(a, row.namespace_, row.job_id) == nullptr) {
         return {};
     }

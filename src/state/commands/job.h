@@ -2,9 +2,9 @@
 // Commands about jobs. Each body is a field list; `apply` carries it out (called by Store only).
 // An evaluation inside comes from the proposer with its id and reason; its indexes are set here.
 
-#include "model/evaluation.h"
-#include "model/job.h"
-#include "model/job_records.h"
+#include "model/allocation/evaluation.h"
+#include "model/job/job.h"
+#include "model/job/job_records.h"
 #include "state/command.h"
 #include "state/rows.h"
 

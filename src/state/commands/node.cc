@@ -1,7 +1,7 @@
 #include "state/commands/node.h"
 
-#include "state/applied_level.h"
-#include "state/applying.h"
+#include "state/apply/applied_level.h"
+#include "state/apply/applying.h"
 #include "state/node_class.h"
 
 #include <utility>

@@ -1,7 +1,7 @@
 #pragma once
 // Commands about nodes: registration, status, drain and eligibility.
 
-#include "model/evaluation.h"
+#include "model/allocation/evaluation.h"
 #include "model/node.h"
 #include "state/command.h"
 

@@ -1,6 +1,6 @@
 #include "state/commands/plan_results.h"
 
-#include "state/applying.h"
+#include "state/apply/applying.h"
 
 #include <cmath>
 #include <map>
@@ -76,7 +76,8 @@ public:
         }
         if (plan_.deployment) {
             deployed_version_ = plan_.deployment->job_version;
-        } else if (const auto* known = a_.tables().deployments.find<DeploymentById>({plan_.deployment_id})) {
+        } else if (const auto* known =
+                       a_.tables().deployments.find<DeploymentById>({plan_.deployment_id})) {
             deployed_version_ = known->job_version;
         }
         for (const model::PlanGroup& group : plan_.groups) {

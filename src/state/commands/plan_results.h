@@ -4,7 +4,7 @@
 // repeated; metrics stand once for each group; ids follow from the plan's seed. Several plans may
 // share a command. Made by server/plan_applier with `accept`, carried out here.
 
-#include "model/plan.h"
+#include "model/allocation/plan.h"
 #include "state/command.h"
 #include "state/commands/run.h"
 
@@ -63,8 +63,8 @@ struct AcceptedPlan {
     std::vector<model::DeploymentStatusUpdate> deployment_updates{};
     /// The evaluation as it stands afterwards, and new ones.
     std::vector<model::Evaluation> evals{};
-    /// Steps of a workflow that begin with this plan. If their run has changed meanwhile, nothing of
-    /// the plan is carried out: the leader looks at the run again.
+    /// Steps of a workflow that begin with this plan. If their run has changed meanwhile, nothing
+    /// of the plan is carried out: the leader looks at the run again.
     Box<RunSteps> steps{};
 
     NL_FIELDS(

@@ -1,6 +1,6 @@
 #include "state/commands/quota.h"
 
-#include "state/applying.h"
+#include "state/apply/applying.h"
 
 #include <memory>
 

@@ -1,7 +1,7 @@
 #include "state/commands/rebalance.h"
 
-#include "state/applying.h"
-#include "state/rebalancing.h"
+#include "state/apply/applying.h"
+#include "state/queries/rebalancing.h"
 
 #include <memory>
 #include <utility>

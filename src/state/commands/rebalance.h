@@ -2,7 +2,7 @@
 // Commands about rebalancing: its configuration, the beginning and end of runs, and what the leader
 // does about them. Proposed from feature level 5 on (state/features.h).
 
-#include "model/evaluation.h"
+#include "model/allocation/evaluation.h"
 #include "model/rebalance.h"
 #include "state/command.h"
 

@@ -1,7 +1,7 @@
 #include "state/commands/records.h"
 
 #include "state/commands/apply_records.h"
-#include "state/quota_storage.h"
+#include "state/queries/quota_storage.h"
 
 #include <algorithm>
 
@@ -300,9 +300,7 @@ Result<void> apply(Applying& a, const AclAuthMethodDelete& command) {
 }
 
 Result<void> apply(Applying& a, const AclBindingRuleUpsert& command) {
-    return put_all<RuleById>(
-        a, TableId::AclBindingRules, a.tables().acl_binding_rules, command
-    );
+    return put_all<RuleById>(a, TableId::AclBindingRules, a.tables().acl_binding_rules, command);
 }
 
 Result<void> apply(Applying& a, const AclBindingRuleDelete& command) {
@@ -312,9 +310,7 @@ Result<void> apply(Applying& a, const AclBindingRuleDelete& command) {
 }
 
 Result<void> apply(Applying& a, const OneTimeTokenUpsert& command) {
-    return put_all<OneTimeBySecret>(
-        a, TableId::OneTimeTokens, a.tables().one_time_tokens, command
-    );
+    return put_all<OneTimeBySecret>(a, TableId::OneTimeTokens, a.tables().one_time_tokens, command);
 }
 
 Result<void> apply(Applying& a, const OneTimeTokenDelete& command) {

@@ -1,6 +1,6 @@
 #include "state/commands/region_job.h"
 
-#include "state/applying.h"
+#include "state/apply/applying.h"
 
 #include <algorithm>
 #include <memory>

@@ -1,10 +1,10 @@
 #pragma once
 // Commands about jobs that several regions have. Each region keeps its own row of such a job; the
-// rows are made alike by the regions' leaders (server/region_jobs.h). Proposed only where
+// rows are made alike by the regions' leaders (server/regions/region_jobs.h). Proposed only where
 // cluster_tends_itself() (state/features.h).
 
-#include "model/evaluation.h"
-#include "model/region_job.h"
+#include "model/allocation/evaluation.h"
+#include "model/job/region_job.h"
 #include "state/command.h"
 #include "state/commands/job.h"
 

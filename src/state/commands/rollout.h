@@ -1,6 +1,6 @@
 #pragma once
-// The turns of allocations whose files have changed (model/rollout.h). Proposed only where
-// cluster_tends_itself() (state/features.h): nodes report such files only then.
+// The turns of allocations whose files have changed (model/allocation/rollout.h). Proposed only
+// where cluster_tends_itself() (state/features.h): nodes report such files only then.
 
 #include "base/uuid.h"
 #include "state/command.h"

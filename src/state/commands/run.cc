@@ -1,6 +1,6 @@
 #include "state/commands/run.h"
 
-#include "state/applying.h"
+#include "state/apply/applying.h"
 
 #include <algorithm>
 #include <utility>

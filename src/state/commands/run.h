@@ -1,10 +1,10 @@
 #pragma once
 // Commands about runs of workflows. A run begins with the command that registers its job version
-// (Applying::begin_run); what becomes of its steps is decided by the leader (server/steps.h). All
-// are proposed only where workflows_have_runs() (state/features.h).
+// (Applying::begin_run); what becomes of its steps is decided by the leader (server/runs/steps.h).
+// All are proposed only where workflows_have_runs() (state/features.h).
 
-#include "model/evaluation.h"
-#include "model/run.h"
+#include "model/allocation/evaluation.h"
+#include "model/runs/run.h"
 #include "state/command.h"
 
 #include <optional>

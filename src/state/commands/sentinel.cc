@@ -1,6 +1,6 @@
 #include "state/commands/sentinel.h"
 
-#include "state/applying.h"
+#include "state/apply/applying.h"
 
 #include <memory>
 

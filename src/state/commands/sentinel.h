@@ -1,6 +1,6 @@
 #pragma once
 // Commands about admission policies;
-// proposed only where has_sentinel_policies() (state/sentinel.h).
+// proposed only where has_sentinel_policies() (state/queries/sentinel.h).
 
 #include "model/sentinel_policy.h"
 #include "state/command.h"

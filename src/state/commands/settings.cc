@@ -1,9 +1,9 @@
 #include "state/commands/settings.h"
 
-#include "state/applied_level.h"
-#include "state/applying.h"
+#include "state/apply/applied_level.h"
+#include "state/apply/applying.h"
 #include "state/features.h"
-#include "state/quota_storage.h"
+#include "state/queries/quota_storage.h"
 
 #include <algorithm>
 #include <utility>

@@ -1,0 +1,271 @@
+// What is refused of a configuration whose single values are all well-formed.
+#include "agent/audit/audit_settings.h"
+#include "agent/autoscaling/autoscaler_settings.h"
+#include "agent/config/config.h"
+#include "agent/config/server_settings.h"
+#include "agent/config/ui_block.h"
+#include "agent/config/vault_config.h"
+#include "agent/dns/dns_settings.h"
+#include "agent/log_forwarding/log_forwarding_settings.h"
+#include "agent/notifications/receiver_settings.h"
+#include "agent/publishing/publish_settings.h"
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <span>
+#include <string_view>
+
+namespace nl::agent {
+namespace {
+
+constexpr std::int64_t kPortMax = 65'535;
+constexpr std::size_t kPoolNameMax = 128;
+
+std::optional<std::int64_t> port_of(std::string_view text) {
+    text.remove_prefix(std::min(text.find_first_not_of(' '), text.size()));
+    text = text.substr(0, text.find_last_not_of(' ') + 1);
+    std::int64_t port = 0;
+    const auto [end, failed] = std::from_chars(text.data(), text.data() + text.size(), port);
+    const bool whole = failed == std::errc{} && end == text.data() + text.size();
+    return whole && port > 0 && port <= kPortMax ? std::optional(port) : std::nullopt;
+}
+
+/// "22,80,8500-8600".
+Result<void> check_ports(std::string_view key, std::string_view text) {
+    while (!text.empty()) {
+        const std::string_view part = text.substr(0, text.find(','));
+        text.remove_prefix(std::min(part.size() + 1, text.size()));
+        const std::size_t dash = part.find('-');
+        const auto first = port_of(part.substr(0, dash));
+        const auto last = dash == std::string_view::npos ? first : port_of(part.substr(dash + 1));
+        if (!first || !last || *last < *first) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "{}: \"{}\" is neither a port nor a range such as 8000-8100",
+                key,
+                part
+            );
+        }
+    }
+    return {};
+}
+
+Result<void> check_dynamic_ports(const ClientConfig& client) {
+    const std::int64_t least = client.min_dynamic_port.value_or(20'000);
+    const std::int64_t most = client.max_dynamic_port.value_or(32'000);
+    if (least < 0 || most > kPortMax || least > most) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "client.min_dynamic_port = {} and max_dynamic_port = {} are no range of ports",
+            least,
+            most
+        );
+    }
+    return {};
+}
+
+/// ${meta.a.b} names it.
+bool is_meta_key(std::string_view key) {
+    return !key.empty() && !key.starts_with('.') && !key.ends_with('.') &&
+           key.find("..") == std::string_view::npos;
+}
+
+bool is_pool_name(std::string_view name) {
+    return name.size() <= kPoolNameMax && std::ranges::all_of(name, [](char c) {
+               return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+                      c == '-' || c == '_';
+           });
+}
+
+Result<void> check_client(const ClientConfig& client, bool enabled) {
+    NL_TRY_VOID(check_dynamic_ports(client));
+    if (client.reserved) {
+        NL_TRY_VOID(check_ports(
+            "client.reserved.reserved_ports", client.reserved->reserved_ports.value_or("")
+        ));
+    }
+    for (const auto& [name, network] : client.host_network) {
+        NL_TRY_VOID(check_ports(
+            fmt::format("client.host_network.{}.reserved_ports", name),
+            network.reserved_ports.value_or("")
+        ));
+    }
+    for (const auto& [name, volume] : client.host_volume) {
+        if (volume.path.value_or("").empty()) {
+            return fail(ErrorCode::InvalidArgument, "client.host_volume.{} has no path", name);
+        }
+    }
+    const std::string pool = client.node_pool.value_or("");
+    if (pool == "all" || !is_pool_name(pool)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "client.node_pool = \"{}\": {}",
+            pool,
+            pool == "all" ? "every node is in that pool already; name another"
+                          : "a name has up to 128 letters, digits, - and _"
+        );
+    }
+    const std::string family = client.preferred_address_family.value_or("");
+    if (!family.empty() && family != "ipv4" && family != "ipv6") {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "client.preferred_address_family = \"{}\": use ipv4 or ipv6",
+            family
+        );
+    }
+    const auto wrong = std::ranges::find_if(client.meta, [](const auto& item) {
+        return !is_meta_key(item.first);
+    });
+    if (enabled && wrong != client.meta.end()) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "client.meta: \"{}\" is no name: dots stand between words",
+            wrong->first
+        );
+    }
+    return {};
+}
+
+/// Times in blocks that are read key by key: what is none must not pass for the default.
+Result<void> check_times(
+    std::string_view name, const ValueMap& block, std::span<const std::string_view> keys
+) {
+    for (const std::string_view key : keys) {
+        const auto found = block.find(key);
+        const std::string* text = found == block.end() ? nullptr : found->second.as_string();
+        if (text != nullptr && !parse_duration(*text)) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "{}.{} = \"{}\" is no time such as \"30s\" or \"1h\"",
+                name,
+                key,
+                *text
+            );
+        }
+    }
+    return {};
+}
+
+Result<void> check_blocks(const Config& config) {
+    constexpr std::array<std::string_view, 3> kTelemetry{
+        "collection_interval", "in_memory_collection_interval", "in_memory_retention_period"
+    };
+    constexpr std::array<std::string_view, 2> kAutopilot{
+        "server_stabilization_time", "last_contact_threshold"
+    };
+    constexpr std::array<std::string_view, 5> kRpc{
+        "keep_alive_interval",
+        "connection_write_timeout",
+        "stream_open_timeout",
+        "stream_close_timeout",
+        "dial_timeout"
+    };
+    constexpr std::array<std::string_view, 1> kTracker{"node_window"};
+    constexpr std::array<std::string_view, 2> kIntroduction{
+        "default_identity_ttl", "max_identity_ttl"
+    };
+    constexpr std::array<std::string_view, 5> kArtifact{
+        "http_read_timeout", "gcs_timeout", "git_timeout", "hg_timeout", "s3_timeout"
+    };
+    NL_TRY_VOID(check_times("telemetry", config.telemetry, kTelemetry));
+    NL_TRY_VOID(check_times("autopilot", config.autopilot, kAutopilot));
+    NL_TRY_VOID(check_times("rpc", config.rpc, kRpc));
+    if (config.server) {
+        const ServerConfig& server = *config.server;
+        NL_TRY_VOID(
+            check_times("server.plan_rejection_tracker", server.plan_rejection_tracker, kTracker)
+        );
+        NL_TRY_VOID(
+            check_times("server.client_introduction", server.client_introduction, kIntroduction)
+        );
+    }
+    if (config.client) {
+        if (const auto& options = config.client->options; options.contains("outputs.patience")) {
+            const std::string& text = options.at("outputs.patience");
+            const auto patience = parse_duration(text);
+            if (!patience || *patience < Duration{}) {
+                return fail(
+                    ErrorCode::InvalidArgument,
+                    "client.options: outputs.patience = \"{}\" is no time such as \"30m\" or "
+                    "\"2h\"",
+                    text
+                );
+            }
+        }
+        NL_TRY_VOID(log_settings(config.client->logs));
+        NL_TRY_VOID(dns_settings(config.client->dns));
+        NL_TRY_VOID(publish_settings(config.client->publish));
+        NL_TRY_VOID(check_times("client.artifact", config.client->artifact, kArtifact));
+    }
+    return {};
+}
+
+}  // namespace
+
+Result<void> check_config(const Config& config) {
+    for (const OptText& level :
+         {config.hardening, config.client ? config.client->hardening : OptText{}}) {
+        if (level && *level != "strict" && *level != "standard") {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "hardening = \"{}\" is unknown: use \"standard\" (Nomad's rules) or \"strict\"",
+                *level
+            );
+        }
+    }
+    const bool server = config.server && config.server->enabled.value_or(false);
+    const bool client = config.client && config.client->enabled.value_or(false);
+    if (!server && !client) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "must specify either server, client or dev mode for the agent"
+        );
+    }
+    if (server && config.server->bootstrap_expect.value_or(0) < 0) {
+        return fail(ErrorCode::InvalidArgument, "server.bootstrap_expect must be at least 0");
+    }
+    if (server) {
+        NL_TRY_VOID(check_server(*config.server));
+    }
+    NL_TRY_VOID(check_vaults(config));
+    NL_TRY_VOID(audit_settings(config));
+    NL_TRY_VOID(receiver_settings(config.notify));
+    NL_TRY_VOID(autoscaler_settings(config.autoscaler));
+    if (config.datacenter.value_or("").find('*') != std::string::npos) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "datacenter = \"{}\": jobs use * to mean several, so no name holds it",
+            *config.datacenter
+        );
+    }
+    NL_TRY_VOID(check_blocks(config));
+    if (config.data_dir && !config.data_dir->empty() && !config.data_dir->starts_with('/')) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "data_dir must be an absolute path, not \"{}\"",
+            *config.data_dir
+        );
+    }
+    if (config.client) {
+        NL_TRY_VOID(check_client(*config.client, client));
+    }
+    if (config.ports) {
+        for (const OptInt& port : {config.ports->http, config.ports->rpc, config.ports->serf}) {
+            if (port && (*port < 0 || *port > 65535)) {
+                return fail(ErrorCode::InvalidArgument, "port {} is outside 0 to 65535", *port);
+            }
+        }
+    }
+    NL_TRY_VOID(ui_settings(config.ui));
+    if (config.tls && (config.tls->http.value_or(false) || config.tls->rpc.value_or(false)) &&
+        (!config.tls->cert_file || !config.tls->key_file)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "tls is switched on but tls.cert_file or tls.key_file is not set"
+        );
+    }
+    return {};
+}
+
+}  // namespace nl::agent

@@ -1,0 +1,36 @@
+#include "agent/consensus/leadership.h"
+
+#include <gtest/gtest.h>
+
+namespace nl::agent {
+namespace {
+
+constexpr ServerId kSelf{7};
+constexpr raft::RoleChange kElected{
+    .role = raft::Role::Leader, .term = Term{1}, .leader = kSelf, .opening = Index{1}
+};
+
+// A server alone is elected, and begins its term, within milliseconds of its start. Whoever hears
+// that it leads reads its state at once: the collector of metrics, for one.
+TEST(Leadership, BeginsWhenThereIsAStateToAnswerFrom) {
+    Leadership known{.role = kElected, .has_begun = true};
+    EXPECT_FALSE(known.is_own());
+    EXPECT_EQ(known.leader(), raft::kNobody);
+
+    known.can_answer = true;
+    EXPECT_TRUE(known.is_own());
+    EXPECT_EQ(known.leader(), kSelf);
+}
+
+TEST(Leadership, IsToldOnceItsTermHasBegun) {
+    Leadership known{.role = kElected, .can_answer = true};
+    EXPECT_FALSE(known.is_own());
+    EXPECT_EQ(known.leader(), raft::kNobody);
+
+    // Others know nothing of its beginning.
+    known.role.role = raft::Role::Follower;
+    EXPECT_EQ(known.leader(), kSelf);
+}
+
+}  // namespace
+}  // namespace nl::agent

@@ -1,0 +1,237 @@
+#include "agent/consensus/proposals.h"
+
+#include "io/clock.h"
+#include "io/entropy.h"
+#include "telemetry/registry.h"
+#include "telemetry/traces/command_trace.h"
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+namespace nl::agent {
+namespace {
+
+/// A command that is nowhere committed within this is answered with the last error.
+constexpr Duration kProposeWithin = seconds(5);
+constexpr Duration kProposeAgain = milliseconds(25);
+constexpr Duration kForwardTimeout = seconds(6);
+/// Requests that were answered are forgotten when so many are remembered, or twice the open ones.
+constexpr std::size_t kRequestsSweptMin = 256;
+
+/// What one server asks another to propose (docs/formats/transport.md, "propose").
+struct ForwardedCommand {
+    Bytes command;
+    Uuid request;
+    Index born;
+    NL_FIELDS(ForwardedCommand, (1, command), (2, request), (3, born))
+};
+struct ForwardedOutcome {
+    Index index;
+    /// The state's refusal: its code plus one, 0 for none.
+    std::uint64_t code{0};
+    std::string message;
+    Index conflict_index;
+    NL_FIELDS(ForwardedOutcome, (1, index), (2, code), (3, message), (4, conflict_index))
+};
+
+bool is_worth_another_try(ErrorCode code) {
+    return code == ErrorCode::NotLeader || code == ErrorCode::Unavailable ||
+           code == ErrorCode::Timeout || code == ErrorCode::Cancelled;
+}
+
+}  // namespace
+
+struct Proposals::Request {
+    Bytes command;
+    Uuid id;
+    Index born;
+    Instant deadline;
+    bool patient{true};
+    std::mutex mutex;
+    std::function<void(Result<Outcome>)> done;
+
+    /// The first answer counts.
+    void finish(Result<Outcome> outcome) {
+        std::function<void(Result<Outcome>)> callback;
+        {
+            const std::lock_guard lock(mutex);
+            callback = std::exchange(done, nullptr);
+        }
+        if (callback) {
+            callback(std::move(outcome));
+        }
+    }
+    bool is_open() {
+        const std::lock_guard lock(mutex);
+        return static_cast<bool>(done);
+    }
+};
+
+void Proposals::propose(Bytes command, bool patient, Done done) {
+    telemetry::trace_command(command, done);
+    auto request = std::make_shared<Request>();
+    request->command = std::move(command);
+    request->id = io::random_uuid();
+    request->born = parts_.applier.applied();
+    request->deadline = io::now() + kProposeWithin;
+    request->patient = patient;
+    request->done = std::move(done);
+    {
+        const std::lock_guard lock(mutex_);
+        if (requests_.size() >= swept_at_) {
+            std::erase_if(requests_, [](const auto& one) { return one.expired(); });
+            swept_at_ = std::max(kRequestsSweptMin, requests_.size() * 2);
+        }
+        requests_.push_back(request);
+    }
+    start(request);
+}
+
+void Proposals::start(const std::shared_ptr<Request>& request) {
+    if (stopping_) {
+        request->finish(fail(ErrorCode::Unavailable, "the server is shutting down"));
+        return;
+    }
+    const auto ended = [this, request](Result<Outcome> outcome) {
+        if (outcome || !is_worth_another_try(outcome.error().code) ||
+            io::now() + kProposeAgain >= request->deadline) {
+            request->finish(std::move(outcome));
+            return;
+        }
+        parts_.retries.run_at(io::now() + kProposeAgain, [this, request] {
+            if (request->is_open()) {
+                start(request);
+            }
+        });
+    };
+    const LeaderAddress leader = parts_.leader();
+    if (leader.self) {
+        parts_.replica.propose({
+            .ticket =
+                parts_.applier.expect([this, ended, begun = io::now()](Result<Outcome> outcome) {
+                    if (outcome) {
+                        ++commits_;
+                        static telemetry::Timer& took =
+                            telemetry::registry().timer("nomad.raft.commitTime");
+                        took.add(io::now() - begun);
+                    }
+                    ended(std::move(outcome));
+                }),
+            .command = request->command,
+            .request = request->id,
+            .born = request->born,
+            .patient = request->patient,
+        });
+    } else if (!leader.address.empty()) {
+        forward(leader.address, request, ended);
+    } else {
+        ended(fail(ErrorCode::NotLeader, "No cluster leader"));
+    }
+}
+
+void Proposals::forward(
+    const std::string& address, const std::shared_ptr<Request>& request, Done ended
+) {
+    const ForwardedCommand command{
+        .command = request->command, .request = request->id, .born = request->born
+    };
+    auto answer = std::make_shared<std::optional<ForwardedOutcome>>();
+    parts_.peers.call(
+        {.address = address,
+         .method = kMethod,
+         .request = encode(command),
+         .timeout = kForwardTimeout},
+        {.on_frame =
+             [answer](io::Frame frame) {
+                 if (auto decoded = decode<ForwardedOutcome>(frame.data)) {
+                     *answer = std::move(*decoded);
+                 }
+             },
+         .on_done =
+             [this, answer, ended = std::move(ended)](Result<void> result) {
+                 if (!result || !*answer) {
+                     ended(std::unexpected(
+                         result ? Error{ErrorCode::Unavailable, "the leader gave no answer"}
+                                : result.error()
+                     ));
+                     return;
+                 }
+                 Outcome outcome{
+                     .index = (**answer).index,
+                     .result = {},
+                     .conflict_index = (**answer).conflict_index,
+                     .snapshot = {}
+                 };
+                 if ((**answer).code != 0) {
+                     outcome.result = std::unexpected(
+                         Error{static_cast<ErrorCode>((**answer).code - 1), (**answer).message}
+                     );
+                 }
+                 // The answer is made from our own state, which must have seen the command.
+                 const Index index = outcome.index;
+                 parts_.applier.when_state_reaches(
+                     index,
+                     [this, ended, o = std::move(outcome)]() mutable {
+                         o.snapshot = parts_.applier.snapshot();
+                         ended(std::move(o));
+                     }
+                 );
+             }}
+    );
+}
+
+void Proposals::answer(
+    const io::InboundCall& call, const std::shared_ptr<io::Responder>& responder
+) {
+    auto command = decode<ForwardedCommand>(call.request);
+    if (!command || command->request.is_nil()) {
+        responder->finish(fail(ErrorCode::InvalidArgument, "a forwarded command cannot be read"));
+        return;
+    }
+    if (!parts_.leader().self) {
+        responder->finish(fail(ErrorCode::NotLeader, "No cluster leader"));
+        return;
+    }
+    const Ticket ticket = parts_.applier.expect([responder](Result<Outcome> outcome) {
+        if (!outcome) {
+            responder->finish(std::unexpected(outcome.error()));
+            return;
+        }
+        ForwardedOutcome answer{
+            .index = outcome->index,
+            .code = 0,
+            .message = {},
+            .conflict_index = outcome->conflict_index
+        };
+        if (!outcome->result) {
+            answer.code = static_cast<std::uint64_t>(outcome->result.error().code) + 1;
+            answer.message = outcome->result.error().message;
+        }
+        responder->answer({.kind = "answer", .id = 0, .data = encode(answer)});
+    });
+    parts_.replica.propose({
+        .ticket = ticket,
+        .command = std::move(command->command),
+        .request = command->request,
+        .born = command->born,
+        .patient = true,
+    });
+}
+
+void Proposals::ask_new_leader() {
+    std::vector<std::shared_ptr<Request>> open;
+    {
+        const std::lock_guard lock(mutex_);
+        for (const auto& one : requests_) {
+            if (auto request = one.lock(); request && request->is_open()) {
+                open.push_back(std::move(request));
+            }
+        }
+    }
+    for (const auto& request : open) {
+        start(request);
+    }
+}
+
+}  // namespace nl::agent

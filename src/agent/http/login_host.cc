@@ -1,0 +1,373 @@
+#include "agent/http/login_host.h"
+
+#include "io/clock.h"
+#include "io/files.h"
+#include "io/log.h"
+
+#include <curl/curl.h>
+
+#include <algorithm>
+#include <array>
+#include <deque>
+#include <map>
+#include <mutex>
+#include <optional>
+#include <string>
+#include <thread>
+#include <utility>
+#include <vector>
+
+namespace nl::agent {
+namespace {
+
+constexpr int kPollMs = 60'000;
+constexpr long kOk = 200;
+
+struct CurlFree {
+    void operator()(CURL* handle) const { curl_easy_cleanup(handle); }
+    void operator()(curl_slist* list) const { curl_slist_free_all(list); }
+};
+struct CurlMultiFree {
+    void operator()(CURLM* handle) const { curl_multi_cleanup(handle); }
+};
+
+api::ServerAnswered failed(ErrorCode code, std::string why) {
+    api::ServerAnswered out;
+    out.result = std::unexpected(Error{code, std::move(why)});
+    return out;
+}
+
+/// What a kept answer is found by. Only plain reads are kept.
+std::string cache_key(const api::AskProvider& question) {
+    const bool is_plain = question.method == "GET" && question.headers.empty();
+    return is_plain ? question.url + '\n' + question.ca_pem : "";
+}
+
+bool is_own_machine(std::string_view url) {
+    const std::size_t scheme = url.find("://");
+    const std::string_view rest = scheme == url.npos ? url : url.substr(scheme + 3);
+    return std::ranges::any_of(
+        std::array<std::string_view, 3>{"localhost", "127.", "[::1]"},
+        [&](std::string_view host) { return rest.starts_with(host); }
+    );
+}
+
+/// One request on its way.
+struct Flight {
+    api::AskProvider question;
+    std::string key;
+    /// Whoever asked the same while it was under way is answered with it.
+    std::vector<LoginHost::Done> waiting;
+    Bytes body;
+    bool is_too_large = false;
+    std::unique_ptr<curl_slist, CurlFree> headers;
+    std::unique_ptr<CURL, CurlFree> handle;
+};
+
+std::size_t take_bytes(char* data, std::size_t size, std::size_t count, void* to) {
+    Flight& flight = *static_cast<Flight*>(to);
+    const std::size_t bytes = size * count;
+    if (flight.body.size() + bytes > LoginHost::kAnswerBytesMax) {
+        flight.is_too_large = true;
+        return 0;
+    }
+    flight.body.append(data, bytes);
+    return bytes;
+}
+
+/// False: the authorities are no PEM.
+bool prepare(Flight& flight) {
+    flight.handle.reset(curl_easy_init());
+    CURL* c = flight.handle.get();
+    const api::AskProvider& question = flight.question;
+    curl_easy_setopt(c, CURLOPT_PRIVATE, &flight);
+    curl_easy_setopt(c, CURLOPT_URL, question.url.c_str());
+    curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(c, CURLOPT_FOLLOWLOCATION, 0L);
+    curl_easy_setopt(
+        c, CURLOPT_CONNECTTIMEOUT_MS, static_cast<long>(LoginHost::kConnectTimeout.ms())
+    );
+    curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, static_cast<long>(LoginHost::kTimeout.ms()));
+    curl_easy_setopt(c, CURLOPT_USERAGENT, "nomad-lite");
+    curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, take_bytes);
+    curl_easy_setopt(c, CURLOPT_WRITEDATA, &flight);
+    if (is_own_machine(question.url)) {
+        // A proxy that the environment names could not reach it.
+        curl_easy_setopt(c, CURLOPT_PROXY, "");
+    }
+    if (question.method == "POST") {
+        curl_easy_setopt(c, CURLOPT_POSTFIELDSIZE, static_cast<long>(question.body.size()));
+        curl_easy_setopt(c, CURLOPT_POSTFIELDS, question.body.data());
+    }
+    for (const api::NameValue& field : question.headers) {
+        flight.headers.reset(curl_slist_append(
+            flight.headers.release(), fmt::format("{}: {}", field.name, field.value).c_str()
+        ));
+    }
+    curl_easy_setopt(c, CURLOPT_HTTPHEADER, flight.headers.get());
+    if (!question.ca_pem.empty()) {
+        // Only these are trusted then, not the system's too.
+        curl_blob pem{// Copied by the call.
+                      .data = const_cast<char*>(question.ca_pem.data()),
+                      .len = question.ca_pem.size(),
+                      .flags = CURL_BLOB_COPY
+        };
+        curl_easy_setopt(c, CURLOPT_CAPATH, nullptr);
+        return question.ca_pem.find("-----BEGIN CERTIFICATE-----") != std::string::npos &&
+               curl_easy_setopt(c, CURLOPT_CAINFO_BLOB, &pem) == CURLE_OK;
+    }
+    return true;
+}
+
+api::ServerAnswered answer_of(Flight& flight, CURLcode code) {
+    if (flight.is_too_large) {
+        return failed(
+            ErrorCode::TooLarge,
+            fmt::format("the answer is larger than {} bytes", LoginHost::kAnswerBytesMax)
+        );
+    }
+    if (code != CURLE_OK) {
+        return failed(
+            code == CURLE_OPERATION_TIMEDOUT ? ErrorCode::Timeout : ErrorCode::Unavailable,
+            curl_easy_strerror(code)
+        );
+    }
+    long status = 0;
+    curl_easy_getinfo(flight.handle.get(), CURLINFO_RESPONSE_CODE, &status);
+    char* location = nullptr;
+    curl_easy_getinfo(flight.handle.get(), CURLINFO_REDIRECT_URL, &location);
+    if (location != nullptr) {
+        return failed(
+            ErrorCode::FailedPrecondition,
+            fmt::format("it redirects to {}, which is not followed; configure that one", location)
+        );
+    }
+    api::ServerAnswered out;
+    out.status = status;
+    out.bytes = std::move(flight.body);
+    return out;
+}
+
+struct KeptAnswer {
+    api::ServerAnswered answer;
+    Instant since;
+};
+
+}  // namespace
+
+class LoginHost::Loop {
+public:
+    Loop() {
+        static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
+        static_cast<void>(ready);
+        multi_.reset(curl_multi_init());
+    }
+    Loop(const Loop&) = delete;
+    Loop& operator=(const Loop&) = delete;
+    ~Loop() { stop(); }
+
+    void stop() {
+        std::thread thread;
+        {
+            const std::lock_guard lock(mutex_);
+            stopping_ = true;
+            thread.swap(thread_);
+        }
+        curl_multi_wakeup(multi_.get());
+        if (thread.joinable()) {
+            thread.join();
+        }
+    }
+
+    void post(api::WaitServer call, Done done) {
+        std::unique_lock lock(mutex_);
+        if (stopping_ || calls_.size() >= kRequestsMax) {
+            api::ServerAnswered refusal = stopping_ ? is_stopping() : too_many();
+            lock.unlock();
+            done(std::move(refusal));
+            return;
+        }
+        calls_.emplace_back(std::move(call), std::move(done));
+        if (!thread_.joinable()) {
+            thread_ = std::thread([this] { run(); });
+        }
+        curl_multi_wakeup(multi_.get());
+    }
+
+private:
+    using Call = std::pair<api::WaitServer, Done>;
+
+    static api::ServerAnswered too_many() {
+        return failed(
+            ErrorCode::ResourceExhausted,
+            fmt::format("{} logins wait for their providers already; try again soon", kRequestsMax)
+        );
+    }
+
+    static api::ServerAnswered is_stopping() {
+        return failed(ErrorCode::Unavailable, "the server is stopping");
+    }
+
+    void run() {
+        while (true) {
+            std::deque<Call> calls;
+            {
+                const std::lock_guard lock(mutex_);
+                if (stopping_) {
+                    break;
+                }
+                calls.swap(calls_);
+            }
+            for (auto& [call, done] : calls) {
+                handle(call, std::move(done));
+            }
+            int running = 0;
+            curl_multi_perform(multi_.get(), &running);
+            if (land() == 0) {
+                curl_multi_poll(multi_.get(), nullptr, 0, kPollMs, nullptr);
+            }
+        }
+        for (auto& [handle, flight] : flights_) {
+            curl_multi_remove_handle(multi_.get(), handle);
+            for (const Done& done : flight->waiting) {
+                done(is_stopping());
+            }
+        }
+        flights_.clear();
+        std::deque<Call> calls;
+        {
+            const std::lock_guard lock(mutex_);
+            calls.swap(calls_);
+        }
+        for (const auto& [call, done] : calls) {
+            done(is_stopping());
+        }
+    }
+
+    void handle(api::WaitServer& call, Done done) {
+        if (auto* ask = std::get_if<api::AskProvider>(&call.call)) {
+            begin(std::move(*ask), std::move(done));
+        } else if (auto* remember = std::get_if<api::RememberLogin>(&call.call)) {
+            api::ServerAnswered answer;
+            answer.login = memory_.remember(std::move(remember->login));
+            done(std::move(answer));
+        } else if (const auto* take = std::get_if<api::TakeLogin>(&call.call)) {
+            api::ServerAnswered answer;
+            if (auto login = memory_.take(take->client_nonce, io::now())) {
+                answer.login = std::move(*login);
+            } else {
+                answer = failed(ErrorCode::NotFound, "no login has this nonce");
+            }
+            done(std::move(answer));
+        } else if (const auto* file = std::get_if<api::ReadLoginFile>(&call.call)) {
+            api::ServerAnswered answer;
+            if (auto text = io::read_file(file->path, kFileBytesMax)) {
+                answer.bytes = std::move(*text);
+            } else {
+                answer.result = std::unexpected(text.error());
+            }
+            done(std::move(answer));
+        } else if (const auto* lines = std::get_if<api::LogLogin>(&call.call)) {
+            for (const std::string& line : lines->lines) {
+                io::log_debug("login", "{}", line);
+            }
+            done({});
+        }
+    }
+
+    void begin(api::AskProvider question, Done done) {
+        const std::string key = cache_key(question);
+        if (const auto kept = kept_.find(key);
+            kept != kept_.end() && kept->second.since + question.age_max > io::now()) {
+            done(kept->second.answer);
+            return;
+        }
+        if (!key.empty()) {
+            for (auto& [handle, flight] : flights_) {
+                if (flight->key == key) {
+                    flight->waiting.push_back(std::move(done));
+                    return;
+                }
+            }
+        }
+        if (flights_.size() >= kRequestsMax) {
+            done(too_many());
+            return;
+        }
+        auto flight = std::make_unique<Flight>();
+        flight->question = std::move(question);
+        flight->key = key;
+        if (!prepare(*flight)) {
+            done(failed(
+                ErrorCode::FailedPrecondition,
+                "the authorities to trust (DiscoveryCaPem, JWKSCACert) are no certificates in PEM"
+            ));
+            return;
+        }
+        flight->waiting.push_back(std::move(done));
+        CURL* handle = flight->handle.get();
+        curl_multi_add_handle(multi_.get(), handle);
+        flights_.emplace(handle, std::move(flight));
+    }
+
+    /// Answers what has ended; how many there were.
+    std::size_t land() {
+        std::size_t ended = 0;
+        int left = 0;
+        while (const CURLMsg* message = curl_multi_info_read(multi_.get(), &left)) {
+            if (message->msg != CURLMSG_DONE) {
+                continue;
+            }
+            const CURLcode code = message->data.result;
+            const auto found = flights_.find(message->easy_handle);
+            const std::unique_ptr<Flight> flight = std::move(found->second);
+            flights_.erase(found);
+            curl_multi_remove_handle(multi_.get(), flight->handle.get());
+            const api::ServerAnswered answer = answer_of(*flight, code);
+            if (!flight->key.empty() && answer.result && answer.status == kOk) {
+                if (kept_.size() >= kKeptMax) {
+                    kept_.clear();
+                }
+                kept_.insert_or_assign(flight->key, KeptAnswer{answer, io::now()});
+            }
+            for (const Done& done : flight->waiting) {
+                done(answer);
+            }
+            ++ended;
+        }
+        return ended;
+    }
+
+    std::unique_ptr<CURLM, CurlMultiFree> multi_;
+    std::mutex mutex_;
+    std::deque<Call> calls_;
+    bool stopping_{false};
+    std::thread thread_;
+
+    // The thread's own.
+    std::map<CURL*, std::unique_ptr<Flight>> flights_;
+    std::map<std::string, KeptAnswer> kept_;
+    api::LoginMemory memory_;
+};
+
+LoginHost::LoginHost() : loop_(std::make_unique<Loop>()) {}
+LoginHost::~LoginHost() = default;
+
+void LoginHost::stop() {
+    loop_->stop();
+}
+
+bool LoginHost::take(api::WaitServer& call, Done& done) {
+    const bool is_mine = std::holds_alternative<api::AskProvider>(call.call) ||
+                         std::holds_alternative<api::ReadLoginFile>(call.call) ||
+                         std::holds_alternative<api::RememberLogin>(call.call) ||
+                         std::holds_alternative<api::TakeLogin>(call.call) ||
+                         std::holds_alternative<api::LogLogin>(call.call);
+    if (is_mine) {
+        loop_->post(std::move(call), std::move(done));
+    }
+    return is_mine;
+}
+
+}  // namespace nl::agent

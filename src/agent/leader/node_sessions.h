@@ -1,0 +1,55 @@
+#pragma once
+// The connections of nodes to this server, and the API's calls on nodes that run over them. Frames
+// are decoded on the connection's thread; everything else happens on the leader's loop, whose
+// duties say what is sent.
+
+#include "agent/http/api_backend.h"
+#include "io/grpc/grpc_server.h"
+#include "io/loop.h"
+#include "server/leader.h"
+#include "telemetry/node_call_times.h"
+
+#include <atomic>
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <string>
+
+namespace nl::agent {
+
+class NodeSessions {
+public:
+    /// `handle` gives an event to the duties, on the leader's loop.
+    NodeSessions(io::EventLoop& leader_loop, std::function<void(server::LeaderEvent)> handle)
+        : loop_(leader_loop), handle_(std::move(handle)) {}
+
+    // Any thread.
+    /// Whether a node that introduces itself with that token may register. Errors:
+    /// PermissionDenied.
+    using Admit = std::function<Result<void>(const model::Node& node, const std::string& token)>;
+    io::SessionHandlers open(std::shared_ptr<io::ServerSession> session, Admit admit);
+    std::shared_ptr<Running> call(const api::NodeSource& source, SourceHandlers handlers);
+
+    // On the leader's loop, or after its end.
+    /// What the duties say to nodes and callers.
+    void carry_out(server::LeaderEffects& effects);
+    void clear();
+
+private:
+    class Call;
+    struct Receiver;
+    void feed(server::LeaderEvent event);
+
+    io::EventLoop& loop_;
+    std::function<void(server::LeaderEvent)> handle_;
+    std::atomic<std::uint64_t> next_call_{1};
+
+    // The leader loop's own.
+    std::uint64_t next_session_{1};
+    std::map<server::SessionId, std::shared_ptr<io::ServerSession>> sessions_;
+    telemetry::NodeCallTimes times_;
+    std::map<std::uint64_t, SourceHandlers> calls_;
+};
+
+}  // namespace nl::agent

@@ -1,0 +1,304 @@
+#include "agent/log_forwarding/log_forwarding.h"
+
+#include "agent/log_forwarding/log_forwarding_worker.h"
+#include "client/task/task_env.h"
+#include "io/clock.h"
+#include "io/files.h"
+#include "io/log.h"
+
+#include <sys/resource.h>
+
+#include <algorithm>
+#include <charconv>
+#include <chrono>
+#include <set>
+#include <utility>
+
+namespace nl::agent {
+namespace {
+
+constexpr std::chrono::seconds kTendEvery{1};
+constexpr std::int64_t kDefaultLogFileMb = 10;
+constexpr const char* kPositionsFolder = "/log_positions";
+
+/// Descriptors that are left for everything else, and for logs the half of those above.
+constexpr rlim_t kOtherFiles = 1024;
+
+std::size_t log_files_open_max() {
+    rlimit files{};
+    ::getrlimit(RLIMIT_NOFILE, &files);
+    return files.rlim_cur > kOtherFiles ? (files.rlim_cur - kOtherFiles) / 2 : 0;
+}
+
+/// What a job says of its logs: metadata, which Nomad's own files may have, too.
+void read_overrides(const model::Allocation& alloc, protocol::KeptLogs& about) {
+    const model::TaskGroup* group = client::group_of(alloc);
+    const auto value = [&](const char* key) -> const std::string* {
+        for (const StringMap* meta :
+             {group == nullptr ? nullptr : &group->meta, &alloc.job->meta}) {
+            if (meta != nullptr && meta->contains(key)) {
+                return &meta->find(key)->second;
+            }
+        }
+        return nullptr;
+    };
+    const auto refuse = [&](const char* key, const std::string& given, const char* example) {
+        io::log_warn(
+            "logs",
+            "job {}: {} = \"{}\" in its meta is no value such as \"{}\"; the node's rule holds",
+            about.job_id,
+            key,
+            given,
+            example
+        );
+    };
+    if (const std::string* text = value("log_keep_for")) {
+        if (const auto given = parse_duration(*text); given && given->ns >= 0) {
+            about.keep_for = *given;
+        } else {
+            refuse("log_keep_for", *text, "72h");
+        }
+    }
+    if (const std::string* text = value("log_keep_runs")) {
+        std::int64_t runs = 0;
+        const char* const end = text->data() + text->size();
+        const auto [last, failed] = std::from_chars(text->data(), end, runs);
+        if (failed == std::errc() && last == end && runs >= 0) {
+            about.keep_runs = runs;
+        } else {
+            refuse("log_keep_runs", *text, "50");
+        }
+    }
+    if (const std::string* text = value("log_forward")) {
+        about.forward = *text;
+    }
+}
+
+}  // namespace
+
+LogForwarding::LogForwarding(Options options, LogSettings settings)
+    : options_(std::move(options)),
+      catalog_(options_.alloc_root, settings.rules),
+      settings_(std::move(settings)),
+      open_files_(log_files_open_max()) {}
+
+Result<std::unique_ptr<LogForwarding>> LogForwarding::open(Options options) {
+    NL_TRY(LogSettings settings, log_settings(options.logs));
+    std::unique_ptr<LogForwarding> out(new LogForwarding(std::move(options), std::move(settings)));
+    NL_TRY_VOID(out->catalog_.open());
+    // Already: directories may be made before the start.
+    out->catalog_.set_forwards(!out->settings_.receivers.empty());
+    return out;
+}
+
+LogForwarding::~LogForwarding() {
+    stop();
+}
+
+void LogForwarding::start() {
+    {
+        const std::lock_guard lock(mutex_);
+        started_ = true;
+    }
+    apply(settings_);
+    tending_ = std::thread([this] { tend(); });
+}
+
+void LogForwarding::stop() {
+    Workers ended;
+    {
+        const std::lock_guard lock(mutex_);
+        stopping_ = true;
+    }
+    changed_.notify_all();
+    if (tending_.joinable()) {
+        tending_.join();
+    }
+    {
+        const std::lock_guard lock(mutex_);
+        ended.swap(workers_);
+    }
+    for (const auto& worker : ended) {
+        worker->stop();
+    }
+}
+
+void LogForwarding::reload(const ValueMap& logs) {
+    auto settings = log_settings(logs);
+    if (!settings) {
+        io::log_error("logs", "{}; what holds stays as it is", settings.error().message);
+        return;
+    }
+    apply(std::move(*settings));
+}
+
+std::string LogForwarding::positions_of(const std::string& receiver) const {
+    return options_.state_dir + kPositionsFolder + "/" + receiver;
+}
+
+void LogForwarding::apply(LogSettings settings) {
+    const std::string folder = options_.state_dir + kPositionsFolder;
+    Workers ended;
+    {
+        const std::lock_guard lock(mutex_);
+        if (stopping_ || !started_) {
+            return;
+        }
+        for (auto& worker : workers_) {
+            if (std::ranges::find(settings.receivers, worker->settings()) ==
+                settings.receivers.end()) {
+                ended.push_back(std::move(worker));
+            }
+        }
+        std::erase(workers_, nullptr);
+    }
+    // Their threads may be in a request; nobody else waits for that.
+    for (const auto& worker : ended) {
+        worker->stop();
+    }
+    const std::lock_guard lock(mutex_);
+    settings_ = std::move(settings);
+    catalog_.set_rules(settings_.rules);
+    catalog_.set_forwards(!settings_.receivers.empty());
+    std::set<std::string> names;
+    for (const LogReceiverSettings& receiver : settings_.receivers) {
+        names.insert(receiver.name);
+        if (std::ranges::any_of(workers_, [&](const auto& one) {
+                return one->settings() == receiver;
+            })) {
+            continue;
+        }
+        auto made = io::make_directories(folder, 0700);
+        auto worker = made ? LogWorker::open(
+                                 {.receiver = receiver,
+                                  .origin =
+                                      {.node = options_.node,
+                                       .node_name = options_.node_name,
+                                       .labels = receiver.labels},
+                                  .positions = positions_of(receiver.name),
+                                  .catalog = &catalog_,
+                                  .open_files = &open_files_,
+                                  .task_is_dead = options_.task_is_dead}
+                             )
+                           : Result<std::unique_ptr<LogWorker>>(std::unexpected(made.error()));
+        if (!worker) {
+            io::log_error(
+                "logs", "nothing is sent to {}: {}", receiver.name, worker.error().message
+            );
+            continue;
+        }
+        (*worker)->start(catalog_.all());
+        workers_.emplace_back(std::move(*worker));
+    }
+    // A receiver that comes back later is a new one.
+    const auto known = io::list_directory(folder);
+    for (const std::string& name : known ? *known : std::vector<std::string>{}) {
+        if (!names.contains(name)) {
+            static_cast<void>(io::remove_file(positions_of(name)));
+        }
+    }
+}
+
+void LogForwarding::begin(const model::Allocation* alloc) {
+    if (alloc == nullptr || alloc->job == nullptr) {
+        return;
+    }
+    protocol::KeptLogs about;
+    about.alloc_id = alloc->id;
+    about.namespace_ = alloc->namespace_;
+    about.job_id = alloc->job_id;
+    about.parent_id = alloc->job->parent_id;
+    about.task_group = alloc->task_group;
+    about.name = alloc->name;
+    about.job_created = alloc->job->create_index;
+    if (const model::TaskGroup* group = client::group_of(*alloc)) {
+        for (const model::Task& task : group->tasks) {
+            about.tasks.push_back(task.name);
+            const std::int64_t mb = task.log_config ? task.log_config->max_file_size_mb : 0;
+            about.file_bytes[task.name] = (mb > 0 ? mb : kDefaultLogFileMb) << 20;
+        }
+    }
+    read_overrides(*alloc, about);
+    // First the catalog: a worker that begins just now finds it there.
+    catalog_.begin(about);
+    for (const auto& worker : workers()) {
+        worker->begin(about);
+    }
+}
+
+void LogForwarding::keep(const Uuid& alloc) {
+    const Workers all = workers();
+    // Before and after: until a worker has looked, it has not sent everything.
+    for (const auto& worker : all) {
+        worker->moved(alloc);
+    }
+    const bool kept = catalog_.keep(alloc, io::wall_now());
+    for (const auto& worker : all) {
+        kept ? worker->moved(alloc) : worker->forget(alloc);
+    }
+}
+
+void LogForwarding::tend() {
+    std::unique_lock lock(mutex_);
+    while (!stopping_) {
+        changed_.wait_for(lock, kTendEvery, [&] { return stopping_; });
+        if (stopping_) {
+            return;
+        }
+        const Workers all = workers_;
+        lock.unlock();
+        const auto all_workers = [&](const auto& is_sent) {
+            return std::ranges::all_of(all, [&](const auto& one) { return is_sent(*one); });
+        };
+        const std::vector<Uuid> gone = catalog_.prune(
+            io::wall_now(),
+            {.all =
+                 [&](const Uuid& alloc) {
+                     return all_workers([&](const LogWorker& one) { return one.is_sent(alloc); });
+                 },
+             .file =
+                 [&](const Uuid& alloc, const std::string& stream, std::int64_t file) {
+                     return all_workers([&](const LogWorker& one) {
+                         return one.is_sent(alloc, stream, file);
+                     });
+                 }}
+        );
+        for (const Uuid& alloc : gone) {
+            for (const auto& worker : all) {
+                worker->forget(alloc);
+            }
+        }
+        lock.lock();
+    }
+}
+
+void LogForwarding::add_metrics(api::Metrics& metrics, const std::string& host) const {
+    const auto gauge = [&](const char* name, StringMap labels, std::int64_t value) {
+        labels["host"] = host;
+        metrics.gauges.push_back({name, std::move(labels), static_cast<double>(value)});
+    };
+    const drivers::LogCatalog::Totals totals = catalog_.totals();
+    gauge("nomad.client.logs.kept_allocs", {}, totals.kept_allocs);
+    gauge("nomad.client.logs.kept_bytes", {}, totals.kept_bytes);
+    for (const auto& worker : workers()) {
+        const LogWorker::Figures figures = worker->figures();
+        const StringMap labels{{"receiver", worker->settings().name}};
+        gauge("nomad.client.logs.up", labels, figures.is_up ? 1 : 0);
+        gauge(
+            "nomad.client.logs.waiting_bytes",
+            labels,
+            static_cast<std::int64_t>(figures.waiting_bytes)
+        );
+        for (const auto& [name, sum] :
+             {std::pair("nomad.client.logs.sent_lines", figures.sent_lines),
+              std::pair("nomad.client.logs.sent_bytes", figures.sent_bytes),
+              std::pair("nomad.client.logs.refused_lines", figures.refused_lines),
+              std::pair("nomad.client.logs.dropped_bytes", figures.dropped_bytes)}) {
+            StringMap own = labels;
+            own["host"] = host;
+            metrics.counters.push_back({name, std::move(own), sum, static_cast<double>(sum)});
+        }
+    }
+}
+
+}  // namespace nl::agent

@@ -1,0 +1,205 @@
+#include "agent/membership/join_guard.h"
+
+#include "agent/config/addresses.h"
+#include "agent/membership/founding.h"
+#include "crypto/hash.h"
+
+#include <netdb.h>
+#include <sys/socket.h>
+
+#include <algorithm>
+#include <initializer_list>
+#include <memory>
+
+namespace nl::agent {
+namespace {
+
+/// IP addresses without a port; one that is mapped into IPv6 is the IPv4 one.
+std::string plain_ip(const std::string& address) {
+    std::string host = host_of(address);
+    constexpr std::string_view kMapped = "::ffff:";
+    return host.starts_with(kMapped) ? host.substr(kMapped.size()) : host;
+}
+
+bool resolves_to(const std::string& name, const std::string& ip) {
+    const addrinfo wanted{.ai_flags = 0, .ai_socktype = SOCK_STREAM};
+    addrinfo* found = nullptr;
+    if (::getaddrinfo(name.c_str(), nullptr, &wanted, &found) != 0) {
+        return false;
+    }
+    const std::unique_ptr<addrinfo, decltype(&::freeaddrinfo)> kept(found, &::freeaddrinfo);
+    for (const addrinfo* at = found; at != nullptr; at = at->ai_next) {
+        char text[NI_MAXHOST] = {};
+        if (::getnameinfo(
+                at->ai_addr, at->ai_addrlen, text, sizeof text, nullptr, 0, NI_NUMERICHOST
+            ) == 0 &&
+            plain_ip(text) == ip) {
+            return true;
+        }
+    }
+    return false;
+}
+
+/// For each key that a server knows, the digest of what it was asked.
+struct ShownKeys {
+    std::vector<Bytes> proofs;
+    NL_FIELDS(ShownKeys, (1, proofs))
+};
+
+/// Compared as a whole, whatever the first difference is.
+bool is_proof(const Bytes& given, const Bytes& expected) {
+    unsigned char differs = expected.empty() || expected.size() != given.size() ? 1 : 0;
+    for (std::size_t i = 0; i < std::min(expected.size(), given.size()); ++i) {
+        differs |= static_cast<unsigned char>(expected[i] ^ given[i]);
+    }
+    return differs == 0;
+}
+
+}  // namespace
+
+Result<Bytes> gossip_key(const std::string& text) {
+    const auto key = base64_decode(text);
+    if (!key || (key->size() != 16 && key->size() != 24 && key->size() != 32)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "server.encrypt must be 16, 24 or 32 bytes in base64: `operator gossip keyring "
+            "generate` "
+            "makes one"
+        );
+    }
+    return *key;
+}
+
+Bytes join_proof(const std::string& key, const std::string& method, const Bytes& request) {
+    const auto bytes = gossip_key(key);
+    return bytes ? crypto::hmac_sha256(*bytes, method + '\0' + request) : Bytes();
+}
+
+JoinGuard::JoinGuard() {
+    for (const InterfaceAddress& address : read_interfaces().addresses) {
+        own_.insert(ip_text(address.bytes));
+    }
+}
+
+void JoinGuard::name(const std::vector<std::string>& servers) {
+    const std::lock_guard lock(mutex_);
+    for (const std::string& server : servers) {
+        named_.insert(plain_ip(server));
+    }
+}
+
+Result<void> JoinGuard::check_proof(
+    const std::vector<std::string>& keys, const io::InboundCall& call
+) {
+    const bool known = std::ranges::any_of(keys, [&](const std::string& key) {
+        return is_proof(call.proof, join_proof(key, call.method, call.request));
+    });
+    if (known || keys.empty()) {
+        return {};
+    }
+    return fail(
+        ErrorCode::Unauthenticated,
+        "the server at {} {}: server.encrypt must be the same on all servers",
+        call.peer,
+        call.proof.empty() ? "has no gossip key" : "has another gossip key"
+    );
+}
+
+Result<Bytes> JoinGuard::show_keys(const std::vector<std::string>& keys, const Bytes& challenge) {
+    if (challenge.size() != kChallengeBytes) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "a key is shown for {} bytes, and not for others",
+            kChallengeBytes
+        );
+    }
+    ShownKeys out;
+    for (const std::string& key : keys) {
+        out.proofs.push_back(join_proof(key, Founding::kShowKeyMethod, challenge));
+    }
+    return encode(out);
+}
+
+Result<void> JoinGuard::check_shown(
+    const std::vector<std::string>& keys,
+    const std::string& address,
+    const Bytes& challenge,
+    const Result<Bytes>& answer
+) {
+    const auto failed_with = [&](std::initializer_list<ErrorCode> codes) {
+        return !answer && std::ranges::find(codes, answer.error().code) != codes.end();
+    };
+    if (failed_with({ErrorCode::Unavailable, ErrorCode::Timeout, ErrorCode::Cancelled})) {
+        return std::unexpected(answer.error());
+    }
+    // A server of an earlier release cannot show its key, but turns away whoever shows none. One
+    // without a key does not.
+    if (failed_with({ErrorCode::Unauthenticated, ErrorCode::PermissionDenied})) {
+        return {};
+    }
+    const auto shown = answer ? decode<ShownKeys>(*answer) : Result<ShownKeys>(ShownKeys{});
+    const bool has_some = shown && !shown->proofs.empty();
+    const bool is_known = has_some && std::ranges::any_of(keys, [&](const std::string& key) {
+                              const Bytes expected =
+                                  join_proof(key, Founding::kShowKeyMethod, challenge);
+                              return std::ranges::any_of(shown->proofs, [&](const Bytes& proof) {
+                                  return is_proof(proof, expected);
+                              });
+                          });
+    if (is_known) {
+        return {};
+    }
+    return fail(
+        ErrorCode::PermissionDenied,
+        "the server at {} {}: server.encrypt must be the same on all servers",
+        address,
+        has_some ? "has another gossip key" : "has no gossip key"
+    );
+}
+
+bool JoinGuard::knows(const std::string& peer, const raft::Membership& members) const {
+    const std::string ip = plain_ip(peer);
+    if (is_loopback_ip(ip) || peer.starts_with("unix") || own_.contains(ip)) {
+        return true;
+    }
+    if (std::ranges::any_of(members.members, [&](const raft::Member& member) {
+            return plain_ip(member.address) == ip;
+        })) {
+        return true;
+    }
+    const std::lock_guard lock(mutex_);
+    return named_.contains(ip);
+}
+
+Result<void> JoinGuard::check_address(const std::string& peer, const raft::Membership& members)
+    const {
+    if (knows(peer, members)) {
+        return {};
+    }
+    const std::string ip = plain_ip(peer);
+    std::set<std::string> names;
+    {
+        const std::lock_guard lock(mutex_);
+        names = named_;
+    }
+    for (const raft::Member& member : members.members) {
+        names.insert(plain_ip(member.address));
+    }
+    for (const std::string& name : names) {
+        if (ip_bytes(name).empty() && resolves_to(name, ip)) {
+            return {};
+        }
+    }
+    return fail(
+        ErrorCode::PermissionDenied,
+        "the server at {} is not let in: nothing protects joining here, so that only servers named "
+        "in "
+        "retry_join may. Name it there, or run `server join {}` on a member, or set server.encrypt "
+        "or "
+        "tls.rpc on all servers",
+        ip,
+        ip
+    );
+}
+
+}  // namespace nl::agent

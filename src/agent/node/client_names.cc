@@ -1,0 +1,172 @@
+// What the node's name server is told, and what it asks.
+#include "agent/node/client_host_impl.h"
+#include "agent/requests/single_answer.h"
+#include "wire/json.h"
+#include "wire/value_json.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+
+namespace nl::agent {
+namespace {
+
+constexpr std::int64_t kHttpOk = 200;
+
+Result<std::vector<model::ServiceRegistration>> read_services(const api::Response& response) {
+    if (response.status != kHttpOk) {
+        return fail(ErrorCode::Unavailable, "{}", response.content());
+    }
+    NL_TRY(const Value list, wire::parse_json(response.content()));
+    std::vector<model::ServiceRegistration> out;
+    if (list.as_list() == nullptr) {
+        return out;
+    }
+    for (const Value& item : *list.as_list()) {
+        NL_TRY(model::ServiceRegistration row, wire::from_value<model::ServiceRegistration>(item));
+        out.push_back(std::move(row));
+    }
+    return out;
+}
+
+/// Another file, or another text in it, is another build.
+std::string this_program() {
+    struct stat info{};
+    if (::stat("/proc/self/exe", &info) != 0) {
+        return {};
+    }
+    return fmt::format("{}:{}:{}", info.st_dev, info.st_ino, info.st_mtim.tv_sec);
+}
+
+}  // namespace
+
+Result<void> ClientHostImpl::start_names(const std::string& state_dir) {
+    const ClientConfig& c = options_.config;
+    NL_TRY(const DnsSettings settings, dns_settings(c.dns));
+    if (!settings.enabled || !c.nomad_service_discovery.value_or(true)) {
+        return {};
+    }
+    model::Node node;
+    drivers_->network().add_facts(node);
+    const bool bridge =
+        settings.bridge && settings.forward &&
+        std::ranges::any_of(node.node_resources->node_networks, [](const auto& one) {
+            return one.mode == "bridge";
+        });
+    names_ = std::make_unique<NameService>(NameService::Options{
+        .directory = state_dir + "/names",
+        .setup =
+            {.program = this_program(),
+             .region = options_.region,
+             .domains = settings.domains,
+             .addresses = settings.addresses,
+             .port = settings.port,
+             .bridge_subnet =
+                 bridge ? c.bridge_network_subnet.value_or("172.26.64.0/20") : std::string(),
+             .forward = settings.forward,
+             .recursors = settings.recursors,
+             .ttl = settings.ttl,
+             .max_stale = settings.max_stale,
+             .all_namespaces = settings.all_namespaces.value_or(!options_.acl)},
+        .on_connected = [this] { loop_.must_post([this] { tell_names_all(); }); },
+        .on_follow = [this] { loop_.must_post([this] { follow_services(); }); },
+        .on_foreign = [this](NamesForeign wanted) { ask_region(std::move(wanted)); }
+    });
+    return {};
+}
+
+void ClientHostImpl::follow_services() {
+    client::ServiceCatalogue& catalogue = node_->catalogue();
+    // Once more from the beginning, for a name server that knows nothing yet.
+    catalogue.unsubscribe(std::exchange(names_subscription_, 0));
+    names_subscription_ = catalogue.subscribe(
+        {.changed =
+             [this](const client::ServiceCatalogue::ServicePtr& service) {
+                 ToNames message;
+                 message.service = NamesService{
+                     .namespace_ = service->namespace_,
+                     .name = service->name,
+                     .registered = service->registered,
+                     .healthy = service->healthy
+                 };
+                 names_->tell(message);
+             },
+         .condition =
+             [this](const client::ServiceCatalogue::Condition& condition) {
+                 ToNames message;
+                 message.condition = NamesCondition{
+                     .complete = condition.complete, .connected = condition.connected
+                 };
+                 names_->tell(message);
+             }}
+    );
+    // What the catalogue asks the servers goes out with the next event.
+    handle(client::Tick{});
+}
+
+void ClientHostImpl::tell_names_all() {
+    for (const auto& [address, alloc] : addresses_) {
+        if (const model::Allocation* known = node_->alloc(alloc)) {
+            ToNames message;
+            message.alloc = NamesAlloc{.address = address, .namespace_ = known->namespace_};
+            names_->tell(message);
+        }
+    }
+    if (names_subscription_ != 0) {
+        follow_services();
+    }
+}
+
+void ClientHostImpl::note_network(const client::NetworkDone& event) {
+    if (!names_) {
+        return;
+    }
+    std::erase_if(addresses_, [&](const auto& entry) {
+        if (entry.second == event.alloc) {
+            ToNames message;
+            message.alloc = NamesAlloc{.address = entry.first, .namespace_ = {}};
+            names_->tell(message);
+        }
+        return entry.second == event.alloc;
+    });
+    const model::Allocation* alloc = node_->alloc(event.alloc);
+    if (!event.result || alloc == nullptr) {
+        return;
+    }
+    for (const std::string& address :
+         {event.result->status.address, event.result->status.address_ipv6}) {
+        if (!address.empty()) {
+            addresses_.insert_or_assign(address, event.alloc);
+            ToNames message;
+            message.alloc = NamesAlloc{.address = address, .namespace_ = alloc->namespace_};
+            names_->tell(message);
+        }
+    }
+}
+
+void ClientHostImpl::ask_region(NamesForeign wanted) {
+    api::Request request;
+    request.method = "GET";
+    request.path = "/v1/service/" + wanted.service;
+    request.raw_path = request.path;
+    request.query = {
+        {"region", wanted.region}, {"namespace", wanted.namespace_}, {"healthy", "true"}
+    };
+    options_.ask_api(
+        std::move(request),
+        std::make_shared<SingleAnswer>([this,
+                                        asked = std::move(wanted)](const api::Response& response) {
+            ToNames message;
+            message.foreign = asked;
+            if (auto found = read_services(response)) {
+                message.foreign->healthy = std::move(*found);
+            } else {
+                message.foreign->problem = found.error().message;
+            }
+            // On the loop, which ends before the name service does.
+            loop_.must_post([this, told = std::move(message)] { names_->tell(told); });
+        })
+    );
+}
+
+}  // namespace nl::agent

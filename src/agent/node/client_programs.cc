@@ -1,0 +1,160 @@
+// Programs beside a task, inside its container if it has one: change scripts of templates, script
+// checks, and what somebody runs by `alloc exec`. A driver may take its time to start one, so that
+// happens on a loop of its own.
+#include "agent/node/client_host_impl.h"
+
+#include <algorithm>
+#include <atomic>
+#include <utility>
+
+namespace nl::agent {
+namespace {
+
+/// Of what a script check says, as much is kept and shown.
+constexpr std::size_t kMaxSaidBytes = 4096;
+
+}  // namespace
+
+void ClientHostImpl::run_program(StartProgram start, Duration timeout, ProgramDone done) {
+    struct Course {
+        std::string said;
+        std::atomic<bool> late{false};
+        /// The loop's.
+        bool over{false};
+    };
+    const std::uint64_t number = ++next_script_;
+    const auto course = std::make_shared<Course>();
+    const auto end = [this, number, course, timeout, done](Result<std::int64_t> code) {
+        if (course->late) {
+            code = fail(ErrorCode::Timeout, "it did not end within {}", to_string(timeout));
+        }
+        loop_.must_post([this, number, course, done, c = std::move(code)]() mutable {
+            course->over = true;
+            scripts_.erase(number);
+            done(std::move(c), std::move(course->said));
+        });
+    };
+    client::ExecHandlers handlers;
+    // Called one after another, and not after the end.
+    handlers.on_output = [course](client::ExecOutput, const Bytes& data) {
+        std::string& said = course->said;
+        said.append(data, 0, kMaxSaidBytes - std::min(kMaxSaidBytes, said.size()));
+    };
+    handlers.on_end = end;
+    if (!programs_) {
+        programs_ = std::make_unique<io::EventLoop>(io::EventLoop::Options{.name = "programs"});
+        programs_->start();
+    }
+    // A driver answers when the program runs: that is not for the node's loop to wait for.
+    programs_->must_post([this, number, course, timeout, end, start, handlers] {
+        auto process = start(handlers);
+        if (!process) {
+            end(std::unexpected(process.error()));
+            return;
+        }
+        (*process)->close_stdin();
+        const std::shared_ptr<client::ExecProcess> kept = std::move(*process);
+        loop_.must_post([this, number, course, timeout, kept] {
+            if (course->over) {
+                return;
+            }
+            scripts_.emplace(number, kept);
+            loop_.run_at(io::now() + timeout, [this, number, course] {
+                if (const auto found = scripts_.find(number); found != scripts_.end()) {
+                    course->late = true;
+                    found->second->kill();
+                }
+            });
+        });
+    });
+}
+
+void ClientHostImpl::run_script(client::ScriptCall script) {
+    client::ExecSpec spec;
+    spec.command.push_back(script.command);
+    spec.command.insert(spec.command.end(), script.args.begin(), script.args.end());
+    const auto start = [this, id = script.id, name = script.driver, spec](
+                           client::ExecHandlers handlers
+                       ) -> Result<std::unique_ptr<client::ExecProcess>> {
+        client::Driver* const driver = drivers_->find(name);
+        if (driver == nullptr) {
+            return fail(ErrorCode::NotFound, "driver \"{}\" is not on this node", name);
+        }
+        return driver->exec(id, spec, std::move(handlers));
+    };
+    run_program(
+        start,
+        script.timeout,
+        [this,
+         id = script.id,
+         command = script.command,
+         hard = script.fail_on_error](Result<std::int64_t> code, const std::string&) {
+            Result<void> result;
+            if (!code) {
+                result = std::unexpected(std::move(code.error()));
+            } else if (*code != 0) {
+                result = fail(ErrorCode::Aborted, "exit code {}", *code);
+            }
+            handle(client::ScriptDone{
+                .id = id, .command = command, .fail_on_error = hard, .result = std::move(result)
+            });
+        }
+    );
+}
+
+void ClientHostImpl::run_check(const client::CheckWork& check) {
+    client::ExecSpec spec;
+    spec.command.push_back(check.spec.command);
+    spec.command.insert(spec.command.end(), check.spec.args.begin(), check.spec.args.end());
+    const auto start = [this, alloc = check.alloc, task = check.spec.restart_task, spec](
+                           client::ExecHandlers handlers
+                       ) { return exec(alloc, task, spec, std::move(handlers)); };
+    client::CheckDone answer;
+    answer.alloc = check.alloc;
+    answer.check_id = check.spec.id;
+    answer.probe = check.probe;
+    run_program(
+        start,
+        check.spec.timeout,
+        [this, answer](Result<std::int64_t> code, std::string said) {
+            client::CheckDone done = answer;
+            done.success = code && *code == 0;
+            done.status_code = code ? *code : 0;
+            done.output = code ? std::move(said) : "nomad: " + code.error().message;
+            handle(std::move(done));
+        }
+    );
+}
+
+Result<std::unique_ptr<client::ExecProcess>> ClientHostImpl::exec(
+    const Uuid& alloc,
+    const std::string& task,
+    const client::ExecSpec& spec,
+    client::ExecHandlers handlers
+) {
+    std::optional<client::TaskId> id;
+    std::string driver;
+    {
+        const std::lock_guard lock(mutex_);
+        if (const auto found = running_.find(alloc); found != running_.end()) {
+            // The newest instance, should an old one's end not have been told yet.
+            for (const auto& [instance, name] : found->second) {
+                if (instance.task == task || task.empty()) {
+                    id = instance;
+                    driver = name;
+                }
+            }
+        }
+    }
+    if (!id) {
+        return fail(ErrorCode::NotFound, "task \"{}\" is not running.", task);
+    }
+    // The table of drivers does not change once the node runs.
+    client::Driver* found = drivers_->find(driver);
+    if (found == nullptr) {
+        return fail(ErrorCode::NotFound, "driver \"{}\" is not available on this node", driver);
+    }
+    return found->exec(*id, spec, std::move(handlers));
+}
+
+}  // namespace nl::agent

@@ -1,0 +1,28 @@
+#pragma once
+// A client that leaves empties itself first (client { drain_on_shutdown }): it asks the servers for
+// a drain of its own node, by the node's own secret, and waits until they say that it is over.
+// Source: Nomad's documentation of the client block.
+
+#include "agent/config/config.h"
+#include "agent/http/api_pump.h"
+#include "base/uuid.h"
+
+#include <functional>
+#include <memory>
+
+namespace nl::agent {
+
+struct SelfDrain {
+    std::function<void(api::Request, std::shared_ptr<AnswerSink>)> ask;
+    Uuid node;
+    Uuid secret;
+    DrainConfig how;
+    /// Asked a few times a second; true: nobody wants to wait any longer.
+    std::function<bool()> hurried;
+};
+
+/// Returns when the node is drained. For a thread that may block. Errors: Unavailable (the servers
+/// did not take it), Timeout (its deadline went by unnoticed), Aborted (hurried).
+Result<void> drain_self(const SelfDrain& drain);
+
+}  // namespace nl::agent

@@ -1,0 +1,309 @@
+#include "agent/regions/access_replication.h"
+
+#include "io/clock.h"
+#include "io/log.h"
+
+#include <algorithm>
+#include <charconv>
+#include <string_view>
+#include <utility>
+
+namespace nl::agent {
+namespace {
+
+constexpr std::string_view kComponent = "regions";
+/// Of what another region says, in a line of the log.
+constexpr std::size_t kReasonCharsMax = 200;
+
+std::string first_line(std::string_view text) {
+    return std::string(text.substr(0, std::min(text.find('\n'), kReasonCharsMax)));
+}
+
+std::uint64_t index_of(const api::Response& response) {
+    std::uint64_t out = 0;
+    for (const api::NameValue& field : response.headers) {
+        if (field.name == "X-Nomad-Index") {
+            std::from_chars(field.value.data(), field.value.data() + field.value.size(), out);
+        }
+    }
+    return out;
+}
+
+/// What an operator does about it; a region that cannot be reached shows it in many ways.
+ErrorCode kind_of(ErrorCode code) {
+    return code == ErrorCode::PermissionDenied || code == ErrorCode::FailedPrecondition ||
+                   code == ErrorCode::Unimplemented
+               ? code
+               : ErrorCode::Unavailable;
+}
+
+}  // namespace
+
+void AccessReplication::look_in(Duration pause) {
+    parts_.loop.run_at(io::now() + pause, [weak = weak_from_this()] {
+        if (const auto self = weak.lock()) {
+            self->look();
+        }
+    });
+}
+
+void AccessReplication::look() {
+    const bool leads = parts_.leads();
+    if (leads && !leads_) {
+        // What this server knew as an earlier leader is old.
+        theirs_ = {};
+        digests_ = {};
+        seen_ = 0;
+        refused_.clear();
+        problem_.clear();
+        retry_ = kRetryMin;
+        written_ = deleted_ = 0;
+        confirmed_ = io::now();
+    }
+    leads_ = leads;
+    if (leads_) {
+        ask();
+    } else {
+        look_in(kLookAgain);
+    }
+}
+
+void AccessReplication::ask() {
+    sent_ = io::now();
+    parts_.ask(
+        api::global_objects_request(digests_, seen_, kWait, options_.token),
+        kWait + kAnswerTimeout,
+        [weak = weak_from_this(), sent = sent_](Result<api::Response> answer) {
+            if (const auto self = weak.lock()) {
+                self->parts_.loop.must_post([self, sent, answer = std::move(answer)]() mutable {
+                    self->take(sent, std::move(answer));
+                });
+            }
+        }
+    );
+}
+
+void AccessReplication::take(Instant sent, Result<api::Response> answer) {
+    if (!parts_.leads()) {
+        look();
+        return;
+    }
+    auto told = read(std::move(answer));
+    if (!told) {
+        fail_with(told.error());
+        return;
+    }
+    sent_ = sent;
+    server::update(theirs_, std::move(told->objects));
+    // What the region has stopped telling says nothing any more.
+    visit_fields(theirs_, [&](FieldInfo info, auto& list) {
+        if (std::ranges::find(
+                told->digests.lists, static_cast<std::uint64_t>(info.number), &api::ListDigest::list
+            ) == told->digests.lists.end()) {
+            list.reset();
+        }
+    });
+    digests_ = std::move(told->digests);
+    if (options_.acl_enabled && !told->acl_enabled) {
+        fail_with(
+            {ErrorCode::FailedPrecondition,
+             "it has no ACLs: set acl.enabled there, too, or change server.authoritative_region"}
+        );
+        return;
+    }
+    recover();
+    compare();
+}
+
+Result<api::GlobalAnswer> AccessReplication::read(Result<api::Response> answer) {
+    if (!answer) {
+        return std::unexpected(answer.error());
+    }
+    if (answer->status == 403) {
+        return fail(
+            ErrorCode::PermissionDenied,
+            "{}",
+            options_.token.empty() ? "it asks for a token: set acl.replication_token to a "
+                                     "management token of that region"
+                                   : "it refuses acl.replication_token, which must be a management "
+                                     "token of that region"
+        );
+    }
+    if (answer->status == 404) {
+        return fail(
+            ErrorCode::Unimplemented, "its servers cannot tell what they hold: upgrade them"
+        );
+    }
+    if (answer->status != 200) {
+        return fail(
+            ErrorCode::Unavailable,
+            "it answered {}: {}",
+            answer->status,
+            first_line(answer->content())
+        );
+    }
+    NL_TRY(api::GlobalAnswer told, decode<api::GlobalAnswer>(answer->content()));
+    seen_ = index_of(*answer);
+    return told;
+}
+
+void AccessReplication::compare() {
+    const server::GlobalObjects ours =
+        server::global_objects(parts_.snapshot(), options_.acl_enabled);
+    server::ReplicationLimits limits;
+    // What is refused is found, and passed over, in a command of its own.
+    if (std::exchange(one_by_one_, false) ||
+        std::ranges::any_of(refused_, [](const auto& one) { return one.second.is_write; })) {
+        limits.rows_max = 1;
+    }
+    steps_ = server::replication_steps(theirs_, ours, io::wall_now(), limits);
+    next_ = 0;
+    std::set<std::string_view> wanted;
+    for (const server::ReplicationStep& step : steps_) {
+        wanted.insert(step.what);
+    }
+    std::erase_if(refused_, [&](const auto& one) { return !wanted.contains(one.first); });
+    apply();
+}
+
+void AccessReplication::apply() {
+    const auto waits = [&](const server::ReplicationStep& step) {
+        const auto found = refused_.find(step.what);
+        return found != refused_.end() && io::now() < found->second.again;
+    };
+    while (next_ < steps_.size() && waits(steps_[next_])) {
+        ++next_;
+    }
+    if (next_ == steps_.size()) {
+        finish();
+        return;
+    }
+    if (!parts_.leads()) {
+        look();
+        return;
+    }
+    parts_.propose(steps_[next_].command, [weak = weak_from_this()](Result<api::Applied> outcome) {
+        if (const auto self = weak.lock()) {
+            self->parts_.loop.must_post([self, outcome = std::move(outcome)] {
+                self->applied(self->steps_[self->next_], outcome);
+            });
+        }
+    });
+}
+
+void AccessReplication::applied(
+    const server::ReplicationStep& step, const Result<api::Applied>& outcome
+) {
+    if (!outcome) {
+        // The next round finds out what has become of it.
+        steps_.clear();
+        look_in(kRetryMin);
+        return;
+    }
+    if (outcome->result) {
+        written_ += step.written;
+        deleted_ += step.deleted;
+        refused_.erase(step.what);
+    } else if (step.written + step.deleted > 1) {
+        one_by_one_ = true;
+    } else {
+        const std::string& why = outcome->result.error().message;
+        const auto [place, is_new] = refused_.try_emplace(step.what);
+        if ((is_new || place->second.why != why) && refused_.size() <= kRefusedTold) {
+            io::log_warn(
+                kComponent,
+                "{} stays other than in region \"{}\": {}",
+                step.what,
+                options_.authority,
+                why
+            );
+        }
+        place->second = {
+            .why = why, .again = io::now() + kRefusedPause, .is_write = step.written > 0
+        };
+    }
+    ++next_;
+    apply();
+}
+
+void AccessReplication::finish() {
+    steps_.clear();
+    confirmed_ = sent_;
+    if (written_ + deleted_ > 0) {
+        // The first time it may be much; later each login may be one.
+        io::log(
+            std::exchange(is_first_, false) ? io::LogLevel::Info : io::LogLevel::Debug,
+            kComponent,
+            "took over from region \"{}\": {} objects written, {} deleted",
+            options_.authority,
+            std::exchange(written_, 0),
+            std::exchange(deleted_, 0)
+        );
+    }
+    const Instant now = io::now();
+    look_in(one_by_one_ ? Duration{} : std::max(Duration{}, sent_ + kPause - now));
+}
+
+void AccessReplication::fail_with(const Error& error) {
+    const Instant now = io::now();
+    problem_ = error.message;
+    seen_ = 0;
+    const ErrorCode kind = kind_of(error.code);
+    const auto last = logged_at_.find(kind);
+    if (!logged_.contains(kind) && (last == logged_at_.end() || now - last->second >= kLogPause)) {
+        logged_.insert(kind);
+        logged_at_[kind] = now;
+        io::log_warn(
+            kComponent,
+            "policies, tokens and namespaces are not taken over from region \"{}\": {}. Those that "
+            "are here stay in force",
+            options_.authority,
+            error.message
+        );
+    }
+    look_in(retry_);
+    retry_ = std::min(retry_ * 2, kRetryMax);
+}
+
+void AccessReplication::recover() {
+    problem_.clear();
+    retry_ = kRetryMin;
+    if (!std::exchange(logged_, {}).empty()) {
+        io::log_info(
+            kComponent,
+            "policies, tokens and namespaces follow region \"{}\" again",
+            options_.authority
+        );
+    }
+}
+
+void AccessReplication::add_gauges(api::Metrics& to) const {
+    if (leads_) {
+        to.gauges.push_back(
+            {.name = "nomad.nomad.access_replication.age_seconds",
+             .labels = {{"authoritative_region", options_.authority}},
+             .value = (io::now() - confirmed_).seconds()}
+        );
+    }
+}
+
+StringMap AccessReplication::stats() const {
+    StringMap out{{"authoritative_region", options_.authority}};
+    if (!leads_) {
+        out["state"] = "followed by this region's leader";
+        return out;
+    }
+    out["state"] = problem_.empty() ? "follows" : problem_;
+    out["age"] = fmt::format("{:.1f}s", (io::now() - confirmed_).seconds());
+    std::size_t told = 0;
+    for (const auto& [what, refused] : refused_) {
+        if (++told > kRefusedTold) {
+            out["kept"] = fmt::format("{} objects in all", refused_.size());
+            break;
+        }
+        out["kept " + what] = refused.why;
+    }
+    return out;
+}
+
+}  // namespace nl::agent

@@ -1,0 +1,377 @@
+#include "api/access/login_provider.h"
+
+#include "api/handling/body.h"
+#include "api/handling/writing.h"
+#include "crypto/signatures.h"
+#include "wire/value_json.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::api {
+namespace {
+
+/// How old answers may be. Keys that a provider takes back are good for no longer than this.
+constexpr Duration kMetadataAge = seconds(60);
+constexpr Duration kKeysAge = seconds(10);
+/// For a token that the kept keys did not make: a provider may just have changed them. Also the
+/// bound of how often anyone's tokens make the servers ask.
+constexpr Duration kKeysAgeAtDoubt = seconds(1);
+constexpr std::size_t kToldCharsMax = 300;
+
+std::string discovery_ca(const model::ACLAuthMethodConfig& config) {
+    std::string out;
+    for (const std::string& pem : config.discovery_ca_pem) {
+        out += pem.empty() ? "" : pem + '\n';
+    }
+    return out;
+}
+
+/// The body of an answer with status 200.
+Outcome ask_for_document(AskProvider question, std::string setting, Then<Bytes> then) {
+    const std::string url = question.url;
+    return ask_servers(
+        {std::move(question)},
+        [url,
+         setting = std::move(setting),
+         then = std::move(then)](const Context& c, ServerAnswered answer) -> Outcome {
+            if (!answer.result) {
+                return then(
+                    c,
+                    fail(
+                        answer.result.error().code,
+                        "{} {}: {}",
+                        setting,
+                        url,
+                        answer.result.error().message
+                    )
+                );
+            }
+            constexpr std::int64_t kOk = 200;
+            if (answer.status != kOk) {
+                return then(
+                    c,
+                    fail(
+                        ErrorCode::Unavailable,
+                        "{} {} answers with status {}",
+                        setting,
+                        url,
+                        answer.status
+                    )
+                );
+            }
+            return then(c, std::move(answer.bytes));
+        }
+    );
+}
+
+Result<Provider> read_metadata(const Bytes& body, const std::string& issuer) {
+    const auto document = wire::parse_json(body);
+    if (!document || document->as_map() == nullptr) {
+        return fail(
+            ErrorCode::Unavailable,
+            "failed to decode OIDC discovery document: OIDCDiscoveryURL {} answers no JSON object",
+            issuer
+        );
+    }
+    if (const std::string told = text_member(*document, "issuer"); told != issuer) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "issuer did not match the returned issuer, expected \"{}\" got \"{}\": set "
+            "OIDCDiscoveryURL to what the provider calls itself",
+            issuer,
+            told
+        );
+    }
+    Provider out;
+    out.authorization_endpoint = text_member(*document, "authorization_endpoint");
+    out.token_endpoint = text_member(*document, "token_endpoint");
+    out.user_info_endpoint = text_member(*document, "userinfo_endpoint");
+    out.keys = text_member(*document, "jwks_uri");
+    out.names_itself = bool_member(*document, "authorization_response_iss_parameter_supported");
+    const auto ways = text_list_member(*document, "token_endpoint_auth_methods_supported");
+    const auto takes = [&](std::string_view way) {
+        return std::ranges::find(ways, way) != ways.end();
+    };
+    out.wants_secret_in_body = takes("client_secret_post") && !takes("client_secret_basic");
+    return out;
+}
+
+struct KeyPlace {
+    std::string setting;
+    std::string url;
+    std::string ca_pem;
+};
+
+Outcome verify_with_keys_at(
+    const LoginConfig& config, KeyPlace place, LoginToken token, Duration age_max, Then<void> then
+) {
+    AskProvider question{.url = place.url, .ca_pem = place.ca_pem, .age_max = age_max};
+    std::string setting = place.setting;
+    return ask_for_document(
+        std::move(question),
+        std::move(setting),
+        [config,
+         place = std::move(place),
+         token = std::move(token),
+         age_max,
+         then = std::move(then)](const Context& c, const Result<Bytes>& body) -> Outcome {
+            if (!body) {
+                return then(c, std::unexpected(body.error()));
+            }
+            const auto keys = policy::read_key_set(*body);
+            if (!keys) {
+                return then(
+                    c,
+                    fail(
+                        ErrorCode::Unavailable,
+                        "{} {}: {}",
+                        place.setting,
+                        place.url,
+                        keys.error().message
+                    )
+                );
+            }
+            Result<void> genuine = policy::check_signature(*token, *keys, config->signing_algs);
+            if (!genuine && age_max > kKeysAgeAtDoubt) {
+                return verify_with_keys_at(config, place, token, kKeysAgeAtDoubt, then);
+            }
+            return then(c, std::move(genuine));
+        }
+    );
+}
+
+bool is_plain(char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
+           c == '_' || c == '.' || c == '~';
+}
+
+std::string form_escaped(std::string_view text) {
+    std::string out;
+    for (const char c : text) {
+        if (is_plain(c)) {
+            out += c;
+        } else if (c == ' ') {
+            out += '+';
+        } else {
+            out += fmt::format("%{:02X}", static_cast<unsigned char>(c));
+        }
+    }
+    return out;
+}
+
+/// What the token endpoint says of a refusal (RFC 6749, 5.2).
+std::string refusal_of(const ServerAnswered& answer) {
+    const auto document = wire::parse_json(answer.bytes);
+    std::string text;
+    if (document && document->as_map() != nullptr) {
+        text = text_member(*document, "error");
+        const std::string more = text_member(*document, "error_description");
+        text += more.empty() ? "" : ": " + more;
+    }
+    text.resize(std::min(text.size(), kToldCharsMax));
+    return text.empty() ? fmt::format("status {}", answer.status) : text;
+}
+
+}  // namespace
+
+std::string form_text(const std::vector<NameValue>& fields) {
+    std::string out;
+    for (const NameValue& field : fields) {
+        out += fmt::format(
+            "{}{}={}", out.empty() ? "" : "&", form_escaped(field.name), form_escaped(field.value)
+        );
+    }
+    return out;
+}
+
+Outcome find_provider(const LoginConfig& config, Then<Provider> then) {
+    std::string url = config->oidc_discovery_url;
+    if (url.ends_with('/')) {
+        url.pop_back();
+    }
+    return ask_for_document(
+        {.url = url + "/.well-known/openid-configuration",
+         .ca_pem = discovery_ca(*config),
+         .age_max = kMetadataAge},
+        "OIDCDiscoveryURL",
+        [issuer = config->oidc_discovery_url,
+         then = std::move(then)](const Context& c, const Result<Bytes>& body) -> Outcome {
+            return body ? then(c, read_metadata(*body, issuer))
+                        : then(c, std::unexpected(body.error()));
+        }
+    );
+}
+
+Outcome verify_id_token(
+    const LoginConfig& config, const Provider& provider, LoginToken token, Then<void> then
+) {
+    return verify_with_keys_at(
+        config,
+        {"the jwks_uri of OIDCDiscoveryURL", provider.keys, discovery_ca(*config)},
+        std::move(token),
+        kKeysAge,
+        std::move(then)
+    );
+}
+
+Outcome verify_login_token(
+    const Context& context, const LoginConfig& config, LoginToken token, Then<void> then
+) {
+    if (config->jwt_validation_pub_keys.empty() && !config->jwksurl.empty()) {
+        return verify_with_keys_at(
+            config,
+            {"JWKSURL", config->jwksurl, config->jwks_ca_cert},
+            std::move(token),
+            kKeysAge,
+            std::move(then)
+        );
+    }
+    if (config->jwt_validation_pub_keys.empty()) {
+        return find_provider(
+            config,
+            [config, token = std::move(token), then = std::move(then)](
+                const Context& c, const Result<Provider>& provider
+            ) -> Outcome {
+                return provider ? verify_id_token(config, *provider, token, then)
+                                : then(c, std::unexpected(provider.error()));
+            }
+        );
+    }
+    std::vector<policy::VerificationKey> keys;
+    for (const std::string& pem : config->jwt_validation_pub_keys) {
+        auto key = crypto::public_key_of_pem(pem);
+        if (!key) {
+            return then(
+                context,
+                fail(
+                    ErrorCode::FailedPrecondition,
+                    "unable to parse public key for JWT auth: JWTValidationPubKeys: {}",
+                    key.error().message
+                )
+            );
+        }
+        keys.push_back({.id = {}, .algorithm = {}, .key = std::move(*key)});
+    }
+    return then(context, policy::check_signature(*token, keys, config->signing_algs));
+}
+
+Outcome exchange_code(
+    const LoginConfig& config,
+    const Provider& provider,
+    const CodeExchange& exchange,
+    Then<ProviderTokens> then
+) {
+    std::vector<NameValue> form{
+        {"grant_type", "authorization_code"},
+        {"code", exchange.code},
+        {"redirect_uri", exchange.login.redirect_uri},
+    };
+    if (!exchange.login.verifier.empty()) {
+        form.push_back({"code_verifier", exchange.login.verifier});
+    }
+    AskProvider question{
+        .method = "POST",
+        .url = provider.token_endpoint,
+        .headers =
+            {{"Content-Type", "application/x-www-form-urlencoded"}, {"Accept", "application/json"}},
+        .ca_pem = discovery_ca(*config)
+    };
+    const std::string& secret = config->oidc_client_secret;
+    if (!exchange.assertion.empty()) {
+        form.push_back({"client_id", config->oidc_client_id});
+        form.push_back(
+            {"client_assertion_type", "urn:ietf:params:oauth:client-assertion-type:jwt-bearer"}
+        );
+        form.push_back({"client_assertion", exchange.assertion});
+    } else if (secret.empty() || provider.wants_secret_in_body) {
+        form.push_back({"client_id", config->oidc_client_id});
+        if (!secret.empty()) {
+            form.push_back({"client_secret", secret});
+        }
+    } else {
+        // Both are escaped first (RFC 6749, 2.3.1).
+        const std::string pair = form_escaped(config->oidc_client_id) + ':' + form_escaped(secret);
+        question.headers.push_back({"Authorization", "Basic " + base64_encode(pair)});
+    }
+    question.body = form_text(form);
+    return ask_servers(
+        {std::move(question)},
+        [then = std::move(then)](const Context& c, const ServerAnswered& answer) -> Outcome {
+            if (!answer.result) {
+                return then(c, std::unexpected(answer.result.error()));
+            }
+            const auto document = wire::parse_json(answer.bytes);
+            constexpr std::int64_t kOk = 200;
+            if (answer.status != kOk || !document || document->as_map() == nullptr) {
+                return then(
+                    c,
+                    fail(
+                        ErrorCode::Unauthenticated,
+                        "unable to exchange auth code with provider: {}",
+                        refusal_of(answer)
+                    )
+                );
+            }
+            ProviderTokens tokens{
+                text_member(*document, "id_token"), text_member(*document, "access_token")
+            };
+            if (tokens.id_token.empty()) {
+                return then(
+                    c,
+                    fail(
+                        ErrorCode::Unauthenticated,
+                        "id_token is missing from auth code exchange: the provider gives none for "
+                        "OIDCScopes"
+                    )
+                );
+            }
+            return then(c, std::move(tokens));
+        }
+    );
+}
+
+Outcome ask_user_info(
+    const LoginConfig& config,
+    const Provider& provider,
+    const std::string& access_token,
+    std::string subject,
+    Then<ValueMap> then
+) {
+    return ask_for_document(
+        {.url = provider.user_info_endpoint,
+         .headers = {{"Authorization", "Bearer " + access_token}},
+         .ca_pem = discovery_ca(*config)},
+        "the userinfo_endpoint of OIDCDiscoveryURL",
+        [subject = std::move(subject),
+         then = std::move(then)](const Context& c, const Result<Bytes>& body) -> Outcome {
+            if (!body) {
+                return then(c, std::unexpected(body.error()));
+            }
+            auto document = wire::parse_json(*body);
+            if (!document || document->as_map() == nullptr) {
+                return then(
+                    c,
+                    fail(
+                        ErrorCode::Unavailable,
+                        "the provider's userinfo is no JSON object; OIDCDisableUserInfo goes "
+                        "without it"
+                    )
+                );
+            }
+            if (text_member(*document, "sub") != subject) {
+                return then(
+                    c,
+                    fail(
+                        ErrorCode::Unauthenticated,
+                        "invalid subject: the subject (sub) of the provider's userinfo is not that "
+                        "of its id_token"
+                    )
+                );
+            }
+            return then(c, std::move(*document->as_map()));
+        }
+    );
+}
+
+}  // namespace nl::api

@@ -1,0 +1,153 @@
+// Routes of admission policies. Nomad has them in its Enterprise edition; the paths, objects and
+// access rules are those of its documentation and client.
+#include "api/access/acl.h"
+#include "api/handling/body.h"
+#include "api/handling/named.h"
+#include "api/handling/reading.h"
+#include "api/handling/writing.h"
+#include "api/route_list.h"
+#include "policy/admission.h"
+#include "state/commands/sentinel.h"
+#include "state/queries/sentinel.h"
+#include "wire/json.h"
+
+namespace nl::api {
+namespace {
+
+/// All of them may judge one job.
+constexpr std::size_t kSentinelPoliciesMax = 500;
+
+model::SentinelPolicyListStub stub_of(const model::SentinelPolicy& p) {
+    return {
+        p.name, p.description, p.scope, p.enforcement_level, p.hash, p.create_index, p.modify_index
+    };
+}
+
+Outcome list_sentinel(const Request& request, const PathValues&, const Context& context) {
+    return read(request, context, [](const Context& c, const ReadOptions& options) -> Result<Look> {
+        std::vector<const model::SentinelPolicy*> rows;
+        for (const auto& row : state::sentinel_policies(c.state, options.prefix)) {
+            rows.push_back(&row);
+        }
+        NL_TRY(
+            Look look,
+            list_named(
+                rows, options, [](const auto& row) { return row.name; }, stub_of
+            )
+        );
+        return of_table(std::move(look), c, state::TableId::Namespaces);
+    });
+}
+
+Outcome get_sentinel(const Request& request, const PathValues& path, const Context& context) {
+    return read_named(
+        request,
+        context,
+        state::TableId::Namespaces,
+        "Sentinel policy not found",
+        [name = path[0]](const Context& c) { return state::sentinel_policy(c.state, name); }
+    );
+}
+
+Outcome put_sentinel(const Request& request, const PathValues& path, const Context& context) {
+    const auto body = body_object(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    auto row = wire::from_value<model::SentinelPolicy>(*body);
+    if (!row) {
+        return error_response(row.error());
+    }
+    if (row->name.empty()) {
+        row->name = path[0];
+    }
+    if (row->name != path[0]) {
+        return text_response(400, "Sentinel policy name does not match request path");
+    }
+    if (!is_name(row->name)) {
+        return text_response(
+            400,
+            fmt::format("invalid name \"{}\". Must match regex ^[a-zA-Z0-9-]{{1,128}}$", row->name)
+        );
+    }
+    if (row->description.size() > kDescriptionCharsMax) {
+        return text_response(400, fmt::format("description longer than {}", kDescriptionCharsMax));
+    }
+    if (row->enforcement_level.empty()) {
+        row->enforcement_level = policy::kAdvisory;
+    }
+    if (const auto right = policy::check_sentinel_policy(*row); !right) {
+        return error_response(right.error());
+    }
+    if (!state::has_sentinel_policies(context.state)) {
+        return text_response(
+            500, "not all servers know admission policies yet; upgrade them, then try again"
+        );
+    }
+    std::size_t count = 0;
+    for ([[maybe_unused]] const auto& one : state::sentinel_policies(context.state)) {
+        ++count;
+    }
+    if (count >= kSentinelPoliciesMax &&
+        state::sentinel_policy(context.state, row->name) == nullptr) {
+        return text_response(
+            500, fmt::format("there are {} Sentinel policies, which is the limit", count)
+        );
+    }
+    row->hash =
+        content_hash({row->name, row->description, row->scope, row->enforcement_level, row->policy}
+        );
+    state::commands::SentinelPolicyUpsert command{{std::move(*row)}};
+    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
+        return write_empty(applied.index);
+    });
+}
+
+Outcome remove_sentinel(const Request&, const PathValues& path, const Context& context) {
+    if (state::sentinel_policy(context.state, path[0]) == nullptr) {
+        return text_response(404, "Sentinel policy not found");
+    }
+    state::commands::SentinelPolicyDelete command{{path[0]}};
+    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
+        return write_empty(applied.index);
+    });
+}
+
+constexpr Route kSentinelRoutes[] = {
+    {kGet,
+     "/v1/sentinel/policies",
+     Where::Server,
+     "sentinel:sentinel-read",
+     "",
+     "List admission policies.",
+     list_sentinel},
+    {kGet,
+     "/v1/sentinel/policy/{name}",
+     Where::Server,
+     "sentinel:sentinel-read",
+     "",
+     "An admission policy.",
+     get_sentinel},
+    {kPut,
+     "/v1/sentinel/policy/{name}",
+     Where::Leader,
+     "sentinel:sentinel-submit",
+     "",
+     "Write an admission policy.",
+     put_sentinel},
+    {kDelete,
+     "/v1/sentinel/policy/{name}",
+     Where::Leader,
+     "sentinel:sentinel-delete",
+     "",
+     "Delete an admission policy.",
+     remove_sentinel},
+};
+
+}  // namespace
+
+std::span<const Route> sentinel_routes() {
+    return kSentinelRoutes;
+}
+
+}  // namespace nl::api

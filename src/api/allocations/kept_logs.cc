@@ -1,0 +1,276 @@
+#include "api/allocations/kept_logs.h"
+
+#include "api/access/access.h"
+#include "api/handling/json_text.h"
+#include "api/handling/params.h"
+#include "api/routes.h"
+#include "api/status.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+namespace nl::api {
+namespace {
+
+/// Nodes that are asked at once, at most.
+constexpr std::size_t kKeepersMax = 10'000;
+constexpr std::size_t kListedMax = 1000;
+
+bool may_read_logs(const Context& context, std::string_view ns) {
+    return may(
+        context,
+        ns,
+        policy::bit(policy::Capability::ReadLogs) | policy::bit(policy::Capability::ReadFs)
+    );
+}
+
+/// Passes on what the node says that has the logs.
+class KeptLogStream final : public StreamMachine {
+public:
+    /// `named`: the allocation as the client wrote it.
+    KeptLogStream(
+        std::string named,
+        protocol::CallRequest wanted,
+        std::optional<Response> mistake,
+        std::unique_ptr<StreamMachine> inner,
+        const NodeSources& sources
+    )
+        : named_(std::move(named)),
+          wanted_(std::move(wanted)),
+          mistake_(std::move(mistake)),
+          inner_(std::move(inner)),
+          begin_more_(sources.begin_more),
+          asked_(sources.calls.size()),
+          open_(asked_) {
+        for (const NodeSource& call : sources.calls) {
+            nodes_.push_back(call.node);
+        }
+    }
+
+    StreamStep on(const StreamInput& input, const Context& context) override {
+        const auto* item = std::get_if<Item>(&input);
+        const auto* ended = std::get_if<SourceEnded>(&input);
+        const std::size_t call = item != nullptr    ? item->call
+                                 : ended != nullptr ? ended->call
+                                                    : asked_;
+        if (call >= asked_ && found_) {
+            return inner_->on(input, context);
+        }
+        if (std::holds_alternative<Opened>(input)) {
+            deadline_ = context.now + kKeptLogsPatience;
+        } else if (item != nullptr && !found_) {
+            take(*item, context);
+        } else if (ended != nullptr) {
+            --open_;
+        }
+        StreamStep step;
+        if (found_) {
+            return step;
+        }
+        step.wake = deadline_;
+        if (open_ == 0 || context.now >= deadline_) {
+            step.instead =
+                refusal_ ? std::move(*refusal_)
+                         : text_response(404, fmt::format("Unknown allocation \"{}\"", named_));
+            step.end = true;
+        }
+        return step;
+    }
+
+private:
+    void take(const Item& item, const Context& context) {
+        const auto kept = decode<protocol::KeptLogs>(item.bytes);
+        if (!kept || kept->alloc_id != wanted_.alloc_id ||
+            !may_read_logs(context, kept->namespace_)) {
+            return;
+        }
+        if (mistake_) {
+            refusal_ = mistake_;
+            return;
+        }
+        if (std::ranges::find(kept->tasks, wanted_.task) == kept->tasks.end()) {
+            refusal_ = text_response(400, fmt::format("unknown task name \"{}\"", wanted_.task));
+            return;
+        }
+        found_ = true;
+        (*begin_more_)({nodes_[item.call], wanted_});
+    }
+
+    std::string named_;
+    protocol::CallRequest wanted_;
+    /// In what was asked: told to who may know that there is such an allocation.
+    std::optional<Response> mistake_;
+    std::unique_ptr<StreamMachine> inner_;
+    std::shared_ptr<std::function<void(NodeSource)>> begin_more_;
+    /// By number of their call.
+    std::vector<Uuid> nodes_;
+    std::size_t asked_;
+    std::size_t open_;
+    Instant deadline_;
+    bool found_ = false;
+    std::optional<Response> refusal_;
+};
+
+/// Collects what all nodes say.
+class KeptLogList final : public StreamMachine {
+public:
+    explicit KeptLogList(std::vector<Uuid> nodes)
+        : nodes_(std::move(nodes)), open_(nodes_.size()) {}
+
+    StreamStep on(const StreamInput& input, const Context& context) override {
+        if (std::holds_alternative<Opened>(input)) {
+            deadline_ = context.now + kKeptLogsPatience;
+        } else if (const auto* item = std::get_if<Item>(&input)) {
+            if (auto kept = decode<protocol::KeptLogs>(item->bytes);
+                kept && found_.size() < kListedMax && may_read_logs(context, kept->namespace_)) {
+                found_.emplace_back(nodes_[item->call], std::move(*kept));
+            }
+        } else if (std::holds_alternative<SourceEnded>(input)) {
+            --open_;
+        }
+        StreamStep step;
+        step.wake = deadline_;
+        if (open_ == 0 || context.now >= deadline_) {
+            step.instead = json_response(text());
+            step.end = true;
+        }
+        return step;
+    }
+
+private:
+    std::string text() {
+        std::ranges::sort(found_, std::greater(), [](const auto& one) {
+            return std::pair(one.second.ended, one.second.alloc_id);
+        });
+        std::string out = "[";
+        for (const auto& [node, kept] : found_) {
+            std::string tasks;
+            for (const std::string& task : kept.tasks) {
+                tasks += (tasks.empty() ? "" : ",") + json_quote(task);
+            }
+            out += fmt::format(
+                "{}{{\"ID\":\"{}\",\"NodeID\":\"{}\",\"Namespace\":{},\"JobID\":{},\"ParentID\":{},"
+                "\"TaskGroup\":{},\"Name\":{},\"Tasks\":[{}],\"RemovedAt\":\"{}\",\"Size\":{}}}",
+                out.size() > 1 ? "," : "",
+                kept.alloc_id.str(),
+                node.str(),
+                json_quote(kept.namespace_),
+                json_quote(kept.job_id),
+                json_quote(kept.parent_id),
+                json_quote(kept.task_group),
+                json_quote(kept.name),
+                tasks,
+                to_rfc3339(kept.ended),
+                kept.bytes
+            );
+        }
+        return out + "]";
+    }
+
+    std::vector<Uuid> nodes_;
+    std::size_t open_;
+    Instant deadline_;
+    std::vector<std::pair<Uuid, protocol::KeptLogs>> found_;
+};
+
+Outcome list_kept_logs(const Request& request, const PathValues&, const Context& context) {
+    const std::string prefix = text_param(request, "prefix");
+    const std::string job = text_param(request, "job");
+    if (prefix.empty() == job.empty()) {
+        return text_response(
+            400, "must provide prefix (the beginning of an allocation's id) or job"
+        );
+    }
+    std::vector<Uuid> nodes = log_keepers(context);
+    if (nodes.empty()) {
+        return json_response("[]");
+    }
+    NodeSources sources;
+    for (const Uuid& node : nodes) {
+        sources.calls.push_back(
+            job.empty() ? ask_for_alloc_logs(node, prefix)
+                        : ask_for_job_logs(node, namespace_of(request), job)
+        );
+    }
+    Stream stream;
+    stream.machine = std::make_unique<KeptLogList>(std::move(nodes));
+    stream.source = std::move(sources);
+    return stream;
+}
+
+constexpr Route kKeptLogRoutes[] = {
+    // The leader has the nodes' sessions.
+    {kGet,
+     "/v1/kept-logs",
+     Where::Leader,
+     "some-ns:read-logs|some-ns:read-fs",
+     "prefix job",
+     "Allocations that are gone and whose logs are kept.",
+     list_kept_logs},
+};
+
+}  // namespace
+
+std::vector<Uuid> log_keepers(const Context& context) {
+    std::vector<Uuid> out;
+    for (const model::Node& node : context.state.nodes()) {
+        if (node.status == model::NodeStatus::Ready &&
+            node.attributes.contains(protocol::kKeepsLogs) && out.size() < kKeepersMax) {
+            out.push_back(node.id);
+        }
+    }
+    return out;
+}
+
+NodeSource ask_for_job_logs(const Uuid& node, std::string_view ns, std::string_view job) {
+    NodeSource call;
+    call.node = node;
+    call.request.method = protocol::CallMethod::KeptLogs;
+    call.request.set["namespace"] = ns;
+    call.request.set["job"] = job;
+    return call;
+}
+
+NodeSource ask_for_alloc_logs(const Uuid& node, std::string_view prefix) {
+    NodeSource call;
+    call.node = node;
+    call.request.method = protocol::CallMethod::KeptLogs;
+    call.request.path = prefix;
+    return call;
+}
+
+std::optional<Uuid> forgotten_alloc(std::string_view text, const Context& context) {
+    const auto id = Uuid::parse(text);
+    if (!id || context.state.alloc(*id) || log_keepers(context).empty()) {
+        return std::nullopt;
+    }
+    return *id;
+}
+
+Outcome stream_kept_logs(
+    std::string named,
+    const protocol::CallRequest& wanted,
+    std::optional<Response> mistake,
+    Stream stream,
+    const Context& context
+) {
+    NodeSources sources;
+    for (const Uuid& node : log_keepers(context)) {
+        sources.calls.push_back(ask_for_alloc_logs(node, wanted.alloc_id.str()));
+    }
+    sources.begin_more = std::make_shared<std::function<void(NodeSource)>>();
+    stream.machine = std::make_unique<KeptLogStream>(
+        std::move(named), wanted, std::move(mistake), std::move(stream.machine), sources
+    );
+    stream.source = std::move(sources);
+    return stream;
+}
+
+std::span<const Route> kept_log_routes() {
+    return kKeptLogRoutes;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,155 @@
+// Payloads of the batch queue: the jobs that they become, and those that come after others.
+
+#include "api/batch_queue/batch_queue_payload.h"
+
+#include "api/testing/cluster_rig.h"
+#include "state/commands/alloc.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+namespace nl::api {
+namespace {
+
+using testing::ClusterRig;
+using ::testing::HasSubstr;
+
+std::string submit_to(ClusterRig& rig, seed::Submission what, std::uint8_t number) {
+    Uuid id;
+    id.bytes.fill(number);
+    const auto job = seed::make_job(what, id, rig.context());
+    EXPECT_TRUE(job) << job.error().message;
+    rig.apply(seed::submit_command(*job, rig.context()));
+    return id.str();
+}
+
+seed::Submission command(std::vector<std::string> after = {}) {
+    seed::Submission out;
+    out.command = "true";
+    out.after = std::move(after);
+    return out;
+}
+
+seed::Status status_in(ClusterRig& rig, const std::string& id) {
+    return seed::find_job(rig.store.snapshot(), id)->status;
+}
+
+/// What the duty does for a job; whether there was anything.
+bool settle(ClusterRig& rig, const std::string& id) {
+    const auto next = seed::settle(id, rig.context());
+    if (next) {
+        rig.apply(*next);
+    }
+    return next.has_value();
+}
+
+TEST(SeedPayload, AJobWaitsForThoseBeforeIt) {
+    ClusterRig rig;
+    const Uuid node = rig.add_node("n1", "3");
+    const std::string first = submit_to(rig, command(), 1);
+    const std::string second = submit_to(rig, command({first}), 2);
+    EXPECT_TRUE(seed::waiting_jobs(rig.store.snapshot()).contains(second));
+    EXPECT_FALSE(seed::waiting_jobs(rig.store.snapshot()).contains(first));
+    EXPECT_EQ(seed::find_job(rig.store.snapshot(), second)->waits_for, first);
+    EXPECT_FALSE(settle(rig, second));
+    rig.report(rig.place(first, node), model::AllocClientStatus::Complete, 0);
+    EXPECT_TRUE(settle(rig, second));
+    EXPECT_EQ(rig.store.snapshot().evals_of_job("default", second).count(), 1U);
+    // Once.
+    EXPECT_FALSE(settle(rig, second));
+    EXPECT_EQ(seed::find_job(rig.store.snapshot(), second)->waits_for, "");
+    EXPECT_EQ(status_in(rig, second), seed::Status::Pending);
+}
+
+TEST(SeedPayload, AFailureCancelsAllThatComesAfter) {
+    ClusterRig rig;
+    const Uuid node = rig.add_node("n1", "3");
+    const std::string first = submit_to(rig, command(), 1);
+    const std::string second = submit_to(rig, command({first}), 2);
+    const std::string third = submit_to(rig, command({second}), 3);
+    rig.report(rig.place(first, node), model::AllocClientStatus::Failed, 3);
+    EXPECT_FALSE(settle(rig, third));
+    EXPECT_TRUE(settle(rig, second));
+    EXPECT_TRUE(settle(rig, third));
+    EXPECT_EQ(status_in(rig, second), seed::Status::Cancelled);
+    EXPECT_EQ(status_in(rig, third), seed::Status::Cancelled);
+    EXPECT_THAT(seed::find_job(rig.store.snapshot(), third)->error, HasSubstr("was cancelled"));
+}
+
+// Each of sixty layers comes after both jobs of the one before: there are 2^60 ways through them.
+TEST(SeedPayload, ManyWaysToOneJobCostNoMoreThanOne) {
+    ClusterRig rig;
+    std::vector<std::string> before;
+    for (std::uint8_t layer = 0; layer < 60; ++layer) {
+        std::vector<std::string> own;
+        for (const int side : {1, 2}) {
+            own.push_back(
+                submit_to(rig, command(before), static_cast<std::uint8_t>(2 * layer + side))
+            );
+        }
+        before = std::move(own);
+    }
+    EXPECT_FALSE(seed::find_job(rig.store.snapshot(), before[0])->waits_for.empty());
+    EXPECT_FALSE(settle(rig, before[0]));
+    EXPECT_EQ(seed::all_jobs(rig.store.snapshot(), {}).size(), 120U);
+}
+
+TEST(SeedPayload, WhatDecidesAboutAJobThatWaitsWakesIt) {
+    ClusterRig rig;
+    const Uuid node = rig.add_node("n1", "3");
+    const std::string first = submit_to(rig, command(), 1);
+    const std::string other = submit_to(rig, command(), 2);
+    const std::string last = submit_to(rig, command({first, other}), 3);
+    const std::string stranger = submit_to(rig, command(), 4);
+    const auto wakes = [&](const state::Command& change) {
+        state::WatchRegistry watches;
+        const state::Snapshot seen = rig.store.snapshot();
+        EXPECT_TRUE(watches.add(1, seed::awaited_changes(seen, last), seen.index()));
+        std::vector<state::WatchId> woken;
+        watches.notify(rig.apply(change), woken);
+        return !woken.empty();
+    };
+    const auto end_of = [&](const std::string& job) {
+        model::AllocStatus ended;
+        ended.alloc_id = rig.place(job, node);
+        ended.client_status = model::AllocClientStatus::Complete;
+        return state::make_command(state::commands::AllocClientUpdate{{ended}, {}}, rig.wall);
+    };
+    EXPECT_FALSE(wakes(end_of(stranger)));
+    EXPECT_TRUE(wakes(end_of(other)));
+    EXPECT_TRUE(wakes(*seed::cancel_command(last, rig.context()))) << "its own end";
+}
+
+TEST(SeedPayload, ListsShowNoSecretsOfAnAddress) {
+    ClusterRig rig;
+    seed::Submission what;
+    what.payload = seed::HttpCallback{
+        .url = "https://me:s3cret@host.test/a?token=s3cret", .body = std::string("\0", 1)
+    };
+    const std::string id = submit_to(rig, what, 1);
+    EXPECT_EQ(seed::find_job(rig.store.snapshot(), id)->command, "POST https://host.test/a");
+    const auto job = rig.store.snapshot().job("default", id);
+    EXPECT_EQ(job->payload.bytes, std::string("\0", 1));
+    EXPECT_EQ(job->task_groups[0].tasks[0].dispatch_payload->file, "request_body");
+}
+
+TEST(SeedPayload, WhatIsNoJob) {
+    ClusterRig rig;
+    seed::Submission both = command();
+    both.payload = seed::DockerImage{.image = "alpine"};
+    seed::Submission high = command();
+    high.priority = 101;
+    seed::Submission none;
+    for (const auto& [what, words] :
+         {std::pair(both, "either a command or a payload"),
+          std::pair(high, "priority must be from 1 to 100"),
+          std::pair(none, "command cannot be empty")}) {
+        const auto job = seed::make_job(what, Uuid{}, rig.context());
+        ASSERT_FALSE(job);
+        EXPECT_EQ(job.error().code, ErrorCode::InvalidArgument);
+        EXPECT_THAT(job.error().message, HasSubstr(words));
+    }
+}
+
+}  // namespace
+}  // namespace nl::api

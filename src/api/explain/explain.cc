@@ -1,0 +1,395 @@
+// Why allocations, evaluations and nodes are as they are, in plain sentences: ours. Jobs are in
+// job_explain.cc. Everything is read from what the state keeps; nothing is guessed.
+#include "sched/explain.h"
+
+#include "api/access/access.h"
+#include "api/explain/explain_rollout.h"
+#include "api/explain/explain_words.h"
+#include "api/handling/reading.h"
+#include "api/routes.h"
+#include "api/status.h"
+#include "model/allocation/task_event_words.h"
+#include "model/answers/overview.h"
+#include "wire/json.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+
+namespace nl::api {
+namespace {
+
+using state::AllocView;
+using state::TableId;
+using Sentences = std::vector<std::string>;
+
+/// Allocations or events that one explanation names.
+constexpr std::size_t kNamedMax = 5;
+
+// ---- allocations
+
+std::string stopped_clause(const AllocView& alloc) {
+    const std::string_view why = alloc.desired_description();
+    using Words = std::pair<std::string_view, std::string_view>;
+    constexpr std::array<Words, 8> kWords{{
+        {"alloc not needed due to job update",
+         "its job was stopped or changed so that it is not needed any more"},
+        {"alloc is being migrated", "somebody stopped it, or its node is to be emptied"},
+        {"alloc is being updated due to job update", "a newer version of its job takes its place"},
+        {"alloc is lost since its node is down", "its node does not answer"},
+        {"alloc was rescheduled because it failed", "it failed, and another takes its place"},
+        {"alloc not needed as node is tainted", "its node is out of service"},
+        {"alloc not needed due to disconnected client reconnect",
+         "its node came back while another one was running in its place"},
+        {"alloc is unknown since its node is disconnected", "its node is out of reach"},
+    }};
+    const auto* const known = std::ranges::find(kWords, why, &Words::first);
+    return known != kWords.end() ? std::string(known->second) : std::string(why);
+}
+
+void add_origin(const Context& c, const AllocView& alloc, Sentences& out) {
+    std::string text = fmt::format("It was placed {}", when(WallTime{alloc.create_time()}, c.wall));
+    if (const auto* eval = c.state.eval(alloc.eval_id())) {
+        text += " because " + trigger_clause(*eval);
+    }
+    if (const Uuid& before = alloc.details().previous_allocation; !before.is_nil()) {
+        text += fmt::format(", in place of {}", short_id(before));
+    }
+    out.push_back(text + ".");
+    const model::Allocation whole = alloc.expand();
+    out.push_back(placed_sentence(whole));
+    if (const auto& evicted = alloc.details().preempted_allocations; !evicted.empty()) {
+        out.push_back(fmt::format(
+            "{} of lower priority had to make room for it.",
+            count_of(static_cast<std::int64_t>(evicted.size()), "allocation")
+        ));
+    }
+}
+
+void add_end(const Context& c, const AllocView& alloc, Sentences& out) {
+    if (alloc.server_terminal()) {
+        const Uuid& stronger = alloc.details().preempted_by_allocation;
+        out.push_back(fmt::format(
+            "The servers asked it to stop: {}.",
+            stronger.is_nil()
+                ? stopped_clause(alloc)
+                : fmt::format("{} is more important and needs its room", short_id(stronger))
+        ));
+    }
+    const Uuid& next = alloc.details().next_allocation;
+    if (!next.is_nil()) {
+        out.push_back(fmt::format("Allocation {} took its place.", short_id(next)));
+        return;
+    }
+    const bool is_away = alloc.client_status() == model::AllocClientStatus::Unknown;
+    if (alloc.server_terminal() ||
+        (alloc.client_status() != model::AllocClientStatus::Failed && !is_away)) {
+        return;
+    }
+    const auto* follow_up = c.state.eval(alloc.details().followup_eval_id);
+    if (follow_up != nullptr && follow_up->status == model::EvalStatus::Pending) {
+        out.push_back(fmt::format("Another is placed {}.", when(follow_up->wait_until, c.wall)));
+        return;
+    }
+    if (is_away) {
+        out.push_back("Nothing takes its place before its node is back.");
+        return;
+    }
+    const auto& policy = alloc.group().reschedule_policy;
+    out.push_back(
+        policy && (policy->attempts > 0 || policy->unlimited)
+            ? "Nothing has taken its place yet: its attempts are used up, or it waits for room."
+            : "Nothing takes its place: the reschedule block of its group allows no attempt."
+    );
+}
+
+/// Whether the node's description tells what the status and the tasks do not.
+bool says_more(const AllocView& alloc) {
+    const std::string_view text = alloc.client_description();
+    return !text.empty() && text != "Failed tasks" && text != "All tasks have completed" &&
+           alloc.client_status() != model::AllocClientStatus::Running &&
+           model::failure_reason(alloc.task_states()).empty();
+}
+
+Sentences explain_alloc(const Context& c, const AllocView& alloc) {
+    Sentences out{fmt::format(
+        "Allocation {} ({}, version {} of job {}) {}{}.",
+        short_id(alloc.id()),
+        alloc.name(),
+        alloc.job().version,
+        alloc.job_id(),
+        alloc.client_status() == model::AllocClientStatus::Failed
+            ? "has failed"
+            : fmt::format("is {}", model::to_string(alloc.client_status())),
+        says_more(alloc) ? fmt::format(": {}", alloc.client_description()) : ""
+    )};
+    add_end(c, alloc, out);
+    add_task_troubles(alloc.task_states(), c.wall, out);
+    add_alloc_rollout(alloc, c.wall, out);
+    const model::Node* node = c.state.node(alloc.node_id());
+    if (node != nullptr && node->drain_strategy && !alloc.terminal()) {
+        out.push_back(fmt::format("Its node {} is being drained.", node->name));
+    }
+    add_origin(c, alloc, out);
+    return out;
+}
+
+// ---- evaluations
+
+void add_unplaced(const Context& c, const model::Evaluation& eval, Sentences& out) {
+    const auto job = c.state.job(eval.namespace_, eval.job_id);
+    for (const auto& [name, metric] : eval.failed_tg_allocs) {
+        const auto queued = eval.queued_allocations.find(name);
+        const std::int64_t waiting = queued == eval.queued_allocations.end() ? 1 : queued->second;
+        const model::TaskGroup* group = nullptr;
+        if (job != nullptr) {
+            const auto at = std::ranges::find(job->task_groups, name, &model::TaskGroup::name);
+            group = at == job->task_groups.end() ? nullptr : &*at;
+        }
+        if (group == nullptr) {
+            out.push_back(fmt::format("It found no room for group {}.", name));
+            continue;
+        }
+        for (std::string& sentence :
+             sched::explain_group(c.state, *job, *group, waiting).sentences()) {
+            out.push_back(std::move(sentence));
+        }
+    }
+}
+
+Sentences explain_eval(const Context& c, const model::Evaluation& eval) {
+    Sentences out{fmt::format(
+        "Evaluation {} of job {} was made {} because {}.",
+        short_id(eval.id),
+        eval.job_id,
+        when(WallTime{eval.create_time}, c.wall),
+        trigger_clause(eval)
+    )};
+    const auto placed = c.state.allocs_of_eval(eval.id);
+    std::int64_t count = 0;
+    for (const AllocView alloc : placed) {
+        count += alloc.create_index() >= eval.create_index ? 1 : 0;
+    }
+    const std::string why =
+        eval.status_description.empty() ? "" : fmt::format(": {}", eval.status_description);
+    switch (eval.status) {
+        case model::EvalStatus::Pending:
+            out.push_back(
+                eval.wait_until > c.wall
+                    ? fmt::format("It is looked at {}.", when(eval.wait_until, c.wall))
+                    : "It waits for a scheduler: others are more urgent, or one of the same job is "
+                      "being worked on."
+            );
+            break;
+        case model::EvalStatus::Blocked:
+            out.push_back("It waits until there is room for what it could not place.");
+            break;
+        case model::EvalStatus::Complete:
+            out.push_back(
+                count > 0 ? fmt::format("It is done and placed {}.", count_of(count, "allocation"))
+                : eval.failed_tg_allocs.empty() ? "It is done: there was nothing to place."
+                                                : "It is done and could place nothing."
+            );
+            break;
+        case model::EvalStatus::Failed:
+            out.push_back(fmt::format("It failed{}.", why));
+            break;
+        case model::EvalStatus::Canceled:
+            out.push_back(fmt::format("It was cancelled{}.", why));
+            break;
+    }
+    add_unplaced(c, eval, out);
+    if (!eval.blocked_eval.is_nil()) {
+        const auto* blocked = c.state.eval(eval.blocked_eval);
+        out.push_back(fmt::format(
+            "Evaluation {} {} for the rest.",
+            short_id(eval.blocked_eval),
+            blocked != nullptr && blocked->status == model::EvalStatus::Blocked ? "waits" : "waited"
+        ));
+    }
+    return out;
+}
+
+// ---- nodes
+
+std::string availability(const Context& c, const model::Node& node) {
+    const state::Slot slot = c.state.node_slot(node.id);
+    const state::NodeChunk& chunk = c.state.columns().chunk_of(slot);
+    const std::uint32_t at = state::Columns::place_of(slot);
+    return fmt::format(
+        "{} hold {} of {} MHz and {} of {} MiB.",
+        count_of(chunk.live_allocs[at], "allocation"),
+        chunk.cpu_used[at],
+        chunk.cpu[at],
+        chunk.memory_used[at],
+        chunk.memory[at]
+    );
+}
+
+/// Who still keeps a drain from its end.
+void add_drain(const Context& c, const model::Node& node, Sentences& out) {
+    const model::DrainStrategy& drain = *node.drain_strategy;
+    out.push_back(fmt::format(
+        "It gets no new allocations: its drain began {}{}.",
+        when(drain.started_at, c.wall),
+        drain.force_deadline.is_zero()
+            ? ""
+            : fmt::format("; what is left is stopped {}", when(drain.force_deadline, c.wall))
+    ));
+    std::size_t left = 0;
+    std::string names;
+    for (const AllocView alloc : c.state.allocs_of_node(node.id)) {
+        if (alloc.client_terminal() ||
+            !may_see(c, {policy::ObjectKind::Allocation, alloc.namespace_()})) {
+            continue;
+        }
+        if (left++ < kNamedMax) {
+            names += (names.empty() ? "" : ", ") + alloc.name();
+        }
+    }
+    if (left > 0) {
+        out.push_back(fmt::format(
+            "{} have not left yet: {}{}.",
+            count_of(static_cast<std::int64_t>(left), "allocation"),
+            names,
+            left > kNamedMax ? " and others" : ""
+        ));
+    }
+}
+
+Sentences explain_node(const Context& c, const model::Node& node) {
+    const bool ready = node.status == model::NodeStatus::Ready;
+    const bool eligible = node.scheduling_eligibility == model::NodeEligibility::Eligible;
+    Sentences out{fmt::format(
+        "Node {} ({}) is {}{}{}.",
+        node.name,
+        short_id(node.id),
+        model::to_string(node.status),
+        node.status_description.empty() ? "" : ": ",
+        node.status_description
+    )};
+    if (node.drain_strategy) {
+        add_drain(c, node, out);
+    } else if (!eligible) {
+        out.push_back("It gets no new allocations: it is marked as ineligible.");
+    }
+    if (!ready) {
+        out.push_back("It gets no new allocations until it is ready.");
+    } else if (eligible) {
+        out.push_back("It takes new allocations.");
+    }
+    out.push_back(availability(c, node));
+    for (const auto& [name, driver] : node.drivers) {
+        if (driver.detected && !driver.healthy) {
+            out.push_back(
+                fmt::format("Driver {} does not work: {}.", name, driver.health_description)
+            );
+        }
+    }
+    // The newest of what happened to it, oldest of them first.
+    const std::size_t first = node.events.size() > kNamedMax ? node.events.size() - kNamedMax : 0;
+    for (std::size_t i = first; i < node.events.size(); ++i) {
+        const model::NodeEvent& event = node.events[i];
+        out.push_back(fmt::format("{}: {}.", when(event.timestamp, c.wall), event.message));
+    }
+    return out;
+}
+
+// ---- routes
+
+Response explained(const Uuid& id, Sentences sentences) {
+    return json_response(wire::to_json(model::Explanation{id.str(), std::move(sentences)}));
+}
+
+Outcome alloc_route(const Request& request, const PathValues& path, const Context& context) {
+    return read(
+        request,
+        context,
+        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
+            NL_TRY(const Uuid id, path_uuid(text, "alloc"));
+            const auto alloc = c.state.alloc(id);
+            if (!alloc) {
+                return missing(c, TableId::Allocs, "alloc not found");
+            }
+            return Look{
+                explained(id, explain_alloc(c, *alloc)),
+                alloc->modify_index(),
+                {state::watch_row(TableId::Allocs, id)},
+                {}
+            };
+        }
+    );
+}
+
+Outcome eval_route(const Request& request, const PathValues& path, const Context& context) {
+    return read(
+        request,
+        context,
+        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
+            NL_TRY(const Uuid id, path_uuid(text, "failed to lookup eval: eval"));
+            const auto* eval = c.state.eval(id);
+            if (eval == nullptr) {
+                return missing(c, TableId::Evals, "eval not found");
+            }
+            return Look{
+                explained(id, explain_eval(c, *eval)),
+                eval->modify_index,
+                {state::watch_row(TableId::Evals, id)},
+                {}
+            };
+        }
+    );
+}
+
+Outcome node_route(const Request& request, const PathValues& path, const Context& context) {
+    return read(
+        request,
+        context,
+        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
+            NL_TRY(const Uuid id, path_uuid(text, "node"));
+            const auto* node = c.state.node(id);
+            if (node == nullptr) {
+                return missing(c, TableId::Nodes, "node not found");
+            }
+            return Look{
+                explained(id, explain_node(c, *node)),
+                c.state.table_index({TableId::Nodes, TableId::Allocs}),
+                {state::watch_row(TableId::Nodes, id), state::watch_of_node(TableId::Allocs, id)},
+                {}
+            };
+        }
+    );
+}
+
+constexpr Route kExplainRoutes[] = {
+    {kGet,
+     "/v1/allocation/{id}/explain",
+     Where::Server,
+     "alloc:read-job",
+     "",
+     "Why an allocation was placed, restarted or stopped.",
+     alloc_route},
+    {kGet,
+     "/v1/evaluation/{id}/explain",
+     Where::Server,
+     "eval:read-job",
+     "",
+     "What an evaluation was for and what it led to.",
+     eval_route},
+    {kGet,
+     "/v1/node/{id}/explain",
+     Where::Server,
+     "node:read",
+     "",
+     "Why a node gets new allocations or not.",
+     node_route},
+};
+
+}  // namespace
+
+std::span<const Route> object_explain_routes() {
+    return kExplainRoutes;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,169 @@
+#include "api/explain/explain_words.h"
+
+#include "model/allocation/task_event_words.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <cmath>
+#include <utility>
+#include <vector>
+
+namespace nl::api {
+namespace {
+
+/// "binpack 0.31, node-affinity 0.50": what pulled, strongest first.
+std::string pulls(const model::NodeScoreMeta& score) {
+    std::vector<std::pair<std::string, double>> parts;
+    for (const auto& [name, value] : score.scores) {
+        if (value != 0) {
+            parts.emplace_back(name, value);
+        }
+    }
+    std::ranges::sort(parts, [](const auto& a, const auto& b) {
+        return std::abs(a.second) > std::abs(b.second);
+    });
+    std::string out;
+    for (const auto& [name, value] : parts) {
+        out += fmt::format("{}{} {:.2f}", out.empty() ? "" : ", ", name, value);
+    }
+    return out;
+}
+
+constexpr std::array<std::pair<std::string_view, std::string_view>, 21> kTriggers{{
+    {"job-register", "the job was registered"},
+    {"job-deregister", "the job was stopped"},
+    {"periodic-job", "its schedule launched it"},
+    {"node-drain", "a node is being drained"},
+    {"node-update", "a node changed"},
+    {"alloc-stop", "somebody stopped or moved an allocation"},
+    {"scheduled", "the servers clean up"},
+    {"rolling-update", "an update goes on"},
+    {"deployment-watcher", "a deployment goes on"},
+    {"failed-follow-up", "an evaluation before it had failed"},
+    {"max-plan-attempts", "others took the room while it was being planned"},
+    {"alloc-failure", "an allocation failed"},
+    {"alloc-reschedule", "an allocation failed and is to run elsewhere"},
+    {"queued-allocs", "allocations wait for room"},
+    {"preemption", "more important work took the place of an allocation"},
+    {"job-scaling", "the job was scaled"},
+    {"max-disconnect-timeout", "a node was out of reach for too long"},
+    {"reconnect", "a node is back"},
+    {"job-restart", "the job is to be restarted"},
+    {"job-evaluate", "somebody asked for it"},
+    {"job-dispatch", "the job was dispatched"},
+}};
+
+}  // namespace
+
+std::string count_of(std::int64_t n, std::string_view noun) {
+    return fmt::format("{} {}{}", n, noun, n == 1 ? "" : "s");
+}
+
+std::string when(WallTime at, WallTime now) {
+    if (at.is_zero()) {
+        return "";
+    }
+    const std::int64_t distance = (now.unix_ns - at.unix_ns) / 1'000'000'000;
+    const std::int64_t length = distance < 0 ? -distance : distance;
+    constexpr std::int64_t kMinute = 60;
+    constexpr std::int64_t kHour = 60 * kMinute;
+    constexpr std::int64_t kDay = 24 * kHour;
+    const std::string span = length < 2 * kMinute ? count_of(length, "second")
+                             : length < 2 * kHour ? count_of(length / kMinute, "minute")
+                             : length < 2 * kDay  ? count_of(length / kHour, "hour")
+                                                  : count_of(length / kDay, "day");
+    return fmt::format(
+        "{} ({})",
+        distance < 0 ? "in " + span : span + " ago",
+        to_rfc3339(WallTime{at.unix_ns / 1'000'000'000 * 1'000'000'000})
+    );
+}
+
+std::string short_id(const Uuid& id) {
+    return id.str().substr(0, 8);
+}
+
+std::string placed_sentence(const model::Allocation& alloc) {
+    std::string out = fmt::format("{} is on {}", alloc.name, alloc.node_name);
+    if (!alloc.metrics) {
+        return out + ".";
+    }
+    const model::AllocMetric& m = *alloc.metrics;
+    const std::int64_t fitting = m.nodes_evaluated - m.nodes_filtered - m.nodes_exhausted;
+    out += fmt::format(": {} looked at", count_of(m.nodes_evaluated, "node"));
+    if (m.nodes_filtered > 0) {
+        out += fmt::format(", {} ruled out by constraints", m.nodes_filtered);
+    }
+    if (m.nodes_exhausted > 0) {
+        out += fmt::format(", {} without room", m.nodes_exhausted);
+    }
+    const auto own =
+        std::ranges::find(m.score_meta_data, alloc.node_id, &model::NodeScoreMeta::node_id);
+    if (own == m.score_meta_data.end()) {
+        return out + ".";
+    }
+    if (fitting <= 1) {
+        return out + "; it is the only one that fits.";
+    }
+    const std::string why = pulls(*own);
+    return fmt::format(
+        "{}; of the {} that fit it has the highest score ({:.2f}{}{}).",
+        out,
+        fitting,
+        own->norm_score,
+        why.empty() ? "" : ": ",
+        why
+    );
+}
+
+std::string trigger_clause(const model::Evaluation& eval) {
+    const auto* const known =
+        std::ranges::find(kTriggers, eval.triggered_by, &decltype(kTriggers)::value_type::first);
+    return known != kTriggers.end() ? std::string(known->second)
+                                    : fmt::format("of \"{}\"", eval.triggered_by);
+}
+
+void add_task_troubles(
+    const Map<model::TaskState>& tasks, WallTime now, std::vector<std::string>& out
+) {
+    for (const auto& [name, task] : tasks) {
+        const std::string reason = model::failure_reason(task);
+        std::string last;
+        for (const auto& event : task.events) {
+            if (event.type == "Terminated" || event.type == "Driver Failure") {
+                last = model::display_message(event);
+            }
+        }
+        if (task.restarts > 0) {
+            out.push_back(fmt::format(
+                "Task {} was restarted {}, last {}{}{}.",
+                name,
+                task.restarts == 1 ? "once" : fmt::format("{} times", task.restarts),
+                when(task.last_restart, now),
+                last.empty() ? "" : ": ",
+                last
+            ));
+        }
+        if (task.failed) {
+            const std::string& why = reason.empty() ? last : reason;
+            out.push_back(fmt::format("Task {} failed{}{}.", name, why.empty() ? "" : ": ", why));
+        } else if (task.state == "pending") {
+            const std::string doing =
+                task.events.empty() ? "" : model::display_message(task.events.back());
+            const std::string& why = reason.empty() ? doing : reason;
+            out.push_back(
+                fmt::format("Task {} has not started yet{}{}.", name, why.empty() ? "" : ": ", why)
+            );
+        } else if (task.paused.ends_with("_pause")) {
+            out.push_back(fmt::format(
+                "Task {} is paused {}.",
+                name,
+                task.paused == "force_pause" ? "because somebody asked for it" : "by its schedule"
+            ));
+        }
+    }
+}
+
+}  // namespace nl::api

@@ -1,0 +1,283 @@
+// How a job is and why, what its groups wait for, and why what has a place is there: ours, beside
+// Nomad's routes. Source: sched/explain.
+
+#include "api/explain/explain_rollout.h"
+#include "api/explain/explain_words.h"
+#include "api/handling/reading.h"
+#include "api/routes.h"
+#include "api/runs/job_launches.h"
+#include "api/status.h"
+#include "model/allocation/end_reason.h"
+#include "sched/explain.h"
+#include "wire/value_json.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+#include <utility>
+
+namespace nl::api {
+namespace {
+
+using state::TableId;
+
+/// Allocations one answer explains.
+constexpr std::size_t kPlacementsMax = 50;
+/// Allocations whose tasks' troubles an explanation of a job names.
+constexpr std::size_t kTroubledMax = 3;
+
+Value::List texts(const std::vector<std::string>& list) {
+    Value::List out;
+    for (const std::string& text : list) {
+        out.emplace_back(text);
+    }
+    return out;
+}
+
+Value shown(const sched::ExplainedGroup& group) {
+    Value::List conditions;
+    for (const auto& c : group.conditions) {
+        conditions.emplace_back(Value::Map{
+            {"Kind", c.kind},
+            {"Name", c.name},
+            {"NodesRemoved", c.nodes_removed},
+            {"NodesRemovedAlone", c.nodes_removed_alone},
+        });
+    }
+    Value::List changes;
+    for (const auto& c : group.changes) {
+        changes.emplace_back(Value::Map{
+            {"Steps", texts(c.steps)}, {"Nodes", c.nodes}, {"ExampleNode", c.example_node}
+        });
+    }
+    return Value::Map{
+        {"TaskGroup", group.group},
+        {"JobVersion", static_cast<std::int64_t>(group.version)},
+        {"ReplacesVersion",
+         group.replaces ? Value(static_cast<std::int64_t>(*group.replaces)) : Value()},
+        {"Queued", group.queued},
+        {"NodesTotal", group.nodes_total},
+        {"NodesFitting", group.nodes_fitting},
+        {"Conditions", std::move(conditions)},
+        {"Changes", std::move(changes)},
+        {"Sentences", texts(group.sentences())},
+    };
+}
+
+/// What became of the newest attempt of those that failed and were not replaced.
+void add_failures(const Context& c, const model::Job& job, std::vector<std::string>& out) {
+    std::optional<state::AllocView> newest;
+    std::int64_t failed = 0;
+    for (const state::AllocView alloc : c.state.allocs_of_job(job.namespace_, job.id)) {
+        if (alloc.client_status() != model::AllocClientStatus::Failed || alloc.server_terminal() ||
+            !alloc.details().next_allocation.is_nil() ||
+            alloc.job().create_index != job.create_index) {
+            continue;
+        }
+        ++failed;
+        if (!newest || newest->modify_index() < alloc.modify_index()) {
+            newest = alloc;
+        }
+    }
+    if (!newest) {
+        return;
+    }
+    const std::string reason = model::end_reason(newest->task_states());
+    const auto* next = c.state.eval(newest->details().followup_eval_id);
+    const bool waits = next != nullptr && next->status == model::EvalStatus::Pending;
+    out.push_back(fmt::format(
+        "{} failed and {} {}; the newest, {}, {}{}{}.",
+        count_of(failed, "allocation"),
+        failed == 1 ? "is" : "are",
+        waits ? fmt::format("replaced {}", when(next->wait_until, c.wall)) : "not replaced",
+        short_id(newest->id()),
+        when(WallTime{newest->modify_time()}, c.wall),
+        reason.empty() ? "" : ": ",
+        reason
+    ));
+}
+
+/// What goes wrong in allocations that are there.
+void add_troubles(const Context& c, const model::Job& job, std::vector<std::string>& out) {
+    std::size_t shown = 0;
+    for (const state::AllocView alloc : c.state.allocs_of_job(job.namespace_, job.id)) {
+        std::vector<std::string> troubles;
+        if (!alloc.terminal()) {
+            add_task_troubles(alloc.task_states(), c.wall, troubles);
+        }
+        if (!troubles.empty() && shown++ < kTroubledMax) {
+            out.push_back(fmt::format("In {}: {}", short_id(alloc.id()), fmt::join(troubles, " ")));
+        }
+    }
+    if (shown > kTroubledMax) {
+        out.push_back(fmt::format("{} more have such troubles.", shown - kTroubledMax));
+    }
+}
+
+void add_deployment(const Context& c, const model::Job& job, std::vector<std::string>& out) {
+    const auto* deployment = c.state.latest_deployment(job.namespace_, job.id);
+    if (deployment == nullptr || deployment->job_version != job.version) {
+        return;
+    }
+    std::int64_t healthy = 0;
+    std::int64_t wanted = 0;
+    bool waits = false;
+    for (const auto& [name, group] : deployment->task_groups) {
+        healthy += group.healthy_allocs;
+        wanted += group.desired_total;
+        waits = waits || (group.desired_canaries > 0 && !group.promoted);
+    }
+    if (deployment->status == model::DeploymentStatus::Failed) {
+        out.push_back(fmt::format(
+            "The update to version {} failed: {}.", job.version, deployment->status_description
+        ));
+    } else if (model::is_active(deployment->status)) {
+        out.push_back(fmt::format(
+            "Version {} is being deployed: {} of {} healthy{}.",
+            job.version,
+            healthy,
+            wanted,
+            waits ? "; its canaries wait for promotion" : ""
+        ));
+    }
+}
+
+/// How the job is and why, the most important first.
+std::vector<std::string> job_sentences(const Context& c, const model::Job& job) {
+    std::vector<std::string> out;
+    if (job.stop) {
+        out.push_back(fmt::format("Job {} was stopped.", job.id));
+        return out;
+    }
+    if (job.parameterized_job && !job.dispatched) {
+        out.push_back(fmt::format("Job {} runs whenever it is dispatched.", job.id));
+        return out;
+    }
+    if (job.periodic) {
+        const WallTime next = next_launch(job, c);
+        out.push_back(
+            next.is_zero() ? fmt::format("Job {} has no launch left.", job.id)
+                           : fmt::format("Job {} is launched {}.", job.id, when(next, c.wall))
+        );
+        return out;
+    }
+    std::int64_t wanted = 0;
+    std::int64_t running = 0;
+    std::int64_t starting = 0;
+    std::int64_t complete = 0;
+    std::int64_t others = 0;
+    for (const auto& group : job.task_groups) {
+        wanted += group.count;
+    }
+    if (const auto* summary = c.state.job_summary(job.namespace_, job.id)) {
+        for (const auto& [group, counts] : summary->summary) {
+            running += counts.running;
+            starting += counts.starting;
+            complete += counts.complete;
+            others += counts.queued + counts.failed + counts.lost + counts.unknown;
+        }
+    }
+    if (running + starting + others == 0 && complete > 0 && job.type.ends_with("batch")) {
+        out.push_back(fmt::format(
+            "Job {} is done: {} ended without an error.", job.id, count_of(complete, "allocation")
+        ));
+        return out;
+    }
+    const bool counts = job.type == "service" || job.type == "batch";
+    // A job that waits for its first place has this status, too.
+    const bool waits = job.status == "running" && running + starting == 0;
+    out.push_back(fmt::format(
+        "Job {} is {}: {}{} run{}.",
+        job.id,
+        waits ? "waiting" : job.status,
+        running,
+        counts ? fmt::format(" of {} allocations", wanted) : " allocations",
+        starting == 0 ? "" : fmt::format(", {} {} starting", starting, starting == 1 ? "is" : "are")
+    ));
+    add_failures(c, job, out);
+    add_troubles(c, job, out);
+    add_job_rollout(c.state, job, out);
+    add_deployment(c, job, out);
+    return out;
+}
+
+/// Of what runs or is about to, oldest first.
+Value::List placements(const Context& c, const std::string& ns, const std::string& id) {
+    std::vector<state::AllocView> allocs;
+    for (const state::AllocView alloc : c.state.allocs_of_job(ns, id)) {
+        if (!alloc.server_terminal() && !alloc.client_terminal()) {
+            allocs.push_back(alloc);
+        }
+    }
+    std::ranges::sort(allocs, {}, [](const state::AllocView& alloc) {
+        return std::pair(alloc.create_index(), alloc.id());
+    });
+    Value::List out;
+    for (const state::AllocView& alloc : allocs) {
+        if (out.size() == kPlacementsMax) {
+            break;
+        }
+        out.emplace_back(Value::Map{
+            {"AllocID", alloc.id().str()},
+            {"NodeID", alloc.node_id().str()},
+            {"Sentence", placed_sentence(alloc.expand())},
+        });
+    }
+    return out;
+}
+
+Outcome explain(const Request& request, const PathValues& path, const Context& context) {
+    return read(
+        request,
+        context,
+        [ns = namespace_of(request),
+         id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
+            const auto job = c.state.job(ns, id);
+            if (job == nullptr) {
+                return missing(c, TableId::Jobs, "job not found");
+            }
+            std::vector<std::string> sentences = job_sentences(c, *job);
+            // Of a periodic or parameterized job the newest launch is of interest, too.
+            const auto work = c.state.job(ns, job_at_work(c.state, ns, id));
+            if (work->id != id) {
+                std::ranges::move(job_sentences(c, *work), std::back_inserter(sentences));
+            }
+            Value::List groups;
+            for (const sched::ExplainedGroup& group : sched::explain_job(c.state, *work)) {
+                groups.push_back(shown(group));
+            }
+            return Look{
+                json_response(wire::write_json(Value::Map{
+                    {"JobID", id},
+                    {"Sentences", texts(sentences)},
+                    {"Groups", std::move(groups)},
+                    {"Placements", placements(c, ns, work->id)}
+                })),
+                c.state.table_index({TableId::Evals, TableId::Nodes, TableId::Allocs}),
+                {state::watch_of_job(TableId::Evals, ns, id),
+                 state::watch_of_job(TableId::Evals, ns, work->id)},
+                {}
+            };
+        }
+    );
+}
+
+constexpr Route kJobExplainRoutes[] = {
+    {kGet,
+     "/v1/job/{id*}/explain",
+     Where::Server,
+     "ns:read-job",
+     "",
+     "How a job is and why; what its groups wait for, and the smallest change that would help; why "
+     "its allocations are where they are.",
+     explain},
+};
+
+}  // namespace
+
+std::span<const Route> explain_routes() {
+    return kJobExplainRoutes;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,434 @@
+#include "api/jobs/job_intake.h"
+
+#include "api/access/access.h"
+#include "api/access/acl.h"
+#include "api/handling/body.h"
+#include "api/handling/params.h"
+#include "api/jobs/change_mode_default.h"
+#include "api/jobs/vault_use.h"
+#include "api/regions/elsewhere.h"
+#include "api/status.h"
+#include "jobspec/canonicalize.h"
+#include "jobspec/driver_options.h"
+#include "jobspec/region_copy.h"
+#include "jobspec/validate/ignored.h"
+#include "jobspec/validate/validate.h"
+#include "model/runs/outside_work.h"
+#include "model/runs/steps.h"
+#include "server/updates/rollouts.h"
+#include "state/commands/job.h"
+#include "state/features.h"
+#include "wire/json.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <iterator>
+
+namespace nl::api {
+namespace {
+
+std::string first_of(std::initializer_list<std::string> texts) {
+    for (const auto& text : texts) {
+        if (!text.empty()) {
+            return text;
+        }
+    }
+    return "";
+}
+
+/// An empty list of enabled ones enables all; disabled ones are disabled in any case.
+bool enables(
+    const std::vector<std::string>& enabled,
+    const std::vector<std::string>& disabled,
+    const std::string& name
+) {
+    return (enabled.empty() || std::ranges::find(enabled, name) != enabled.end()) &&
+           std::ranges::find(disabled, name) == disabled.end();
+}
+
+std::string not_allowed(
+    std::string_view what, const std::vector<std::string>& names, const std::string& ns
+) {
+    if (names.empty()) {
+        return "";
+    }
+    if (names.size() == 1) {
+        return fmt::format(
+            "used {} \"{}\" is not allowed in namespace \"{}\"", what, names.front(), ns
+        );
+    }
+    return fmt::format(
+        "used {}s [\"{}\"] are not allowed in namespace \"{}\"", what, fmt::join(names, "\" \""), ns
+    );
+}
+
+/// Why the namespace's capabilities do not allow the job; "" if they do.
+std::string refused_by_namespace(const model::Job& job, const model::Namespace& ns) {
+    if (std::string vault = refused_vault(job, ns); !vault.empty() || !ns.capabilities) {
+        return vault;
+    }
+    const model::NamespaceCapabilities& able = *ns.capabilities;
+    std::vector<std::string> drivers;
+    std::vector<std::string> modes;
+    for (const auto& group : job.task_groups) {
+        for (const auto& task : group.tasks) {
+            if (!enables(able.enabled_task_drivers, able.disabled_task_drivers, task.driver)) {
+                drivers.push_back(task.driver);
+            }
+        }
+        for (const auto& network : group.networks) {
+            const std::string mode = network.mode.empty() ? "host" : network.mode;
+            if (!enables(able.enabled_network_modes, able.disabled_network_modes, mode)) {
+                modes.push_back(mode);
+            }
+        }
+    }
+    std::string text = not_allowed("task driver", drivers, ns.name);
+    return text.empty() ? not_allowed("group network mode", modes, ns.name) : text;
+}
+
+/// Whether tasks in the pool may use more memory than they reserve.
+bool oversubscribes(const std::string& pool_name, const Context& context) {
+    if (!context.state) {
+        return false;  // A client without a server, which only reads job files.
+    }
+    const model::NodePool* pool = context.state.node_pool(pool_name);
+    if (pool != nullptr && pool->scheduler_configuration &&
+        pool->scheduler_configuration->memory_oversubscription_enabled) {
+        return *pool->scheduler_configuration->memory_oversubscription_enabled;
+    }
+    return context.state.scheduler_config().memory_oversubscription_enabled;
+}
+
+/// Whether the servers' configuration names a Consul: without one the built-in catalogue serves its
+/// services.
+bool has_consul(const AgentView& agent) {
+    const Value* consuls = member(agent.config, "Consuls");
+    return consuls != nullptr && consuls->as_list() != nullptr && !consuls->as_list()->empty();
+}
+
+jobspec::AdmitOptions admit_options(const Context& context) {
+    return {
+        .consul = has_consul(*context.agent),
+        .vault_identities = vault_use(*context.agent).identities
+    };
+}
+
+/// The answer to a job that names one namespace in a request for another, if it does. "default" in
+/// a job is what canonicalizing one without a namespace gives, and no choice.
+std::optional<Response> other_namespace(
+    const Request& request, const Value& body, const model::JobSpec& spec, const Context& context
+) {
+    const std::string asked =
+        first_of({text_param(request, "namespace"), text_member(body, "Namespace")});
+    const std::string own = spec.namespace_.value_or("");
+    if (asked.empty() || own.empty() || own == asked || own == "default") {
+        return {};
+    }
+    const policy::Acl& acl = *caller_of(context).acl;
+    if (!acl.allows_namespace(asked) || !acl.allows_namespace(own)) {
+        return denied();
+    }
+    return text_response(
+        400,
+        fmt::format(
+            "mismatched request namespace: the request names \"{}\", the job \"{}\"", asked, own
+        )
+    );
+}
+
+/// What speaks against the job. `thorough` also refuses what Nomad would take and nobody can mean,
+/// such as a service's port that no network has.
+jobspec::Findings validated(const model::Job& job, const Context& context, bool thorough) {
+    const ServerLimits& limits = context.agent->limits;
+    std::vector<std::string> vaults = vault_use(*context.agent).clusters;
+    const bool vault = std::erase(vaults, "default") > 0;
+    return jobspec::validate(
+        job,
+        {.priority_max = limits.job_priority_max,
+         .count_max = limits.job_count_max,
+         .memory_oversubscription = oversubscribes(job.node_pool, context),
+         .vault = vault,
+         .other_vaults = std::move(vaults),
+         .consul = has_consul(*context.agent),
+         .drivers = &jobspec::driver_options(),
+         .thorough = thorough,
+         .zones = context.agent->zones.get(),
+         .scaling_sources = limits.scaling_sources ? &*limits.scaling_sources : nullptr}
+    );
+}
+
+}  // namespace
+
+std::string errors_text(const std::vector<std::string>& errors) {
+    return jobspec::errors_text(errors);
+}
+
+std::string warnings_text(const std::vector<std::string>& warnings) {
+    return jobspec::warnings_text(warnings);
+}
+
+std::expected<Intake, Response> take_job(
+    const Request& request, const Value& body, const Context& context, IntakeFor purpose
+) {
+    const Value* given = member(body, "Job");
+    if (given == nullptr || given->as_map() == nullptr) {
+        return std::unexpected(text_response(400, "Job must be specified"));
+    }
+    auto spec = wire::from_value<model::JobSpec>(*given);
+    if (!spec) {
+        // Go names the whole way to a field, and the job is one of the request's own.
+        constexpr std::string_view kOfJob = "Go struct field Job.";
+        Error error = std::move(spec.error());
+        if (const auto at = error.message.find(kOfJob); at != std::string::npos) {
+            error.message.insert(at + kOfJob.size(), "Job.");
+        }
+        return std::unexpected(error_response(error));
+    }
+    if (purpose == IntakeFor::Registration && !spec->id) {
+        return std::unexpected(text_response(400, "Job ID hasn't been provided"));
+    }
+    spec->region = first_of(
+        {text_param(request, "region"),
+         text_member(body, "Region"),
+         spec->region.value_or(""),
+         context.agent->region}
+    );
+    // "global" is what canonicalizing a job without a region gives, and no choice.
+    if (*spec->region == "global") {
+        spec->region = context.agent->region;
+    }
+    if (*spec->region != context.agent->region) {
+        return std::unexpected(text_response(500, std::string(kNoRegion)));
+    }
+    const std::string own = spec->namespace_.value_or("");
+    if (purpose == IntakeFor::Check) {
+        // Clients send their own namespace along, whatever the job's is.
+        spec->namespace_ = first_of({own, text_param(request, "namespace"), "default"});
+    } else {
+        if (auto refused = other_namespace(request, body, *spec, context)) {
+            return std::unexpected(std::move(*refused));
+        }
+        spec->namespace_ = first_of(
+            {text_param(request, "namespace"), text_member(body, "Namespace"), own, "default"}
+        );
+    }
+    const ServerLimits& limits = context.agent->limits;
+    if (spec->priority.value_or(0) == 0) {
+        spec->priority = limits.job_priority_default;
+    }
+    // Without a state this agent only reads job files: it is a client, or knows no cluster yet.
+    if (context.state) {
+        if (const auto* ns = context.state.namespace_(*spec->namespace_); ns != nullptr) {
+            choose_vaults(*spec, *ns);
+        }
+        choose_change_modes(*spec, context);
+    }
+    Intake out;
+    out.job = jobspec::to_job(*spec, admit_options(context));
+    if (jobspec::is_of_many_regions(out.job)) {
+        auto copy = jobspec::region_copy(out.job, context.agent->region);
+        if (copy) {
+            std::swap(out.job, *copy);
+            copy->region = "global";
+            out.everywhere = std::make_shared<const model::Job>(std::move(*copy));
+        } else if (purpose == IntakeFor::Registration) {
+            return std::unexpected(text_response(500, copy.error().message));
+        }
+    }
+    const bool system = out.job.type == "system";
+    if (system && std::ranges::any_of(out.job.task_groups, [](const auto& group) {
+            return group.scaling.has_value();
+        })) {
+        return std::unexpected(
+            text_response(400, "Task groups with job type system do not support scaling blocks")
+        );
+    }
+    const bool thorough = purpose == IntakeFor::Registration ||
+                          bool_param(request, "thorough").value_or(false).value_or(false);
+    jobspec::Findings found = validated(out.job, context, thorough);
+    if (thorough) {
+        std::ranges::move(jobspec::ignored_settings(*spec), std::back_inserter(found.warnings));
+    }
+    out.errors = std::move(found.errors);
+    out.warnings = jobspec::warnings_text(found.warnings);
+    out.warning_list = std::move(found.warnings);
+    return out;
+}
+
+void keep_stored_form(model::Job& job, const model::Job* old, const Context& context) {
+    using state::commands::spec_changed;
+    if (old != nullptr && spec_changed(*old, job) &&
+        !spec_changed(jobspec::to_job(jobspec::to_spec(*old), admit_options(context)), job)) {
+        job = *old;
+    }
+}
+
+namespace {
+
+/// What a job waits for in other namespaces tells about them.
+Result<void> check_other_jobs(const model::Job& job, const Context& context) {
+    std::vector<const std::vector<model::Dependency>*> places{&job.after};
+    if (job.periodic) {
+        places.push_back(&job.periodic->after);
+    }
+    for (const model::TaskGroup& group : job.task_groups) {
+        places.push_back(&group.after);
+    }
+    const policy::CapabilitySet reads = policy::bit(policy::Capability::ReadJob);
+    for (const auto* after : places) {
+        for (const model::Dependency& dependency : *after) {
+            const auto work = model::outside_work(dependency.name);
+            if (work && !work->namespace_.empty() &&
+                !may(context, std::string(work->namespace_), reads)) {
+                return std::unexpected(missing_capability(reads, std::string(work->namespace_)));
+            }
+        }
+    }
+    return {};
+}
+
+}  // namespace
+
+Result<void> check_job_access(
+    const model::Job& job, policy::CapabilitySet any_of, const Context& context
+) {
+    if (!may(context, job.namespace_, any_of)) {
+        return std::unexpected(missing_capability(any_of, job.namespace_));
+    }
+    NL_TRY_VOID(check_other_jobs(job, context));
+    const policy::Acl& acl = *caller_of(context).acl;
+    for (const auto& group : job.task_groups) {
+        for (const auto& [name, volume] : group.volumes) {
+            const auto mount = volume.read_only ? policy::HostVolumeMount::ReadOnly
+                                                : policy::HostVolumeMount::ReadWrite;
+            if (volume.type == "host" && !acl.allows_host_volume(volume.source, mount)) {
+                return fail(
+                    ErrorCode::PermissionDenied,
+                    "{}. This needs a policy with host_volume \"{}\" {{ policy = \"{}\" }}",
+                    kPermissionDenied,
+                    volume.source,
+                    volume.read_only ? "read" : "write"
+                );
+            }
+            const policy::CapabilitySet mounts = policy::bit(policy::Capability::CsiMountVolume);
+            if (volume.type == "csi" && !may(context, job.namespace_, mounts)) {
+                return std::unexpected(missing_capability(mounts, job.namespace_));
+            }
+        }
+    }
+    return {};
+}
+
+namespace {
+
+/// A server that does not know these words would store the job without them, and launch it
+/// otherwise than the others.
+bool comes_after_others(const model::Job& job) {
+    const auto waits = [](const model::Task& task) { return !task.after.empty(); };
+    return model::is_workflow(job) || (job.periodic && !job.periodic->after.empty()) ||
+           std::ranges::any_of(job.task_groups, [&](const model::TaskGroup& group) {
+               return std::ranges::any_of(group.tasks, waits);
+           });
+}
+
+/// Likewise.
+bool is_published(const model::Job& job) {
+    const auto any = [](const std::vector<model::Service>& services) {
+        return std::ranges::any_of(services, [](const auto& one) { return !one.publish.empty(); });
+    };
+    return std::ranges::any_of(job.task_groups, [&](const model::TaskGroup& group) {
+        return any(group.services) || std::ranges::any_of(group.tasks, [&](const auto& task) {
+                   return any(task.services);
+               });
+    });
+}
+
+}  // namespace
+
+Result<void> check_registration(
+    const model::Job& job, const model::Job* old, const Context& context
+) {
+    const auto refuse = [](std::string text) {
+        return std::unexpected(Error{ErrorCode::Internal, std::move(text)});
+    };
+    const model::Namespace* ns = context.state.namespace_(job.namespace_);
+    std::vector<std::string> problems;
+    if (ns == nullptr) {
+        problems.push_back(
+            fmt::format("job \"{}\" is in nonexistent namespace \"{}\"", job.id, job.namespace_)
+        );
+    } else if (auto text = refused_by_namespace(job, *ns); !text.empty()) {
+        problems.push_back(std::move(text));
+    }
+    if (context.state.node_pool(job.node_pool) == nullptr) {
+        problems.push_back(
+            fmt::format("job \"{}\" is in nonexistent node pool \"{}\"", job.id, job.node_pool)
+        );
+    }
+    if (comes_after_others(job) && !state::workflows_have_runs(context.state)) {
+        problems.push_back(fmt::format(
+            "job \"{}\" is a workflow or waits for other work, which not all servers of this "
+            "cluster "
+            "know yet",
+            job.id
+        ));
+    }
+    if (server::uses_rollouts(job) && !state::cluster_tends_itself(context.state)) {
+        problems.push_back(fmt::format(
+            "job \"{}\" uses change_mode \"rollout\", which not all servers of this "
+            "cluster know yet",
+            job.id
+        ));
+    }
+    if (is_published(job) && !state::cluster_tends_itself(context.state)) {
+        problems.push_back(fmt::format(
+            "job \"{}\" publishes a service, which not all servers of this cluster know yet", job.id
+        ));
+    }
+    if (!problems.empty()) {
+        return refuse(problems_text(problems));
+    }
+    if (old == nullptr) {
+        return job.dispatched ? Result<void>(refuse("job can't be submitted with 'Dispatched' set"))
+                              : Result<void>();
+    }
+    if (old->type != job.type) {
+        return refuse(
+            fmt::format("cannot update job from type \"{}\" to \"{}\"", old->type, job.type)
+        );
+    }
+    if (old->periodic && !job.periodic) {
+        return refuse("cannot update periodic job to being non-periodic");
+    }
+    if (!old->periodic && job.periodic) {
+        return refuse("cannot update non-periodic job to being periodic");
+    }
+    if (old->parameterized_job && !job.parameterized_job) {
+        return refuse("cannot update parameterized job to being non-parameterized");
+    }
+    if (!old->parameterized_job && job.parameterized_job) {
+        return refuse("cannot update non-parameterized job to being parameterized");
+    }
+    if (old->dispatched != job.dispatched) {
+        return refuse("field 'Dispatched' is read-only");
+    }
+    return {};
+}
+
+Result<void> check_stored_job(
+    const model::Job& job,
+    const model::Job& current,
+    policy::CapabilitySet any_of,
+    const Context& context
+) {
+    // A version that was accepted once may come back, whatever has been refused as a mistake since.
+    if (const jobspec::Findings found = validated(job, context, false); !found.errors.empty()) {
+        return std::unexpected(Error{ErrorCode::Internal, errors_text(found.errors)});
+    }
+    NL_TRY_VOID(check_job_access(job, any_of, context));
+    return check_registration(job, &current, context);
+}
+
+}  // namespace nl::api

@@ -1,0 +1,74 @@
+#pragma once
+// From a request's job to the job that is registered: reading, defaults, checks against the cluster
+// and against the job it replaces. The one place of api that knows jobspec.
+// Source: Nomad HTTP API, 1.1.
+
+#include "api/context.h"
+#include "api/request.h"
+#include "base/error.h"
+#include "base/value.h"
+#include "model/job/job.h"
+#include "policy/capability.h"
+
+#include <expected>
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace nl::api {
+
+struct Intake {
+    model::Job job;
+    /// Of a job of many regions, whose copy for this one is `job`: as it was submitted.
+    std::shared_ptr<const model::Job> everywhere;
+    /// Nomad's text for warnings, or "", and the same one by one.
+    std::string warnings;
+    std::vector<std::string> warning_list;
+    /// What is wrong with the job; such a job may not be registered.
+    std::vector<std::string> errors;
+};
+
+/// What a job is read for. One that is only to be checked may lack its id, which is then found
+/// wrong like anything else, and is checked in the namespace that it names.
+enum class IntakeFor : unsigned char { Registration, Check };
+
+/// Reads the `Job` of a body, with region and namespace by precedence (query, body, job, default),
+/// defaults filled in and checked. A job that names another namespace than the request is refused:
+/// neither may decide where it runs. Errors: an answer with Nomad's status and text.
+std::expected<Intake, Response> take_job(
+    const Request& request,
+    const Value& body,
+    const Context& context,
+    IntakeFor purpose = IntakeFor::Registration
+);
+
+/// "1 error occurred:\n\t* ...\n\n" and "2 warnings:\n\n* ...".
+std::string errors_text(const std::vector<std::string>& errors);
+std::string warnings_text(const std::vector<std::string>& warnings);
+
+/// Whether the caller may bring this job into its namespace, with the volumes it mounts. Errors:
+/// PermissionDenied.
+Result<void> check_job_access(
+    const model::Job& job, policy::CapabilitySet any_of, const Context& context
+);
+
+/// Makes `job` the one that it replaces if both say the same, and an earlier release of the servers
+/// only stored it in another form: such a job is no new version.
+void keep_stored_form(model::Job& job, const model::Job* old, const Context& context);
+
+/// As for a registration: whether a stored version may be registered once more over `current`, by
+/// this caller and by the rules of today. Errors: PermissionDenied, Internal.
+Result<void> check_stored_job(
+    const model::Job& job,
+    const model::Job& current,
+    policy::CapabilitySet any_of,
+    const Context& context
+);
+
+/// Whether the job may be registered here and over `old` (null for a new one). Errors: Internal,
+/// with Nomad's texts.
+Result<void> check_registration(
+    const model::Job& job, const model::Job* old, const Context& context
+);
+
+}  // namespace nl::api

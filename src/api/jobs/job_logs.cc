@@ -1,0 +1,382 @@
+// The output of all tasks of a job in one answer. Ours: a browser has few connections, and Nomad's
+// routes need one for each task and stream.
+#include "api/allocations/kept_logs.h"
+#include "api/handling/json_text.h"
+#include "api/handling/params.h"
+#include "api/routes.h"
+#include "api/runs/job_launches.h"
+#include "api/status.h"
+#include "protocol/node_calls.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <charconv>
+#include <set>
+#include <tuple>
+
+namespace nl::api {
+namespace {
+
+using state::AllocView;
+
+/// Streams of tasks that one answer has at most; the newest allocations come first.
+constexpr std::size_t kJobLogStreamsMax = 200;
+/// How often a followed job is looked at for tasks that have begun since, and how long a silent
+/// stream waits before it shows that it is alive.
+constexpr Duration kJobLogsLook = seconds(1);
+constexpr Duration kJobLogsHeartbeat = seconds(10);
+
+struct JobLogsAsked {
+    std::string namespace_;
+    std::string job_id;
+    /// Nil for those of all allocations.
+    Uuid alloc;
+    std::string group;
+    std::string task;
+    /// "stdout", "stderr" or "" for both.
+    std::string type;
+    std::string origin;
+    std::int64_t offset = 0;
+    bool follow = false;
+};
+
+/// One stream of one task.
+struct TaskOutput {
+    Uuid alloc;
+    Uuid node;
+    std::string task;
+    std::string type;
+    /// Of an allocation that the servers have forgotten.
+    std::string group{};
+
+    auto key() const { return std::tie(alloc, task, type); }
+};
+
+/// Of tasks that have begun, newest allocations first.
+std::vector<TaskOutput> outputs_of(const Context& c, const JobLogsAsked& asked) {
+    const auto job = c.state.job(asked.namespace_, asked.job_id);
+    std::vector<AllocView> allocs;
+    for (const AllocView alloc : c.state.allocs_of_job(asked.namespace_, asked.job_id)) {
+        if ((job == nullptr || alloc.job().create_index == job->create_index) &&
+            (asked.alloc.is_nil() || asked.alloc == alloc.id()) &&
+            (asked.group.empty() || asked.group == alloc.task_group())) {
+            allocs.push_back(alloc);
+        }
+    }
+    std::ranges::sort(allocs, std::greater(), [](const AllocView& alloc) {
+        return std::pair(alloc.create_index(), alloc.id());
+    });
+    std::vector<TaskOutput> out;
+    for (const AllocView& alloc : allocs) {
+        if (out.size() >= kJobLogStreamsMax) {
+            break;
+        }
+        for (const auto& [task, state] : alloc.task_states()) {
+            if (state.started_at.is_zero() || (!asked.task.empty() && asked.task != task)) {
+                continue;
+            }
+            for (const char* type : {"stdout", "stderr"}) {
+                if (asked.type.empty() || asked.type == type) {
+                    out.push_back({alloc.id(), alloc.node_id(), task, type});
+                }
+            }
+        }
+    }
+    out.resize(std::min(out.size(), kJobLogStreamsMax));
+    return out;
+}
+
+NodeSource call_for(const TaskOutput& output, const JobLogsAsked& asked) {
+    NodeSource call;
+    call.node = output.node;
+    call.request.method = protocol::CallMethod::Logs;
+    call.request.alloc_id = output.alloc;
+    call.request.task = output.task;
+    call.request.log_type = output.type;
+    call.request.origin = asked.origin;
+    call.request.offset = asked.offset;
+    call.request.follow = asked.follow;
+    call.patience = kNodePatience;
+    return call;
+}
+
+/// One JSON object a line; each says which allocation, task and stream it is of.
+class JobLogs final : public StreamMachine {
+public:
+    JobLogs(
+        JobLogsAsked asked,
+        std::vector<TaskOutput> outputs,
+        std::vector<Uuid> keepers,
+        std::shared_ptr<std::function<void(NodeSource)>> begin_more
+    )
+        : asked_(std::move(asked)),
+          outputs_(std::move(outputs)),
+          keepers_(std::move(keepers)),
+          first_keeper_(outputs_.size()),
+          keepers_open_(keepers_.size()),
+          open_(outputs_.size()),
+          begin_more_(std::move(begin_more)) {
+        for (const Uuid& node : keepers_) {
+            // Each call has its place among the outputs.
+            outputs_.push_back({Uuid{}, node, "", ""});
+        }
+        // What follows is read from its beginning.
+        later_ = asked_;
+        later_.origin = "start";
+        later_.offset = 0;
+    }
+
+    StreamStep on(const StreamInput& input, const Context& context) override {
+        StreamStep step;
+        if (const auto* item = std::get_if<Item>(&input);
+            item != nullptr && is_keeper(item->call)) {
+            take_kept(*item, context);
+        } else if (item != nullptr) {
+            take(*item, step);
+        } else if (const auto* ended = std::get_if<SourceEnded>(&input);
+                   ended != nullptr && is_keeper(ended->call)) {
+            keepers_open_ -= keepers_open_ > 0 ? 1 : 0;
+        } else if (ended != nullptr) {
+            --open_;
+            if (!ended->result) {
+                step.bytes = line(
+                    ended->call,
+                    fmt::format(",\"Error\":{}", json_quote(ended->result.error().message))
+                );
+            }
+        } else if (std::holds_alternative<Tick>(input) && asked_.follow) {
+            follow_new_tasks(context);
+        } else if (std::holds_alternative<Opened>(input)) {
+            keepers_deadline_ = context.now + kKeptLogsPatience;
+            step.bytes = is_known(context) ? "{}\n" : "";
+        }
+        if (context.now >= keepers_deadline_) {
+            keepers_open_ = 0;
+        }
+        step.end = open_ == 0 && keepers_open_ == 0 && (!asked_.follow || !may_write_more(context));
+        if (step.end && step.bytes.empty() && !has_said_ && !is_known(context)) {
+            step.instead = text_response(404, "job not found");
+            return step;
+        }
+        if (step.bytes.empty() && context.now >= beat_ && (has_said_ || is_known(context))) {
+            step.bytes = "{}\n";
+        }
+        has_said_ = has_said_ || !step.bytes.empty();
+        if (!step.bytes.empty()) {
+            beat_ = context.now + kJobLogsHeartbeat;
+        }
+        step.wake = asked_.follow || keepers_open_ > 0 ? context.now + kJobLogsLook : beat_;
+        return step;
+    }
+
+private:
+    bool is_known(const Context& context) const {
+        return context.state.job(asked_.namespace_, asked_.job_id) != nullptr;
+    }
+
+    // ---- allocations that the servers have forgotten
+
+    bool is_keeper(std::size_t call) const {
+        return call >= first_keeper_ && call < first_keeper_ + keepers_.size();
+    }
+    void take_kept(const Item& item, const Context& context) {
+        const auto kept = decode<protocol::KeptLogs>(item.bytes);
+        const auto job = context.state.job(asked_.namespace_, asked_.job_id);
+        if (!kept || context.state.alloc(kept->alloc_id) ||
+            (job != nullptr && kept->job_id == job->id && kept->job_created != job->create_index) ||
+            (!asked_.alloc.is_nil() && asked_.alloc != kept->alloc_id) ||
+            (!asked_.group.empty() && asked_.group != kept->task_group)) {
+            return;
+        }
+        JobLogsAsked past = asked_;
+        past.follow = false;
+        const Uuid node = outputs_[item.call].node;
+        for (const std::string& task : kept->tasks) {
+            for (const char* type : {"stdout", "stderr"}) {
+                if ((asked_.task.empty() || asked_.task == task) &&
+                    (asked_.type.empty() || asked_.type == type) && open_ < kJobLogStreamsMax) {
+                    outputs_.push_back({kept->alloc_id, node, task, type, kept->task_group});
+                    ++open_;
+                    (*begin_more_)(call_for(outputs_.back(), past));
+                }
+            }
+        }
+    }
+
+    /// Whether tasks that are asked for may begin later, or begin again.
+    bool may_write_more(const Context& context) const {
+        const auto job = context.state.job(asked_.namespace_, asked_.job_id);
+        if (job == nullptr || job->status == "dead") {
+            return false;
+        }
+        if (asked_.alloc.is_nil()) {
+            return true;
+        }
+        const auto alloc = context.state.alloc(asked_.alloc);
+        return alloc && !alloc->client_terminal();
+    }
+
+    std::string line(std::size_t call, std::string_view rest) const {
+        const TaskOutput& output = outputs_[call];
+        return fmt::format(
+            "{{\"AllocID\":\"{}\",\"Task\":{},\"Type\":\"{}\"{}{}}}\n",
+            output.alloc.str(),
+            json_quote(output.task),
+            output.type,
+            output.group.empty() ? "" : ",\"TaskGroup\":" + json_quote(output.group),
+            rest
+        );
+    }
+
+    void take(const Item& item, StreamStep& step) {
+        const auto frame = decode<protocol::FileFrame>(item.bytes);
+        if (!frame) {
+            step.cut = true;
+            step.end = true;
+            return;
+        }
+        std::string rest;
+        if (!frame->data.empty()) {
+            rest += fmt::format(",\"Data\":\"{}\"", base64_encode(frame->data));
+        }
+        if (!frame->file.empty()) {
+            rest += fmt::format(",\"File\":{}", json_quote(frame->file));
+        }
+        if (frame->offset != 0) {
+            rest += fmt::format(",\"Offset\":{}", frame->offset);
+        }
+        if (!frame->file_event.empty()) {
+            rest += fmt::format(",\"FileEvent\":{}", json_quote(frame->file_event));
+        }
+        // A frame without anything only shows that the node is there.
+        step.bytes = rest.empty() ? "" : line(item.call, rest);
+    }
+
+    void follow_new_tasks(const Context& context) {
+        const Index changed = context.state.table_index(state::TableId::Allocs);
+        if (!*begin_more_ || changed == seen_) {
+            return;
+        }
+        seen_ = changed;
+        for (TaskOutput& output : outputs_of(context, later_)) {
+            const bool known = std::ranges::any_of(outputs_, [&](const TaskOutput& old) {
+                return old.key() == output.key();
+            });
+            if (known || open_ >= kJobLogStreamsMax) {
+                continue;
+            }
+            const NodeSource call = call_for(output, later_);
+            outputs_.push_back(std::move(output));
+            ++open_;
+            (*begin_more_)(call);
+        }
+    }
+
+    JobLogsAsked asked_;
+    JobLogsAsked later_;
+    /// By number of their call.
+    std::vector<TaskOutput> outputs_;
+    /// Nodes that keep logs; their calls follow those of the outputs that are known.
+    std::vector<Uuid> keepers_;
+    std::size_t first_keeper_;
+    std::size_t keepers_open_;
+    Instant keepers_deadline_ = Instant::max();
+    bool has_said_ = false;
+    /// Calls that have not ended.
+    std::size_t open_;
+    std::shared_ptr<std::function<void(NodeSource)>> begin_more_;
+    Instant beat_;
+    /// The last change of allocations that was looked at.
+    Index seen_;
+};
+
+Result<JobLogsAsked> asked_logs(const Request& request, const PathValues& path) {
+    JobLogsAsked out;
+    out.namespace_ = namespace_of(request);
+    out.job_id = path[0];
+    out.group = text_param(request, "group");
+    out.task = text_param(request, "task");
+    out.type = text_param(request, "type");
+    out.origin = text_param(request, "origin");
+    if (out.origin.empty()) {
+        out.origin = "start";
+    }
+    NL_TRY(const auto follow, bool_param(request, "follow"));
+    out.follow = follow.value_or(false);
+    const auto refuse = [](std::string text) {
+        return std::unexpected(Error{ErrorCode::InvalidArgument, std::move(text)});
+    };
+    if (!out.type.empty() && out.type != "stdout" && out.type != "stderr") {
+        return refuse("type must be stdout or stderr; without it both are shown");
+    }
+    if (out.origin != "start" && out.origin != "end") {
+        return refuse("origin must be start or end");
+    }
+    if (const std::string alloc = text_param(request, "alloc"); !alloc.empty()) {
+        const auto id = Uuid::parse(alloc);
+        if (!id) {
+            return refuse(
+                fmt::format("alloc must be the whole id of an allocation, not \"{}\"", alloc)
+            );
+        }
+        out.alloc = *id;
+    }
+    const std::string offset = text_param(request, "offset");
+    const char* const end = offset.data() + offset.size();
+    const auto [at, failed] = std::from_chars(offset.data(), end, out.offset);
+    if (!offset.empty() && (failed != std::errc() || at != end || out.offset < 0)) {
+        return refuse(fmt::format("offset must be a number of bytes, not \"{}\"", offset));
+    }
+    return out;
+}
+
+Outcome job_logs(const Request& request, const PathValues& path, const Context& context) {
+    auto asked = asked_logs(request, path);
+    if (!asked) {
+        return error_response(asked.error());
+    }
+    asked->job_id = job_at_work(context.state, asked->namespace_, asked->job_id);
+    std::vector<Uuid> keepers = log_keepers(context);
+    if (context.state.job(asked->namespace_, asked->job_id) == nullptr && keepers.empty()) {
+        return text_response(404, "job not found");
+    }
+    std::vector<TaskOutput> outputs = outputs_of(context, *asked);
+    NodeSources sources;
+    for (const TaskOutput& output : outputs) {
+        sources.calls.push_back(call_for(output, *asked));
+    }
+    for (const Uuid& node : keepers) {
+        sources.calls.push_back(ask_for_job_logs(node, asked->namespace_, asked->job_id));
+    }
+    sources.begin_more = std::make_shared<std::function<void(NodeSource)>>();
+    Stream stream;
+    stream.headers = {
+        {"Content-Type", "application/x-ndjson"}, {"X-Content-Type-Options", "nosniff"}
+    };
+    stream.machine = std::make_unique<JobLogs>(
+        std::move(*asked), std::move(outputs), std::move(keepers), sources.begin_more
+    );
+    stream.source = std::move(sources);
+    return stream;
+}
+
+constexpr Route kJobLogRoutes[] = {
+    // The leader has the nodes' sessions.
+    {kGet,
+     "/v1/job/{id*}/logs",
+     Where::Leader,
+     "ns:read-logs|ns:read-fs",
+     "follow alloc group task type origin offset",
+     "Output of all tasks of a job.",
+     job_logs},
+};
+
+}  // namespace
+
+std::span<const Route> job_log_routes() {
+    return kJobLogRoutes;
+}
+
+}  // namespace nl::api

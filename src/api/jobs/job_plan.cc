@@ -1,0 +1,175 @@
+// The dry run of a registration: what the scheduler would do. Source: Nomad HTTP API, 1.2.
+#include "api/access/sentinel_admission.h"
+#include "api/handling/body.h"
+#include "api/handling/reading.h"
+#include "api/handling/writing.h"
+#include "api/jobs/job_intake.h"
+#include "api/routes.h"
+#include "api/runs/job_launches.h"
+#include "api/status.h"
+#include "jobspec/diff/diff.h"
+#include "model/answers/job_answers.h"
+#include "sched/scheduler.h"
+#include "state/commands/job.h"
+#include "wire/json.h"
+
+namespace nl::api {
+namespace {
+
+/// The job as it would be stored over `old`, without storing it; null if nothing would change.
+std::shared_ptr<const model::Job> proposed(
+    model::Job job, const model::Job* old, const Context& context
+) {
+    if (old != nullptr && !state::commands::spec_changed(*old, job)) {
+        return nullptr;
+    }
+    const Index next = context.state.index().next();
+    job.create_index = old != nullptr ? old->create_index : next;
+    job.version = old != nullptr ? old->version + 1 : 0;
+    job.modify_index = next;
+    job.job_modify_index = next;
+    return std::make_shared<const model::Job>(std::move(job));
+}
+
+/// What is tried out for a job that is never placed itself: one child of it.
+std::shared_ptr<const model::Job> as_child(std::shared_ptr<const model::Job> job) {
+    if (!job->periodic && !job->parameterized_job) {
+        return job;
+    }
+    auto child = std::make_shared<model::Job>(*job);
+    child->periodic.reset();
+    child->parameterized_job.reset();
+    return child;
+}
+
+/// The answer, made of what the scheduler would do.
+Response planned(
+    const model::Plan& made,
+    const model::Job* old,
+    const model::Job& job,
+    bool wants_diff,
+    model::JobPlanResponse out
+) {
+    out.annotations = made.annotations;
+    out.created_evals = made.follow_ups;
+    for (model::Evaluation& follow_up : out.created_evals) {
+        // Of a state that will not be.
+        follow_up.job_modify_index = Index(0);
+        follow_up.snapshot_index = Index(0);
+    }
+    if (made.eval) {
+        out.failed_tg_allocs = made.eval->failed_tg_allocs;
+    }
+    if (wants_diff) {
+        model::JobDiff found = jobspec::diff(old, &job, jobspec::DiffContext::WholeObjects);
+        if (out.annotations) {
+            jobspec::annotate(found, *out.annotations);
+        }
+        out.diff = std::move(found);
+    }
+    return write_response(wire::to_json(out), out.job_modify_index);
+}
+
+/// What the scheduler is asked, and what it says: shared with the thread that does the work.
+struct DryRun {
+    model::Evaluation eval;
+    state::Snapshot snapshot;
+    WallTime now;
+    Rng rng;
+    std::shared_ptr<const model::Job> proposed;
+    model::Plan made;
+
+    void work() {
+        made = sched::schedule(
+            {.eval = eval, .snapshot = snapshot, .now = now, .rng = rng, .proposed = proposed}
+        );
+    }
+};
+
+Outcome plan(const Request& request, const PathValues& path, const Context& context) {
+    const auto body = body_object(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    const Value* given = member(*body, "Job");
+    if (given != nullptr && member(*given, "ID") == nullptr) {
+        return text_response(400, "Job must have a valid ID");
+    }
+    auto intake = take_job(request, *body, context);
+    if (!intake) {
+        return intake.error();
+    }
+    model::Job& job = intake->job;
+    if (job.id != path[0]) {
+        return text_response(400, "Job ID does not match");
+    }
+    if (!intake->errors.empty()) {
+        return text_response(500, errors_text(intake->errors));
+    }
+    if (const auto allowed = check_job_access(
+            job,
+            policy::bit(policy::Capability::SubmitJob) | policy::bit(policy::Capability::PlanJob),
+            context
+        );
+        !allowed) {
+        return error_response(allowed.error());
+    }
+    const auto old = context.state.job(job.namespace_, job.id);
+    if (const auto allowed = check_registration(job, old.get(), context); !allowed) {
+        return error_response(allowed.error());
+    }
+    keep_stored_form(job, old.get(), context);
+    const auto admitted = admit_job(job, old.get(), bool_member(*body, "PolicyOverride"), context);
+    if (!admitted) {
+        return error_response(admitted.error());
+    }
+    model::JobPlanResponse out;
+    out.warnings = with_warnings(intake->warnings, *admitted);
+    out.job_modify_index = old != nullptr ? old->job_modify_index : Index(0);
+
+    job.submit_time = context.wall.unix_ns;
+    model::Evaluation eval = new_eval(job, "job-register", context);
+    eval.annotate_plan = true;
+    const auto fresh = proposed(job, old.get(), context);
+    eval.job_modify_index = fresh != nullptr ? fresh->job_modify_index : old->job_modify_index;
+    out.next_periodic_launch = next_launch(job, context);
+    auto run = std::make_shared<DryRun>(DryRun{
+        .eval = std::move(eval),
+        .snapshot = context.state,
+        .now = context.wall,
+        .rng = context.rng(),
+        .proposed = as_child(fresh != nullptr ? fresh : old),
+        .made = {}
+    });
+    return ask_servers(
+        {RunAside{[run] { run->work(); }}},
+        [run,
+         old,
+         job = std::move(job),
+         wants_diff = bool_member(*body, "Diff"),
+         out = std::move(out)](const Context&, const ServerAnswered& answered) mutable -> Outcome {
+            if (!answered.result) {
+                return text_response(500, answered.result.error().message);
+            }
+            return planned(run->made, old.get(), job, wants_diff, std::move(out));
+        }
+    );
+}
+
+constexpr Route kJobPlanRoutes[] = {
+    {kPut,
+     "/v1/job/{id*}/plan",
+     Where::Server,
+     "some-ns:submit-job|some-ns:plan-job",
+     "",
+     "What registering a job would do.",
+     plan},
+};
+
+}  // namespace
+
+std::span<const Route> job_plan_routes() {
+    return kJobPlanRoutes;
+}
+
+}  // namespace nl::api

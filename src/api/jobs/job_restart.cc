@@ -1,0 +1,152 @@
+// Restarts of whole jobs that the servers carry out (server/updates/restarts.h). Ours: Nomad's
+// command line walks through the allocations itself, and stops when its terminal is closed.
+#include "api/handling/params.h"
+#include "api/handling/reading.h"
+#include "api/jobs/job_handlers.h"
+#include "api/routes.h"
+#include "api/status.h"
+#include "model/answers/overview.h"
+#include "server/updates/restarts.h"
+#include "state/commands/eval.h"
+#include "wire/json.h"
+
+namespace nl::api {
+namespace {
+
+using state::TableId;
+
+/// The newest one; null if the job was never restarted, or so long ago that nobody knows.
+const model::Evaluation* newest_restart(
+    const Context& c, const std::string& ns, const std::string& id
+) {
+    const model::Evaluation* out = nullptr;
+    for (const model::Evaluation& eval : c.state.evals_of_job(ns, id)) {
+        const bool is_pending = eval.status == model::EvalStatus::Pending;
+        const bool newer = out == nullptr || eval.create_index > out->create_index;
+        if (server::is_restart(eval) &&
+            (newer || (is_pending && out->status != model::EvalStatus::Pending))) {
+            out = &eval;
+        }
+    }
+    return out;
+}
+
+model::JobRestart shown_restart(const Context& c, const model::Evaluation& eval) {
+    model::JobRestart out;
+    out.eval_id = eval.id;
+    out.status = model::to_string(eval.status);
+    out.status_description = eval.status_description;
+    out.begin_time = eval.create_time;
+    if (eval.plan_annotations) {
+        for (const auto& [group, updates] : eval.plan_annotations->desired_tg_updates) {
+            out.total += updates.migrate;
+        }
+    }
+    for (const state::AllocView alloc : c.state.allocs_of_job(eval.namespace_, eval.job_id)) {
+        const bool old = alloc.create_index() < eval.create_index;
+        if (old && !alloc.terminal() &&
+            !alloc.details().desired_transition.migrate.value_or(false)) {
+            ++out.left;
+        }
+    }
+    return out;
+}
+
+Outcome get_restart(const Request& request, const PathValues& path, const Context& context) {
+    return read(
+        request,
+        context,
+        [ns = namespace_of(request),
+         id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
+            const auto* eval = newest_restart(c, ns, id);
+            if (eval == nullptr) {
+                return missing(c, TableId::Evals, "the job is not being restarted");
+            }
+            return Look{
+                json_response(wire::to_json(shown_restart(c, *eval))),
+                c.state.table_index({TableId::Evals, TableId::Allocs}),
+                {state::watch_of_job(TableId::Evals, ns, id),
+                 state::watch_of_job(TableId::Allocs, ns, id)},
+                {}
+            };
+        }
+    );
+}
+
+Answering restart_answer(const Uuid& id) {
+    return [id](const Context& c, const Applied& applied) -> Outcome {
+        const auto* eval = c.state.eval(id);
+        return write_response(
+            wire::to_json(eval != nullptr ? shown_restart(c, *eval) : model::JobRestart{}),
+            applied.index
+        );
+    };
+}
+
+Outcome begin_restart(const Request& request, const PathValues& path, const Context& context) {
+    const auto job = context.state.job(namespace_of(request), path[0]);
+    if (job == nullptr) {
+        return text_response(404, "job not found");
+    }
+    const auto* under_way = newest_restart(context, job->namespace_, job->id);
+    if (under_way != nullptr && under_way->status == model::EvalStatus::Pending) {
+        return text_response(
+            409,
+            fmt::format(
+                "job \"{}\" is being restarted already (evaluation {})", job->id, under_way->id
+            )
+        );
+    }
+    model::Evaluation eval =
+        server::restart_evaluation(context.state, *job, new_id(context), context.wall);
+    if (job->stop || eval.plan_annotations->desired_tg_updates.empty()) {
+        return text_response(400, fmt::format("no allocation of job \"{}\" runs", job->id));
+    }
+    const Uuid id = eval.id;
+    return propose(state::commands::EvalUpsert{{std::move(eval)}}, context, restart_answer(id));
+}
+
+Outcome end_restart(const Request& request, const PathValues& path, const Context& context) {
+    const auto* eval = newest_restart(context, namespace_of(request), path[0]);
+    if (eval == nullptr || eval->status != model::EvalStatus::Pending) {
+        return text_response(404, "the job is not being restarted");
+    }
+    model::Evaluation ended = *eval;
+    ended.status = model::EvalStatus::Canceled;
+    ended.status_description = "The restart was stopped by a user";
+    ended.modify_time = context.wall.unix_ns;
+    const Uuid id = ended.id;
+    return propose(state::commands::EvalUpsert{{std::move(ended)}}, context, restart_answer(id));
+}
+
+constexpr Route kJobRestartRoutes[] = {
+    {kGet,
+     "/v1/job/{id*}/restart",
+     Where::Server,
+     "ns:read-job",
+     "",
+     "How far the restart of a job is.",
+     get_restart},
+    {kPut,
+     "/v1/job/{id*}/restart",
+     Where::Leader,
+     "ns:alloc-lifecycle",
+     "",
+     "Replace a job's allocations, a few at a time.",
+     begin_restart},
+    {kDelete,
+     "/v1/job/{id*}/restart",
+     Where::Leader,
+     "ns:alloc-lifecycle",
+     "",
+     "Stop a restart; what is not replaced yet runs on.",
+     end_restart},
+};
+
+}  // namespace
+
+std::span<const Route> job_restart_routes() {
+    return kJobRestartRoutes;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,700 @@
+// Routes that write jobs. Source: Nomad HTTP API, 1.
+#include "api/access/access.h"
+#include "api/access/sentinel_admission.h"
+#include "api/handling/body.h"
+#include "api/handling/json_text.h"
+#include "api/handling/params.h"
+#include "api/handling/reading.h"
+#include "api/handling/writing.h"
+#include "api/jobs/job_batch.h"
+#include "api/jobs/job_handlers.h"
+#include "api/jobs/job_intake.h"
+#include "api/regions/region_jobs.h"
+#include "api/routes.h"
+#include "api/status.h"
+#include "model/answers/job_answers.h"
+#include "state/commands/alloc.h"
+#include "state/commands/eval.h"
+#include "state/commands/job.h"
+#include "wire/json.h"
+
+#include <algorithm>
+#include <charconv>
+
+namespace nl::api {
+namespace {
+
+namespace commands = state::commands;
+using policy::bit;
+using policy::Capability;
+
+std::string enforced(std::uint64_t index, std::string_view why) {
+    return fmt::format("Enforcing job modify index {}: {}", index, why);
+}
+
+}  // namespace
+
+bool registration_is_closed(const Context& context) {
+    return context.state.scheduler_config().reject_job_registration &&
+           !(context.agent->acl_enabled && may_manage(context));
+}
+
+bool is_scheduled(const model::Job& job) {
+    return !job.periodic && (!job.parameterized_job || job.dispatched);
+}
+
+std::string check_index_problem(const model::Job* old, std::uint64_t index) {
+    if (index == 0) {
+        return old != nullptr ? enforced(index, "job already exists") : "";
+    }
+    if (old == nullptr) {
+        return enforced(index, "job does not exist");
+    }
+    if (old->job_modify_index != Index(index)) {
+        return enforced(
+            index,
+            fmt::format("job exists with conflicting job modify index: {}", old->job_modify_index)
+        );
+    }
+    return "";
+}
+
+Answering register_answer(
+    const std::string& ns,
+    const std::string& id,
+    const Uuid& eval,
+    std::string warnings,
+    bool known_leader
+) {
+    return [ns, id, eval, warnings = std::move(warnings), known_leader](
+               const Context& c, const Applied& applied
+           ) -> Outcome {
+        model::JobRegisterResponse out;
+        out.eval_id = eval;
+        out.eval_create_index = eval.is_nil() ? Index(0) : applied.index;
+        const auto job = c.state.job(ns, id);
+        // The job may have been changed or purged again by now: its index is never told as later
+        // than this registration, or a client's check index would cover what it has not seen.
+        out.job_modify_index =
+            job != nullptr ? std::min(job->job_modify_index, applied.index) : applied.index;
+        out.warnings = warnings;
+        return write_envelope(wire::to_json(out), applied.index, known_leader);
+    };
+}
+
+std::string submitter(const Context& context) {
+    const auto& token = caller_of(context).token;
+    return token ? token->accessor_id : "";
+}
+
+Answering decide_again(Decide decide, int decisions) {
+    return [decide = std::move(decide),
+            decisions](const Context& now, const Applied& applied) -> Outcome {
+        if (applied.result.error().code == ErrorCode::Conflict && decisions > 1) {
+            return decide(now, decisions - 1);
+        }
+        return text_response(500, applied.result.error().message);
+    };
+}
+
+namespace {
+
+void preserve(model::Job& job, const model::Job& old, const Value& body) {
+    const bool counts = bool_member(body, "PreserveCounts");
+    const bool resources = bool_member(body, "PreserveResources");
+    for (auto& group : job.task_groups) {
+        const auto before = std::ranges::find(old.task_groups, group.name, &model::TaskGroup::name);
+        if (before == old.task_groups.end()) {
+            continue;
+        }
+        if (counts) {
+            group.count = before->count;
+        }
+        for (auto& task : group.tasks) {
+            const auto same = std::ranges::find(before->tasks, task.name, &model::Task::name);
+            if (resources && same != before->tasks.end()) {
+                task.resources = same->resources;
+            }
+        }
+    }
+}
+
+/// "2.0 MB", "999 kB": as Nomad writes sizes.
+std::string readable_size(std::size_t bytes) {
+    double value = static_cast<double>(bytes);
+    std::string_view unit = "B";
+    for (const std::string_view next : {"kB", "MB", "GB"}) {
+        if (value < 1000) {
+            break;
+        }
+        value /= 1000;
+        unit = next;
+    }
+    return value < 10 && unit != "B" ? fmt::format("{:.1f} {}", value, unit)
+                                     : fmt::format("{:.0f} {}", value, unit);
+}
+
+/// Takes a job's source; a too large one is left out with a warning.
+void take_submission(
+    const Value& body,
+    std::size_t bytes_max,
+    commands::JobRegister& command,
+    std::vector<std::string>& warnings
+) {
+    const Value* given = member(body, "Submission");
+    if (given == nullptr) {
+        return;
+    }
+    auto submission = wire::from_value<model::JobSubmission>(*given);
+    if (!submission || submission->source.empty()) {
+        return;
+    }
+    std::size_t bytes = submission->source.size() + submission->variables.size();
+    for (const auto& [name, value] : submission->variable_flags) {
+        bytes += name.size() + value.size();
+    }
+    if (bytes > bytes_max) {
+        warnings.push_back(fmt::format(
+            "job source size of {} exceeds maximum of {} and will be discarded",
+            readable_size(bytes),
+            readable_size(bytes_max)
+        ));
+        return;
+    }
+    submission->namespace_ = command.job->namespace_;
+    submission->job_id = command.job->id;
+    command.submission = std::move(*submission);
+}
+
+Outcome register_once(
+    const Request& request, const PathValues& path, const Context& context, int decisions
+) {
+    // What is left of a tag's path that names no version; no job's path ends so.
+    if (!path.values.empty() && path[0].ends_with("/tag")) {
+        return text_response(404, "invalid job tag endpoint");
+    }
+    const auto body = body_object(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    auto intake = take_job(request, *body, context);
+    if (!intake) {
+        return intake.error();
+    }
+    model::Job& job = intake->job;
+    if (!path.values.empty() && job.id != path[0]) {
+        return text_response(400, "Job ID does not match name");
+    }
+    const auto priority = int_member(*body, "EvalPriority").value_or(0);
+    if (priority != 0 && (priority < 1 || priority > 100)) {
+        return text_response(400, "Eval priority must be between 1 and 100 inclusively");
+    }
+    if (registration_is_closed(context)) {
+        return text_response(403, std::string(kRegistrationDisabled));
+    }
+    if (!intake->errors.empty()) {
+        return text_response(500, errors_text(intake->errors));
+    }
+    if (const auto allowed = check_job_access(
+            job, bit(Capability::SubmitJob) | bit(Capability::RegisterJob), context
+        );
+        !allowed) {
+        return error_response(allowed.error());
+    }
+    const auto old = context.state.job(job.namespace_, job.id);
+    if (const auto allowed = check_registration(job, old.get(), context); !allowed) {
+        return error_response(allowed.error());
+    }
+    commands::JobRegister command;
+    command.enforce_index = bool_member(*body, "EnforceIndex");
+    if (command.enforce_index) {
+        const auto index = int_member(*body, "JobModifyIndex").value_or(0);
+        command.check_index = Index(static_cast<std::uint64_t>(std::max<std::int64_t>(0, index)));
+        const std::string problem = check_index_problem(old.get(), command.check_index.value);
+        if (!problem.empty()) {
+            return text_response(500, problem);
+        }
+    }
+    const bool preserves =
+        bool_member(*body, "PreserveCounts") || bool_member(*body, "PreserveResources");
+    Answering refused;
+    if (preserves && !command.enforce_index) {
+        if (old != nullptr) {
+            preserve(job, *old, *body);
+        }
+        command.enforce_index = true;
+        command.check_index = old != nullptr ? old->job_modify_index : Index(0);
+        refused = decide_again(
+            [request, path](const Context& now, int left) {
+                return register_once(request, path, now, left);
+            },
+            decisions
+        );
+    } else if (old != nullptr) {
+        preserve(job, *old, *body);
+    }
+    keep_stored_form(job, old.get(), context);
+    const auto admitted = admit_job(job, old.get(), bool_member(*body, "PolicyOverride"), context);
+    if (!admitted) {
+        return error_response(admitted.error());
+    }
+    job.submit_time = context.wall.unix_ns;
+    job.nomad_token_id = submitter(context);
+    Uuid eval_id;
+    if (is_scheduled(job)) {
+        model::Evaluation eval = new_eval(job, "job-register", context);
+        if (priority != 0) {
+            eval.priority = priority;
+        }
+        eval_id = eval.id;
+        command.eval = std::move(eval);
+    }
+    command.job = std::make_shared<const model::Job>(std::move(job));
+    command.keep_versions = context.agent->job_tracked_versions;
+    command.resume = bool_member(*body, "Resume");
+    std::vector<std::string> more;
+    take_submission(*body, context.agent->limits.job_source_max, command, more);
+    more.insert(more.end(), admitted->begin(), admitted->end());
+    std::string warnings = with_warnings(intake->warnings, more);
+    if (intake->everywhere != nullptr) {
+        return register_in_regions(
+            {.command = std::move(command),
+             .everywhere = intake->everywhere,
+             .preserve_counts = bool_member(*body, "PreserveCounts"),
+             .preserve_resources = bool_member(*body, "PreserveResources"),
+             .warnings = std::move(warnings)},
+            context,
+            decide_again(
+                [request, path](const Context& now, int left) {
+                    return register_once(request, path, now, left);
+                },
+                decisions
+            )
+        );
+    }
+    return propose(
+        command,
+        context,
+        register_answer(command.job->namespace_, command.job->id, eval_id, std::move(warnings)),
+        std::move(refused)
+    );
+}
+
+Outcome register_job(const Request& request, const PathValues& path, const Context& context) {
+    const auto registers = [request, path](const Context& now) {
+        return register_once(request, path, now, kDecisionsMax);
+    };
+    if (auto asked = ask_regions_first(request, context, registers)) {
+        return std::move(*asked);
+    }
+    return registers(context);
+}
+
+Outcome deregister(const Request& request, const PathValues& path, const Context& context) {
+    const auto purge = flag(request, "purge");
+    const auto global = flag(request, "global");
+    const auto no_delay = flag(request, "no_shutdown_delay");
+    for (const auto* parameter : {&purge, &global, &no_delay}) {
+        if (!*parameter) {
+            return error_response(parameter->error());
+        }
+    }
+    std::int64_t priority = 0;
+    if (const std::string text = text_param(request, "eval_priority"); !text.empty()) {
+        const auto [end, failed] =
+            std::from_chars(text.data(), text.data() + text.size(), priority);
+        if (failed != std::errc() || end != text.data() + text.size()) {
+            return text_response(
+                500,
+                fmt::format(
+                    "Failed to parse value of \"eval_priority\" ({}) as a int: strconv.Atoi: "
+                    "parsing \"{}\": invalid syntax",
+                    text,
+                    text
+                )
+            );
+        }
+        // 0 is what clients send for none.
+        if (priority < 0 || priority > 100) {
+            return text_response(400, "Eval priority must be between 1 and 100 inclusively");
+        }
+    }
+    const std::string ns = namespace_of(request);
+    const auto job = context.state.job(ns, path[0]);
+    if (job == nullptr && !*global) {
+        return write_envelope(wire::to_json(model::JobDeregisterResponse{}), Index(0));
+    }
+    // Who may purge a job may stop it.
+    const policy::CapabilitySet needed = bit(Capability::SubmitJob) | bit(Capability::PurgeJob) |
+                                         (*purge ? 0 : bit(Capability::DeregisterJob));
+    if (!may(context, ns, needed)) {
+        return denied(needed, ns);
+    }
+    if (*global) {
+        if (auto stopped = stop_in_regions(ns, path[0], *purge, context)) {
+            return std::move(*stopped);
+        }
+    }
+    if (job == nullptr) {
+        return write_envelope(wire::to_json(model::JobDeregisterResponse{}), Index(0));
+    }
+    commands::JobDeregister command;
+    command.namespace_ = ns;
+    command.job_id = path[0];
+    command.purge = *purge;
+    command.no_shutdown_delay = *no_delay;
+    command.keep_versions = context.agent->job_tracked_versions;
+    Uuid eval_id;
+    if (is_scheduled(*job)) {
+        model::Evaluation eval = new_eval(*job, "job-deregister", context);
+        if (priority != 0) {
+            eval.priority = priority;
+        }
+        eval_id = eval.id;
+        command.eval = std::move(eval);
+    }
+    return propose(
+        command,
+        context,
+        [eval_id](const Context& c, const Applied& applied) -> Outcome {
+            model::JobDeregisterResponse out;
+            // Of two that purge a job at the same time the log decides who did: the evaluation of
+            // the other was stored without a job.
+            const auto* eval = eval_id.is_nil() ? nullptr : c.state.eval(eval_id);
+            if (eval != nullptr && eval->job_modify_index == Index(0)) {
+                return write_envelope(wire::to_json(out), Index(0));
+            }
+            out.eval_id = eval_id;
+            out.eval_create_index = applied.index;
+            out.job_modify_index = applied.index;
+            return write_envelope(wire::to_json(out), applied.index);
+        }
+    );
+}
+
+Outcome validate(const Request& request, const PathValues&, const Context& context) {
+    const auto body = body_object(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    auto intake = take_job(request, *body, context, IntakeFor::Check);
+    if (!intake) {
+        return intake.error();
+    }
+    if (!may(context, intake->job.namespace_, Capability::ReadJob)) {
+        return denied(bit(Capability::ReadJob), intake->job.namespace_);
+    }
+    model::JobValidateResponse out;
+    out.driver_config_validated = true;
+    out.validation_errors = intake->errors;
+    out.warnings = intake->warnings;
+    if (!intake->errors.empty()) {
+        out.error = errors_text(intake->errors);
+    }
+    return json_response(wire::to_json(out));
+}
+
+Outcome evaluate(const Request& request, const PathValues& path, const Context& context) {
+    const auto body = optional_body(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    bool force = false;
+    if (!request.body.empty()) {
+        const std::string id = text_member(*body, "JobID");
+        if (id.empty()) {
+            return text_response(400, "Job ID must be specified");
+        }
+        if (id != path[0]) {
+            return text_response(400, "JobID not same as job name");
+        }
+        if (const Value* options = member(*body, "EvalOptions")) {
+            force = bool_member(*options, "ForceReschedule");
+        }
+    }
+    const auto job = context.state.job(namespace_of(request), path[0]);
+    if (job == nullptr) {
+        return text_response(500, "job not found");
+    }
+    if (job->periodic) {
+        return text_response(500, "can't evaluate periodic job");
+    }
+    if (!is_scheduled(*job)) {
+        return text_response(500, "can't evaluate parameterized job");
+    }
+    model::Evaluation eval = new_eval(*job, "job-register", context);
+    eval.job_modify_index = job->job_modify_index;
+    auto answer = register_answer(job->namespace_, job->id, eval.id, "");
+    if (!force) {
+        return propose(commands::EvalUpsert{{eval}}, context, std::move(answer));
+    }
+    commands::AllocDesiredTransition command;
+    for (const state::AllocView alloc : context.state.allocs_of_job(job->namespace_, job->id)) {
+        const bool failed = alloc.client_status() == model::AllocClientStatus::Failed &&
+                            alloc.details().next_allocation.is_nil() && !alloc.server_terminal();
+        if (failed) {
+            commands::TransitionItem item;
+            item.alloc_id = alloc.id();
+            item.transition.force_reschedule = true;
+            command.items.push_back(std::move(item));
+        }
+    }
+    command.evals = {eval};
+    return propose(command, context, std::move(answer));
+}
+
+// ---- versions
+
+Outcome revert_job(
+    const Request& request, const PathValues& path, const Context& context, int decisions
+) {
+    const auto body = body_object(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    const std::string id = text_member(*body, "JobID");
+    if (id.empty()) {
+        return text_response(400, "JobID must be specified");
+    }
+    if (id != path[0]) {
+        return text_response(400, "Job ID does not match");
+    }
+    const std::string ns = namespace_of(request);
+    const auto version = static_cast<std::uint64_t>(int_member(*body, "JobVersion").value_or(0));
+    const auto current = context.state.job(ns, id);
+    if (current == nullptr) {
+        return text_response(500, fmt::format("job \"{}\" not found", id));
+    }
+    if (current->version == version) {
+        return text_response(500, "can't revert to current version");
+    }
+    const auto wanted = context.state.job_version(ns, id, version);
+    if (wanted == nullptr) {
+        return text_response(
+            500,
+            fmt::format("job \"{}\" in namespace \"{}\" at version {} not found", id, ns, version)
+        );
+    }
+    commands::JobRegister command;
+    if (const auto prior = int_member(*body, "EnforcePriorVersion")) {
+        if (current->version != static_cast<std::uint64_t>(*prior)) {
+            return text_response(
+                500,
+                fmt::format(
+                    "Current job has version {}; enforcing version {}", current->version, *prior
+                )
+            );
+        }
+    }
+    command.enforce_index = true;
+    command.check_index = current->job_modify_index;
+    // What the namespace, the caller's volumes or the servers' limits forbid today stays forbidden.
+    if (const auto allowed = check_stored_job(
+            *wanted, *current, bit(Capability::SubmitJob) | bit(Capability::RevertJob), context
+        );
+        !allowed) {
+        return error_response(allowed.error());
+    }
+    model::Job job = *wanted;
+    job.version_tag.reset();
+    job.stable = false;
+    const auto admitted =
+        admit_job(job, current.get(), bool_member(*body, "PolicyOverride"), context);
+    if (!admitted) {
+        return error_response(admitted.error());
+    }
+    job.submit_time = context.wall.unix_ns;
+    job.nomad_token_id = submitter(context);
+    Uuid eval_id;
+    if (is_scheduled(job)) {
+        command.eval = new_eval(job, "job-register", context);
+        eval_id = command.eval->id;
+    }
+    if (const auto* source = context.state.job_submission(ns, id, version)) {
+        command.submission = *source;
+    }
+    command.job = std::make_shared<const model::Job>(std::move(job));
+    command.keep_versions = context.agent->job_tracked_versions;
+    if (auto everywhere = given_to_regions(context, *wanted)) {
+        return register_in_regions(
+            {.command = std::move(command),
+             .everywhere = std::move(everywhere),
+             .warnings = with_warnings("", *admitted)},
+            context,
+            decide_again(
+                [request, path](const Context& now, int left) {
+                    return revert_job(request, path, now, left);
+                },
+                decisions
+            )
+        );
+    }
+    // Alone among the writes this one has a read's headers too.
+    return propose(
+        command,
+        context,
+        [answer = register_answer(ns, id, eval_id, with_warnings("", *admitted))](
+            const Context& c, const Applied& applied
+        ) {
+            Outcome out = answer(c, applied);
+            if (auto* response = std::get_if<Response>(&out)) {
+                response->headers.push_back({"X-Nomad-KnownLeader", "false"});
+                response->headers.push_back({"X-Nomad-LastContact", "0"});
+            }
+            return out;
+        },
+        decide_again(
+            [request, path](const Context& now, int left) {
+                return revert_job(request, path, now, left);
+            },
+            decisions
+        )
+    );
+}
+
+Outcome revert(const Request& request, const PathValues& path, const Context& context) {
+    return revert_job(request, path, context, kDecisionsMax);
+}
+
+Outcome stable(const Request& request, const PathValues& path, const Context& context) {
+    const auto body = body_object(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    const std::string id = text_member(*body, "JobID");
+    if (id.empty()) {
+        return text_response(400, "JobID must be specified");
+    }
+    if (id != path[0]) {
+        return text_response(400, "Job ID does not match");
+    }
+    commands::JobStability command;
+    command.namespace_ = namespace_of(request);
+    command.job_id = id;
+    command.version = static_cast<std::uint64_t>(int_member(*body, "JobVersion").value_or(0));
+    command.stable = bool_member(*body, "Stable");
+    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
+        return write_response("{}", applied.index);
+    });
+}
+
+Outcome tag_version(const Request& request, const PathValues& path, const Context& context) {
+    commands::JobVersionTagSet command;
+    command.keep_versions = context.agent->job_tracked_versions;
+    command.namespace_ = namespace_of(request);
+    command.job_id = path[0];
+    const std::string& name = path[1];
+    const auto job = context.state.job(command.namespace_, command.job_id);
+    if (job == nullptr) {
+        return text_response(404, fmt::format("job \"{}\" not found", path[0]));
+    }
+    model::JobTagResponse out;
+    if (request.method == "DELETE") {
+        bool known = false;
+        for (const auto& row : context.state.job_versions(command.namespace_, path[0])) {
+            known = known || (row.job->version_tag && row.job->version_tag->name == name);
+        }
+        if (!known) {
+            return text_response(
+                500, fmt::format("tag \"{}\" not found on job \"{}\"", name, path[0])
+            );
+        }
+        command.remove = name;
+    } else {
+        const auto body = body_object(request);
+        if (!body) {
+            return error_response(body.error());
+        }
+        const auto version = int_member(*body, "Version");
+        command.version = version ? static_cast<std::uint64_t>(*version) : job->version;
+        command.tag =
+            model::JobVersionTag{name, text_member(*body, "Description"), context.wall.unix_ns};
+        out = {name, command.tag->description, command.tag->tagged_time};
+    }
+    return propose(command, context, [out](const Context&, const Applied& applied) -> Outcome {
+        Response answer = write_envelope(wire::to_json(out), applied.index);
+        // Alone among the writes this one has no index in its headers.
+        answer.headers.pop_back();
+        return answer;
+    });
+}
+
+constexpr std::string_view kSubmit = "some-ns:submit-job|some-ns:register-job";
+
+constexpr Route kJobWritesRoutes[] = {
+    {kPut, "/v1/jobs", Where::Leader, kSubmit, "", "Register a job.", register_job},
+    {kPut, "/v1/jobs/batch", Where::Leader, kSubmit, "", "Register many jobs.", register_batch},
+    {kPut, "/v1/validate/job", Where::Server, "some-ns:read-job", "", "Check a job.", validate},
+    {kPut,
+     "/v1/job/{id*}/evaluate",
+     Where::Leader,
+     "ns:submit-job|ns:evaluate-job",
+     "",
+     "Evaluate a job again.",
+     evaluate},
+    {kPut,
+     "/v1/job/{id*}/periodic/force",
+     Where::Leader,
+     "ns:dispatch-job|ns:submit-job|ns:force-periodic-job",
+     "",
+     "Launch a periodic job now.",
+     force_periodic},
+    {kPut,
+     "/v1/job/{id*}/dispatch/payload",
+     Where::Leader,
+     "ns:dispatch-job",
+     "idempotency_token",
+     "Dispatch with the body as payload.",
+     dispatch_payload},
+    {kPut,
+     "/v1/job/{id*}/dispatch",
+     Where::Leader,
+     "ns:dispatch-job",
+     "idempotency_token",
+     "Run a parameterized job.",
+     dispatch},
+    {kPut,
+     "/v1/job/{id*}/revert",
+     Where::Leader,
+     "ns:submit-job|ns:revert-job",
+     "",
+     "Go back to a version.",
+     revert},
+    {kPut,
+     "/v1/job/{id*}/stable",
+     Where::Leader,
+     "ns:submit-job|ns:stable-job",
+     "",
+     "Mark a version as stable.",
+     stable},
+    {kPut,
+     "/v1/job/{id*}/scale",
+     Where::Leader,
+     "ns:scale-job|ns:submit-job",
+     "",
+     "Change a count.",
+     scale},
+    {kPut | kDelete,
+     "/v1/job/{id*}/versions/{name}/tag",
+     Where::Leader,
+     "ns:submit-job|ns:tag-job-version",
+     "",
+     "Name a version, or take a name away.",
+     tag_version},
+    {kPut, "/v1/job/{id*}", Where::Leader, kSubmit, "", "Register a job.", register_job},
+    {kDelete,
+     "/v1/job/{id*}",
+     Where::Leader,
+     "ns:submit-job|ns:deregister-job|ns:purge-job",
+     "purge global eval_priority no_shutdown_delay",
+     "Stop a job.",
+     deregister},
+};
+
+}  // namespace
+
+std::span<const Route> job_write_routes() {
+    return kJobWritesRoutes;
+}
+
+}  // namespace nl::api

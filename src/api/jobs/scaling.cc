@@ -1,0 +1,38 @@
+// What the servers' autoscaler makes of a scaling policy. Ours: Nomad leaves that to another
+// program.
+#include "api/handling/writing.h"
+#include "api/routes.h"
+#include "api/status.h"
+
+namespace nl::api {
+namespace {
+
+Outcome policy_status(const Request&, const PathValues& path, const Context&) {
+    return ask_servers(
+        {AskAutoscaler{.policy = path[0]}},
+        [](const Context&, ServerAnswered answered) -> Outcome {
+            if (!answered.result) {
+                return error_response(answered.result.error());
+            }
+            return json_response(std::move(answered.text));
+        }
+    );
+}
+
+constexpr Route kScalingRoutes[] = {
+    {kGet,
+     "/v1/scaling/policy/{id}/status",
+     Where::Leader,
+     "scaling:read-scaling-policy",
+     "",
+     "What is measured for a scaling policy, what follows from it, and why nothing happens.",
+     policy_status},
+};
+
+}  // namespace
+
+std::span<const Route> scaling_routes() {
+    return kScalingRoutes;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,191 @@
+// Ours, beside Nomad's routes: use of nodes without reading every allocation.
+#include "api/nodes/node_usage.h"
+
+#include "api/handling/listing.h"
+#include "api/handling/params.h"
+#include "api/handling/reading.h"
+#include "api/routes.h"
+#include "api/status.h"
+#include "model/allocation/device_share.h"
+#include "wire/json.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+
+namespace nl::api {
+namespace {
+
+using state::TableId;
+
+template <class Device>
+std::string device_name(const Device& device) {
+    return fmt::format("{}/{}/{}", device.vendor, device.type, device.name);
+}
+
+/// Devices are not in the columns; few nodes have any.
+std::vector<model::DeviceTotals> device_totals(
+    const state::Snapshot& state, const model::Node& node
+) {
+    if (!node.node_resources || node.node_resources->devices.empty()) {
+        return {};
+    }
+    // Several allocations may share a device, which is then held once.
+    std::map<std::string, std::set<std::string>> held;
+    for (const state::AllocView alloc : state.allocs_of_node(node.id)) {
+        const auto* own = alloc.holds_resources() ? alloc.own_resources() : nullptr;
+        if (own == nullptr) {
+            continue;
+        }
+        for (const auto& [task, resources] : own->tasks) {
+            for (const auto& device : resources.devices) {
+                for (const std::string& id : device.device_ids) {
+                    held[device_name(device)].emplace(model::device_share(id).name);
+                }
+            }
+        }
+    }
+    std::vector<model::DeviceTotals> out;
+    for (const auto& device : node.node_resources->devices) {
+        const std::string name = device_name(device);
+        out.push_back(
+            {.name = name,
+             .total = static_cast<std::int64_t>(device.instances.size()),
+             .reserved = static_cast<std::int64_t>(held[name].size())}
+        );
+    }
+    return out;
+}
+
+void add_totals(model::ResourceTotals& sum, const model::ResourceTotals& more) {
+    sum.cpu += more.cpu;
+    sum.memory_mb += more.memory_mb;
+    sum.memory_max_mb += more.memory_max_mb;
+    sum.disk_mb += more.disk_mb;
+}
+
+// ---- sums
+
+using GroupOf = std::string (*)(const model::Node&);
+struct Grouping {
+    std::string_view name;
+    GroupOf of;
+};
+constexpr std::array<Grouping, 3> kGroupings{{
+    {"pool", [](const model::Node& node) { return node.node_pool; }},
+    {"datacenter", [](const model::Node& node) { return node.datacenter; }},
+    {"class", [](const model::Node& node) { return node.node_class; }},
+}};
+
+Result<GroupOf> grouping(const Request& request) {
+    const std::string by = text_param(request, "by");
+    const auto* const found =
+        std::ranges::find(kGroupings, by.empty() ? "pool" : by, &Grouping::name);
+    if (found == kGroupings.end()) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "cannot add up nodes by \"{}\": by takes one of pool, datacenter, class",
+            by
+        );
+    }
+    return found->of;
+}
+
+Outcome usage_sums(const Request& request, const PathValues&, const Context& context) {
+    const auto group_of = grouping(request);
+    if (!group_of) {
+        return error_response(group_of.error());
+    }
+    return read(
+        request,
+        context,
+        [group_of = *group_of](const Context& c, const ReadOptions& options) -> Result<Look> {
+            NL_TRY(const RowFilter filter, list_filter(options));
+            model::NodeUsageSums out;
+            std::map<std::string, model::NodeUsageGroup> groups;
+            for (const model::Node& node : c.state.nodes()) {
+                NL_TRY(const bool takes, list_takes(filter, [&] { return wire::to_value(node); }));
+                if (!takes) {
+                    continue;
+                }
+                const model::NodeUsage usage = node_usage(c.state, node);
+                const state::Slot slot = c.state.node_slot(node.id);
+                const bool ready =
+                    c.state.columns().chunk_of(slot).schedulable(state::Columns::place_of(slot));
+                for (auto* sum : {&out.all, &groups[group_of(node)]}) {
+                    ++sum->nodes;
+                    sum->ready += ready ? 1 : 0;
+                    add_usage(sum->usage, usage);
+                }
+            }
+            for (auto& [name, group] : groups) {
+                group.name = name;
+                out.groups.push_back(std::move(group));
+            }
+            return Look{
+                json_response(wire::to_json(out)),
+                c.state.table_index({TableId::Nodes, TableId::Allocs}),
+                {state::watch_table(TableId::Nodes), state::watch_table(TableId::Allocs)},
+                {}
+            };
+        }
+    );
+}
+
+constexpr Route kNodeUsageRoutes[] = {
+    {kGet,
+     "/v1/nodes/usage",
+     Where::Server,
+     "node:read",
+     "by",
+     "What nodes have to give and what is reserved, added up by pool, datacenter or class.",
+     usage_sums},
+};
+
+}  // namespace
+
+model::NodeUsage node_usage(const state::Snapshot& state, const model::Node& node) {
+    model::NodeUsage out;
+    const state::Slot slot = state.node_slot(node.id);
+    const state::NodeChunk& chunk = state.columns().chunk_of(slot);
+    const std::uint32_t place = state::Columns::place_of(slot);
+    out.allocs = chunk.live_allocs[place];
+    out.total = {
+        .cpu = chunk.cpu[place],
+        .memory_mb = chunk.memory[place],
+        .memory_max_mb = chunk.memory[place],
+        .disk_mb = chunk.disk[place]
+    };
+    out.reserved = {
+        .cpu = chunk.cpu_used[place],
+        .memory_mb = chunk.memory_used[place],
+        .memory_max_mb = chunk.memory_max_used[place],
+        .disk_mb = chunk.disk_used[place]
+    };
+    out.devices = device_totals(state, node);
+    return out;
+}
+
+void add_usage(model::NodeUsage& sum, const model::NodeUsage& more) {
+    sum.allocs += more.allocs;
+    add_totals(sum.total, more.total);
+    add_totals(sum.reserved, more.reserved);
+    for (const model::DeviceTotals& device : more.devices) {
+        const auto known = std::ranges::find(sum.devices, device.name, &model::DeviceTotals::name);
+        if (known == sum.devices.end()) {
+            sum.devices.push_back(device);
+        } else {
+            known->total += device.total;
+            known->reserved += device.reserved;
+        }
+    }
+}
+
+std::span<const Route> node_usage_routes() {
+    return kNodeUsageRoutes;
+}
+
+}  // namespace nl::api

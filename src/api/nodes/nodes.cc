@@ -1,0 +1,437 @@
+// Routes of nodes. Source: Nomad HTTP API, 2.
+#include "api/access/access.h"
+#include "api/allocations/shown_alloc.h"
+#include "api/handling/body.h"
+#include "api/handling/listing.h"
+#include "api/handling/reading.h"
+#include "api/handling/sorted_list.h"
+#include "api/handling/writing.h"
+#include "api/nodes/node_usage.h"
+#include "api/nodes/shown_node.h"
+#include "api/routes.h"
+#include "api/status.h"
+#include "server/nodes/node_evals.h"
+#include "state/commands/eval.h"
+#include "state/commands/node.h"
+#include "wire/json.h"
+
+#include <set>
+
+namespace nl::api {
+namespace {
+
+using state::TableId;
+namespace commands = state::commands;
+
+std::expected<NodeStubOptions, Response> stub_options(const Request& request) {
+    NodeStubOptions out;
+    const auto resources = bool_param(request, "resources");
+    const auto os = bool_param(request, "os");
+    const auto usage = bool_param(request, "usage");
+    if (!resources || !os || !usage) {
+        const Error& wrong = !resources ? resources.error() : !os ? os.error() : usage.error();
+        return std::unexpected(
+            text_response(400, "Failed to parse node list fields: " + wrong.message)
+        );
+    }
+    out.resources = resources->value_or(false);
+    out.os = os->value_or(false);
+    out.usage = usage->value_or(false);
+    return out;
+}
+
+/// A node in a list that shows or sorts by what is reserved.
+struct UsedNode {
+    const model::Node* node;
+    model::NodeUsage usage;
+};
+
+template <std::int64_t model::ResourceTotals::* kField>
+std::uint64_t reserved_of(const UsedNode& row) {
+    return static_cast<std::uint64_t>(std::max<std::int64_t>(row.usage.reserved.*kField, 0));
+}
+
+constexpr SortColumn<UsedNode> kNodeColumns[] = {
+    {"id", nullptr, nullptr, false},
+    {"name", nullptr, [](const UsedNode& row) { return std::string_view(row.node->name); }, false},
+    {"datacenter",
+     nullptr,
+     [](const UsedNode& row) { return std::string_view(row.node->datacenter); },
+     false},
+    {"pool",
+     nullptr,
+     [](const UsedNode& row) { return std::string_view(row.node->node_pool); },
+     false},
+    {"class",
+     nullptr,
+     [](const UsedNode& row) { return std::string_view(row.node->node_class); },
+     false},
+    {"status", nullptr, [](const UsedNode& row) { return to_string(row.node->status); }, false},
+    {"allocs",
+     [](const UsedNode& row) { return static_cast<std::uint64_t>(row.usage.allocs); },
+     nullptr,
+     true},
+    {"cpu", reserved_of<&model::ResourceTotals::cpu>, nullptr, true},
+    {"memory", reserved_of<&model::ResourceTotals::memory_mb>, nullptr, true},
+    {"disk", reserved_of<&model::ResourceTotals::disk_mb>, nullptr, true},
+    {"modified", [](const UsedNode& row) { return row.node->modify_index.value; }, nullptr, true},
+};
+
+/// Ours: nodes with their use, in the order of a column.
+Result<Look> list_used_nodes(
+    const Context& c,
+    const ReadOptions& options,
+    NodeStubOptions stubs,
+    const SortColumn<UsedNode>& column
+) {
+    NL_TRY(const RowFilter filter, list_filter(options));
+    std::vector<UsedNode> rows;
+    for (const model::Node& node :
+         options.prefix.empty() ? c.state.nodes() : c.state.nodes_with_prefix(options.prefix)) {
+        NL_TRY(const bool takes, list_takes(filter, [&] { return wire::to_value(node); }));
+        if (takes) {
+            rows.push_back({&node, node_usage(c.state, node)});
+        }
+    }
+    const std::size_t total = rows.size();
+    NL_TRY(auto page, sorted_page(std::move(rows), column, options, [](const UsedNode& row) {
+               return row.node->id;
+           }));
+    std::string json = "[";
+    for (const UsedNode& row : page.rows) {
+        json += json.size() > 1 ? "," : "";
+        model::NodeListStub stub = node_stub(*row.node, stubs);
+        if (stubs.usage) {
+            stub.usage = row.usage;
+        }
+        wire::append_json(json, stub);
+    }
+    Look look;
+    look.response = json_response(json + "]");
+    look.response.headers.push_back({"X-Nomad-Total", fmt::format("{}", total)});
+    look.next_token = std::move(page.next_token);
+    look.index = c.state.table_index({TableId::Nodes, TableId::Allocs});
+    look.keys = {state::watch_table(TableId::Nodes), state::watch_table(TableId::Allocs)};
+    return look;
+}
+
+Outcome list_nodes_route(const Request& request, const PathValues&, const Context& context) {
+    const auto stubs = stub_options(request);
+    if (!stubs) {
+        return stubs.error();
+    }
+    const std::string sort = text_param(request, "sort");
+    if (stubs->usage || !sort.empty()) {
+        const auto column = sort_column(kNodeColumns, sort);
+        if (!column) {
+            return error_response(column.error());
+        }
+        return read(
+            request,
+            context,
+            [stubs = *stubs,
+             column = *column](const Context& c, const ReadOptions& options) -> Result<Look> {
+                NL_TRY_VOID(check_uuid_prefix(options.prefix, "node"));
+                return list_used_nodes(c, options, stubs, *column);
+            }
+        );
+    }
+    return read(
+        request,
+        context,
+        [stubs = *stubs](const Context& c, const ReadOptions& given) -> Result<Look> {
+            NL_TRY_VOID(check_uuid_prefix(given.prefix, "node"));
+            ReadOptions options = given;
+            options.reverse = false;
+            std::vector<const model::Node*> rows;
+            for (const auto& node : options.prefix.empty()
+                                        ? c.state.nodes()
+                                        : c.state.nodes_with_prefix(options.prefix)) {
+                rows.push_back(&node);
+            }
+            NL_TRY(Look look, list_nodes(std::move(rows), options, stubs));
+            look.index = c.state.table_index(TableId::Nodes);
+            look.keys = {state::watch_table(TableId::Nodes)};
+            return look;
+        }
+    );
+}
+
+Outcome get_node(const Request& request, const PathValues& path, const Context& context) {
+    return read(
+        request,
+        context,
+        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
+            NL_TRY(const Uuid id, path_uuid(text, "node"));
+            const auto* node = c.state.node(id);
+            if (node == nullptr) {
+                return missing(c, TableId::Nodes, "node not found");
+            }
+            return Look{
+                json_response(shown_node_json(*node)),
+                node->modify_index,
+                {state::watch_row(TableId::Nodes, id)},
+                {}
+            };
+        }
+    );
+}
+
+Outcome node_allocations(const Request& request, const PathValues& path, const Context& context) {
+    return read(
+        request,
+        context,
+        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
+            // Any text is a node's id to this list; nothing runs on one that is none.
+            const Uuid id = Uuid::parse(text).value_or(Uuid{});
+            std::string json = "[";
+            for (const state::AllocView alloc : c.state.allocs_of_node(id)) {
+                if (!may_see(c, {policy::ObjectKind::Allocation, alloc.namespace_()})) {
+                    continue;
+                }
+                if (json.size() > 1) {
+                    json += ',';
+                }
+                wire::append_json(json, shown_alloc(alloc, c.state));
+            }
+            return Look{
+                json_response(json + "]"),
+                c.state.table_index(TableId::Allocs),
+                {state::watch_of_node(TableId::Allocs, id)},
+                {}
+            };
+        }
+    );
+}
+
+/// For the jobs that a change of the node concerns; `node` as it will be.
+std::vector<model::Evaluation> node_evals(const Context& context, const model::Node& node) {
+    Rng rng = context.rng();
+    return server::node_evaluations(context.state, node, "node-update", context.wall, rng);
+}
+
+std::vector<Uuid> ids_of(const std::vector<model::Evaluation>& evals) {
+    std::vector<Uuid> out;
+    for (const auto& eval : evals) {
+        out.push_back(eval.id);
+    }
+    return out;
+}
+
+/// The node of a write, or the answer that there is none.
+std::expected<const model::Node*, Response> target(const PathValues& path, const Context& context) {
+    const auto id = path_uuid(path[0], "node");
+    if (!id) {
+        return std::unexpected(error_response(id.error()));
+    }
+    const auto* node = context.state.node(*id);
+    if (node == nullptr) {
+        return std::unexpected(text_response(500, "node not found"));
+    }
+    return node;
+}
+
+Outcome evaluate(const Request&, const PathValues& path, const Context& context) {
+    const auto node = target(path, context);
+    if (!node) {
+        return node.error();
+    }
+    commands::EvalUpsert command{node_evals(context, **node)};
+    model::NodeUpdateResponse out;
+    out.eval_ids = ids_of(command.evals);
+    out.node_modify_index = (*node)->modify_index;
+    out.scheduling_eligibility = model::to_string((*node)->scheduling_eligibility);
+    out.num_nodes = static_cast<std::int64_t>(context.state.nodes().count());
+    if (const Peer* leader = context.cluster.leader_peer()) {
+        out.leader_rpc_addr = leader->address;
+    }
+    for (const Peer& peer : context.cluster.peers) {
+        out.servers.push_back({.rpc_advertise_addr = peer.address, .datacenter = peer.datacenter});
+    }
+    if (command.evals.empty()) {
+        return write_envelope(wire::to_json(out), context.state.index());
+    }
+    return propose(command, context, [out](const Context&, const Applied& applied) -> Outcome {
+        model::NodeUpdateResponse answer = out;
+        answer.eval_create_index = applied.index;
+        return write_envelope(wire::to_json(answer), applied.index);
+    });
+}
+
+template <class Answer>
+Answering node_answer(const std::vector<model::Evaluation>& evals) {
+    return [ids = ids_of(evals)](const Context&, const Applied& applied) -> Outcome {
+        Answer out;
+        out.node_modify_index = applied.index;
+        out.eval_ids = ids;
+        out.eval_create_index = ids.empty() ? Index(0) : applied.index;
+        // Purging a node answers as a node's own registration does, as a read.
+        return std::is_same_v<Answer, model::NodeUpdateResponse>
+                   ? write_envelope(wire::to_json(out), applied.index)
+                   : write_response(wire::to_json(out), applied.index);
+    };
+}
+
+model::NodeEvent node_event(std::string message, std::string subsystem, const Context& context) {
+    model::NodeEvent event;
+    event.message = std::move(message);
+    event.subsystem = std::move(subsystem);
+    event.timestamp = context.wall;
+    return event;
+}
+
+Outcome drain(const Request& request, const PathValues& path, const Context& context) {
+    const auto body = body_object(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    const auto node = target(path, context);
+    if (!node) {
+        return node.error();
+    }
+    commands::NodeDrain command;
+    command.node_id = (*node)->id;
+    command.mark_eligible = bool_member(*body, "MarkEligible");
+    command.meta = text_map_member(*body, "Meta");
+    const Caller& caller = caller_of(context);
+    if (caller.token) {
+        command.accessor_id = "token:" + caller.token->accessor_id;
+    } else if (caller.everyone) {
+        command.accessor_id = "token:acls-disabled";
+    } else if (!caller.node.is_nil()) {
+        command.accessor_id = "client:" + caller.node.str();
+    }
+    if (const Value* spec = member(*body, "DrainSpec")) {
+        model::DrainStrategy strategy;
+        strategy.deadline = Duration{int_member(*spec, "Deadline").value_or(0)};
+        strategy.ignore_system_jobs = bool_member(*spec, "IgnoreSystemJobs");
+        strategy.started_at =
+            (*node)->drain_strategy ? (*node)->drain_strategy->started_at : context.wall;
+        if (strategy.deadline.ns > 0) {
+            strategy.force_deadline = context.wall + strategy.deadline;
+        }
+        command.strategy = strategy;
+        command.event = node_event(
+            (*node)->drain_strategy ? "Node drain strategy updated" : "Node drain strategy set",
+            "Drain",
+            context
+        );
+    } else {
+        if ((*node)->drain_strategy) {
+            command.event = node_event("Node drain disabled", "Drain", context);
+        }
+        // Only a node that takes work again changes what can be placed.
+        if (command.mark_eligible &&
+            (*node)->scheduling_eligibility == model::NodeEligibility::Ineligible) {
+            model::Node after = **node;
+            after.drain_strategy.reset();
+            after.scheduling_eligibility = model::NodeEligibility::Eligible;
+            command.evals = node_evals(context, after);
+        }
+    }
+    return propose(command, context, node_answer<model::NodeDrainUpdateResponse>(command.evals));
+}
+
+Outcome eligibility(const Request& request, const PathValues& path, const Context& context) {
+    const auto body = body_object(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    const std::string wanted = text_member(*body, "Eligibility");
+    const auto parsed = model::parse_enum<model::NodeEligibility>(wanted);
+    if (!parsed || wanted.empty()) {
+        return text_response(500, fmt::format("invalid scheduling eligibility \"{}\"", wanted));
+    }
+    const std::string named = text_member(*body, "NodeID");
+    const auto node = target(named.empty() ? path : PathValues{{named}}, context);
+    if (!node) {
+        return node.error();
+    }
+    const bool eligible = *parsed == model::NodeEligibility::Eligible;
+    if (eligible && (*node)->drain_strategy) {
+        return text_response(
+            500, "can not set node's scheduling eligibility to eligible while it is draining"
+        );
+    }
+    commands::NodeEligibilityUpdate command;
+    command.node_id = (*node)->id;
+    command.eligibility = *parsed;
+    if ((*node)->scheduling_eligibility == *parsed) {
+        return write_response(wire::to_json(model::NodeEligibilityUpdateResponse{}), Index(0));
+    }
+    command.event = node_event(
+        eligible ? "Node marked as eligible for scheduling"
+                 : "Node marked as ineligible for scheduling",
+        "Cluster",
+        context
+    );
+    if (eligible) {
+        model::Node after = **node;
+        after.scheduling_eligibility = *parsed;
+        command.evals = node_evals(context, after);
+    }
+    return propose(
+        command, context, node_answer<model::NodeEligibilityUpdateResponse>(command.evals)
+    );
+}
+
+Outcome purge(const Request&, const PathValues& path, const Context& context) {
+    const auto node = target(path, context);
+    if (!node) {
+        return node.error();
+    }
+    commands::NodeDeregister command;
+    command.nodes = {(*node)->id};
+    model::Node after = **node;
+    after.status = model::NodeStatus::Down;
+    command.evals = node_evals(context, after);
+    return propose(command, context, node_answer<model::NodeUpdateResponse>(command.evals));
+}
+
+constexpr Route kNodesRoutes[] = {
+    {kGet,
+     "/v1/nodes",
+     Where::Server,
+     "node:read",
+     "resources os usage sort",
+     "List nodes.",
+     list_nodes_route},
+    {kGet,
+     "/v1/node/{id}/allocations",
+     Where::Server,
+     "node:read",
+     "",
+     "Allocations of a node.",
+     node_allocations},
+    {kPut,
+     "/v1/node/{id}/evaluate",
+     Where::Leader,
+     "node:write",
+     "",
+     "Evaluate a node's jobs.",
+     evaluate},
+    {kPut,
+     "/v1/node/{id}/drain",
+     Where::Leader,
+     "node:write|own-node",
+     "",
+     "Begin or end a drain.",
+     drain},
+    {kPut,
+     "/v1/node/{id}/eligibility",
+     Where::Leader,
+     "node:write",
+     "",
+     "Whether new work may come to a node.",
+     eligibility},
+    {kPut, "/v1/node/{id}/purge", Where::Leader, "node:write", "", "Forget a node.", purge},
+    {kGet, "/v1/node/{id}", Where::Server, "node:read|own-node", "", "A node.", get_node},
+};
+
+}  // namespace
+
+std::span<const Route> node_routes() {
+    return kNodesRoutes;
+}
+
+}  // namespace nl::api

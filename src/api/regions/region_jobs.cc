@@ -1,0 +1,513 @@
+// Jobs that several regions have. Source: Nomad's jobspec, multiregion.
+#include "api/regions/region_jobs.h"
+
+#include "api/access/access.h"
+#include "api/access/sentinel_admission.h"
+#include "api/handling/body.h"
+#include "api/handling/listing.h"
+#include "api/handling/reading.h"
+#include "api/jobs/job_handlers.h"
+#include "api/regions/elsewhere.h"
+#include "api/routes.h"
+#include "api/status.h"
+#include "jobspec/region_copy.h"
+#include "model/answers/job_answers.h"
+#include "server/regions/region_rollout.h"
+#include "state/features.h"
+#include "state/queries/region_jobs.h"
+#include "wire/json.h"
+#include "wire/value_json.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+#include <vector>
+
+namespace nl::api {
+namespace {
+
+/// How long the other regions may take to say whether they would take a job, and to have it.
+constexpr Duration kRegionAnswers = seconds(10);
+constexpr Duration kRegionHas = seconds(10);
+/// The end of the key, whose first letter clients write in either case.
+constexpr std::string_view kBlock = "ultiregion\"";
+
+/// Whether some member `Multiregion` is more than null: clients send that with every job, and most
+/// bodies need not be decoded here.
+bool has_block(std::string_view body) {
+    for (std::size_t at = body.find(kBlock); at != std::string_view::npos;
+         at = body.find(kBlock, at)) {
+        at += kBlock.size();
+        const std::size_t value = body.find_first_not_of(" \t\r\n:", at);
+        if (value != std::string_view::npos && body[value] == '{') {
+            return true;
+        }
+    }
+    return false;
+}
+
+std::vector<std::string> names_of(const Value& job) {
+    std::vector<std::string> out;
+    const Value* block = member(job, "Multiregion");
+    const Value* regions = block == nullptr ? nullptr : member(*block, "Regions");
+    if (regions != nullptr && regions->as_list() != nullptr) {
+        for (const Value& region : *regions->as_list()) {
+            out.push_back(text_member(region, "Name"));
+        }
+    }
+    return out;
+}
+
+bool is_known(const Context& context, const std::string& region) {
+    return std::ranges::any_of(context.state.servers(), [&](const state::ServerRow& row) {
+        return row.region == region && row.status != "left";
+    });
+}
+
+bool is_there(const Context& context, const std::string& region) {
+    return region == context.agent->region || answers_lately(context.state, region);
+}
+
+/// The same question to another region, where it is a dry run.
+AskRegions::One dry_run(
+    const Request& request, const Value& body, const std::string& id, const std::string& region
+) {
+    AskRegions::One out{.region = region, .request = request};
+    out.request.method = "PUT";
+    out.request.path = fmt::format("/v1/job/{}/plan", id);
+    out.request.raw_path.clear();
+    Value::Map plan{{"Diff", false}, {"PolicyOverride", bool_member(body, "PolicyOverride")}};
+    if (const Value* job = member(body, "Job")) {
+        plan.insert_or_assign("Job", *job);
+    }
+    out.request.body = wire::write_json(Value(std::move(plan)));
+    name_region(out.request, region);
+    return out;
+}
+
+/// To a region that the job names.
+Outcome pass_on(
+    const Request& request, const std::vector<std::string>& regions, const Context& context
+) {
+    auto goal = std::ranges::find_if(regions, [&](const std::string& region) {
+        return is_there(context, region);
+    });
+    goal = goal == regions.end() ? regions.begin() : goal;
+    AskRegions::One one{.region = *goal, .request = request};
+    name_region(one.request, *goal);
+    return ask_servers(
+        {AskRegions{.all = {std::move(one)}, .timeout = kRegionAnswers + kRegionHas * 2}},
+        [](const Context&, ServerAnswered answered) -> Outcome {
+            RegionAnswered& answer = answered.regions.at(0);
+            if (!answer.response) {
+                return text_response(500, answer.response.error().message);
+            }
+            return std::move(*answer.response);
+        }
+    );
+}
+
+std::string refusal_of(const RegionAnswered& answer) {
+    if (!answer.response) {
+        const std::string& why = answer.response.error().message;
+        const bool is_named = why.find(fmt::format("\"{}\"", answer.region)) != std::string::npos;
+        return is_named ? why : fmt::format("region \"{}\": {}", answer.region, why);
+    }
+    return answer.response->status == 200 ? ""
+                                          : fmt::format(
+                                                "region \"{}\" does not take the job: {}",
+                                                answer.region,
+                                                answer.response->content()
+                                            );
+}
+
+/// Answers once the other regions have the job, or says which of them do not yet.
+Outcome await_regions(
+    const model::RegionJob& row, std::function<Outcome(const Context&, std::string missing)> answer
+) {
+    return ask_servers(
+        {AwaitRegions{
+            .namespace_ = row.namespace_,
+            .job_id = row.job_id,
+            .submission = row.submission,
+            .timeout = kRegionHas
+        }},
+        [answer = std::move(answer)](
+            const Context& now, const ServerAnswered& answered
+        ) -> Outcome { return answer(now, answered.text); }
+    );
+}
+
+/// Which region is to run a job that runs in one at a time: the one that does, or the first that is
+/// there.
+std::string runs_in(const model::Job& job, const model::RegionJob* held, const Context& context) {
+    const auto& regions = job.multiregion->regions;
+    for (const model::MultiregionRegion& region : regions) {
+        if (is_there(context, region.name)) {
+            return region.name;
+        }
+    }
+    return held != nullptr && !held->runs_in.empty() ? held->runs_in : regions.front().name;
+}
+
+void add_name(std::vector<std::string>& names, const std::string& name) {
+    if (!name.empty() && std::ranges::find(names, name) == names.end()) {
+        names.push_back(name);
+    }
+}
+
+model::RegionJob next_row(
+    const std::shared_ptr<const model::Job>& job,
+    const model::RegionJob* held,
+    const Context& context
+) {
+    model::RegionJob row;
+    row.namespace_ = job->namespace_;
+    row.job_id = job->id;
+    const auto wall = static_cast<std::uint64_t>(context.wall.unix_ns);
+    row.generation = std::max(held == nullptr ? 0 : held->generation + 1, wall);
+    constexpr std::uint64_t kSubmissionId = 7;
+    row.submission = new_id(context, kSubmissionId);
+    row.job = job;
+    row.audience = held == nullptr ? std::vector<std::string>() : held->audience;
+    for (const model::MultiregionRegion& region : job->multiregion->regions) {
+        add_name(row.audience, region.name);
+    }
+    return row;
+}
+
+/// A token of one region alone must not decide for the others.
+Result<void> check_reach(const Context& context) {
+    if (!state::cluster_tends_itself(context.state)) {
+        return fail(
+            ErrorCode::Internal,
+            "not all servers of region \"{}\" know jobs of many regions yet",
+            context.agent->region
+        );
+    }
+    if (!shares_access(*context.agent)) {
+        return fail(
+            ErrorCode::Internal,
+            "region \"{}\" has ACLs of its own: jobs of many regions need the same "
+            "server.authoritative_region in all of them",
+            context.agent->region
+        );
+    }
+    const Caller& caller = caller_of(context);
+    if (!caller.everyone && !(caller.token && caller.token->global)) {
+        return fail(
+            ErrorCode::PermissionDenied,
+            "Permission denied. A job of many regions needs a token that all of them know (acl "
+            "token "
+            "create -global)"
+        );
+    }
+    return {};
+}
+
+}  // namespace
+
+bool answers_lately(const state::Snapshot& snapshot, std::string_view region) {
+    return std::ranges::any_of(snapshot.servers(), [&](const state::ServerRow& row) {
+        return row.region == region && row.status == "alive";
+    });
+}
+
+bool shares_access(const AgentView& agent) {
+    const Value* server = member(agent.config, "Server");
+    return !agent.acl_enabled ||
+           (server != nullptr && !text_member(*server, "AuthoritativeRegion").empty());
+}
+
+std::optional<Outcome> ask_regions_first(
+    const Request& request, const Context& context, std::function<Outcome(const Context&)> registers
+) {
+    if (!has_block(request.body)) {
+        return {};
+    }
+    const auto body = body_object(request);
+    const Value* job = body ? member(*body, "Job") : nullptr;
+    if (job == nullptr) {
+        return {};
+    }
+    const std::vector<std::string> regions = names_of(*job);
+    const std::string& own = context.agent->region;
+    if (regions.empty() || std::ranges::find(regions, "") != regions.end()) {
+        return {};  // Validation says what is wrong.
+    }
+    for (const std::string& region : regions) {
+        if (region != own && !is_known(context, region)) {
+            return text_response(
+                500,
+                fmt::format(
+                    "{}: \"{}\", which the job's multiregion block names", kNoRegion, region
+                )
+            );
+        }
+    }
+    if (std::ranges::find(regions, own) == regions.end()) {
+        return pass_on(request, regions, context);
+    }
+    const Value* block = member(*job, "Multiregion");
+    const Value* failover = member(*block, "Failover");
+    const bool may_lack = failover != nullptr && failover->as_map() != nullptr;
+    AskRegions call{.all = {}, .timeout = kRegionAnswers};
+    for (const std::string& region : regions) {
+        if (region != own) {
+            call.all.push_back(dry_run(request, *body, text_member(*job, "ID"), region));
+        }
+    }
+    if (call.all.empty()) {
+        return {};
+    }
+    return ask_servers(
+        {std::move(call)},
+        [registers = std::move(registers),
+         may_lack](const Context& now, const ServerAnswered& answered) -> Outcome {
+            for (const RegionAnswered& answer : answered.regions) {
+                if (may_lack && !answer.response) {
+                    continue;  // That is what the others are for.
+                }
+                if (const std::string refusal = refusal_of(answer); !refusal.empty()) {
+                    return text_response(500, refusal + "; the job was changed in no region");
+                }
+            }
+            return registers(now);
+        }
+    );
+}
+
+Outcome register_in_regions(RegionRegistration given, const Context& context, Answering refused) {
+    if (const auto allowed = check_reach(context); !allowed) {
+        return error_response(allowed.error());
+    }
+    const model::Job& copy = *given.command.job;
+    const model::RegionJob* held = state::region_job(context.state, copy.namespace_, copy.id);
+    const std::size_t known = state::region_jobs(context.state).count();
+    if (held == nullptr && known >= server::kRegionJobsMax) {
+        return text_response(500, fmt::format("there are {} jobs of many regions already", known));
+    }
+    auto everywhere = std::make_shared<model::Job>(*given.everywhere);
+    everywhere->nomad_token_id = copy.nomad_token_id;
+    model::RegionJob row = next_row(everywhere, held, context);
+    row.source = given.command.submission;
+    row.preserve_counts = given.preserve_counts;
+    row.preserve_resources = given.preserve_resources;
+    const std::string& own = context.agent->region;
+    if (server::has_failover(row)) {
+        row.runs_in = runs_in(*everywhere, held, context);
+        if (held != nullptr) {
+            row.may_run_in = held->may_run_in;
+            add_name(row.may_run_in, held->runs_in);
+            std::erase(row.may_run_in, row.runs_in);
+        }
+        const bool goes_on = held != nullptr && held->confirmed && held->runs_in == own;
+        const bool may_begin =
+            everywhere->multiregion->failover->stop_after.ns == 0 && row.may_run_in.empty();
+        row.confirmed = row.runs_in == own && (goes_on || may_begin);
+        row.reached = goes_on ? held->reached : WallTime{};
+    }
+    Rng rng = context.rng();
+    const auto command = server::put_region_job(
+        row,
+        {.snapshot = context.state,
+         .region = own,
+         .keep_versions = context.agent->job_tracked_versions,
+         .wall = context.wall},
+        rng,
+        std::move(given.command)
+    );
+    const Uuid shown = command.registration && command.registration->eval
+                           ? command.registration->eval->id
+                           : Uuid{};
+    return propose(
+        command,
+        context,
+        [row,
+         shown,
+         warnings = std::move(given.warnings)](const Context&, const Applied& applied) -> Outcome {
+            return await_regions(
+                row,
+                [row, shown, warnings, applied](const Context& now, const std::string& missing) {
+                    std::vector<std::string> more;
+                    if (!missing.empty()) {
+                        more.push_back(fmt::format(
+                            "the job has not reached every region yet: {} will get it as soon as "
+                            "they answer",
+                            missing
+                        ));
+                    }
+                    return register_answer(row.namespace_, row.job_id, shown, with_warnings(warnings, more))(
+                        now, applied
+                    );
+                }
+            );
+        },
+        std::move(refused)
+    );
+}
+
+std::shared_ptr<const model::Job> given_to_regions(
+    const Context& context, const model::Job& version
+) {
+    const model::RegionJob* row = state::region_job(context.state, version.namespace_, version.id);
+    if (row == nullptr || row->job_create_index != version.create_index) {
+        return nullptr;
+    }
+    if (row->version == version.version) {
+        return row->job;
+    }
+    const auto earlier =
+        std::ranges::find(row->earlier, version.version, &model::EarlierRegionJob::version);
+    return earlier == row->earlier.end() ? nullptr : earlier->job;
+}
+
+std::string stopped_here(const model::Job& job, const Context& context) {
+    const model::RegionJob* row = state::region_job(context.state, job.namespace_, job.id);
+    const bool is_elsewhere = row != nullptr && !row->stop && server::has_failover(*row) &&
+                              row->runs_in != context.agent->region;
+    return is_elsewhere
+               ? fmt::format("Specified job \"{}\" runs in region \"{}\"", job.id, row->runs_in)
+               : fmt::format("Specified job \"{}\" is stopped", job.id);
+}
+
+std::optional<Outcome> stop_in_regions(
+    const std::string& ns, const std::string& id, bool purge, const Context& context
+) {
+    const model::RegionJob* held = state::region_job(context.state, ns, id);
+    if (held == nullptr || (held->stop && !purge)) {
+        return {};
+    }
+    if (const auto allowed = check_reach(context); !allowed) {
+        return error_response(allowed.error());
+    }
+    model::RegionJob row = next_row(held->job, held, context);
+    row.stop = true;
+    row.purge = purge;
+    Rng rng = context.rng();
+    const auto command = server::put_region_job(
+        row,
+        {.snapshot = context.state,
+         .region = context.agent->region,
+         .keep_versions = context.agent->job_tracked_versions,
+         .wall = context.wall},
+        rng
+    );
+    const Uuid eval = command.removal && command.removal->eval ? command.removal->eval->id : Uuid{};
+    return propose(
+        command,
+        context,
+        [row, eval](const Context&, const Applied& applied) -> Outcome {
+            return await_regions(
+                row,
+                [eval, applied](const Context&, const std::string&) -> Outcome {
+                    model::JobDeregisterResponse out;
+                    out.eval_id = eval;
+                    out.eval_create_index = eval.is_nil() ? Index(0) : applied.index;
+                    out.job_modify_index = applied.index;
+                    return write_envelope(wire::to_json(out), applied.index);
+                }
+            );
+        }
+    );
+}
+
+// ---- what this region says of such a job
+
+namespace {
+
+std::string_view word_of(model::RegionPhase phase) {
+    switch (phase) {
+        case model::RegionPhase::Waiting:
+            return "pending";
+        case model::RegionPhase::Running:
+            return "running";
+        case model::RegionPhase::Complete:
+            return "blocked";
+        case model::RegionPhase::Unblocking:
+            return "unblocking";
+        case model::RegionPhase::Successful:
+            return "successful";
+        case model::RegionPhase::Failed:
+            return "failed";
+        case model::RegionPhase::Left:
+            return "changed here";
+    }
+    NL_UNREACHABLE();
+}
+
+model::RegionJobStatus status_of(const Context& c, const model::RegionJob& row) {
+    model::RegionJobStatus out;
+    out.region = c.agent->region;
+    out.runs_in = row.runs_in;
+    out.may_run_in = row.may_run_in;
+    for (const model::MultiregionRegion& region : row.job->multiregion->regions) {
+        out.regions.push_back(region.name);
+    }
+    const auto* deployment = c.state.latest_deployment(row.namespace_, row.job_id);
+    if (deployment != nullptr && deployment->job_version == row.version) {
+        out.deployment_id = deployment->id;
+        out.description = deployment->status_description;
+    }
+    const auto job = c.state.job(row.namespace_, row.job_id);
+    if (row.stop) {
+        out.status = "stopped";
+    } else if (!server::has_failover(row)) {
+        out.status = word_of(server::phase_of(c.state, row));
+    } else if (row.runs_in != out.region) {
+        out.status = "standby";
+        out.description = fmt::format("region {} runs the job", row.runs_in);
+    } else if (row.confirmed) {
+        out.status = job == nullptr || job->stop ? "stopped here" : "active";
+        if (!row.may_run_in.empty()) {
+            out.description = fmt::format(
+                "it may still run in {} too, which cannot be reached",
+                fmt::join(row.may_run_in, ", ")
+            );
+        }
+    } else {
+        out.status = "starting";
+        out.description = "waits until the job is known to be stopped elsewhere";
+    }
+    return out;
+}
+
+Outcome region_status(const Request& request, const PathValues& path, const Context& context) {
+    return read(
+        request,
+        context,
+        [ns = namespace_of(request),
+         id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
+            const model::RegionJob* row = state::region_job(c.state, ns, id);
+            if (row == nullptr) {
+                return missing(c, state::TableId::Jobs, "this job is of one region alone");
+            }
+            return Look{
+                json_response(wire::to_json(status_of(c, *row))),
+                c.state.table_index({state::TableId::Jobs, state::TableId::Deployments}),
+                {watch_list(state::TableId::Jobs, ns),
+                 state::watch_of_job(state::TableId::Deployments, ns, id)},
+                {}
+            };
+        }
+    );
+}
+
+constexpr Route kRegionJobRoutes[] = {
+    {kGet,
+     "/v1/job/{id*}/regions",
+     Where::Server,
+     "ns:read-job",
+     "",
+     "How this region is with a job of many regions.",
+     region_status},
+};
+
+}  // namespace
+
+std::span<const Route> region_job_routes() {
+    return kRegionJobRoutes;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,153 @@
+// Makes the launches of a periodic job that are missing in a span of days. Ours, beside Nomad's
+// routes.
+#include "api/access/sentinel_admission.h"
+#include "api/handling/body.h"
+#include "api/handling/params.h"
+#include "api/jobs/job_handlers.h"
+#include "api/status.h"
+#include "server/runs/periodic.h"
+#include "state/commands/job.h"
+#include "state/features.h"
+#include "wire/value_json.h"
+
+#include <algorithm>
+#include <charconv>
+#include <optional>
+
+namespace nl::api {
+namespace {
+
+/// Launches that one backfill makes at most.
+constexpr std::size_t kBackfillMax = 1000;
+
+/// "2026-03-01" is that day in the job's zone, from its first moment; anything else a time.
+Result<WallTime> parse_moment(std::string_view text, const expr::Zone* zone, bool ends) {
+    constexpr std::string_view kDay = "2026-03-01";
+    if (text.size() != kDay.size()) {
+        return parse_rfc3339(text);
+    }
+    NL_TRY(WallTime day, parse_rfc3339(std::string(text) + "T00:00:00Z"));
+    day = ends ? day + hours(24) : day;
+    const auto shifted = [&](WallTime near) {
+        constexpr std::int64_t kSecond = 1'000'000'000;
+        return zone == nullptr ? day : day - seconds(zone->offset_at(near.unix_ns / kSecond));
+    };
+    // The second time the offset is that of the moment itself.
+    const WallTime at = shifted(shifted(day));
+    return ends ? at - nanoseconds(1) : at;
+}
+
+struct Span {
+    WallTime from;
+    WallTime to;
+};
+
+Result<Span> span_of(const Value& body, const model::Job& job, const Context& context) {
+    const std::string from = text_member(body, "From");
+    const std::string to = text_member(body, "To");
+    if (from.empty()) {
+        return fail(ErrorCode::InvalidArgument, "a backfill needs the day to begin at (From)");
+    }
+    const std::string& name = job.periodic->time_zone;
+    const auto zone = expr::is_utc(name) || context.agent->zones == nullptr
+                          ? nullptr
+                          : context.agent->zones->find(name);
+    NL_TRY(const WallTime begin, parse_moment(from, zone.get(), false));
+    WallTime end = context.wall;
+    if (!to.empty()) {
+        NL_TRY(end, parse_moment(to, zone.get(), true));
+    }
+    if (end < begin) {
+        return fail(
+            ErrorCode::InvalidArgument, "the span ends ({}) before it begins ({})", to, from
+        );
+    }
+    // What is still to come is launched by the calendar.
+    return Span{begin, std::min(end, context.wall)};
+}
+
+bool was_launched(const model::Job& job, const std::string& child, const Context& context) {
+    return context.state.job(job.namespace_, child) != nullptr ||
+           !context.state.runs_of_job(job.namespace_, child).empty();
+}
+
+}  // namespace
+
+Outcome backfill(const Request& request, const PathValues& path, const Context& context) {
+    const auto body = body_object(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    const auto job = context.state.job(namespace_of(request), path[0]);
+    if (job == nullptr) {
+        return text_response(404, fmt::format("there is no job \"{}\"", path[0]));
+    }
+    if (!job->periodic || job->stop ||
+        (job->periodic->spec.empty() && job->periodic->specs.empty())) {
+        return text_response(
+            400,
+            fmt::format(
+                "job \"{}\" is {}: only launches of a calendar can be made up for",
+                path[0],
+                job->stop ? "stopped" : "not launched by a calendar"
+            )
+        );
+    }
+    if (!state::workflows_have_runs(context.state)) {
+        return text_response(400, "not all servers of this cluster know backfills yet");
+    }
+    if (registration_is_closed(context)) {
+        return text_response(403, std::string(kRegistrationDisabled));
+    }
+    const std::int64_t parallel = int_member(*body, "MaxParallel").value_or(0);
+    if (parallel < 0) {
+        return text_response(400, "MaxParallel can't be negative");
+    }
+    const auto span = span_of(*body, *job, context);
+    const auto launches = server::Launches::of(*job->periodic, context.agent->zones.get());
+    if (!span || !launches) {
+        return text_response(400, !span ? span.error().message : launches.error().message);
+    }
+    state::commands::JobBatchRegister command;
+    Value::List made;
+    std::int64_t there = 0;
+    for (auto at = launches->next(span->from - nanoseconds(1)); at && *at <= span->to;
+         at = launches->next(*at)) {
+        model::Job child = server::periodic_child(*job, *at);
+        if (was_launched(*job, child.id, context)) {
+            ++there;
+            continue;
+        }
+        if (made.size() == kBackfillMax) {
+            return text_response(
+                400,
+                fmt::format("more than {} runs are missing: choose a shorter span", kBackfillMax)
+            );
+        }
+        child.submit_time = context.wall.unix_ns;
+        child.nomad_token_id = submitter(context);
+        child.backfill_parallel = parallel;
+        if (const auto admitted = admit_job(child, nullptr, false, context); !admitted) {
+            return error_response(admitted.error());
+        }
+        made.emplace_back(child.id);
+        state::commands::JobRegister one{.enforce_index = true};
+        if (parallel == 0) {
+            // Those with a limit are let go by the leader (server/runs/dispatcher.h).
+            one.eval = new_eval(child, "periodic-job", context);
+            one.eval->id = new_id(context, made.size());
+        }
+        one.job = std::make_shared<const model::Job>(std::move(child));
+        command.jobs.push_back(std::move(one));
+    }
+    const std::string answer =
+        wire::write_json(Value::Map{{"Jobs", std::move(made)}, {"There", there}});
+    if (command.jobs.empty() || bool_member(*body, "DryRun")) {
+        return json_response(answer);
+    }
+    return propose(command, context, [answer](const Context&, const Applied& applied) -> Outcome {
+        return write_response(answer, applied.index);
+    });
+}
+
+}  // namespace nl::api

@@ -1,0 +1,290 @@
+// Jobs made of others: dispatches of parameterized jobs and forced launches of periodic ones.
+// Source: Nomad HTTP API, 1.
+#include "api/access/sentinel_admission.h"
+#include "api/handling/body.h"
+#include "api/handling/json_text.h"
+#include "api/handling/params.h"
+#include "api/jobs/job_handlers.h"
+#include "api/regions/region_jobs.h"
+#include "api/status.h"
+#include "model/answers/job_answers.h"
+#include "state/commands/job.h"
+#include "wire/json.h"
+
+#include <algorithm>
+
+namespace nl::api {
+namespace {
+
+namespace commands = state::commands;
+
+/// A job derived from a periodic or parameterized one.
+model::Job child_of(const model::Job& parent, std::string id, const Context& context) {
+    model::Job child = parent;
+    child.id = id;
+    child.name = std::move(id);
+    child.parent_id = parent.id;
+    child.stop = false;
+    child.stable = false;
+    child.version = 0;
+    child.version_tag.reset();
+    child.multiregion.reset();
+    child.status.clear();
+    child.create_index = Index(0);
+    child.modify_index = Index(0);
+    child.job_modify_index = Index(0);
+    child.submit_time = context.wall.unix_ns;
+    child.nomad_token_id = submitter(context);
+    return child;
+}
+
+struct DispatchRequest {
+    Bytes payload;
+    StringMap meta;
+    std::string id_prefix;
+    std::int64_t priority = 0;
+    std::string token;
+    /// Sets soft-mandatory policies aside.
+    bool overrides = false;
+};
+
+std::string bracketed(const std::vector<std::string>& names) {
+    return fmt::format("[{}]", fmt::join(names, " "));
+}
+
+/// Nomad's text for what the parameterized job refuses, or "".
+std::string dispatch_problem(
+    const model::ParameterizedJobConfig& config, const DispatchRequest& d, std::size_t payload_max
+) {
+    if (config.payload == "required" && d.payload.empty()) {
+        return "Payload is not provided but required by parameterized job";
+    }
+    if (config.payload == "forbidden" && !d.payload.empty()) {
+        return "Payload provided but forbidden by parameterized job";
+    }
+    if (d.payload.size() > payload_max) {
+        return fmt::format("Payload exceeds maximum size; {} > {}", d.payload.size(), payload_max);
+    }
+    const auto lists = [](const std::vector<std::string>& list, const std::string& name) {
+        return std::ranges::find(list, name) != list.end();
+    };
+    std::vector<std::string> unknown;
+    for (const auto& [name, value] : d.meta) {
+        if (!lists(config.meta_required, name) && !lists(config.meta_optional, name)) {
+            unknown.push_back(name);
+        }
+    }
+    if (!unknown.empty()) {
+        return "Dispatch request included unpermitted metadata keys: " + bracketed(unknown);
+    }
+    std::vector<std::string> absent;
+    for (const auto& name : config.meta_required) {
+        if (!d.meta.contains(name)) {
+            absent.push_back(name);
+        }
+    }
+    if (!absent.empty()) {
+        return "Dispatch did not provide required meta keys: " + bracketed(absent);
+    }
+    return "";
+}
+
+/// What a dispatch with a token that was used before is told.
+Response dispatched_before(const model::Job& child, Index index) {
+    model::JobDispatchResponse known;
+    known.dispatched_job_id = child.id;
+    known.job_create_index = child.create_index;
+    return write_response(wire::to_json(known), index);
+}
+
+Outcome dispatch_job(
+    const std::string& ns, const std::string& id, const DispatchRequest& d, const Context& context
+) {
+    if (registration_is_closed(context)) {
+        return text_response(403, std::string(kRegistrationDisabled));
+    }
+    const auto parent = context.state.job(ns, id);
+    if (parent == nullptr) {
+        return text_response(500, "parameterized job not found");
+    }
+    if (!parent->parameterized_job || parent->dispatched) {
+        return text_response(
+            500, fmt::format("Specified job \"{}\" is not a parameterized job", id)
+        );
+    }
+    if (parent->stop) {
+        return text_response(500, stopped_here(*parent, context));
+    }
+    const std::string problem =
+        dispatch_problem(*parent->parameterized_job, d, context.agent->dispatch_payload_max);
+    if (!problem.empty()) {
+        return text_response(500, problem);
+    }
+    if (!d.token.empty()) {
+        if (const auto child = context.state.dispatched_with(ns, id, d.token)) {
+            return dispatched_before(*child, context.state.index());
+        }
+    }
+    const std::string suffix = new_id(context, 1).str().substr(0, 8);
+    model::Job child = child_of(
+        *parent,
+        fmt::format(
+            "{}/dispatch-{}{}-{}",
+            id,
+            d.id_prefix.empty() ? "" : d.id_prefix + "-",
+            context.wall.unix_ns / 1'000'000'000,
+            suffix
+        ),
+        context
+    );
+    child.dispatched = true;
+    child.dispatch_idempotency_token = d.token;
+    child.payload.bytes = d.payload;
+    for (const auto& [name, value] : d.meta) {
+        child.meta.insert_or_assign(name, value);
+    }
+    if (d.priority != 0) {
+        child.priority = d.priority;
+    }
+    if (const auto admitted = admit_job(child, nullptr, d.overrides, context); !admitted) {
+        return error_response(admitted.error());
+    }
+    commands::JobRegister command;
+    Uuid eval_id;
+    // A child that is periodic itself is launched by the clock, not now; one of a job that limits
+    // how many run at once is let go by the leader (server/dispatcher).
+    if (!child.periodic && child.parameterized_job->max_parallel <= 0) {
+        command.eval = new_eval(child, "job-register", context);
+        eval_id = command.eval->id;
+    }
+    command.job = std::make_shared<const model::Job>(std::move(child));
+    return propose(
+        command,
+        context,
+        [child_id = command.job->id, eval_id](const Context&, const Applied& applied) -> Outcome {
+            model::JobDispatchResponse out;
+            out.dispatched_job_id = child_id;
+            out.eval_id = eval_id;
+            out.eval_create_index = eval_id.is_nil() ? Index(0) : applied.index;
+            out.job_create_index = applied.index;
+            return write_response(wire::to_json(out), applied.index);
+        },
+        // Somebody else was first with the token: both are told the child that exists.
+        [ns, id, token = d.token](const Context& c, const Applied& applied) -> Outcome {
+            if (applied.result.error().code == ErrorCode::AlreadyExists) {
+                if (const auto first = c.state.dispatched_with(ns, id, token)) {
+                    return dispatched_before(*first, applied.index);
+                }
+            }
+            return text_response(500, applied.result.error().message);
+        }
+    );
+}
+
+/// A launch is named by its second. One that is taken sends the next forced launch a second on, so
+/// that two calls never speak of one child.
+constexpr std::int64_t kForcedAheadMax = 60;
+std::string free_launch_id(const model::Job& job, const Context& context) {
+    const std::int64_t now = context.wall.unix_ns / 1'000'000'000;
+    std::string id;
+    for (std::int64_t ahead = 0; ahead < kForcedAheadMax; ++ahead) {
+        id = fmt::format("{}/periodic-{}", job.id, now + ahead);
+        if (context.state.job(job.namespace_, id) == nullptr) {
+            break;
+        }
+    }
+    return id;
+}
+
+Outcome force_launch(
+    const std::string& ns,
+    const std::string& id,
+    bool overrides,
+    const Context& context,
+    int decisions
+) {
+    const auto job = context.state.job(ns, id);
+    if (job == nullptr) {
+        return text_response(500, "job not found");
+    }
+    if (!job->periodic) {
+        return text_response(500, "can't force launch non-periodic job");
+    }
+    if (job->stop) {
+        return text_response(500, stopped_here(*job, context));
+    }
+    model::Job child = child_of(*job, free_launch_id(*job, context), context);
+    child.periodic.reset();
+    if (const auto admitted = admit_job(child, nullptr, overrides, context); !admitted) {
+        return error_response(admitted.error());
+    }
+    commands::JobRegister command;
+    command.enforce_index = true;
+    command.eval = new_eval(child, "periodic-job", context);
+    command.job = std::make_shared<const model::Job>(std::move(child));
+    return propose(
+        command,
+        context,
+        [eval_id = command.eval->id](const Context&, const Applied& applied) -> Outcome {
+            model::PeriodicForceResponse out;
+            out.eval_id = eval_id;
+            out.eval_create_index = applied.index;
+            return write_response(wire::to_json(out), applied.index);
+        },
+        decide_again(
+            [ns, id, overrides](const Context& now, int left) {
+                return force_launch(ns, id, overrides, now, left);
+            },
+            decisions
+        )
+    );
+}
+
+}  // namespace
+
+Outcome dispatch(const Request& request, const PathValues& path, const Context& context) {
+    const auto body = body_object(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    const std::string id = text_member(*body, "JobID");
+    if (!id.empty() && id != path[0]) {
+        return text_response(400, "Job ID does not match");
+    }
+    DispatchRequest d;
+    auto payload = base64_decode(text_member(*body, "Payload"));
+    if (!payload) {
+        return error_response(payload.error());
+    }
+    d.payload = std::move(*payload);
+    d.meta = text_map_member(*body, "Meta");
+    d.id_prefix = text_member(*body, "IdPrefixTemplate");
+    d.priority = int_member(*body, "Priority").value_or(0);
+    d.token = text_param(request, "idempotency_token");
+    d.overrides = bool_member(*body, "PolicyOverride");
+    const std::int64_t highest = context.agent->limits.job_priority_max;
+    if (d.priority < 0 || d.priority > highest) {
+        return text_response(
+            500, fmt::format("dispatch job priority must be between [1, {}]", highest)
+        );
+    }
+    return dispatch_job(namespace_of(request), path[0], d, context);
+}
+
+Outcome dispatch_payload(const Request& request, const PathValues& path, const Context& context) {
+    DispatchRequest d;
+    d.payload = request.body;
+    d.token = text_param(request, "idempotency_token");
+    return dispatch_job(namespace_of(request), path[0], d, context);
+}
+
+Outcome force_periodic(const Request& request, const PathValues& path, const Context& context) {
+    const auto body = optional_body(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    const bool overrides = bool_member(*body, "PolicyOverride");
+    return force_launch(namespace_of(request), path[0], overrides, context, kDecisionsMax);
+}
+
+}  // namespace nl::api

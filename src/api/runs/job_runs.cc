@@ -1,0 +1,415 @@
+// Launches of batch jobs as one list: children of periodic and parameterized jobs, and what was
+// submitted by itself. Ours, beside Nomad's routes.
+#include "api/handling/listing.h"
+#include "api/handling/params.h"
+#include "api/handling/reading.h"
+#include "api/handling/sorted_list.h"
+#include "api/routes.h"
+#include "api/runs/job_launches.h"
+#include "api/runs/run_info.h"
+#include "api/status.h"
+#include "model/allocation/task_event_words.h"
+#include "model/answers/overview.h"
+#include "model/runs/steps.h"
+#include "wire/json.h"
+#include "wire/value_json.h"
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+#include <optional>
+
+namespace nl::api {
+namespace {
+
+using state::AllocView;
+using state::TableId;
+
+constexpr std::string_view kPeriodicMark = "/periodic-";
+/// Allocations of one launch that tell when it began: those placed together begin together.
+constexpr std::size_t kTimedMax = 1000;
+
+/// A job as one of its versions was submitted: for a child the only one.
+struct Launch {
+    std::shared_ptr<const model::Job> job;
+    /// The newest version's status is the job's.
+    bool newest = true;
+};
+
+/// Whoever stops a job makes a version of it that launches nothing: what was launched is the one
+/// before.
+Launch launch_of(const Context& c, std::shared_ptr<const model::Job> job) {
+    for (auto version = job; version != nullptr;) {
+        if (!version->stop) {
+            const bool newest = version->version == job->version;
+            return {newest ? std::move(job) : std::move(version), newest};
+        }
+        version = version->version == 0
+                      ? nullptr
+                      : c.state.job_version(job->namespace_, job->id, version->version - 1);
+    }
+    return {std::move(job)};
+}
+
+bool makes_children(const model::Job& job) {
+    return job.periodic || (job.parameterized_job && !job.dispatched);
+}
+
+std::string trigger_of(const Context& c, const model::Job& job) {
+    if (job.dispatched) {
+        return "dispatch";
+    }
+    const std::size_t mark = job.id.rfind(kPeriodicMark);
+    if (job.parent_id.empty() || mark == std::string::npos) {
+        return "submitted";
+    }
+    const std::string_view digits = std::string_view(job.id).substr(mark + kPeriodicMark.size());
+    std::int64_t second = 0;
+    std::from_chars(digits.data(), digits.data() + digits.size(), second);
+    const auto parent = c.state.job(job.namespace_, job.parent_id);
+    if (parent == nullptr || is_scheduled_launch(*parent, second, c)) {
+        return "schedule";
+    }
+    return parent->periodic && !parent->periodic->after.empty() ? "run" : "forced";
+}
+
+/// What the allocations of a launch tell.
+void add_allocs(const Context& c, const Launch& launch, model::JobRun& run) {
+    const model::Job& job = *launch.job;
+    std::optional<AllocView> newest;
+    std::optional<AllocView> failed;
+    bool lost = false;
+    const bool is_over = !launch.newest || job.status == "dead";
+    std::size_t looked_at = 0;
+    for (const AllocView alloc : c.state.allocs_of_job(job.namespace_, job.id)) {
+        if (alloc.job().create_index != job.create_index || alloc.job().version != job.version) {
+            continue;
+        }
+        ++run.allocs;
+        const auto later = [&](const std::optional<AllocView>& than) {
+            return !than || std::pair(than->create_index(), than->modify_index()) <
+                                std::pair(alloc.create_index(), alloc.modify_index());
+        };
+        if (later(newest)) {
+            newest = alloc;
+        }
+        if (alloc.client_status() == model::AllocClientStatus::Failed) {
+            ++run.failed_allocs;
+            if (alloc.details().next_allocation.is_nil() && later(failed)) {
+                failed = alloc;
+            }
+        }
+        lost = lost || (alloc.client_status() == model::AllocClientStatus::Lost &&
+                        alloc.details().next_allocation.is_nil());
+        // Unpacking the states of ten thousand allocations would take longer than all the rest.
+        const bool may_begin = (run.start_time == 0 || alloc.create_time() < run.start_time) &&
+                               looked_at++ < kTimedMax;
+        const bool may_end = is_over && alloc.modify_time() > run.end_time;
+        if (!may_begin && !may_end) {
+            continue;
+        }
+        for (const auto& [name, task] : alloc.task_states()) {
+            if (task.started_at.unix_ns > 0 &&
+                (run.start_time == 0 || task.started_at.unix_ns < run.start_time)) {
+                run.start_time = task.started_at.unix_ns;
+            }
+            run.end_time = std::max(run.end_time, task.finished_at.unix_ns);
+        }
+    }
+    if (const auto& shown = failed ? failed : newest) {
+        run.alloc_id = shown->id();
+        const Map<model::TaskState> tasks = shown->task_states();
+        run.exit_code = model::exit_code(tasks);
+        run.reason = failed ? model::failure_reason(tasks) : "";
+    }
+    if (!is_over) {
+        run.end_time = 0;
+        run.status = run.start_time > 0 ? "running" : "pending";
+        return;
+    }
+    const bool ended_well = newest &&
+                            newest->client_status() == model::AllocClientStatus::Complete &&
+                            !newest->server_terminal();
+    // Of a launch whose allocations are forgotten only its job tells.
+    run.status = failed                                 ? "failed"
+                 : lost                                 ? "lost"
+                 : ended_well || (!newest && !job.stop) ? "complete"
+                                                        : "stopped";
+}
+
+/// Of a workflow its steps tell more than its allocations: some may not have begun.
+void add_outcome(const model::Run& own, model::JobRun& run) {
+    run.start_time = own.began.unix_ns;
+    run.end_time = own.ended.unix_ns;
+    run.exit_code = exit_code_of(own.state);
+    run.reason = own.why.empty() ? run.reason : own.why;
+    switch (own.state) {
+        case model::RunState::Running:
+            run.status = "running";
+            break;
+        case model::RunState::Succeeded:
+            run.status = "complete";
+            break;
+        case model::RunState::Failed:
+            run.status = "failed";
+            break;
+        case model::RunState::Stopped:
+            run.status = "stopped";
+            break;
+    }
+}
+
+model::JobRun run_of(const Context& c, const Launch& launch) {
+    const model::Job& job = *launch.job;
+    model::JobRun run;
+    run.id = job.id;
+    run.namespace_ = job.namespace_;
+    run.parent_id = job.parent_id;
+    run.job_version = job.version;
+    run.trigger = trigger_of(c, job);
+    run.submit_time = job.submit_time;
+    run.submitter = job.nomad_token_id;
+    if (const auto* token = c.state.acl_token(job.nomad_token_id)) {
+        run.submitter_name = token->name;
+    }
+    run.meta = job.meta;
+    run.payload_bytes = static_cast<std::int64_t>(job.payload.bytes.size());
+    add_allocs(c, launch, run);
+    if (const model::Run* own = model::is_workflow(job) ? c.state.run_of_version(job) : nullptr) {
+        add_outcome(*own, run);
+    }
+    return run;
+}
+
+/// A workflow's steps in the order of its groups, with their states: what a grid of runs shows.
+Value steps_of(const Context& c, const model::Job& job) {
+    Value::List out;
+    if (const model::Run* own = model::is_workflow(job) ? c.state.run_of_version(job) : nullptr) {
+        std::vector<const model::RunStep*> steps;
+        for (const model::RunStep& step : c.state.run_steps(own->id)) {
+            steps.push_back(&step);
+        }
+        std::ranges::sort(steps, {}, &model::RunStep::number);
+        for (const model::RunStep* step : steps) {
+            out.emplace_back(Value::Map{
+                {"Name", step->name},
+                {"State", std::string(model::to_string(step->state))},
+                {"Why", step->why},
+                {"Began", step->began.unix_ns},
+                {"Ended", step->ended.unix_ns}
+            });
+        }
+    }
+    return out;
+}
+
+constexpr SortColumn<Launch> kNewestLaunch[] = {
+    {"submitted",
+     [](const Launch& launch) { return launch.job->job_modify_index.value; },
+     nullptr,
+     true},
+};
+
+/// One page of launches, newest first. A filter looks at what is answered.
+Result<Look> list_runs(
+    const Context& c,
+    std::vector<Launch> launches,
+    const ReadOptions& options,
+    bool with_steps = false
+) {
+    NL_TRY(const RowFilter filter, list_filter(options));
+    if (!options.filter.empty()) {
+        std::vector<Launch> taken;
+        for (Launch& launch : launches) {
+            NL_TRY(const bool takes, list_takes(filter, [&] {
+                       return wire::to_value(run_of(c, launch));
+                   }));
+            if (takes) {
+                taken.push_back(std::move(launch));
+            }
+        }
+        launches = std::move(taken);
+    }
+    const std::size_t total = launches.size();
+    NL_TRY(
+        auto page,
+        sorted_page(
+            std::move(launches),
+            kNewestLaunch[0],
+            options,
+            [](const Launch& launch) { return RowName(launch.job->namespace_, launch.job->id); }
+        )
+    );
+    std::string json = "[";
+    for (const Launch& launch : page.rows) {
+        json += json.size() > 1 ? "," : "";
+        if (with_steps) {
+            Value run = wire::to_value(run_of(c, launch));
+            run.as_map()->emplace("Steps", steps_of(c, *launch.job));
+            json += wire::write_json(run);
+        } else {
+            wire::append_json(json, run_of(c, launch));
+        }
+    }
+    Look look;
+    look.response = json_response(json + "]");
+    look.response.headers.push_back({"X-Nomad-Total", fmt::format("{}", total)});
+    look.next_token = std::move(page.next_token);
+    look.index = c.state.table_index({TableId::Jobs, TableId::Allocs});
+    return look;
+}
+
+Outcome job_runs(const Request& request, const PathValues& path, const Context& context) {
+    const bool with_steps = flag(request, "steps").value_or(false);
+    return read(
+        request,
+        context,
+        [ns = namespace_of(request),
+         id = path[0],
+         with_steps](const Context& c, const ReadOptions& options) -> Result<Look> {
+            const auto job = c.state.job(ns, id);
+            const auto children = c.state.jobs_of_parent(ns, id);
+            std::vector<Launch> launches;
+            for (const auto& child : children) {
+                launches.push_back(launch_of(c, child.job));
+            }
+            if (job == nullptr && launches.empty()) {
+                return missing(c, TableId::Jobs, "job not found");
+            }
+            if (job != nullptr && !makes_children(*job)) {
+                for (const auto& version : c.state.job_versions(ns, id)) {
+                    if (version.job->stop) {
+                        continue;
+                    }
+                    const bool newest = version.job->version == job->version;
+                    launches.push_back({newest ? job : version.job, newest});
+                }
+            }
+            NL_TRY(Look look, list_runs(c, std::move(launches), options, with_steps));
+            look.keys = {watch_list(TableId::Jobs, ns), watch_list(TableId::Allocs, ns)};
+            if (with_steps) {
+                look.index = c.state.table_index({TableId::Runs, TableId::Jobs, TableId::Allocs});
+                look.keys.push_back(watch_list(TableId::Runs, ns));
+            }
+            return look;
+        }
+    );
+}
+
+/// Of each job that goes on launching others, the newest of these that has ended: a failure counts
+/// until a later launch went well, and not only between two launches.
+std::vector<Launch> latest_launches(
+    const Context& c, const std::string& ns, const std::string& prefix
+) {
+    std::vector<Launch> out;
+    for (const auto& row : ns == kAllNamespaces ? c.state.jobs() : c.state.jobs(ns, prefix)) {
+        const model::Job& parent = *row.job;
+        if (!makes_children(parent) || parent.stop || !parent.id.starts_with(prefix) ||
+            !visible(c, ns, {policy::ObjectKind::Job, parent.namespace_})) {
+            continue;
+        }
+        std::shared_ptr<const model::Job> newest;
+        for (const auto& child : c.state.jobs_of_parent(parent.namespace_, parent.id)) {
+            if (child.job->status == "dead" &&
+                (newest == nullptr || newest->create_index < child.job->create_index)) {
+                newest = child.job;
+            }
+        }
+        if (newest != nullptr) {
+            out.push_back(launch_of(c, std::move(newest)));
+        }
+    }
+    return out;
+}
+
+/// Of every batch job that launches no others the job itself, children included.
+std::vector<Launch> all_launches(
+    const Context& c, const std::string& ns, const std::string& prefix
+) {
+    std::vector<Launch> out;
+    for (const auto& row : ns == kAllNamespaces ? c.state.jobs() : c.state.jobs(ns, prefix)) {
+        const model::Job& job = *row.job;
+        const bool batch = job.type == "batch" || job.type == "sysbatch" || model::is_workflow(job);
+        if ((batch || !job.parent_id.empty()) && !makes_children(job) &&
+            job.id.starts_with(prefix) &&
+            visible(c, ns, {policy::ObjectKind::Job, job.namespace_})) {
+            out.push_back(launch_of(c, row.job));
+        }
+    }
+    return out;
+}
+
+/// The counts of a job are at hand, and of most they say at once that nothing failed: its
+/// allocations are only looked at where they do not.
+bool has_failed(const Context& c, const Launch& launch) {
+    const model::Job& job = *launch.job;
+    if (!model::is_workflow(job)) {
+        const model::JobSummary* counts = c.state.job_summary(job.namespace_, job.id);
+        if (counts == nullptr || std::ranges::none_of(counts->summary, [](const auto& group) {
+                return group.second.failed > 0 || group.second.lost > 0;
+            })) {
+            return false;
+        }
+    }
+    const std::string status = run_of(c, launch).status;
+    return status == "failed" || status == "lost";
+}
+
+Outcome all_runs(const Request& request, const PathValues&, const Context& context) {
+    const bool latest = flag(request, "latest").value_or(false);
+    const bool failed = flag(request, "failed").value_or(false);
+    return read(
+        request,
+        context,
+        [ns = namespace_of(request),
+         latest,
+         failed](const Context& c, const ReadOptions& options) -> Result<Look> {
+            std::vector<Launch> launches = latest ? latest_launches(c, ns, options.prefix)
+                                                  : all_launches(c, ns, options.prefix);
+            if (failed) {
+                std::erase_if(launches, [&](const Launch& one) { return !has_failed(c, one); });
+            }
+            NL_TRY(Look look, list_runs(c, std::move(launches), options));
+            look.keys = {watch_list(TableId::Jobs, ns), watch_list(TableId::Allocs, ns)};
+            return look;
+        }
+    );
+}
+
+/// As a list of everything: `job` leaves those of one job.
+Outcome runs(const Request& request, const PathValues&, const Context& context) {
+    const std::string job = text_param(request, "job");
+    return job.empty() ? all_runs(request, {}, context) : job_runs(request, {{job}}, context);
+}
+
+constexpr Route kJobRunRoutes[] = {
+    {kGet,
+     "/v1/runs",
+     Where::Server,
+     "ns:read-job",
+     "job steps latest failed",
+     "Runs of batch jobs and workflows, newest first, with their results.",
+     runs},
+    {kGet,
+     "/v1/jobs/runs",
+     Where::Server,
+     "ns:read-job",
+     "latest failed",
+     "Launches of batch jobs, newest first, with their results.",
+     all_runs},
+    {kGet,
+     "/v1/job/{id*}/runs",
+     Where::Server,
+     "ns:read-job",
+     "steps",
+     "Launches of one job, newest first, with their results.",
+     job_runs},
+};
+
+}  // namespace
+
+std::span<const Route> job_run_routes() {
+    return kJobRunRoutes;
+}
+
+}  // namespace nl::api

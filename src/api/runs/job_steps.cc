@@ -1,0 +1,281 @@
+// A workflow's run: its steps, and what people want of them. Ours, beside Nomad's routes.
+#include "api/handling/body.h"
+#include "api/handling/json_text.h"
+#include "api/handling/listing.h"
+#include "api/handling/params.h"
+#include "api/handling/reading.h"
+#include "api/handling/writing.h"
+#include "api/jobs/job_handlers.h"
+#include "api/routes.h"
+#include "api/runs/run_info.h"
+#include "api/status.h"
+#include "jobspec/step_graph.h"
+#include "model/runs/steps.h"
+#include "state/commands/run.h"
+#include "state/features.h"
+#include "wire/json.h"
+
+#include <algorithm>
+#include <charconv>
+
+namespace nl::api {
+namespace {
+
+namespace commands = state::commands;
+using state::TableId;
+
+struct FoundRun {
+    std::shared_ptr<const model::Job> job;
+    const model::Run* run{nullptr};
+};
+
+/// The newest run of the job, or of the version asked for. A run outlives its job.
+FoundRun find_run(
+    const Context& c, const std::string& ns, const std::string& id, std::int64_t version
+) {
+    FoundRun out{.job = c.state.job(ns, id)};
+    for (const model::Run& run : c.state.runs_of_job(ns, id)) {
+        const bool wanted = version < 0 || run.job_version == static_cast<std::uint64_t>(version);
+        if (wanted && (out.run == nullptr || out.run->create_index < run.create_index)) {
+            out.run = &run;
+        }
+    }
+    if (out.run != nullptr) {
+        const auto of_run = c.state.job_version(ns, id, out.run->job_version);
+        const bool is_same = of_run != nullptr && of_run->create_index == out.run->job_create_index;
+        out.job = is_same ? of_run : nullptr;
+    }
+    return out;
+}
+
+std::int64_t wanted_version(const Request& request) {
+    const std::string text = text_param(request, "version");
+    std::int64_t version = -1;
+    std::from_chars(text.data(), text.data() + text.size(), version);
+    return version;
+}
+
+Outcome job_run(const Request& request, const PathValues& path, const Context& context) {
+    return read(
+        request,
+        context,
+        [ns = namespace_of(request),
+         id = path[0],
+         version = wanted_version(request)](const Context& c, const ReadOptions&) -> Result<Look> {
+            const FoundRun found = find_run(c, ns, id, version);
+            if (found.run == nullptr && found.job == nullptr) {
+                return missing(c, TableId::Jobs, "job not found");
+            }
+            if (found.run == nullptr && (version >= 0 || !model::is_workflow(*found.job))) {
+                return missing(
+                    c,
+                    TableId::Jobs,
+                    version >= 0 ? "this version of the job has no run"
+                                 : "the job is no workflow: none of its groups comes after another"
+                );
+            }
+            Look look;
+            look.response = json_response(wire::to_json(
+                found.run != nullptr ? run_info(c, *found.run, found.job.get())
+                                     : planned_run(*found.job)
+            ));
+            look.index = c.state.table_index({TableId::Runs, TableId::Jobs, TableId::Allocs});
+            look.keys = {
+                state::watch_of_job(TableId::Runs, ns, id),
+                state::watch_of_job(TableId::Allocs, ns, id),
+                state::watch_row(TableId::Jobs, ns, id)
+            };
+            return look;
+        }
+    );
+}
+
+/// The run that a change is for: that of the version, by default the newest.
+Result<FoundRun> run_to_change(
+    const Request& request, const PathValues& path, const Context& c, std::int64_t version = -1
+) {
+    const std::string ns = namespace_of(request);
+    FoundRun found = find_run(c, ns, path[0], version);
+    if (found.run == nullptr) {
+        return fail(
+            ErrorCode::NotFound, "job \"{}\" has no run: it is no workflow, or unknown", path[0]
+        );
+    }
+    return found;
+}
+
+Outcome control(commands::RunControl command, const Context& context, std::string answer) {
+    return propose(
+        command,
+        context,
+        [answer = std::move(answer)](const Context&, const Applied& applied) -> Outcome {
+            return write_response(answer, applied.index);
+        }
+    );
+}
+
+Outcome refuse(const Error& error) {
+    return text_response(error.code == ErrorCode::NotFound ? 404 : 400, error.message);
+}
+
+Outcome cancel_run(const Request& request, const PathValues& path, const Context& context) {
+    const auto found = run_to_change(request, path, context, wanted_version(request));
+    if (!found) {
+        return refuse(found.error());
+    }
+    const model::Run& run = *found->run;
+    if (run.state != model::RunState::Running) {
+        return text_response(
+            400, fmt::format("the run is over: it {}", model::to_string(run.state))
+        );
+    }
+    return control({.run = run.id, .cancel = std::min(run.cancelled + 1, 2U)}, context, "{}");
+}
+
+Outcome pause_run(const Request& request, const PathValues& path, const Context& context) {
+    const auto found = run_to_change(request, path, context);
+    if (!found) {
+        return refuse(found.error());
+    }
+    const auto body = optional_body(request);
+    if (!body) {
+        return text_response(400, body.error().message);
+    }
+    const bool ends = bool_member(*body, "End");
+    return control({.run = found->run->id, .pause = !ends}, context, "{}");
+}
+
+/// Which steps begin again: those named, or all that went wrong, with what follows them.
+Result<std::vector<std::uint32_t>> steps_again(
+    const Value& body,
+    const jobspec::StepGraph& graph,
+    const FoundRun& found,
+    const Context& context
+) {
+    std::vector<std::uint32_t> chosen;
+    const Value* names = member(body, "Steps");
+    const bool is_all = bool_member(body, "All");
+    if (names != nullptr && names->as_list() != nullptr) {
+        for (const Value& name : *names->as_list()) {
+            const std::string text = name.as_string() != nullptr ? *name.as_string() : "";
+            const auto step = graph.find(text);
+            if (!step) {
+                return fail(ErrorCode::InvalidArgument, "there is no step \"{}\"", text);
+            }
+            chosen.push_back(*step);
+        }
+    }
+    if (chosen.empty()) {
+        for (std::uint32_t i = 0; i < graph.steps().size(); ++i) {
+            const model::RunStep* step = context.state.run_step(found.run->id, graph[i].name);
+            if (is_all || (step != nullptr && model::is_broken(step->state))) {
+                chosen.push_back(i);
+            }
+        }
+    }
+    if (chosen.empty()) {
+        return fail(
+            ErrorCode::InvalidArgument, "nothing failed in this run; name steps, or ask for all"
+        );
+    }
+    return bool_member(body, "Only") ? chosen : graph.with_followers(chosen);
+}
+
+Outcome run_again(const Request& request, const PathValues& path, const Context& context) {
+    const auto found = run_to_change(request, path, context);
+    if (!found) {
+        return refuse(found.error());
+    }
+    const auto body = optional_body(request);
+    if (!body) {
+        return text_response(400, body.error().message);
+    }
+    const auto newest = context.state.job(found->run->namespace_, found->run->job_id);
+    if (found->job == nullptr || newest == nullptr || newest->stop ||
+        newest->version != found->run->job_version) {
+        return text_response(
+            400,
+            fmt::format(
+                "job \"{}\" was stopped or changed since this run: register it to run it again",
+                path[0]
+            )
+        );
+    }
+    const jobspec::StepGraph graph(*found->job);
+    const auto steps = steps_again(*body, graph, *found, context);
+    if (!steps) {
+        return refuse(steps.error());
+    }
+    commands::RunControl command{.run = found->run->id};
+    model::RunAgainInfo answer;
+    answer.job_version = found->run->job_version;
+    const bool is_chosen = member(*body, "Steps") != nullptr || bool_member(*body, "All");
+    for (std::uint32_t i = 0; i < graph.steps().size(); ++i) {
+        const std::string& name = graph[i].name;
+        if (!std::ranges::binary_search(*steps, i)) {
+            answer.kept.push_back(name);
+            continue;
+        }
+        const model::RunStep* step = context.state.run_step(found->run->id, name);
+        if (step != nullptr && !model::is_over(step->state)) {
+            return text_response(
+                400, fmt::format("step \"{}\" is {}", name, model::to_string(step->state))
+            );
+        }
+        answer.steps.push_back(name);
+        // Of a step that failed in part, what succeeded stays.
+        const bool keeps = !is_chosen && step != nullptr && step->state == model::StepState::Failed;
+        command.again.push_back({.step = name, .whole = !keeps});
+    }
+    const std::string json = wire::to_json(answer);
+    if (bool_member(*body, "DryRun")) {
+        return json_response(json);
+    }
+    return control(std::move(command), context, json);
+}
+
+constexpr Route kJobStepRoutes[] = {
+    {kGet,
+     "/v1/job/{id*}/run",
+     Where::Server,
+     "ns:read-job",
+     "version",
+     "The newest run of a workflow, or that of a version, with its steps.",
+     job_run},
+    {kPut,
+     "/v1/job/{id*}/run/again",
+     Where::Leader,
+     "ns:submit-job",
+     "",
+     "Runs steps of a workflow again: those that failed, or those named, with what follows.",
+     run_again},
+    {kPut,
+     "/v1/job/{id*}/run/cancel",
+     Where::Leader,
+     "ns:submit-job",
+     "version",
+     "Ends a run but for the steps that clean up; the second time, those too.",
+     cancel_run},
+    {kPut,
+     "/v1/job/{id*}/run/pause",
+     Where::Leader,
+     "ns:submit-job",
+     "",
+     "Lets no further step begin, or with End lets them begin again.",
+     pause_run},
+    {kPut,
+     "/v1/job/{id*}/backfill",
+     Where::Leader,
+     "ns:submit-job",
+     "",
+     "Launches a periodic job for the times of a span of days at which it was not launched.",
+     backfill},
+};
+
+}  // namespace
+
+std::span<const Route> job_step_routes() {
+    return kJobStepRoutes;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,403 @@
+// Routes of kept outputs: which files there are, one of them, and the store that they lie in. Ours,
+// beside Nomad's. Files come through a node that reaches the store.
+#include "api/access/keyring.h"
+#include "api/allocations/byte_stream.h"
+#include "api/handling/body.h"
+#include "api/handling/json_text.h"
+#include "api/handling/params.h"
+#include "api/handling/writing.h"
+#include "api/routes.h"
+#include "api/runs/output_places.h"
+#include "api/runs/output_store.h"
+#include "api/status.h"
+#include "base/bytes.h"
+#include "crypto/aws_signature.h"
+#include "crypto/hash.h"
+#include "model/runs/output.h"
+#include "policy/variable_items.h"
+#include "state/commands/settings.h"
+#include "wire/value_json.h"
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+namespace nl::api {
+namespace {
+
+namespace commands = state::commands;
+
+// ---- reading
+
+/// Whose outputs are asked for.
+struct OutputsOf {
+    /// "NAMESPACE/JOB/"
+    std::string prefix;
+    /// A version, or what follows the parent's id in a child's; "" is the newest run.
+    std::string run;
+    bool all = false;
+};
+
+OutputsOf outputs_of(const Request& request, const std::string& id, const Context& c) {
+    const std::string ns = namespace_of(request);
+    OutputsOf out;
+    std::string job = id;
+    // Children lie with their parent, also when both were collected.
+    const auto known = c.state.job(ns, id);
+    for (const std::string_view mark : {"/periodic-", "/dispatch-"}) {
+        const std::size_t at = id.rfind(mark);
+        if (at != std::string::npos && (known == nullptr || !known->parent_id.empty())) {
+            job = id.substr(0, at);
+            out.run = id.substr(at + 1);
+        }
+    }
+    out.prefix = fmt::format("{}/{}/", ns, model::output_part(job));
+    if (const std::string version = text_param(request, "version"); !version.empty()) {
+        out.run = version;
+    }
+    out.all = parse_bool(text_param(request, "all")).value_or(false);
+    return out;
+}
+
+using Entries = std::vector<model::OutputEntry>;
+
+/// Asks for the list, of which only the wanted run is left.
+Outcome with_entries(
+    const Request& request,
+    const std::string& id,
+    const Context& context,
+    std::function<Outcome(const Context&, std::string prefix, Entries)> then
+) {
+    OutputsOf asked = outputs_of(request, id, context);
+    std::string prefix = asked.prefix;
+    return find_outputs(
+        std::move(prefix),
+        context,
+        [asked = std::move(asked),
+         then = std::move(then)](const Context& c, Result<FoundOutputs>&& found) -> Outcome {
+            if (!found) {
+                return error_response(found.error());
+            }
+            Entries& entries = found->entries;
+            if (entries.empty() && !found->away.empty()) {
+                return error_response(Error{
+                    ErrorCode::Unavailable,
+                    fmt::format(
+                        "outputs of the job lie on nodes that are away: {}",
+                        fmt::join(found->away, ", ")
+                    )
+                });
+            }
+            if (!asked.run.empty()) {
+                std::erase_if(entries, [&](const model::OutputEntry& one) {
+                    return !model::output_run_is(one.run, asked.run);
+                });
+            }
+            if (!asked.all && !entries.empty()) {
+                // They are in the order of their runs.
+                const std::string newest = entries.back().run;
+                std::erase_if(entries, [&](const model::OutputEntry& one) {
+                    return one.run != newest;
+                });
+            }
+            return then(c, asked.prefix, std::move(entries));
+        }
+    );
+}
+
+/// As the route of one file takes it.
+std::string path_of(const model::OutputEntry& one, bool is_short) {
+    return fmt::format(
+        "{}/{}{}",
+        one.step,
+        one.copy == model::kOutputOnlyCopy ? "" : one.copy + "/",
+        is_short ? model::output_short_name(one.name) : std::string_view(one.name)
+    );
+}
+
+Outcome read_output_file(
+    const Request& request, const std::string& job, std::string wanted, const Context& context
+);
+
+Outcome list_outputs_of_job(
+    const Request& request, const PathValues& path, const Context& context
+) {
+    if (std::string file = text_param(request, "file"); !file.empty()) {
+        return read_output_file(request, path[0], std::move(file), context);
+    }
+    return with_entries(
+        request,
+        path[0],
+        context,
+        [](const Context&, const std::string&, const Entries& entries) -> Outcome {
+            Value::List out;
+            for (const model::OutputEntry& one : entries) {
+                const std::size_t dot = std::min(one.run.find('.'), one.run.size() - 1);
+                out.emplace_back(ValueMap{
+                    {"Run", model::output_text(one.run.substr(dot + 1))},
+                    {"Step", one.step},
+                    {"Copy", one.copy == model::kOutputOnlyCopy ? "" : one.copy},
+                    {"Name", one.name},
+                    {"Path", path_of(one, false)},
+                    {"Size", one.size},
+                    {"Succeeded", one.good()},
+                });
+            }
+            return json_response(wire::write_json(Value(std::move(out))));
+        }
+    );
+}
+
+Outcome read_output(const Request& request, const PathValues& path, const Context& context) {
+    // A folder may be called "output", too: the first one ends the job's id.
+    constexpr std::string_view kMark = "/output/";
+    const std::string whole = path[0] + std::string(kMark) + path[1];
+    const std::size_t at = whole.find(kMark);
+    return read_output_file(request, whole.substr(0, at), whole.substr(at + kMark.size()), context);
+}
+
+Outcome read_output_file(
+    const Request& request, const std::string& job, std::string wanted, const Context& context
+) {
+    return with_entries(
+        request,
+        job,
+        context,
+        [wanted = std::move(wanted
+         )](const Context& c, const std::string& prefix, const Entries& entries) -> Outcome {
+            const model::OutputEntry* found = nullptr;
+            for (const bool is_short : {false, true}) {
+                for (const model::OutputEntry& one : entries) {
+                    if (found == nullptr && path_of(one, is_short) == wanted) {
+                        found = &one;
+                    }
+                }
+            }
+            if (found == nullptr) {
+                return text_response(404, fmt::format("no output \"{}\" is kept", wanted));
+            }
+            auto call = output_read_call(prefix, *found, c);
+            if (!call) {
+                return error_response(call.error());
+            }
+            Stream stream;
+            stream.headers = {
+                {"Content-Type", "application/octet-stream"}, {"X-Content-Type-Options", "nosniff"}
+            };
+            stream.source = std::move(*call);
+            stream.machine = byte_stream();
+            return stream;
+        }
+    );
+}
+
+Outcome keep_outputs_again(const Request&, const PathValues& path, const Context& context) {
+    const auto id = Uuid::parse(path[0]);
+    const auto alloc = id ? context.state.alloc(*id) : std::nullopt;
+    if (!alloc) {
+        return text_response(404, fmt::format("Unknown allocation \"{}\"", path[0]));
+    }
+    WaitNode call;
+    call.node = alloc->node_id();
+    call.request.method = protocol::kOutputKeep;
+    call.request.alloc_id = *id;
+    return ask_node(std::move(call), [](const Context&, const NodeAnswered& answered) -> Outcome {
+        if (!answered.items) {
+            return error_response(answered.items.error());
+        }
+        const std::string said = answered.items->empty() ? "" : answered.items->front();
+        return json_response("{\"Kept\":" + json_quote(said) + "}");
+    });
+}
+
+// ---- the store
+
+/// The node whose id the path has, if it is that which asks.
+const model::Node* asking_node(
+    const Request& request, const PathValues& path, const Context& context
+) {
+    const auto secret = Uuid::parse(request.header("x-nomad-token").value_or(""));
+    const model::Node* node = secret ? context.state.node_by_secret(*secret) : nullptr;
+    return node == nullptr || node->id.str() != path[0] ? nullptr : node;
+}
+
+Outcome note_keeper(const Request& request, const PathValues& path, const Context& context) {
+    const model::Node* node = asking_node(request, path, context);
+    if (node == nullptr) {
+        return text_response(403, std::string(kPermissionDenied));
+    }
+    const auto access = decode<protocol::OutputAccess>(request.body);
+    return access ? keep_outputs_at(node->id, access->alloc, context)
+                  : error_response(access.error());
+}
+
+/// What a node asks for, in the binary form of protocol/output_calls.h.
+Outcome give_access(const Request& request, const PathValues& path, const Context& context) {
+    const model::Node* node = asking_node(request, path, context);
+    if (node == nullptr) {
+        return text_response(403, std::string(kPermissionDenied));
+    }
+    const auto access = decode<protocol::OutputAccess>(request.body);
+    const auto store = output_store(context);
+    if (!access || !store) {
+        return error_response(access ? store.error() : access.error());
+    }
+    const auto permit = permit_output(*store, *access, node->id, context);
+    if (!permit) {
+        return error_response(permit.error());
+    }
+    if (store->kind == protocol::kStoreOfNodes && !access->method.empty()) {
+        return reach_outputs(*access, context);
+    }
+    Response out{200, {{"Content-Type", "application/octet-stream"}}, encode(*permit)};
+    return out;
+}
+
+constexpr std::array<std::pair<const char*, const char*>, 8> kStoreFields{{
+    {"Kind", "kind"},
+    {"Volume", "volume"},
+    {"Endpoint", "endpoint"},
+    {"Bucket", "bucket"},
+    {"Region", "region"},
+    {"Prefix", "prefix"},
+    {"AccessKeyID", "access_key_id"},
+    {"SecretAccessKey", "secret_access_key"},
+}};
+
+std::string store_problem(const StringMap& items) {
+    const std::string& kind = items.at("kind");
+    if (kind == "volume") {
+        return items.at("volume").empty() ? "a store of kind volume needs the name of its volume"
+                                          : "";
+    }
+    if (kind == protocol::kStoreOfNodes) {
+        return "";
+    }
+    if (kind != "s3") {
+        return fmt::format("the kind of a store is nodes, volume or s3, not \"{}\"", kind);
+    }
+    for (const char* name : {"bucket", "region", "access_key_id", "secret_access_key"}) {
+        if (items.at(name).empty()) {
+            return fmt::format("a store of kind s3 needs {}", name);
+        }
+    }
+    return crypto::endpoint_problem(items.at("endpoint"));
+}
+
+Outcome write_store(StringMap items, const Context& context) {
+    const policy::RootKey* key = active_key(context);
+    if (key == nullptr) {
+        return await_key(context, [items = std::move(items)](const Context& c) {
+            return write_store(items, c);
+        });
+    }
+    const BytesView entropy(context.secret_entropy.data(), context.secret_entropy.size());
+    items["grant_key"] =
+        hex_encode(crypto::hkdf_sha256(entropy, "", "grants for outputs", crypto::kSha256Bytes));
+    commands::VariableApply command;
+    command.op = commands::VariableOp::Set;
+    command.variable.meta.namespace_ = kStoreNamespace;
+    command.variable.meta.path = kStorePath;
+    command.variable.key_id = key->id;
+    command.variable.data.bytes =
+        policy::seal_items(*key, kStoreNamespace, kStorePath, std::move(items), entropy);
+    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
+        return write_response("{}", applied.index);
+    });
+}
+
+Outcome put_store(const Request& request, const PathValues&, const Context& context) {
+    const auto body = body_object(request);
+    if (!body) {
+        return error_response(body.error());
+    }
+    StringMap items;
+    for (const auto& [field, item] : kStoreFields) {
+        items[item] = text_member(*body, field);
+    }
+    for (std::string* text : {&items["prefix"], &items["endpoint"]}) {
+        while (text->ends_with('/')) {
+            text->pop_back();
+        }
+    }
+    if (const std::string problem = store_problem(items); !problem.empty()) {
+        return text_response(400, problem);
+    }
+    return write_store(std::move(items), context);
+}
+
+Outcome get_store(const Request&, const PathValues&, const Context& context) {
+    const auto store = output_store(context);
+    if (!store) {
+        return error_response(store.error());
+    }
+    return json_response(wire::write_json(Value(ValueMap{
+        {"Kind", store->kind},
+        {"Volume", store->volume},
+        {"Endpoint", store->endpoint},
+        {"Bucket", store->bucket},
+        {"Region", store->region},
+        {"Prefix", store->prefix},
+        {"AccessKeyID", store->access_key_id},
+    })));
+}
+
+constexpr Route kOutputRoutes[] = {
+    {kGet,
+     "/v1/job/{id*}/outputs",
+     Where::Server,
+     "ns:read-fs",
+     "version all file",
+     "Files that the steps of a run have kept, or one of them.",
+     list_outputs_of_job},
+    {kGet,
+     "/v1/job/{id*}/output/{path*}",
+     Where::Server,
+     "ns:read-fs",
+     "version",
+     "One of them.",
+     read_output},
+    {kPut,
+     "/v1/client/allocation/{alloc}/keep",
+     Where::Server,
+     "alloc:alloc-lifecycle",
+     "",
+     "Takes outputs to the store that could not be taken before.",
+     keep_outputs_again},
+    {kPut,
+     "/v1/node/{node}/outputs",
+     Where::Server,
+     "own-node",
+     "",
+     "What a node needs for one request to the store of outputs.",
+     give_access},
+    {kPut,
+     "/v1/node/{node}/outputs/keep",
+     Where::Leader,
+     "own-node",
+     "",
+     "Says that a node is going to hold outputs of a run.",
+     note_keeper},
+    {kGet,
+     "/v1/operator/store",
+     Where::Server,
+     "operator:read",
+     "",
+     "The store for outputs, without its secret.",
+     get_store},
+    {kPut,
+     "/v1/operator/store",
+     Where::Leader,
+     "operator:write",
+     "",
+     "Sets the store for outputs.",
+     put_store},
+};
+
+}  // namespace
+
+std::span<const Route> output_routes() {
+    return kOutputRoutes;
+}
+
+}  // namespace nl::api

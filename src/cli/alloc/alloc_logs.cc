@@ -1,0 +1,290 @@
+#include "base/bytes.h"
+#include "cli/alloc/frames.h"
+#include "cli/alloc/tail.h"
+#include "cli/context.h"
+#include "cli/follow/failure.h"
+#include "cli/requests/lookup.h"
+
+#include <algorithm>
+#include <mutex>
+#include <thread>
+
+namespace nl::cli {
+
+namespace {
+
+struct Wish {
+    std::string allocation;
+    std::string task;
+    bool follow{false};
+    bool tail{false};
+    std::int64_t lines{0};
+    std::int64_t bytes{0};
+};
+
+Query log_query(const Wish& wish, const char* type, bool follow, std::int64_t from_end) {
+    Query query{
+        {"task", wish.task},
+        {"type", type},
+        {"follow", follow ? "true" : "false"},
+        {"plain", "false"}
+    };
+    query.emplace_back("origin", from_end > 0 ? "end" : "start");
+    query.emplace_back("offset", fmt::format("{}", from_end));
+    return query;
+}
+
+// Both outputs may arrive at once, each on its own thread.
+class Printer {
+public:
+    explicit Printer(const Context& context) : context_(context) {}
+
+    void write(std::string_view type, std::string_view bytes) {
+        const std::scoped_lock lock(mutex_);
+        if (type == "stderr" && !context_.on("stderr")) {
+            context_.env().err(bytes);
+        } else {
+            context_.env().out(bytes);
+        }
+    }
+
+private:
+    const Context& context_;
+    std::mutex mutex_;
+};
+
+// The wanted end of the log.
+Result<std::string> read_tail(Api& api, const Wish& wish, const char* type) {
+    const auto read = [&](std::int64_t from_end) -> Result<std::string> {
+        std::string text;
+        FrameReader reader([&](const Frame& frame) {
+            text += frame.data;
+            return true;
+        });
+        NL_TRY_VOID(api.stream(
+            api_path({"client", "fs", "logs", wish.allocation}),
+            log_query(wish, type, false, from_end),
+            [&](std::string_view part) { return reader.feed(part); }
+        ));
+        NL_TRY_VOID(reader.status());
+        return text;
+    };
+    return wish.bytes > 0 ? read(wish.bytes) : read_last_lines(wish.lines, read);
+}
+
+Result<void> print_log(Printer& printer, Api& api, const Wish& wish, const char* type) {
+    std::int64_t from_end = 0;
+    if (wish.tail) {
+        NL_TRY(const std::string text, read_tail(api, wish, type));
+        if (!wish.follow) {
+            printer.write(type, text);
+            return {};
+        }
+        // Asking once more, from that many bytes before the end and onward, leaves no gap.
+        from_end = static_cast<std::int64_t>(text.size());
+    }
+    FrameReader reader([&](const Frame& frame) {
+        printer.write(type, frame.data);
+        return true;
+    });
+    Query query = log_query(wish, type, wish.follow, from_end);
+    if (wish.tail) {
+        for (auto& [name, value] : query) {
+            value = name == "origin" ? "end" : value;
+        }
+    }
+    NL_TRY_VOID(api.stream(
+        api_path({"client", "fs", "logs", wish.allocation}),
+        query,
+        [&](std::string_view part) { return reader.feed(part); }
+    ));
+    return reader.status();
+}
+
+/// Why there is nothing to read: a task that has not started, in the node's words.
+int tell_unread(const Context& context, Doc alloc, const Wish& wish, const Error& error) {
+    const Doc state = alloc["TaskStates"][wish.task];
+    if (!read_time(state["StartedAt"]).is_zero()) {
+        return context.fail("Failed to read the output: {}", error.message);
+    }
+    context.fail(
+        "Task \"{}\" of allocation {} has not started, so it has no output",
+        wish.task,
+        short_id(wish.allocation, IdLength::Short)
+    );
+    if (const auto failure = first_failure(alloc)) {
+        tell_failure(context, *failure);
+    } else if (const Value::List& events = state["Events"].list(); !events.empty()) {
+        const Doc last(events.back());
+        context.fail("The last of its events is {}: {}", last["Type"].text(), event_text(last));
+    }
+    return 1;
+}
+
+/// Standard output and standard error as they are written, each to its own.
+int follow_both(Context& context, Api& api, Doc alloc, const Wish& wish) {
+    const auto second = context.open_api();
+    if (second == nullptr) {
+        return 1;
+    }
+    second->use_namespace(api.settings().namespace_);
+    Printer printer(context);
+    Result<void> err;
+    std::thread errors([&] { err = print_log(printer, *second, wish, "stderr"); });
+    Result<void> out = print_log(printer, api, wish, "stdout");
+    errors.join();
+    for (const auto* result : {&out, &err}) {
+        if (!*result) {
+            return tell_unread(context, alloc, wish, result->error());
+        }
+    }
+    return 0;
+}
+
+void set_tail(const Context& context, Wish& wish) {
+    // Who counts lines or bytes means the last ones.
+    wish.tail = context.on("tail") || context.flags().given("n") || context.flags().given("c");
+    if (context.flags().given("c")) {
+        wish.bytes = std::max<std::int64_t>(context.flags().integer("c"), 0);
+    } else {
+        wish.lines = context.flags().given("n") ? context.flags().integer("n") : kTailLines;
+    }
+}
+
+/// Allocations that the servers have forgotten and whose output a node has kept.
+Value::List find_kept(Api& api, const std::string& typed) {
+    if (typed.size() < 2 ||
+        typed.find_first_not_of("0123456789abcdefABCDEF-") != std::string::npos) {
+        return {};
+    }
+    // All nodes are asked, so only where no server knows of it.
+    const auto known = api.get(
+        api_path({"allocations"}),
+        {{"prefix", typed.substr(0, typed.size() / 2 * 2)}, {"namespace", "*"}}
+    );
+    if (!known || !Doc(*known).list().empty()) {
+        return {};
+    }
+    const auto kept = api.get(api_path({"kept-logs"}), {{"prefix", typed}});
+    return kept ? Doc(*kept).list() : Value::List{};
+}
+
+int print_kept(Context& context, Api& api, const Value::List& found, const std::string& named) {
+    if (found.size() > 1) {
+        std::string ids;
+        for (const Value& one : found) {
+            ids += "\n  " + Doc(one)["ID"].text() + "  " + Doc(one)["Name"].text();
+        }
+        return context.fail("Prefix matched multiple allocations that are gone:{}", ids);
+    }
+    const Doc alloc(found.front());
+    std::vector<std::string> tasks;
+    for (const Value& task : alloc["Tasks"].list()) {
+        tasks.push_back(Doc(task).text());
+    }
+    const bool is_there = std::ranges::find(tasks, named) != tasks.end();
+    if (tasks.empty() || (!is_there && (!named.empty() || tasks.size() > 1))) {
+        return context.fail(
+            "Name a task of allocation \"{}\"; it had {}",
+            short_id(alloc["ID"].text(), context.id_length()),
+            join(tasks, ", ")
+        );
+    }
+    Wish wish{.allocation = alloc["ID"].text(), .task = is_there ? named : tasks.front()};
+    set_tail(context, wish);
+    Printer printer(context);
+    const auto printed = print_log(printer, api, wish, context.on("stderr") ? "stderr" : "stdout");
+    return printed ? 0 : context.fail("Failed to read the output: {}", printed.error().message);
+}
+
+int run_alloc_logs(Context& context) {
+    if (context.on("stderr") && context.on("stdout")) {
+        return context.fail(
+            "Unable to support both stdout and stderr; -f without either follows both"
+        );
+    }
+    if (context.flags().given("n") && context.flags().given("c")) {
+        return context.fail("Both -n and -c are not allowed: lines or bytes");
+    }
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    const std::string typed = context.argument(0);
+    const std::string named =
+        context.text("task").empty() ? context.argument(1) : context.text("task");
+    if (!context.on("job")) {
+        if (const Value::List kept = find_kept(*api, typed); !kept.empty()) {
+            return print_kept(context, *api, kept, named);
+        }
+    }
+    const auto alloc = context.on("job")
+                           ? find_allocation_of_job(context, *api, typed, context.text("group"))
+                           : find_allocation(context, *api, typed);
+    if (!alloc) {
+        return 1;
+    }
+    const auto task = choose_task(context, *alloc, named);
+    if (!task) {
+        return 1;
+    }
+    Wish wish{.allocation = Doc(*alloc)["ID"].text(), .task = *task};
+    wish.follow = context.on("f");
+    set_tail(context, wish);
+    const bool chosen = context.on("stderr") || context.on("stdout");
+    if (!chosen && wish.follow && !wish.tail) {
+        return follow_both(context, *api, *alloc, wish);
+    }
+    const char* type = context.on("stderr") ? "stderr" : "stdout";
+    Printer printer(context);
+    const auto printed = print_log(printer, *api, wish, type);
+    return printed ? 0 : tell_unread(context, *alloc, wish, printed.error());
+}
+
+}  // namespace
+
+Command alloc_logs_command() {
+    return {
+        .path = "alloc logs",
+        .usage = "[options] <allocation> [<task>]",
+        .synopsis = "Print a task's output",
+        .help =
+            "Prints what a task wrote. The task may be left out when there is only one. With -f it "
+            "goes on\n"
+            "until the task ends or Ctrl-C; then both outputs are shown unless one is chosen, "
+            "standard\n"
+            "error on standard error. With -job the newest run of a periodic or parameterized job "
+            "is\n"
+            "meant.\n\n"
+            "Examples:\n\n"
+            "  $ nomad-lite alloc logs 5a1c\n"
+            "  $ nomad-lite alloc logs -f -stderr 5a1c web\n"
+            "  $ nomad-lite alloc logs -n 50 -job web",
+        .flags =
+            {
+                {.name = "f", .kind = FlagKind::Bool, .help = "Follow the output as it is written."
+                },
+                {.name = "stderr", .kind = FlagKind::Bool, .help = "Standard error only."},
+                {.name = "stdout", .kind = FlagKind::Bool, .help = "Standard output only."},
+                {.name = "tail",
+                 .kind = FlagKind::Bool,
+                 .help = "Only the end: 10 lines, or what -n or -c say."},
+                {.name = "n", .kind = FlagKind::Integer, .help = "Only the last so many lines."},
+                {.name = "c", .kind = FlagKind::Integer, .help = "Only the last so many bytes."},
+                {.name = "task", .kind = FlagKind::Text, .help = "The task."},
+                {.name = "job",
+                 .kind = FlagKind::Bool,
+                 .help = "The argument is a job; one of its allocations is taken."},
+                {.name = "group",
+                 .kind = FlagKind::Text,
+                 .help = "With -job: an allocation of this group."},
+                {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."},
+            },
+        .arguments =
+            {.least = 1, .most = 2, .words = "one or two arguments: <allocation> [<task>]"},
+        .run = run_alloc_logs,
+        .aliases = {"logs"},
+    };
+}
+
+}  // namespace nl::cli

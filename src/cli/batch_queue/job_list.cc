@@ -1,0 +1,192 @@
+#include "cli/batch_queue/batch_queue.h"
+#include "cli/context.h"
+#include "cli/output/one_line.h"
+
+#include <algorithm>
+
+namespace nl::cli {
+
+namespace {
+
+constexpr std::size_t kCommandWidth = 60;
+constexpr std::size_t kIdWidth = 36;
+constexpr std::size_t kStatusWidth = 10;
+constexpr std::size_t kWorkerWidth = 6;
+// `--all` follows page tokens this far: ten million jobs.
+constexpr int kMaxPages = 10'000;
+constexpr std::uint32_t kFullPage = 1'000;
+
+void print_title(const Context& context) {
+    const std::string title = fmt::format(
+        "{:<{}}  {:<{}}  {:<{}}  COMMAND",
+        "JOB ID",
+        kIdWidth,
+        "STATUS",
+        kStatusWidth,
+        "WORKER",
+        kWorkerWidth
+    );
+    context.line("{}", title);
+    context.line(
+        "{}", std::string(kIdWidth + kStatusWidth + kWorkerWidth + 6 + kCommandWidth, '-')
+    );
+}
+
+void print_row(const Context& context, const io::seed::JobInfo& job) {
+    context.line(
+        "{:<{}}  {:<{}}  {:<{}}  {}",
+        job.job_id,
+        kIdWidth,
+        to_string(job.status),
+        kStatusWidth,
+        job.assigned_worker == 0 ? "-" : fmt::format("{}", job.assigned_worker),
+        kWorkerWidth,
+        one_line(job.command, kCommandWidth)
+    );
+}
+
+struct Listed {
+    std::vector<io::seed::JobInfo> jobs;
+    std::uint32_t total{0};
+    std::string next_page{};
+};
+
+Result<Listed> stream(io::SeedClient& seed, const io::seed::ListJobsRequest& request) {
+    Listed out;
+    NL_TRY_VOID(seed.stream_jobs({.status_filter = request.status_filter}, [&](const auto& job) {
+        out.jobs.push_back(job);
+    }));
+    out.total = static_cast<std::uint32_t>(out.jobs.size());
+    return out;
+}
+
+Result<Listed> read_pages(io::SeedClient& seed, io::seed::ListJobsRequest request, int most) {
+    Listed out;
+    for (int page = 0; page < most; ++page) {
+        NL_TRY(const auto answer, seed.list_jobs(request));
+        out.jobs.insert(out.jobs.end(), answer.jobs.begin(), answer.jobs.end());
+        out.total = answer.total_count;
+        out.next_page = answer.next_page_token;
+        if (out.next_page.empty()) {
+            break;
+        }
+        request.page_token = out.next_page;
+    }
+    return out;
+}
+
+int run_job_list(Context& context) {
+    io::seed::ListJobsRequest request;
+    if (const std::string word = context.text("status"); !word.empty()) {
+        const auto status = io::seed::parse_job_status(word);
+        if (!status) {
+            return context.fail(
+                "Error: flag -status takes pending, running, completed, failed or cancelled, not "
+                "\"{}\"",
+                word
+            );
+        }
+        request.status_filter = *status;
+    }
+    const std::int64_t size = context.flags().integer("page-size");
+    const std::int64_t worker = context.flags().integer("worker");
+    if (size < 0 || worker < 0) {
+        return context.usage_error(
+            "flag -page-size takes a number of jobs, flag -worker a node's number"
+        );
+    }
+    const bool all = context.on("all");
+    request.page_size = static_cast<std::uint32_t>(
+        size == 0 && all ? kFullPage : std::min<std::int64_t>(size, kFullPage)
+    );
+    request.worker_id_filter = static_cast<std::uint64_t>(worker);
+    request.command_filter = context.text("command-substr");
+    request.created_after_ms = context.flags().integer("created-after-ms");
+    request.created_before_ms = context.flags().integer("created-before-ms");
+    io::SeedClient* seed = context.seed();
+    if (seed == nullptr) {
+        return 1;
+    }
+    const bool streams = context.on("stream");
+    for (const char* flag : {"worker", "command-substr", "created-after-ms", "created-before-ms"}) {
+        if (streams && context.flags().given(flag)) {
+            context.ui().error(fmt::format("With -stream, flag -{} is ignored", flag));
+        }
+    }
+    const auto listed =
+        streams ? stream(*seed, request) : read_pages(*seed, request, all ? kMaxPages : 1);
+    if (!listed) {
+        return seed_failure(context, listed.error());
+    }
+    if (wants_json(context)) {
+        Value::List list;
+        for (const auto& job : listed->jobs) {
+            list.push_back(seed_job_value(job));
+        }
+        print_seed_json(
+            context,
+            Value::Map{
+                {"jobs", std::move(list)},
+                {"total_count", std::int64_t{listed->total}},
+                {"next_page_token", listed->next_page},
+                {"has_more", !listed->next_page.empty()},
+            }
+        );
+        return 0;
+    }
+    if (listed->jobs.empty()) {
+        context.line("No jobs found.");
+        return 0;
+    }
+    print_title(context);
+    for (const auto& job : listed->jobs) {
+        print_row(context, job);
+    }
+    context.line("");
+    context.line("Showing {} of {} jobs", listed->jobs.size(), listed->total);
+    return 0;
+}
+
+}  // namespace
+
+Command job_list_command() {
+    return {
+        .path = "job list",
+        .usage = "[-a URL] [-o table|json] [options]",
+        .synopsis = "List the jobs of the batch queue",
+        .help =
+            "Lists what `job submit` made, oldest first.\n\n"
+            "Examples:\n\n"
+            "  $ nomad-lite job list --status failed --all\n"
+            "  $ nomad-lite job -o json list",
+        .flags =
+            {
+                {.name = "status",
+                 .kind = FlagKind::Text,
+                 .help = "Only these: pending, running, completed, failed or cancelled."},
+                {.name = "worker", .kind = FlagKind::Integer, .help = "Only jobs of this node."},
+                {.name = "command-substr",
+                 .kind = FlagKind::Text,
+                 .help = "Only commands that contain this, in any case."},
+                {.name = "created-after-ms",
+                 .kind = FlagKind::Integer,
+                 .help = "Only jobs made after this time (milliseconds since 1970)."},
+                {.name = "created-before-ms",
+                 .kind = FlagKind::Integer,
+                 .help = "Only jobs made before this time."},
+                {.name = "page-size",
+                 .kind = FlagKind::Integer,
+                 .help = "How many at once, 1000 at most (more are taken as 1000); 100 if absent."},
+                {.name = "all", .kind = FlagKind::Bool, .help = "Every page."},
+                {.name = "stream",
+                 .kind = FlagKind::Bool,
+                 .help = "Let the server send job by job; only -status narrows it.",
+                 .alias = "s"},
+            },
+        .arguments = {},
+        .run = run_job_list,
+        .family = Family::Seed,
+    };
+}
+
+}  // namespace nl::cli

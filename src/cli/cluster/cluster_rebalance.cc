@@ -1,0 +1,231 @@
+// cluster rebalance: what would run better elsewhere, and moving it there.
+
+#include "cli/commands.h"
+#include "cli/context.h"
+#include "cli/output/tables.h"
+
+#include <map>
+#include <string>
+
+namespace nl::cli {
+
+namespace {
+
+constexpr const char* kAnswerWait = "60s";
+
+std::string seconds_text(std::int64_t ns) {
+    constexpr std::int64_t kSecond = 1'000'000'000;
+    return fmt::format("{}s", (ns + kSecond / 2) / kSecond);
+}
+
+std::string less_capacity(Doc move) {
+    return move["StartFirst"].flag() ? "no time" : seconds_text(move["LessCapacity"].integer());
+}
+
+int show_plan(Context& context, Api& api) {
+    const auto answer = api.get(api_path({"operator", "rebalance", "plan"}));
+    if (!answer) {
+        return context.fail("Error planning the rebalancing: {}", answer.error().message);
+    }
+    if (context.wants_object()) {
+        return context.print_object(*answer);
+    }
+    const Doc plan(*answer);
+    const Value::List& moves = plan["Moves"].list();
+    const std::int64_t considered = plan["Considered"].integer();
+    if (moves.empty()) {
+        context.line("Nothing to move: {} looked at.", plural(considered, "instance"));
+    } else {
+        std::vector<Row> rows{{"Instance", "From", "To", "Score", "One Fewer For", "Why"}};
+        std::int64_t fewer_for = 0;
+        std::int64_t disk = 0;
+        for (const Value& item : moves) {
+            const Doc move(item);
+            fewer_for += move["LessCapacity"].integer();
+            disk += move["DiskMB"].integer();
+            rows.push_back(
+                {move["Name"].text(),
+                 move["FromNodeName"].text(),
+                 move["ToNodeName"].text(),
+                 fmt::format(
+                     "{:.2f} -> {:.2f}", move["ScoreBefore"].number(), move["ScoreAfter"].number()
+                 ),
+                 less_capacity(move),
+                 move["Reason"].text()}
+            );
+        }
+        context.ui().line(table(rows));
+        context.line(
+            "\n{} of {} would run better elsewhere.{}",
+            moves.size(),
+            plural(considered, "instance"),
+            plan["HasMore"].flag() ? " More follow when these have moved." : ""
+        );
+        context.line(
+            "Cost: {}, about {} with one instance fewer, {} MB of disks copied.",
+            plural(static_cast<std::int64_t>(moves.size()), "restart"),
+            seconds_text(fewer_for),
+            disk
+        );
+    }
+    std::string staying;
+    for (const auto& [why, count] : plan["Staying"].map()) {
+        staying += fmt::format("{}{} {}", staying.empty() ? "" : ", ", Doc(count).integer(), why);
+    }
+    if (!staying.empty()) {
+        context.line("Never moved: {}.", staying);
+    }
+    return 0;
+}
+
+/// Tells of moves as they begin and end, until the run is over.
+class Monitor {
+public:
+    Monitor(Context& context, Api& api, std::string run)
+        : context_(context), api_(api), run_(std::move(run)) {}
+
+    int watch() {
+        std::int64_t index = 0;
+        while (true) {
+            const auto answer = api_.get(
+                api_path({"operator", "rebalance"}),
+                {{"index", fmt::format("{}", index)}, {"wait", kAnswerWait}}
+            );
+            if (!answer) {
+                return context_.fail("Error reading how far it is: {}", answer.error().message);
+            }
+            const Doc progress(*answer);
+            index = static_cast<std::int64_t>(api_.last_index());
+            const Doc run = progress["Run"];
+            if (run["ID"].text() != run_) {
+                return context_.fail("Another run has begun");
+            }
+            tell(progress["Moves"].list());
+            if (run["Status"].text() != "running" && progress["Moves"].list().empty()) {
+                return finish(run);
+            }
+        }
+    }
+
+private:
+    void say(const std::string& text) const {
+        context_.line("    {}: {}", context_.time(context_.env().now()), text);
+    }
+
+    void tell(const Value::List& steps) {
+        std::map<std::string, std::string> now;
+        for (const Value& item : steps) {
+            const Doc move = Doc(item)["Move"];
+            const std::string id = move["AllocID"].text();
+            now[id] = move["Name"].text();
+            if (!known_.contains(id)) {
+                say(fmt::format(
+                    "{} moves from {} to {}: {}",
+                    move["Name"].text(),
+                    move["FromNodeName"].text(),
+                    move["ToNodeName"].text(),
+                    move["Reason"].text()
+                ));
+            }
+        }
+        for (const auto& [id, name] : known_) {
+            if (!now.contains(id)) {
+                say(fmt::format("{} is done", name));
+            }
+        }
+        known_ = std::move(now);
+    }
+
+    int finish(Doc run) const {
+        const std::int64_t moved = run["Moved"].integer();
+        const std::string why = run["StatusDescription"].text();
+        if (run["Status"].text() == "failed") {
+            return context_.fail("Moved {}, then stopped: {}", plural(moved, "instance"), why);
+        }
+        context_.line("Moved {}: {}", plural(moved, "instance"), why);
+        return 0;
+    }
+
+    Context& context_;
+    Api& api_;
+    std::string run_;
+    std::map<std::string, std::string> known_;
+};
+
+int run_cluster_rebalance(Context& context) {
+    const int wishes = (context.on("plan") ? 1 : 0) + (context.on("stop") ? 1 : 0);
+    if (wishes > 1) {
+        return context.usage_error("-plan and -stop exclude each other");
+    }
+    if (!context.on("plan") && context.wants_object()) {
+        return context.usage_error("-json and -t need -plan");
+    }
+    const std::int64_t most = context.flags().integer("moves");
+    if (most < 0) {
+        return context.usage_error("flag -moves takes a number from 1 on");
+    }
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    if (context.on("plan")) {
+        return show_plan(context, *api);
+    }
+    if (context.on("stop")) {
+        const auto answer = api->remove(api_path({"operator", "rebalance"}));
+        if (!answer) {
+            return context.fail("Error stopping the rebalancing: {}", answer.error().message);
+        }
+        context.line("Stopped. What moves at the moment is finished.");
+        return 0;
+    }
+    const auto answer =
+        api->put(api_path({"operator", "rebalance"}), {}, Value::Map{{"MaxMoves", most}});
+    if (!answer) {
+        return context.fail("Error starting the rebalancing: {}", answer.error().message);
+    }
+    const std::string run = Doc(*answer)["ID"].text();
+    if (context.on("detach")) {
+        context.line("Rebalancing has begun: run {}", run);
+        return 0;
+    }
+    context.line("==> {}: Rebalancing", context.time(context.env().now()));
+    return Monitor(context, *api, run).watch();
+}
+
+}  // namespace
+
+Command cluster_rebalance_command() {
+    return {
+        .path = "cluster rebalance",
+        .usage = "[options]",
+        .synopsis = "Move instances to nodes where they run better",
+        .help =
+            "Moves instances of services to the nodes where the scheduler would place them today, "
+            "a "
+            "few at\n"
+            "a time: nodes that joined or came back get their share. With -plan it only says what "
+            "would\n"
+            "move, why, and what it costs. Ends when nothing is left to move, and at the first "
+            "instance that\n"
+            "does not run well in its new place.\n\n"
+            "Examples:\n\n"
+            "  $ nomad-lite cluster rebalance -plan\n"
+            "  $ nomad-lite cluster rebalance -moves 5",
+        .flags =
+            std::vector<FlagSpec>{
+                {.name = "plan", .help = "Show what would move, and move nothing."},
+                {.name = "moves",
+                 .kind = FlagKind::Integer,
+                 .help = "Move so many instances at most; 0: all that run better elsewhere.",
+                 .fallback = "0"},
+                {.name = "detach", .help = "Do not wait for the end."},
+                {.name = "stop", .help = "End the run that goes on; what moves is finished."},
+            } +
+            object_flags(),
+        .arguments = {},
+        .run = run_cluster_rebalance,
+    };
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,552 @@
+// `quota ...`: what the allocations of namespaces may take together.
+#include "cli/cluster/quota.h"
+
+#include "base/size_text.h"
+#include "cli/commands.h"
+#include "cli/output/tables.h"
+#include "cli/text_file.h"
+#include "hcl/body.h"
+#include "hcl/eval.h"
+
+#include <algorithm>
+#include <array>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::string_view kQuotaHcl =
+    "name        = \"default-quota\"\n"
+    "description = \"Limit the shared default namespace\"\n"
+    "\n"
+    "# Limits are for one region each. 0 is no limit, -1 forbids.\n"
+    "limit {\n"
+    "  region = \"global\"\n"
+    "  region_limit {\n"
+    "    cpu        = 2500\n"
+    "    memory     = 1000\n"
+    "    memory_max = 1000\n"
+    "    device \"nvidia/gpu\" {\n"
+    "      count = 1\n"
+    "    }\n"
+    "  }\n"
+    "}\n";
+constexpr std::string_view kQuotaJson =
+    "{\n"
+    "    \"Name\": \"default-quota\",\n"
+    "    \"Description\": \"Limit the shared default namespace\",\n"
+    "    \"Limits\": [\n"
+    "        {\n"
+    "            \"Region\": \"global\",\n"
+    "            \"RegionLimit\": {\n"
+    "                \"CPU\": 2500,\n"
+    "                \"MemoryMB\": 1000,\n"
+    "                \"MemoryMaxMB\": 1000,\n"
+    "                \"Devices\": [\n"
+    "                    {\n"
+    "                        \"Name\": \"nvidia/gpu\",\n"
+    "                        \"Count\": 1\n"
+    "                    }\n"
+    "                ]\n"
+    "            }\n"
+    "        }\n"
+    "    ]\n"
+    "}\n";
+
+int run_quota_init(Context& context) {
+    const bool json = context.on("json");
+    std::string name = context.argument(0);
+    if (name.empty()) {
+        name = json ? "spec.json" : "spec.hcl";
+    }
+    if (context.env().file_exists(name)) {
+        return context.fail("Quota specification \"{}\" already exists", name);
+    }
+    const auto written = context.env().write_file(name, json ? kQuotaJson : kQuotaHcl);
+    if (!written) {
+        return context.fail("Failed to write \"{}\": {}", name, written.error().message);
+    }
+    context.line("Example quota specification written to {}", name);
+    return 0;
+}
+
+// ---- reading a specification
+
+using QuotaKeys = std::span<const std::pair<std::string_view, std::string_view>>;
+
+constexpr std::array<std::pair<std::string_view, std::string_view>, 2> kQuotaTop{{
+    {"name", "Name"},
+    {"description", "Description"},
+}};
+constexpr std::array<std::pair<std::string_view, std::string_view>, 2> kQuotaLimitKeys{{
+    {"region", "Region"},
+    {"variables_limit", "VariablesLimit"},
+}};
+constexpr std::array<std::pair<std::string_view, std::string_view>, 5> kQuotaAmounts{{
+    {"cpu", "CPU"},
+    {"cores", "Cores"},
+    {"memory", "MemoryMB"},
+    {"memory_max", "MemoryMaxMB"},
+    {"secrets", "SecretsMB"},
+}};
+constexpr std::array<std::pair<std::string_view, std::string_view>, 2> kQuotaDevice{{
+    {"name", "Name"},
+    {"count", "Count"},
+}};
+constexpr std::array<std::pair<std::string_view, std::string_view>, 3> kQuotaConstraint{{
+    {"attribute", "LTarget"},
+    {"operator", "Operand"},
+    {"value", "RTarget"},
+}};
+constexpr std::array<std::pair<std::string_view, std::string_view>, 2> kQuotaStorage{{
+    {"variables", "VariablesMB"},
+    {"host_volumes", "HostVolumesMB"},
+}};
+
+/// One body of the specification as the API names its fields; blocks are listed in `blocks`.
+class QuotaReader {
+public:
+    explicit QuotaReader(const std::string& text) {
+        scope_.steps = &steps_;
+        const auto document =
+            hcl::read_document(text, names_.add("quota"), names_, found_, hcl::Language::Hcl1);
+        if (!found_.has_errors()) {
+            read_top(document->view());
+        }
+    }
+
+    Result<Value> result() {
+        if (found_.has_errors()) {
+            return fail(ErrorCode::InvalidArgument, "{}", hcl::first_error(found_, names_));
+        }
+        if (!wrong_.empty()) {
+            return fail(ErrorCode::InvalidArgument, "{}", wrong_);
+        }
+        return Value(out_);
+    }
+
+private:
+    hcl::BodyContent read_fields(
+        const hcl::BodyView& body,
+        const std::vector<hcl::BlockShape>& blocks,
+        QuotaKeys keys,
+        Value::Map& out
+    ) {
+        const hcl::BodyContent content = body.read(blocks, scope_, found_, made_);
+        for (const auto& attribute : content.attributes) {
+            const auto key = std::ranges::find(
+                keys, attribute.name, &std::pair<std::string_view, std::string_view>::first
+            );
+            if (key == keys.end()) {
+                wrong_ = fmt::format("unexpected key {}", attribute.name);
+                continue;
+            }
+            out.insert_or_assign(
+                std::string(key->second), hcl::to_plain(attribute.evaluate(scope_, found_))
+            );
+        }
+        return content;
+    }
+
+    void read_top(const hcl::BodyView& body) {
+        Value::List limits;
+        for (const auto& block : read_fields(body, {{"limit", 0}}, kQuotaTop, out_).blocks) {
+            Value::Map limit;
+            const auto inside =
+                read_fields(block.body, {{"region_limit", 0}}, kQuotaLimitKeys, limit);
+            for (const auto& region : inside.blocks) {
+                limit.insert_or_assign("RegionLimit", read_region(region.body));
+            }
+            limits.emplace_back(std::move(limit));
+        }
+        out_.insert_or_assign("Limits", std::move(limits));
+    }
+
+    Value read_region(const hcl::BodyView& body) {
+        Value::Map region;
+        Value::List pools;
+        for (const auto& block : read_amounts(body, region, {{"node_pool", 1}})) {
+            Value::Map pool{{"NodePool", block.labels.at(0)}};
+            read_amounts(block.body, pool, {});
+            pools.emplace_back(std::move(pool));
+        }
+        if (!pools.empty()) {
+            region.insert_or_assign("NodePools", std::move(pools));
+        }
+        return Value(std::move(region));
+    }
+
+    /// What regions and node pools have alike. Returns the blocks of `more`.
+    std::vector<hcl::BodyBlock> read_amounts(
+        const hcl::BodyView& body, Value::Map& out, const std::vector<hcl::BlockShape>& more
+    ) {
+        std::vector<hcl::BlockShape> shapes{{"device", 1}, {"storage", 0}};
+        shapes.insert(shapes.end(), more.begin(), more.end());
+        Value::List devices;
+        std::vector<hcl::BodyBlock> others;
+        for (const auto& block : read_fields(body, shapes, kQuotaAmounts, out).blocks) {
+            if (block.type == "storage") {
+                out.insert_or_assign("Storage", read_storage(block.body));
+            } else if (block.type == "device") {
+                devices.push_back(read_device(block));
+            } else {
+                others.push_back(block);
+            }
+        }
+        if (!devices.empty()) {
+            out.insert_or_assign("Devices", std::move(devices));
+        }
+        return others;
+    }
+
+    /// Sizes are MiB, or texts such as "500 MiB".
+    Value read_storage(const hcl::BodyView& body) {
+        Value::Map out;
+        read_fields(body, {}, kQuotaStorage, out);
+        for (auto& [name, value] : out) {
+            if (const std::string* text = value.as_string()) {
+                constexpr std::uint64_t kMib = 1 << 20;
+                const auto size = parse_size(*text);
+                if (!size) {
+                    wrong_ = fmt::format("storage: \"{}\" is no size, such as \"500MiB\"", *text);
+                }
+                value = static_cast<std::int64_t>(size.value_or(0) / kMib);
+            }
+        }
+        return Value(std::move(out));
+    }
+
+    Value read_device(const hcl::BodyBlock& block) {
+        Value::Map out{{"Name", block.labels.at(0)}};
+        Value::List constraints;
+        for (const auto& inner :
+             read_fields(block.body, {{"constraint", 0}}, kQuotaDevice, out).blocks) {
+            Value::Map constraint{{"Operand", "="}};
+            read_fields(inner.body, {}, kQuotaConstraint, constraint);
+            constraints.emplace_back(std::move(constraint));
+        }
+        if (!constraints.empty()) {
+            out.insert_or_assign("Constraints", std::move(constraints));
+        }
+        return Value(std::move(out));
+    }
+
+    hcl::SourceNames names_;
+    hcl::Diagnostics found_;
+    hcl::EvalContext scope_;
+    std::size_t steps_{0};
+    std::size_t made_{0};
+    std::string wrong_;
+    Value::Map out_;
+};
+
+int run_quota_apply(Context& context) {
+    const auto text = read_text(context, context.argument(0));
+    if (!text) {
+        return context.fail("Failed to read file: {}", text.error().message);
+    }
+    const auto spec = context.on("json") ? parse_json_file(*text, context.argument(0))
+                                         : QuotaReader(*text).result();
+    if (!spec) {
+        return context.fail("Error parsing quota specification: {}", spec.error().message);
+    }
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    if (const auto done = api->put(api_path({"quota"}), {}, *spec); !done) {
+        return context.fail("Error applying quota specification: {}", done.error().message);
+    }
+    context.line("Successfully applied quota specification \"{}\"!", Doc(*spec)["Name"].text());
+    return 0;
+}
+
+// ---- showing
+
+/// The quota of that name or the only one that begins so. Null: the failure is printed.
+std::optional<Value> find_quota(Context& context, Api& api) {
+    const std::string& name = context.argument(0);
+    const auto answer = api.get(api_path({"quotas"}), {{"prefix", name}});
+    if (!answer) {
+        context.fail("Error retrieving quota: {}", answer.error().message);
+        return {};
+    }
+    const Value::List& quotas = Doc(*answer).list();
+    for (const Value& quota : quotas) {
+        if (Doc(quota)["Name"].text() == name) {
+            return quota;
+        }
+    }
+    if (quotas.size() == 1) {
+        return quotas.front();
+    }
+    if (quotas.empty()) {
+        context.fail("Error retrieving quota: Quota \"{}\" matched no quotas", name);
+        return {};
+    }
+    std::vector<Row> rows{{"Name", "Description"}};
+    for (const Value& quota : quotas) {
+        rows.push_back({Doc(quota)["Name"].text(), Doc(quota)["Description"].text()});
+    }
+    context.fail("Prefix matched multiple quotas\n\n{}", table(rows));
+    return {};
+}
+
+int run_quota_list(Context& context) {
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    const auto answer = api->get(api_path({"quotas"}));
+    if (!answer) {
+        return context.fail("Error retrieving quotas: {}", answer.error().message);
+    }
+    if (context.wants_object()) {
+        return context.print_object(*answer, "[]QuotaSpec");
+    }
+    std::vector<Row> rows{{"Name", "Description"}};
+    for (const Value& quota : Doc(*answer).list()) {
+        rows.push_back({Doc(quota)["Name"].text(), Doc(quota)["Description"].text()});
+    }
+    context.ui().line(rows.size() == 1 ? std::string("No quotas found") : table(rows));
+    return 0;
+}
+
+/// "500 / 2500", "500 / inf" or, where the use is not known, "- / 2500".
+std::string use_and_limit(const Doc& used, const Doc& limit) {
+    const std::string most = limit.is_null()        ? "-"
+                             : limit.integer() < 0  ? "0"
+                             : limit.integer() == 0 ? "inf"
+                                                    : fmt::format("{}", limit.integer());
+    return fmt::format("{} / {}", used.is_null() ? "-" : fmt::format("{}", used.integer()), most);
+}
+
+Row amounts(const Doc& used, const Doc& most) {
+    return {
+        use_and_limit(used["CPU"], most["CPU"]),
+        use_and_limit(used["Cores"], most["Cores"]),
+        use_and_limit(used["MemoryMB"], most["MemoryMB"]),
+        use_and_limit(used["MemoryMaxMB"], most["MemoryMaxMB"])
+    };
+}
+
+/// `where` follows the device's name.
+void add_devices(
+    std::vector<Row>& out,
+    const std::string& region,
+    const Doc& used,
+    const Doc& most,
+    const std::string& where
+) {
+    const Value::List& taken = used["Devices"].list();
+    for (std::size_t i = 0; i < most["Devices"].list().size(); ++i) {
+        const Doc device(most["Devices"].list()[i]);
+        std::string name = device["Name"].text();
+        for (const Value& item : device["Constraints"].list()) {
+            const Doc c(item);
+            name += fmt::format(
+                " ({} {} {})", c["LTarget"].text(), c["Operand"].text(), c["RTarget"].text()
+            );
+        }
+        out.push_back(
+            {region,
+             name + where,
+             fmt::format(
+                 "{} / {}",
+                 i < taken.size() ? fmt::format("{}", Doc(taken[i])["Count"].integer()) : "-",
+                 device["Count"].integer()
+             )}
+        );
+    }
+}
+
+int run_quota_status(Context& context) {
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    const auto quota = find_quota(context, *api);
+    if (!quota) {
+        return 1;
+    }
+    if (context.wants_object()) {
+        return context.print_object(*quota, "QuotaSpec");
+    }
+    const Doc doc(*quota);
+    const Value::List& limits = doc["Limits"].list();
+    context.ui().line(key_values({
+        {"Name", doc["Name"].text()},
+        {"Description", doc["Description"].text()},
+        {"Limits", fmt::format("{}", limits.size())},
+    }));
+    const auto usage = api->get(api_path({"quota", "usage", doc["Name"].text()}));
+    if (!usage) {
+        return context.fail("Error retrieving quota usage: {}", usage.error().message);
+    }
+    context.ui().section("Quota Limits");
+    std::vector<Row> rows{
+        {"Region", "CPU Usage", "Core Usage", "Memory Usage", "Memory Max Usage", "Variables Usage"}
+    };
+    std::vector<Row> others{{"Region", "Secrets Usage", "Host Volumes Usage"}};
+    std::vector<Row> pools{
+        {"Region", "Node Pool", "CPU Usage", "Core Usage", "Memory Usage", "Memory Max Usage"}
+    };
+    std::vector<Row> devices{{"Region", "Device Name", "Device Usage"}};
+    for (const Value& item : limits) {
+        const Doc limit(item);
+        const std::string region = limit["Region"].text();
+        const Doc most = limit["RegionLimit"];
+        const Doc used = Doc(*usage)["Used"][limit["Hash"].text()]["RegionLimit"];
+        const Doc variables = most["Storage"]["VariablesMB"].integer() != 0
+                                  ? most["Storage"]["VariablesMB"]
+                                  : limit["VariablesLimit"];
+        Row row = amounts(used, most);
+        row.insert(row.begin(), region);
+        row.push_back(use_and_limit(used["Storage"]["VariablesMB"], variables));
+        rows.push_back(std::move(row));
+        if (most["SecretsMB"].integer() != 0 || most["Storage"]["HostVolumesMB"].integer() != 0) {
+            others.push_back(
+                {region,
+                 use_and_limit(used["SecretsMB"], most["SecretsMB"]),
+                 use_and_limit(used["Storage"]["HostVolumesMB"], most["Storage"]["HostVolumesMB"])}
+            );
+        }
+        add_devices(devices, region, used, most, "");
+        // Their use comes in the order of the limits.
+        for (std::size_t i = 0; i < most["NodePools"].list().size(); ++i) {
+            const Doc pool = most["NodePools"].at(i);
+            const Doc here = used["NodePools"].at(i);
+            Row line = amounts(here, pool);
+            line.insert(line.begin(), {region, pool["NodePool"].text()});
+            pools.push_back(std::move(line));
+            add_devices(devices, region, here, pool, " in " + pool["NodePool"].text());
+        }
+    }
+    context.ui().line(table(rows));
+    const auto section = [&](const char* title, const std::vector<Row>& lines) {
+        if (lines.size() > 1) {
+            context.ui().section(title);
+            context.ui().line(table(lines));
+        }
+    };
+    section("Storage Limits", others);
+    section("Node Pool Limits", pools);
+    section("Quota Device Limits", devices);
+    return 0;
+}
+
+int run_quota_inspect(Context& context) {
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    const auto quota = find_quota(context, *api);
+    if (!quota) {
+        return 1;
+    }
+    if (!context.text("t").empty()) {
+        return context.print_object(*quota, "QuotaSpec");
+    }
+    context.ui().line(write_json(*quota, JsonStyle::Indented));
+    return 0;
+}
+
+int run_quota_delete(Context& context) {
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    const std::string& name = context.argument(0);
+    if (const auto done = api->remove(api_path({"quota", name})); !done) {
+        return context.fail("Error deleting quota: {}", done.error().message);
+    }
+    context.line("Successfully deleted quota \"{}\"!", name);
+    return 0;
+}
+
+Command quota_command(
+    const char* path,
+    const char* usage,
+    const char* synopsis,
+    const char* help,
+    std::vector<FlagSpec> flags,
+    int (*run)(Context&)
+) {
+    const bool none = *usage == '\0';
+    return {
+        .path = path,
+        .usage = none ? std::string("[options]") : fmt::format("[options] {}", usage),
+        .synopsis = synopsis,
+        .help = help,
+        .flags = std::move(flags),
+        .arguments =
+            none
+                ? ArgumentRule{}
+                : ArgumentRule{.least = 1, .most = 1, .words = fmt::format("one argument: {}", usage)},
+        .run = run,
+    };
+}
+
+}  // namespace
+
+std::vector<Command> quota_commands() {
+    return {
+        {
+            .path = "quota init",
+            .usage = "[options] [<filename>]",
+            .synopsis = "Write an example of a quota",
+            .help = "Writes an example to spec.hcl, or to the file that is named.\n\n"
+                    "Example:\n\n  $ nomad-lite quota init quota.hcl",
+            .flags = {{.name = "json", .kind = FlagKind::Bool, .help = "As JSON."}},
+            .arguments = {.least = 0, .most = 1, .words = "either no arguments or one: <filename>"},
+            .run = run_quota_init,
+            .family = Family::Local,
+        },
+        quota_command(
+            "quota apply",
+            "<input>",
+            "Make or change a quota",
+            "Makes or changes a quota. The file holds a specification, as `quota init` writes one; "
+            "- reads it from standard input. Put a namespace under the quota with `namespace apply "
+            "-quota <quota> <namespace>`.\n\nExample:\n\n  $ nomad-lite quota apply spec.hcl",
+            {{.name = "json", .kind = FlagKind::Bool, .help = "The input is JSON."}},
+            run_quota_apply
+        ),
+        quota_command(
+            "quota delete",
+            "<quota>",
+            "Delete a quota",
+            "Deletes a quota. No namespace may be under it.\n\nExample:\n\n  $ nomad-lite quota "
+            "delete team-a",
+            {},
+            run_quota_delete
+        ),
+        quota_command(
+            "quota inspect",
+            "<quota>",
+            "Print a quota as JSON",
+            "Prints a quota as JSON. The beginning of its name is enough.\n\n"
+            "Example:\n\n  $ nomad-lite quota inspect team-a",
+            object_flags(),
+            run_quota_inspect
+        ),
+        quota_command(
+            "quota list",
+            "",
+            "List quotas",
+            "Lists the quotas.\n\nExample:\n\n  $ nomad-lite quota list",
+            object_flags(),
+            run_quota_list
+        ),
+        quota_command(
+            "quota status",
+            "<quota>",
+            "Show a quota and its use",
+            "Shows a quota and its use. The beginning of its name is enough.\n\n"
+            "Example:\n\n  $ nomad-lite quota status team-a",
+            object_flags(),
+            run_quota_status
+        ),
+    };
+}
+
+}  // namespace nl::cli

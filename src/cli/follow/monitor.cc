@@ -1,0 +1,396 @@
+#include "cli/follow/monitor.h"
+
+#include "cli/follow/failure.h"
+#include "cli/output/tables.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+
+namespace nl::cli {
+
+namespace {
+
+constexpr int kPlacementFailed = 2;
+// A chain of waiting evaluations is followed this far.
+constexpr int kMaxChain = 16;
+constexpr int kQuickPolls = 20;
+constexpr Duration kQuickPoll = milliseconds(50);
+constexpr Duration kSlowPoll = seconds(1);
+constexpr Duration kDeploymentPoll = milliseconds(250);
+// On a terminal the picture moves also while nothing changes.
+constexpr Duration kRedrawn = milliseconds(250);
+// How long a deployment that goes back to an older version may take to begin.
+constexpr int kRollbackPolls = 8;
+constexpr std::array<std::string_view, 10> kSpinner{
+    "⠋", "⠙", "⠹", "⠸", "⠼", "⠴", "⠦", "⠧", "⠇", "⠏"
+};
+
+bool is_terminal(const std::string& status) {
+    return status == "complete" || status == "failed" || status == "canceled" ||
+           status == "cancelled";
+}
+
+std::string indented(const std::string& text, std::string_view by) {
+    std::string out;
+    std::size_t start = 0;
+    while (start <= text.size()) {
+        const std::size_t end = std::min(text.find('\n', start), text.size());
+        out += fmt::format("{}{}{}", start == 0 ? "" : "\n", by, text.substr(start, end - start));
+        start = end + 1;
+    }
+    return out;
+}
+
+class EvaluationMonitor {
+public:
+    EvaluationMonitor(Context& context, Api& api) : context_(context), api_(api) {}
+
+    int follow(const std::string& id, int link) {
+        headline(fmt::format("Monitoring evaluation \"{}\"", shown(id)));
+        Value evaluation;
+        for (int poll = 0;; ++poll) {
+            auto answer = api_.get(api_path({"evaluation", id}));
+            if (!answer && answer.error().code == ErrorCode::NotFound) {
+                return context_.fail("==> No evaluation with id \"{}\" found", id);
+            }
+            if (!answer) {
+                return context_.fail("==> Error reading evaluation: {}", answer.error().message);
+            }
+            evaluation = std::move(*answer);
+            auto allocations = api_.get(api_path({"evaluation", id, "allocations"}));
+            if (!allocations) {
+                return context_.fail(
+                    "==> {}: Error reading allocations: {}", now(), allocations.error().message
+                );
+            }
+            show_evaluation(evaluation);
+            show_allocations(evaluation, *allocations);
+            show_status(evaluation);
+            if (is_terminal(status_)) {
+                break;
+            }
+            context_.env().sleep(poll < kQuickPolls ? kQuickPoll : kSlowPoll);
+        }
+        return finish(evaluation, link);
+    }
+
+private:
+    std::string shown(const std::string& id) const { return short_id(id, context_.id_length()); }
+    std::string now() const { return context_.time(context_.env().now()); }
+    void headline(const std::string& text) const {
+        context_.line("{}", context_.ui().bold(fmt::format("==> {}: {}", now(), text)));
+    }
+    void detail(const std::string& text) const { context_.line("    {}: {}", now(), text); }
+
+    void show_evaluation(Doc evaluation) {
+        if (!introduced_) {
+            introduced_ = true;
+            if (const std::string node = evaluation["NodeID"].text(); !node.empty()) {
+                detail(fmt::format("Evaluation triggered by node \"{}\"", shown(node)));
+            }
+            detail(fmt::format("Evaluation triggered by job \"{}\"", evaluation["JobID"].text()));
+        }
+        const std::string deployment = evaluation["DeploymentID"].text();
+        if (!deployment.empty() && deployment_.empty()) {
+            detail(fmt::format("Evaluation within deployment: \"{}\"", shown(deployment)));
+        }
+        deployment_ = deployment;
+    }
+
+    void show_allocations(Doc evaluation, Doc allocations) {
+        for (const Value& item : allocations.list()) {
+            const Doc alloc(item);
+            const std::string id = alloc["ID"].text();
+            const std::string status = alloc["ClientStatus"].text();
+            const auto [known, is_new] = allocations_.emplace(id, status);
+            if (is_new) {
+                const bool modified =
+                    alloc["CreateIndex"].integer() < evaluation["CreateIndex"].integer();
+                if (modified || alloc["DesiredStatus"].text() == "run") {
+                    detail(fmt::format(
+                        "Allocation \"{}\" {}: node \"{}\", group \"{}\"",
+                        shown(id),
+                        modified ? "modified" : "created",
+                        shown(alloc["NodeID"].text()),
+                        alloc["TaskGroup"].text()
+                    ));
+                }
+                continue;
+            }
+            if (known->second != status) {
+                const std::string why = alloc["ClientDescription"].text();
+                detail(fmt::format(
+                    "Allocation \"{}\" status changed: \"{}\" -> \"{}\"{}",
+                    shown(id),
+                    known->second,
+                    status,
+                    why.empty() ? "" : fmt::format(" ({})", why)
+                ));
+                known->second = status;
+            }
+        }
+    }
+
+    void show_status(Doc evaluation) {
+        const std::string status = evaluation["Status"].text();
+        // The first look has nothing to compare with but the state every evaluation starts in.
+        const std::string before = status_.empty() ? "pending" : status_;
+        status_ = status;
+        if (before != status && status != "pending") {
+            detail(fmt::format("Evaluation status changed: \"{}\" -> \"{}\"", before, status));
+        }
+    }
+
+    void show_failed_groups(Doc evaluation) {
+        for (const auto& [name, value] : evaluation["FailedTGAllocs"].map()) {
+            const Doc metric(value);
+            detail(fmt::format(
+                "Task Group \"{}\" (failed to place {}):",
+                name,
+                plural(metric["CoalescedFailures"].integer() + 1, "allocation")
+            ));
+            context_.line("{}", indented(metric_lines(context_, metric, "  ", false), "    "));
+        }
+        if (const std::string blocked = evaluation["BlockedEval"].text(); !blocked.empty()) {
+            detail(fmt::format(
+                "Evaluation \"{}\" waiting for additional capacity to place remainder",
+                shown(blocked)
+            ));
+        }
+        point_to_explanation(context_, evaluation["JobID"].text());
+    }
+
+    int finish(Doc evaluation, int link) {
+        const std::string id = evaluation["ID"].text();
+        const bool placed = evaluation["FailedTGAllocs"].map().empty();
+        headline(fmt::format(
+            "Evaluation \"{}\" finished with status \"{}\"{}",
+            shown(id),
+            status_,
+            placed ? "" : " but failed to place all allocations:"
+        ));
+        if (!placed) {
+            show_failed_groups(evaluation);
+        } else if (const std::string why = evaluation["StatusDescription"].text();
+                   status_ != "complete" && !why.empty()) {
+            context_.ui().error(fmt::format("    {}: {}", now(), why));
+        }
+        if (const std::string next = evaluation["NextEval"].text();
+            !next.empty() && link < kMaxChain) {
+            if (const Duration wait{evaluation["Wait"].integer()}; wait > Duration{}) {
+                headline(fmt::format(
+                    "Monitoring next evaluation \"{}\" in {}", shown(next), to_string(wait)
+                ));
+                context_.env().sleep(wait);
+            }
+            return EvaluationMonitor(context_, api_).follow(next, link + 1);
+        }
+        if (!deployment_.empty()) {
+            headline(fmt::format("Monitoring deployment \"{}\"", shown(deployment_)));
+            return monitor_deployment(context_, api_, deployment_, "    ");
+        }
+        if (status_ == "failed") {
+            return 1;
+        }
+        return placed ? 0 : kPlacementFailed;
+    }
+
+    Context& context_;
+    Api& api_;
+    bool introduced_{false};
+    std::string status_;
+    std::string deployment_;
+    std::map<std::string, std::string> allocations_;
+};
+
+class DeploymentMonitor {
+public:
+    DeploymentMonitor(Context& context, Api& api, std::string_view prefix, Duration wait)
+        : context_(context),
+          api_(api),
+          prefix_(prefix),
+          redraw_(context.env().out_is_terminal),
+          wait_(redraw_ ? std::min(wait, kRedrawn) : wait) {}
+
+    int follow(const std::string& id) {
+        std::uint64_t index = 0;
+        while (true) {
+            Query query;
+            if (index > 0) {
+                query = {{"index", fmt::format("{}", index)}, {"wait", to_string(wait_)}};
+            }
+            const auto answer = api_.get(api_path({"deployment", id}), query);
+            if (!answer) {
+                return context_.fail(
+                    "{}: Error fetching deployment: {}",
+                    context_.time(context_.env().now()),
+                    answer.error().message
+                );
+            }
+            index = api_.last_index();
+            const Doc deployment(*answer);
+            const std::string status = deployment["Status"].text();
+            const bool ended = status == "successful" || status == "failed" ||
+                               status == "cancelled" || status == "blocked";
+            show(deployment, status, ended);
+            if (ended) {
+                return finish(deployment, status);
+            }
+            tell_first_failure(deployment);
+            context_.env().sleep(kDeploymentPoll);
+        }
+    }
+
+private:
+    std::string body(Doc deployment) const {
+        std::string out = deployment_pairs(context_, deployment);
+        if (!deployment["TaskGroups"].map().empty()) {
+            out += fmt::format(
+                "\n\n{}\n{}",
+                context_.ui().bold("Deployed"),
+                deployment_groups(context_, deployment)
+            );
+        }
+        if (context_.id_length() == IdLength::Full) {
+            const auto allocations =
+                api_.get(api_path({"deployment", "allocations", deployment["ID"].text()}));
+            out += fmt::format(
+                "\n\n{}\n{}",
+                context_.ui().bold("Allocations"),
+                allocations ? allocation_table(context_, Doc(*allocations).list())
+                            : "Error fetching allocations: " + allocations.error().message
+            );
+        }
+        return out;
+    }
+
+    void show(Doc deployment, const std::string& status, bool ended) {
+        const std::string text = body(deployment);
+        const std::string now = context_.time(context_.env().now());
+        if (!redraw_) {
+            if (text != last_) {
+                last_ = text;
+                context_.line("{}\n{}\n{}", prefix_, now, text);
+            }
+            return;
+        }
+        const std::string id = short_id(deployment["ID"].text(), context_.id_length());
+        std::string mark(kSpinner[frame_++ % kSpinner.size()]);
+        if (ended) {
+            mark = status == "successful" ? context_.ui().green("✓") : context_.ui().red("!");
+        }
+        const std::string block = fmt::format(
+            "  {} Deployment \"{}\" {}\n    \n    {}\n{}",
+            mark,
+            id,
+            ended ? status : "in progress...",
+            now,
+            indented(text, "    ")
+        );
+        if (lines_ > 0) {
+            context_.ui().raw(fmt::format("\x1b[{}A\x1b[J", lines_));
+        }
+        context_.ui().line(block);
+        lines_ = static_cast<std::size_t>(std::ranges::count(block, '\n')) + 1;
+    }
+
+    /// Once, as soon as an allocation is unhealthy: the deployment may go on for minutes.
+    void tell_first_failure(Doc deployment) {
+        const bool unhealthy =
+            std::ranges::any_of(deployment["TaskGroups"].map(), [](const auto& group) {
+                return Doc(group.second)["UnhealthyAllocs"].integer() > 0;
+            });
+        if (told_failure_ || (!unhealthy && deployment["Status"].text() == "running")) {
+            return;
+        }
+        const auto allocations =
+            api_.get(api_path({"deployment", "allocations", deployment["ID"].text()}));
+        if (const auto failure =
+                allocations ? first_failure(Doc(*allocations).list()) : std::nullopt) {
+            tell_failure(context_, *failure);
+            told_failure_ = true;
+            // What stands on the terminal above is not drawn over.
+            lines_ = 0;
+        }
+    }
+
+    int finish(Doc deployment, const std::string& status) {
+        if (status == "successful") {
+            return 0;
+        }
+        if (status == "blocked") {
+            // What this region has to do is done.
+            context_.line(
+                "\nDone in this region. How the others are: {} job status {}",
+                context_.program(),
+                deployment["JobID"].text()
+            );
+            return 0;
+        }
+        tell_first_failure(deployment);
+        // A failed deployment may have set a new one in motion: the job's last stable version.
+        const bool reverts =
+            status == "failed" &&
+            std::ranges::any_of(deployment["TaskGroups"].map(), [](const auto& group) {
+                return Doc(group.second)["AutoRevert"].flag();
+            });
+        if (reverts) {
+            if (const std::string next = rollback_of(deployment); !next.empty()) {
+                context_.line("");
+                DeploymentMonitor(context_, api_, prefix_, wait_).follow(next);
+            }
+        }
+        return 1;
+    }
+
+    /// The deployment that goes back to the last stable version; "" if none begins soon.
+    std::string rollback_of(Doc deployment) {
+        for (int poll = 0; poll < kRollbackPolls; ++poll) {
+            const auto latest =
+                api_.get(api_path({"job", deployment["JobID"].text(), "deployment"}));
+            if (latest && Doc(*latest)["ID"].text() != deployment["ID"].text() &&
+                Doc(*latest)["CreateIndex"].integer() > deployment["CreateIndex"].integer()) {
+                return Doc(*latest)["ID"].text();
+            }
+            context_.env().sleep(kDeploymentPoll);
+        }
+        return "";
+    }
+
+    Context& context_;
+    Api& api_;
+    std::string_view prefix_;
+    bool redraw_;
+    Duration wait_;
+    std::string last_;
+    std::size_t frame_{0};
+    std::size_t lines_{0};
+    bool told_failure_{false};
+};
+
+}  // namespace
+
+int monitor_evaluation(Context& context, Api& api, const std::string& evaluation_id) {
+    return EvaluationMonitor(context, api).follow(evaluation_id, 0);
+}
+
+int monitor_deployment(
+    Context& context,
+    Api& api,
+    const std::string& deployment_id,
+    std::string_view prefix,
+    Duration wait
+) {
+    return DeploymentMonitor(context, api, prefix, wait).follow(deployment_id);
+}
+
+void point_to_explanation(const Context& context, std::string_view job) {
+    context.ui().error(fmt::format(
+        "What waits, why, and the smallest change that would help: {} job status -explain {}",
+        context.program(),
+        job
+    ));
+}
+
+}  // namespace nl::cli

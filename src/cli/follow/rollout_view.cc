@@ -1,0 +1,70 @@
+#include "cli/follow/rollout_view.h"
+
+#include "cli/output/tables.h"
+
+#include <map>
+
+namespace nl::cli {
+
+std::string rollout_text(Doc rollout) {
+    const bool took = !rollout["Taken"].is_null();
+    if (took && !rollout["Healthy"].is_null() && !rollout["Healthy"].flag()) {
+        return fmt::format("taken, and unhealthy since: {}", rollout["Why"].text());
+    }
+    if (!rollout["Waiting"].is_null()) {
+        return fmt::format("waiting for its turn: {}", join(texts(rollout["Files"].list()), ", "));
+    }
+    if (took) {
+        return rollout["Healthy"].is_null() ? "taken, not known to be healthy yet"
+                                            : "taken, healthy";
+    }
+    return "";
+}
+
+void show_rollout(Context& context, const Value::List& allocations) {
+    struct Counts {
+        std::int64_t healthy{};
+        std::int64_t tried{};
+        std::int64_t unhealthy{};
+        std::int64_t waiting{};
+    };
+    std::map<std::string, Counts> groups;
+    bool goes_on = false;
+    for (const Value& item : allocations) {
+        const Doc alloc(item);
+        const Doc rollout = alloc["Rollout"];
+        const std::string status = alloc["ClientStatus"].text();
+        if (rollout.is_null() || alloc["DesiredStatus"].text() != "run" || status == "complete" ||
+            status == "failed" || status == "lost") {
+            continue;
+        }
+        Counts& counts = groups[alloc["TaskGroup"].text()];
+        if (!rollout["Waiting"].is_null()) {
+            ++counts.waiting;
+            goes_on = true;
+        } else if (!rollout["Healthy"].is_null() && rollout["Healthy"].flag()) {
+            ++counts.healthy;
+        } else {
+            ++(rollout["Healthy"].is_null() ? counts.tried : counts.unhealthy);
+            // What was placed with the newest files is no rollout.
+            goes_on = goes_on || !rollout["Taken"].is_null();
+        }
+    }
+    if (!goes_on) {
+        return;
+    }
+    std::vector<Row> rows{{"Task Group", "Healthy", "Being Tried", "Unhealthy", "Waiting"}};
+    for (const auto& [name, counts] : groups) {
+        rows.push_back(
+            {name,
+             fmt::format("{}", counts.healthy),
+             fmt::format("{}", counts.tried),
+             fmt::format("{}", counts.unhealthy),
+             fmt::format("{}", counts.waiting)}
+        );
+    }
+    context.ui().section("Rollout of Changed Files");
+    context.ui().line(table(rows));
+}
+
+}  // namespace nl::cli

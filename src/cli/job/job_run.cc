@@ -1,0 +1,176 @@
+#include "cli/acl/policy_override.h"
+#include "cli/context.h"
+#include "cli/follow/monitor.h"
+#include "cli/follow/regions.h"
+#include "cli/job/job_changed.h"
+#include "cli/job/job_source.h"
+#include "cli/output/answer_shape.h"
+#include "cli/output/page_link.h"
+#include "cli/runs/run_view.h"
+
+namespace nl::cli {
+
+namespace {
+
+Value register_request(const Context& context, JobSource source) {
+    Value::Map request{
+        {"Job", std::move(source.job)},
+        {"Submission", std::move(source.submission)},
+        {"PolicyOverride", context.on("policy-override")},
+        {"PreserveCounts", context.on("preserve-counts")},
+        {"PreserveResources", context.on("preserve-resources")},
+        {"EvalPriority", context.flags().integer("eval-priority")},
+    };
+    if (context.on("resume")) {
+        request.insert_or_assign("Resume", true);
+    }
+    if (const std::string index = context.text("check-index"); !index.empty()) {
+        request.insert_or_assign("EnforceIndex", true);
+        request.insert_or_assign("JobModifyIndex", parse_integer(index).value_or(0));
+    }
+    return request;
+}
+
+/// The run that a registration began. One that changed nothing began none.
+int follow_workflow(Context& context, Api& api, const Value& job, Doc reply) {
+    const std::string id = Doc(job)["ID"].text();
+    const auto run = api.get(api_path({"job", id, "run"}));
+    const bool has_ended_badly = run && Doc(*run)["ExitCode"].integer() != 0;
+    if (has_ended_badly && context.on("resume") &&
+        reply["JobModifyIndex"].integer() < reply["EvalCreateIndex"].integer()) {
+        // The same file: what is left to do is what failed.
+        const auto again =
+            api.put(api_path({"job", id, "run", "again"}), {}, Value::Map{{"All", false}});
+        if (!again) {
+            return context.fail("Error running it again: {}", again.error().message);
+        }
+        return follow_run(context, api, id, Doc(*again)["JobVersion"].integer());
+    }
+    if (run && !Doc(*run)["ExitCode"].is_null() &&
+        reply["JobModifyIndex"].integer() < reply["EvalCreateIndex"].integer()) {
+        context.line(
+            "Nothing has changed since version {}, whose run {}.\n`{} job again -all {}` runs "
+            "every "
+            "step again",
+            Doc(*run)["JobVersion"].integer(),
+            Doc(*run)["State"].text(),
+            context.program(),
+            id
+        );
+        return static_cast<int>(Doc(*run)["ExitCode"].integer());
+    }
+    return follow_run(context, api, id, std::nullopt);
+}
+
+int run_job_run(Context& context) {
+    const std::string index = context.text("check-index");
+    if (const auto number = parse_integer(index); !index.empty() && (!number || *number < 0)) {
+        return context.fail(
+            "Error parsing check-index value \"{}\": it is no whole number of 0 or more", index
+        );
+    }
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    auto source = read_job(context, *api, context.argument(0));
+    if (!source) {
+        return 1;
+    }
+    const Doc job(source->job);
+    const Value kept = source->job;
+    const std::string page = job_page(job["ID"].text(), api->settings().namespace_);
+    if (context.on("output")) {
+        const std::string shown = shaped_json(source->job, "Job");
+        context.ui().line(indent_json("{\"Job\":" + shown + "}", 4));
+        return 0;
+    }
+    const auto answer =
+        api->put(api_path({"jobs"}), {}, register_request(context, std::move(*source)));
+    if (!answer) {
+        const std::string& message = answer.error().message;
+        const std::size_t conflict = message.find("Enforcing job modify index");
+        if (conflict == std::string::npos) {
+            return context.fail("Error submitting job: {}", message);
+        }
+        context.ui().error(message.substr(conflict, message.rfind(')') - conflict));
+        return context.fail("Job not updated");
+    }
+    const Doc reply(*answer);
+    if (const std::string warnings = reply["Warnings"].text(); !warnings.empty()) {
+        context.line("{}", context.ui().yellow(fmt::format("Job Warnings:\n{}\n", warnings)));
+    }
+    const std::string evaluation = reply["EvalID"].text();
+    use_region_of_evaluation(*api, kept, evaluation);
+    constexpr std::string_view kPage = "View this job";
+    if (context.on("detach") || evaluation.empty() || launches_others(kept)) {
+        show_job_changed(context, *api, kept, "Job registration successful", evaluation);
+        show_page_link(context, *api, page, kPage);
+        return 0;
+    }
+    show_page_link_above(context, *api, page, kPage);
+    return is_workflow(kept) ? follow_workflow(context, *api, kept, reply)
+                             : monitor_evaluation(context, *api, evaluation);
+}
+
+}  // namespace
+
+Command job_run_command() {
+    return {
+        .path = "job run",
+        .usage = "[options] <path>",
+        .synopsis = "Run a new job or update a running one",
+        .help =
+            "Submits the job in that file and follows it until it is placed and, for a service, "
+            "deployed.\nThe path may be a file, an http:// URL, or - for standard input.\n\n"
+            "The exit code is 0 on success, 1 on an error or a failed deployment, and 2 when some\n"
+            "allocations could not be placed. Of a workflow every step is followed to its end; "
+            "the\n"
+            "exit code is 0 if all went well, 1 if a step failed, and 3 if the run was stopped.\n\n"
+            "Examples:\n\n"
+            "  $ nomad-lite job run web.nomad.hcl\n"
+            "  $ nomad-lite job run -detach -var 'count=3' web.nomad.hcl\n"
+            "  $ nomad-lite job run -check-index 42 web.nomad.hcl",
+        .flags =
+            std::vector<FlagSpec>{
+                {.name = "detach",
+                 .kind = FlagKind::Bool,
+                 .help = "Return at once and print the evaluation's id."},
+                {.name = "resume",
+                 .kind = FlagKind::Bool,
+                 .help = "Of a workflow, keep the results of steps that succeeded and are the "
+                         "same in this file, up to the first that is not."},
+                {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."},
+                {.name = "output",
+                 .kind = FlagKind::Bool,
+                 .help = "Print the job as the API takes it, in JSON, and submit nothing."},
+                {.name = "check-index",
+                 .kind = FlagKind::Text,
+                 .help = "Submit only if the job's modify index is still this one; 0: only if it "
+                         "is new."},
+                {.name = "eval-priority",
+                 .kind = FlagKind::Integer,
+                 .help = "The priority of the evaluation, 1 to 100, instead of the job's."},
+                {.name = "preserve-counts",
+                 .kind = FlagKind::Bool,
+                 .help = "Keep the counts of groups that exist already."},
+                {.name = "preserve-resources",
+                 .kind = FlagKind::Bool,
+                 .help = "Keep the resources of tasks that exist already."},
+                policy_override_flag(),
+                {.name = "consul-namespace",
+                 .kind = FlagKind::Text,
+                 .help = "The job's namespace in Consul, instead of the file's."},
+                {.name = "vault-namespace",
+                 .kind = FlagKind::Text,
+                 .help = "The job's namespace in Vault, instead of the file's."},
+                page_flag(),
+            } +
+            job_source_flags(),
+        .arguments = {.least = 1, .most = 1, .words = "one argument: <path>"},
+        .run = run_job_run,
+        .aliases = {"run"},
+    };
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,168 @@
+#include "cli/job/job_source.h"
+
+#include "cli/text_file.h"
+#include "hcl/user_text.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::cli {
+
+namespace {
+
+std::vector<std::pair<std::string, std::string>> variable_flags(
+    const std::vector<std::string>& flags
+) {
+    std::vector<std::pair<std::string, std::string>> out;
+    for (const std::string& flag : flags) {
+        const auto equals = flag.find('=');
+        out.emplace_back(
+            flag.substr(0, equals), equals == std::string::npos ? "" : flag.substr(equals + 1)
+        );
+    }
+    return out;
+}
+
+Result<std::string> read_source(const Context& context, const std::string& path) {
+    if (!path.starts_with("http://") && !path.starts_with("https://")) {
+        return read_text(context, path);
+    }
+    const auto slash = path.find('/', path.find("//") + 2);
+    HttpOptions options;
+    options.address = path.substr(0, slash);
+    NL_TRY(const auto http, context.env().connect_http(options));
+    NL_TRY(
+        HttpReply reply,
+        http->send(
+            {.method = "GET",
+             .target = slash == std::string::npos ? "/" : path.substr(slash),
+             .headers = {},
+             .body = {}}
+        )
+    );
+    if (reply.status != 200) {
+        return fail(ErrorCode::Unavailable, "{} answered with status {}", path, reply.status);
+    }
+    return hcl::user_text(std::move(reply.body), path);
+}
+
+Result<Value> from_hcl(const Context& context, JobText text) {
+    const std::string name = text.filename;
+    auto parsed = context.env().parse_job(text);
+    if (!parsed) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "Error parsing job file from {}:\n{}",
+            name,
+            parsed.error().message
+        );
+    }
+    for (const std::string& warning : parsed->warnings) {
+        context.ui().warn(warning);
+    }
+    return std::move(parsed->job);
+}
+
+}  // namespace
+
+std::vector<FlagSpec> job_source_flags() {
+    return {
+        {.name = "json",
+         .kind = FlagKind::Bool,
+         .help = "The file holds the job in JSON, as the API takes it or as {\"Job\": {…}}."},
+        {.name = "hcl2-strict",
+         .kind = FlagKind::Bool,
+         .help = "Refuse variables that the job does not declare.",
+         .fallback = "true"},
+        {.name = "var", .kind = FlagKind::List, .help = "A variable of the job: 'name=value'."},
+        {.name = "var-file", .kind = FlagKind::List, .help = "A file of variables in HCL."},
+    };
+}
+
+std::optional<JobSource> read_job(Context& context, Api& api, const std::string& path) {
+    const auto has_flag = [&context](std::string_view name) {
+        return std::ranges::find(context.command().flags, name, &FlagSpec::name) !=
+               context.command().flags.end();
+    };
+    if (context.on("json") &&
+        !(context.flags().list("var").empty() && context.flags().list("var-file").empty())) {
+        context.fail("Invalid job options: cannot use variables with JSON files.");
+        return std::nullopt;
+    }
+    const auto text = read_source(context, path);
+    if (!text) {
+        const bool remote = path.find("://") != std::string::npos;
+        context.fail(
+            "Error getting job struct: {}{}",
+            remote ? fmt::format("Error getting jobfile from \"{}\": ", path) : "",
+            text.error().message
+        );
+        return std::nullopt;
+    }
+    JobText hcl{
+        .source = *text,
+        .filename = path == "-" ? "stdin" : path,
+        .variable_files = {},
+        .variable_flags = variable_flags(context.flags().list("var")),
+        .strict = context.on("hcl2-strict"),
+        .to_show = has_flag("output") && context.on("output")
+    };
+    std::string contents;
+    for (const std::string& file : context.flags().list("var-file")) {
+        auto part = read_text(context, file);
+        if (!part) {
+            context.fail("Error getting job struct: {}", part.error().message);
+            return std::nullopt;
+        }
+        contents += *part + "\n";
+        hcl.variable_files.emplace_back(file, std::move(*part));
+    }
+    Value::Map flags;
+    for (const auto& [name, value] : hcl.variable_flags) {
+        flags.insert_or_assign(name, value);
+    }
+    const bool json = context.on("json");
+    JobSource out;
+    auto job = json ? parse_json_job(*text, path) : from_hcl(context, std::move(hcl));
+    if (!job) {
+        context.fail("Error getting job struct: {}", job.error().message);
+        return std::nullopt;
+    }
+    if (json) {
+        for (const std::string& key : unknown_keys(*job)) {
+            context.ui().warn(
+                fmt::format("Warning: no job has the key {}, so it changes nothing", key)
+            );
+        }
+    }
+    out.job = std::move(*job);
+    out.submission = Value::Map{
+        {"Source", *text},
+        {"Format", json ? "json" : "hcl2"},
+        {"VariableFlags", flags.empty() ? Value() : Value(std::move(flags))},
+        {"Variables", std::move(contents)},
+    };
+    if (Value::Map* map = out.job.as_map()) {
+        const std::string own = Doc(out.job)["Namespace"].text();
+        if (own.empty() && !api.settings().namespace_.empty()) {
+            map->insert_or_assign("Namespace", api.settings().namespace_);
+        } else if (!own.empty()) {
+            api.use_namespace(own);
+        }
+        for (const auto& [flag, field] :
+             {std::pair("consul-namespace", "ConsulNamespace"),
+              std::pair("vault-namespace", "VaultNamespace")}) {
+            if (has_flag(flag) && context.flags().given(flag)) {
+                map->insert_or_assign(field, context.text(flag));
+            }
+        }
+        if (const std::string region = Doc(out.job)["Region"].text(); !region.empty()) {
+            api.use_region(region);
+        } else if (!api.settings().region.empty()) {
+            map->insert_or_assign("Region", api.settings().region);
+        }
+    }
+    return out;
+}
+
+}  // namespace nl::cli

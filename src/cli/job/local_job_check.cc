@@ -1,0 +1,63 @@
+// The checks of a job that need no servers, for machines from which none is reached: where job
+// files are written, and in continuous integration.
+
+#include "cli/job/job_source.h"
+#include "io/time_zones.h"
+#include "jobspec/canonicalize.h"
+#include "jobspec/driver_options.h"
+#include "jobspec/step_graph.h"
+#include "jobspec/validate/ignored.h"
+#include "jobspec/validate/validate.h"
+#include "wire/json.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace nl::cli {
+
+namespace {
+
+/// With what servers fill in unless they are configured otherwise.
+Result<model::JobSpec> read_spec(const Value& job) {
+    constexpr std::int64_t kUsualPriority = 50;
+    NL_TRY(model::JobSpec spec, wire::from_value<model::JobSpec>(job));
+    if (spec.region.value_or("").empty()) {
+        spec.region = "global";
+    }
+    if (spec.namespace_.value_or("").empty()) {
+        spec.namespace_ = "default";
+    }
+    if (spec.priority.value_or(0) == 0) {
+        spec.priority = kUsualPriority;
+    }
+    return spec;
+}
+
+}  // namespace
+
+Result<std::string> graph_here(const Value& job, bool dot) {
+    NL_TRY(const model::JobSpec spec, read_spec(job));
+    const model::Job whole = jobspec::to_job(spec);
+    return dot ? jobspec::graph_dot(whole) : jobspec::graph_text(whole);
+}
+
+Result<Value> check_job_here(const Value& job) {
+    NL_TRY(const model::JobSpec spec, read_spec(job));
+    const auto zones = io::system_time_zones();
+    // Whether there is a Vault, and what the scheduler allows, only the servers know: no complaint.
+    jobspec::Findings found = jobspec::validate(
+        jobspec::to_job(spec),
+        {.memory_oversubscription = true,
+         .vault = true,
+         .drivers = &jobspec::driver_options(),
+         .thorough = true,
+         .zones = zones.get()}
+    );
+    std::ranges::move(jobspec::ignored_settings(spec), std::back_inserter(found.warnings));
+    return Value(Value::Map{
+        {"Error", jobspec::errors_text(found.errors)},
+        {"Warnings", jobspec::warnings_text(found.warnings)}
+    });
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,345 @@
+// node eligibility and node drain, with the drain's monitor.
+
+#include "cli/context.h"
+#include "cli/requests/lookup.h"
+
+#include <map>
+#include <utility>
+
+namespace nl::cli {
+
+namespace {
+
+constexpr Duration kDefaultDeadline = hours(1);
+constexpr Duration kDrainPoll = milliseconds(200);
+
+std::optional<Value> chosen_node(Context& context, Api& api, std::string_view trouble) {
+    std::string typed = context.argument(0);
+    if (context.on("self")) {
+        const auto own = own_node_id(context, api);
+        if (!own) {
+            return std::nullopt;
+        }
+        typed = *own;
+    }
+    return find_node(context, api, typed, trouble);
+}
+
+bool wrong_target(const Context& context) {
+    const std::size_t count = context.arguments().size();
+    return context.on("self") ? count != 0 : count != 1;
+}
+
+int run_eligibility(Context& context) {
+    if (context.on("enable") == context.on("disable")) {
+        return context.usage_error("Either the '-enable' or '-disable' flag must be set");
+    }
+    if (wrong_target(context)) {
+        return context.usage_error("Node ID must be specified if -self isn't being used");
+    }
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    const auto node = chosen_node(context, *api, "Error updating scheduling eligibility of");
+    if (!node) {
+        return 1;
+    }
+    const std::string id = Doc(*node)["ID"].text();
+    const char* word = context.on("enable") ? "eligible" : "ineligible";
+    const auto answer = api->put(
+        api_path({"node", id, "eligibility"}), {}, Value::Map{{"NodeID", id}, {"Eligibility", word}}
+    );
+    if (!answer) {
+        return context.fail("Error updating scheduling eligibility: {}", answer.error().message);
+    }
+    context.line("Node \"{}\" scheduling eligibility set: {} for scheduling", id, word);
+    return 0;
+}
+
+class DrainMonitor {
+public:
+    DrainMonitor(Context& context, Api& api, std::string node)
+        : context_(context), api_(api), node_(std::move(node)) {}
+
+    int follow() {
+        while (true) {
+            const auto node = api_.get(api_path({"node", node_}));
+            if (!node) {
+                return context_.fail("Error monitoring node: {}", node.error().message);
+            }
+            Query changed;
+            if (seen_ > 0) {
+                // Answered as soon as one changes, so that no step is missed.
+                changed = {{"index", fmt::format("{}", seen_)}, {"wait", to_string(kDrainPoll)}};
+            }
+            const auto allocations = api_.get(api_path({"node", node_, "allocations"}), changed);
+            if (!allocations) {
+                return context_.fail(
+                    "Error monitoring allocations: {}", allocations.error().message
+                );
+            }
+            seen_ = api_.last_index();
+            const bool running = show(Doc(*allocations).list());
+            const bool draining = !Doc(*node)["DrainStrategy"].is_null();
+            if (!draining && !told_) {
+                told_ = true;
+                const std::string status = Doc(*node)["LastDrain"]["Status"].text();
+                say(status == "canceled" ? fmt::format("Drain canceled for node {}", node_)
+                                         : fmt::format("Drain complete for node {}", node_));
+                if (status == "canceled") {
+                    return 0;
+                }
+            }
+            if (!draining && !running) {
+                say(fmt::format("All allocations on node \"{}\" have stopped", node_));
+                return 0;
+            }
+            if (seen_ == 0) {
+                context_.env().sleep(kDrainPoll);
+            }
+        }
+    }
+
+private:
+    void say(const std::string& text) const {
+        context_.line("{}: {}", context_.time(context_.env().now()), text);
+    }
+
+    // True while one that the drain stops still runs.
+    bool show(const Value::List& allocations) {
+        bool running = false;
+        for (const Value& item : allocations) {
+            const Doc alloc(item);
+            const std::string id = alloc["ID"].text();
+            const std::string status = alloc["ClientStatus"].text();
+            const bool ended = status == "complete" || status == "failed" || status == "lost";
+            const bool system = alloc["Job"]["Type"].text() == "system" ||
+                                alloc["Job"]["Type"].text() == "sysbatch";
+            running = running || (!ended && !(system && context_.on("ignore-system")));
+            const Seen now{
+                .client = status,
+                .migrates = alloc["DesiredTransition"]["Migrate"].flag(),
+                .stops = alloc["DesiredStatus"].text() == "stop"
+            };
+            const auto [known, is_new] = allocations_.emplace(id, now);
+            if (is_new) {
+                continue;
+            }
+            const Seen before = std::exchange(known->second, now);
+            if (before.client != now.client) {
+                say(fmt::format("Alloc \"{}\" status {} -> {}", id, before.client, now.client));
+            } else if (now.migrates && !before.migrates) {
+                say(fmt::format("Alloc \"{}\" marked for migration", id));
+            } else if (now.migrates && now.stops && !before.stops) {
+                say(fmt::format("Alloc \"{}\" draining", id));
+            }
+        }
+        return running;
+    }
+
+    Context& context_;
+    Api& api_;
+    std::string node_;
+    bool told_{false};
+    struct Seen {
+        std::string client;
+        bool migrates{false};
+        bool stops{false};
+    };
+    std::map<std::string, Seen> allocations_;
+    /// The index of the last look at them; 0 before the first.
+    std::uint64_t seen_{0};
+};
+
+std::string drain_mistake(const Context& context) {
+    const int kinds = (context.on("enable") ? 1 : 0) + (context.on("disable") ? 1 : 0);
+    if (kinds > 0 && context.on("monitor")) {
+        return "The -monitor flag cannot be used with the '-enable' or '-disable' flags";
+    }
+    if (kinds > 1 || (kinds == 0 && !context.on("monitor"))) {
+        return "Either the '-enable' or '-disable' flag must be set, unless using '-monitor'";
+    }
+    const int deadlines = (context.on("force") ? 1 : 0) + (context.on("no-deadline") ? 1 : 0) +
+                          (context.flags().given("deadline") ? 1 : 0);
+    if (context.on("force") && context.on("no-deadline")) {
+        return "-force and -no-deadline are mutually exclusive";
+    }
+    if (deadlines > 1) {
+        return "-deadline can't be combined with -force or -no-deadline";
+    }
+    if (context.on("disable") && deadlines > 0) {
+        return "-disable can't be combined with flags configuring drain strategy";
+    }
+    if (wrong_target(context)) {
+        return "Node ID must be specified if -self isn't being used";
+    }
+    return "";
+}
+
+/// -m and -meta; the end of a drain keeps what its beginning said.
+Value::Map drain_meta(const Context& context, Doc node) {
+    const bool enable = context.on("enable");
+    Value::Map meta = enable ? Value::Map{} : node["LastDrain"]["Meta"].map();
+    if (const std::string why = context.text("m"); !why.empty()) {
+        meta.insert_or_assign(enable ? "message" : "cancel_message", why);
+    }
+    for (const std::string& pair : context.flags().list("meta")) {
+        const auto equals = pair.find('=');
+        meta.insert_or_assign(
+            pair.substr(0, equals), equals == std::string::npos ? "" : pair.substr(equals + 1)
+        );
+    }
+    return meta;
+}
+
+int run_node_change_drain(Context& context) {
+    if (const std::string mistake = drain_mistake(context); !mistake.empty()) {
+        return context.usage_error(mistake);
+    }
+    Duration deadline = kDefaultDeadline;
+    if (context.flags().given("deadline")) {
+        const auto parsed = parse_duration(context.text("deadline"));
+        if (!parsed || parsed->ns <= 0) {
+            return context.usage_error(fmt::format(
+                "A positive drain duration must be given, such as 30m, not \"{}\"",
+                context.text("deadline")
+            ));
+        }
+        deadline = *parsed;
+    } else if (context.on("force")) {
+        deadline = seconds(-1);
+    } else if (context.on("no-deadline")) {
+        deadline = Duration{};
+    }
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    const auto node = chosen_node(context, *api, "Error toggling drain mode of");
+    if (!node) {
+        return 1;
+    }
+    const std::string id = Doc(*node)["ID"].text();
+    const auto now = [&] { return context.time(context.env().now()); };
+    if (context.on("monitor")) {
+        if (Doc(*node)["DrainStrategy"].is_null()) {
+            context.ui().warn("No drain strategy set");
+            return 0;
+        }
+        context.line("{}: Monitoring node \"{}\": Ctrl-C to detach monitoring", now(), id);
+        return DrainMonitor(context, *api, id).follow();
+    }
+    const bool enable = context.on("enable");
+    if (!context.on("self") && context.argument(0) != id && !context.on("yes")) {
+        const auto code = context.declined(
+            fmt::format(
+                "Are you sure you want to {} drain mode for node \"{}\"?",
+                enable ? "enable" : "disable",
+                id
+            ),
+            "Canceling drain toggle"
+        );
+        if (code) {
+            return *code;
+        }
+    }
+    Value::Map meta = drain_meta(context, *node);
+    const auto answer = api->put(
+        api_path({"node", id, "drain"}),
+        {},
+        Value::Map{
+            {"NodeID", id},
+            {"DrainSpec",
+             enable
+                 ? Value(Value::Map{
+                       {"Deadline", deadline.ns}, {"IgnoreSystemJobs", context.on("ignore-system")}
+                   })
+                 : Value()},
+            {"MarkEligible", !enable && !context.on("keep-ineligible")},
+            {"Meta", meta.empty() ? Value() : Value(std::move(meta))},
+        }
+    );
+    if (!answer) {
+        return context.fail("Error updating drain specification: {}", answer.error().message);
+    }
+    if (!enable || context.on("detach")) {
+        context.line("Node \"{}\" drain strategy {}", id, enable ? "set" : "unset");
+        return 0;
+    }
+    context.line("{}: Ctrl-C to stop monitoring: will not cancel the node drain", now());
+    context.line("{}: Node \"{}\" drain strategy set", now(), id);
+    return DrainMonitor(context, *api, id).follow();
+}
+
+}  // namespace
+
+Command node_eligibility_command() {
+    return {
+        .path = "node eligibility",
+        .usage = "[options] <node>",
+        .synopsis = "Say whether a node may get new allocations",
+        .help =
+            "Says whether a node may get work. An ineligible one keeps what it runs and gets "
+            "nothing new.\n\n"
+            "Examples:\n\n"
+            "  $ nomad-lite node eligibility -disable 46f1\n"
+            "  $ nomad-lite node eligibility -enable -self",
+        .flags =
+            {
+                {.name = "enable", .kind = FlagKind::Bool, .help = "Make it eligible."},
+                {.name = "disable", .kind = FlagKind::Bool, .help = "Make it ineligible."},
+                {.name = "self",
+                 .kind = FlagKind::Bool,
+                 .help = "The node of the agent that is asked."},
+            },
+        .arguments = {.least = 0, .most = 1, .words = "one argument: <node>"},
+        .run = run_eligibility,
+    };
+}
+
+Command node_drain_command() {
+    return {
+        .path = "node drain",
+        .usage = "[options] <node>",
+        .synopsis = "Move a node's allocations elsewhere",
+        .help =
+            "Starts or ends a drain: the node's allocations are moved, the node is ineligible "
+            "meanwhile.\n"
+            "What still runs at the deadline is stopped.\n\n"
+            "Examples:\n\n"
+            "  $ nomad-lite node drain -enable -deadline 30m -m 'new disk' 46f1\n"
+            "  $ nomad-lite node drain -disable 46f1",
+        .flags =
+            {
+                {.name = "enable", .kind = FlagKind::Bool, .help = "Start a drain."},
+                {.name = "disable", .kind = FlagKind::Bool, .help = "End it."},
+                {.name = "monitor", .kind = FlagKind::Bool, .help = "Follow a drain that goes on."},
+                {.name = "deadline",
+                 .kind = FlagKind::Text,
+                 .help = "How long it may take; 1h unless given."},
+                {.name = "force", .kind = FlagKind::Bool, .help = "Stop everything at once."},
+                {.name = "no-deadline",
+                 .kind = FlagKind::Bool,
+                 .help = "Let it take as long as it takes."},
+                {.name = "ignore-system",
+                 .kind = FlagKind::Bool,
+                 .help = "Leave system jobs running."},
+                {.name = "keep-ineligible",
+                 .kind = FlagKind::Bool,
+                 .help = "With -disable: the node stays ineligible."},
+                {.name = "m", .kind = FlagKind::Text, .help = "Why; kept with the drain."},
+                {.name = "meta", .kind = FlagKind::List, .help = "Further notes: key=value."},
+                {.name = "self",
+                 .kind = FlagKind::Bool,
+                 .help = "The node of the agent that is asked."},
+                {.name = "detach", .kind = FlagKind::Bool, .help = "Return at once."},
+                {.name = "yes", .kind = FlagKind::Bool, .help = "Answer yes to every question."},
+            },
+        .arguments = {.least = 0, .most = 1, .words = "one argument: <node>"},
+        .run = run_node_change_drain,
+        .aliases = {"node-drain"},
+    };
+}
+
+}  // namespace nl::cli

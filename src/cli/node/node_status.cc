@@ -1,0 +1,529 @@
+#include "cli/context.h"
+#include "cli/output/page_link.h"
+#include "cli/output/tables.h"
+#include "cli/requests/lookup.h"
+
+#include <algorithm>
+#include <cmath>
+
+namespace nl::cli {
+
+namespace {
+
+constexpr std::uint64_t kMiB = 1024 * 1024;
+
+std::string mib(std::int64_t count) {
+    return binary_size(static_cast<std::uint64_t>(std::max<std::int64_t>(count, 0)) * kMiB);
+}
+
+std::string bytes_text(double bytes) {
+    return binary_size(bytes < 0 ? 0 : static_cast<std::uint64_t>(bytes));
+}
+
+std::string keys(const Value::Map& map) {
+    std::vector<std::string> names;
+    for (const auto& [name, value] : map) {
+        names.push_back(name);
+    }
+    return join(names, ",");
+}
+
+std::string healthy_drivers(Doc node) {
+    std::vector<std::string> names;
+    for (const auto& [name, info] : node["Drivers"].map()) {
+        if (Doc(info)["Detected"].flag()) {
+            names.push_back(Doc(info)["Healthy"].flag() ? name : name + " (unhealthy)");
+        }
+    }
+    return join(names, ",");
+}
+
+/// Drivers that run here, as their attributes say.
+std::string usable_drivers(Doc node) {
+    std::vector<std::string> names;
+    for (const auto& [key, value] : node["Attributes"].map()) {
+        constexpr std::string_view kPrefix = "driver.";
+        if (key.starts_with(kPrefix) && key.find('.', kPrefix.size()) == std::string::npos &&
+            Doc(value).text() == "1") {
+            names.push_back(key.substr(kPrefix.size()));
+        }
+    }
+    return join(names, ",");
+}
+
+std::string drain_words(const Context& context, Doc node) {
+    const Doc strategy = node["DrainStrategy"];
+    if (strategy.is_null()) {
+        return node["Drain"].flag() ? "true" : "false";
+    }
+    const WallTime forced = read_time(strategy["ForceDeadline"]);
+    std::string out = "true; ";
+    if (strategy["Deadline"].integer() < 0) {
+        out += "force drain";
+    } else {
+        out += forced.unix_ns <= 0 ? "no deadline" : context.time(forced) + " deadline";
+    }
+    return out + (strategy["IgnoreSystemJobs"].flag() ? "; ignoring system jobs" : "");
+}
+
+/// The names of the CSI volumes that groups of these allocations ask for.
+std::string csi_volumes(const Value::List& running) {
+    std::vector<std::string> names;
+    for (const Value& item : running) {
+        const Doc group = job_group(Doc(item)["Job"], Doc(item)["TaskGroup"].text());
+        for (const auto& [name, volume] : group["Volumes"].map()) {
+            if (Doc(volume)["Type"].text() == "csi") {
+                names.push_back(Doc(volume)["Name"].text());
+            }
+        }
+    }
+    std::ranges::sort(names);
+    return join(names, ",");
+}
+
+class NodeStatus {
+public:
+    NodeStatus(Context& context, Api& api, Doc node)
+        : context_(context), api_(api), node_(node), verbose_(context.on("verbose")) {}
+
+    int show() {
+        const std::string id = node_["ID"].text();
+        const auto allocations = api_.get(api_path({"node", id, "allocations"}));
+        if (!allocations) {
+            return context_.fail(
+                "Error querying node allocations: {}", allocations.error().message
+            );
+        }
+        for (const Value& alloc : Doc(*allocations).list()) {
+            if (Doc(alloc)["ClientStatus"].text() == "running") {
+                running_.push_back(alloc);
+            }
+        }
+        if (context_.on("short")) {
+            Pairs short_pairs = pairs();
+            add_volumes(short_pairs);
+            short_pairs.emplace_back("Drivers", usable_drivers(node_));
+            context_.ui().line(key_values(short_pairs));
+        } else {
+            show_details(id);
+        }
+        context_.ui().section("Allocations");
+        context_.ui().line(allocation_table(
+            context_, Doc(*allocations).list(), {}, VerboseColumns::WithoutNodeName
+        ));
+        if (verbose_) {
+            show_map("Attributes", node_["Attributes"]);
+            show_map("Meta", node_["Meta"]);
+        }
+        show_page_link(context_, api_, "/clients/" + id, "View client details and metrics");
+        return 0;
+    }
+
+private:
+    void show_details(const std::string& id) {
+        Value stats;
+        if (auto answer = api_.get(api_path({"client", "stats"}), {{"node_id", id}})) {
+            stats = std::move(*answer);
+        } else {
+            context_.line("");
+            context_.ui().error(fmt::format("error fetching node stats: {}", answer.error().message)
+            );
+        }
+        Pairs basic = pairs();
+        if (!stats.is_null()) {
+            basic.emplace_back("Uptime", to_string(seconds(Doc(stats)["Uptime"].integer())));
+        }
+        if (!verbose_) {
+            add_volumes(basic);
+            basic.emplace_back("Driver Status", healthy_drivers(node_));
+        }
+        context_.ui().line(key_values(basic));
+        if (verbose_) {
+            show_volumes();
+            show_drivers();
+        }
+        show_events();
+        show_allocated();
+        show_use(stats);
+        if (context_.on("stats") && !stats.is_null()) {
+            show_stats(stats);
+        }
+    }
+
+    Pairs pairs() const {
+        return {
+            {"ID", node_["ID"].text()},
+            {"Name", node_["Name"].text()},
+            {"Node Pool", node_["NodePool"].text()},
+            {"Class", node_["NodeClass"].text()},
+            {"DC", node_["Datacenter"].text()},
+            {"Drain", drain_words(context_, node_)},
+            {"Eligibility", node_["SchedulingEligibility"].text()},
+            {"Status", node_["Status"].text()},
+            {"CSI Controllers", keys(node_["CSIControllerPlugins"].map())},
+            {"CSI Drivers", keys(node_["CSINodePlugins"].map())},
+        };
+    }
+
+    void add_volumes(Pairs& out) const {
+        out.emplace_back("Host Volumes", keys(node_["HostVolumes"].map()));
+        out.emplace_back("Host Networks", keys(node_["HostNetworks"].map()));
+        out.emplace_back("CSI Volumes", csi_volumes(running_));
+    }
+
+    /// Volumes and networks of the host with what is behind their names.
+    void show_volumes() const {
+        std::vector<Row> volumes{{"Name", "ReadOnly", "Source"}};
+        for (const auto& [name, value] : node_["HostVolumes"].map()) {
+            volumes.push_back(
+                {name, Doc(value)["ReadOnly"].flag() ? "true" : "false", Doc(value)["Path"].text()}
+            );
+        }
+        std::vector<Row> networks{{"Name", "CIDR", "Interface", "ReservedPorts"}};
+        for (const auto& [name, value] : node_["HostNetworks"].map()) {
+            const Doc one(value);
+            networks.push_back(
+                {name, one["CIDR"].text(), one["Interface"].text(), one["ReservedPorts"].text()}
+            );
+        }
+        for (const auto& [title, rows] :
+             {std::pair("Host Volumes", &volumes), std::pair("Host Networks", &networks)}) {
+            if (rows->size() > 1) {
+                context_.ui().section(title);
+                context_.ui().line(table(*rows));
+            }
+        }
+    }
+
+    void show_drivers() const {
+        std::vector<Row> rows{{"Driver", "Detected", "Healthy", "Message", "Time"}};
+        for (const auto& [name, value] : node_["Drivers"].map()) {
+            const Doc info(value);
+            rows.push_back(
+                {name,
+                 info["Detected"].flag() ? "true" : "false",
+                 info["Healthy"].flag() ? "true" : "false",
+                 info["HealthDescription"].text(),
+                 context_.time(info["UpdateTime"])}
+            );
+        }
+        context_.ui().section("Drivers");
+        context_.ui().line(table(rows));
+    }
+
+    void show_events() const {
+        Row title{"Time", "Subsystem", "Message"};
+        if (verbose_) {
+            title.emplace_back("Details");
+        }
+        std::vector<Row> rows{std::move(title)};
+        const Value::List& events = node_["Events"].list();
+        for (auto item = events.rbegin(); item != events.rend(); ++item) {
+            const Doc event(*item);
+            const std::string driver = event["Details"]["driver"].text();
+            Row row{
+                context_.time(event["Timestamp"]),
+                driver.empty() ? event["Subsystem"].text() : "Driver: " + driver,
+                event["Message"].text()
+            };
+            if (verbose_) {
+                std::vector<std::string> details;
+                for (const auto& [key, value] : event["Details"].map()) {
+                    details.push_back(fmt::format("{}: {}", key, Doc(value).text()));
+                }
+                row.push_back(join(details, ", "));
+            }
+            rows.push_back(std::move(row));
+        }
+        context_.ui().section("Node Events");
+        context_.ui().line(table(rows));
+    }
+
+    struct Totals {
+        std::int64_t cpu{0};
+        std::int64_t memory{0};
+        std::int64_t disk{0};
+    };
+
+    /// What can be given out: all there is without what the node keeps for itself.
+    Totals totals() const {
+        const Doc all = node_["NodeResources"];
+        const Doc kept = node_["ReservedResources"];
+        return {
+            .cpu = all["Cpu"]["CpuShares"].integer() - kept["Cpu"]["CpuShares"].integer(),
+            .memory = all["Memory"]["MemoryMB"].integer() - kept["Memory"]["MemoryMB"].integer(),
+            .disk = all["Disk"]["DiskMB"].integer() - kept["Disk"]["DiskMB"].integer()
+        };
+    }
+
+    void show_allocated() const {
+        Totals used;
+        for (const Value& item : running_) {
+            const Doc resources = Doc(item)["AllocatedResources"];
+            used.disk += resources["Shared"]["DiskMB"].integer();
+            for (const auto& [task, one] : resources["Tasks"].map()) {
+                used.cpu += Doc(one)["Cpu"]["CpuShares"].integer();
+                used.memory += Doc(one)["Memory"]["MemoryMB"].integer();
+            }
+        }
+        const Totals all = totals();
+        const std::int64_t most = node_["NodeMaxAllocs"].integer();
+        context_.ui().section("Allocated Resources");
+        context_.ui().line(table(
+            {{"CPU", "Memory", "Disk", "Alloc Count"},
+             {fmt::format("{}/{} MHz", used.cpu, all.cpu),
+              fmt::format("{}/{}", mib(used.memory), mib(all.memory)),
+              fmt::format("{}/{}", mib(used.disk), mib(all.disk)),
+              fmt::format("{}{}", running_.size(), most == 0 ? "" : fmt::format("/{}", most))}}
+        ));
+    }
+
+    void show_use(Doc stats) const {
+        show_use_of_allocations();
+        if (stats.is_null()) {
+            context_.line("");
+            context_.ui().error("error fetching node stats: actual resource usage not present");
+            return;
+        }
+        const std::string device = node_["Attributes"]["unique.storage.volume"].text();
+        std::string disk = fmt::format("({})", device);
+        for (const Value& item : stats["DiskStats"].list()) {
+            if (Doc(item)["Device"].text() == device) {
+                disk = fmt::format(
+                    "{}/{}",
+                    bytes_text(Doc(item)["Used"].number()),
+                    bytes_text(Doc(item)["Size"].number())
+                );
+            }
+        }
+        context_.ui().section("Host Resource Utilization");
+        context_.ui().line(table(
+            {{"CPU", "Memory", "Disk"},
+             {fmt::format(
+                  "{:.0f}/{} MHz",
+                  std::floor(stats["CPUTicksConsumed"].number()),
+                  node_["NodeResources"]["Cpu"]["CpuShares"].integer()
+              ),
+              fmt::format(
+                  "{}/{}",
+                  bytes_text(stats["Memory"]["Used"].number()),
+                  bytes_text(stats["Memory"]["Total"].number())
+              ),
+              disk}}
+        ));
+    }
+
+    void show_use_of_allocations() const {
+        double cpu = 0;
+        double memory = 0;
+        for (const Value& item : running_) {
+            const auto use =
+                api_.get(api_path({"client", "allocation", Doc(item)["ID"].text(), "stats"}));
+            if (!use) {
+                return;
+            }
+            const Doc resources = Doc(*use)["ResourceUsage"];
+            const double usage = resources["MemoryStats"]["Usage"].number();
+            cpu += resources["CpuStats"]["TotalTicks"].number();
+            memory += usage > 0 ? usage : resources["MemoryStats"]["RSS"].number();
+        }
+        const Totals all = totals();
+        context_.ui().section("Allocation Resource Utilization");
+        context_.ui().line(table(
+            {{"CPU", "Memory"},
+             {fmt::format("{:.0f}/{} MHz", std::floor(cpu), all.cpu),
+              fmt::format("{}/{}", bytes_text(memory), mib(all.memory))}}
+        ));
+    }
+
+    /// Each CPU, the memory and each disk by itself.
+    void show_stats(Doc stats) const {
+        const auto percent = [](Doc value) { return fmt::format("{:.2f}%", value.number()); };
+        context_.ui().section("CPU Stats");
+        bool first = true;
+        for (const Value& item : stats["CPU"].list()) {
+            const Doc cpu(item);
+            context_.ui().line(
+                (first ? "" : "\n") + key_values({
+                                          {"CPU", cpu["CPU"].text()},
+                                          {"User", percent(cpu["User"])},
+                                          {"System", percent(cpu["System"])},
+                                          {"Idle", percent(cpu["Idle"])},
+                                      })
+            );
+            first = false;
+        }
+        const Doc memory = stats["Memory"];
+        context_.ui().section("Memory Stats");
+        context_.ui().line(key_values({
+            {"Total", bytes_text(memory["Total"].number())},
+            {"Available", bytes_text(memory["Available"].number())},
+            {"Used", bytes_text(memory["Used"].number())},
+            {"Free", bytes_text(memory["Free"].number())},
+        }));
+        context_.ui().section("Disk Stats");
+        first = true;
+        for (const Value& item : stats["DiskStats"].list()) {
+            const Doc disk(item);
+            context_.ui().line(
+                (first ? "" : "\n") + key_values({
+                                          {"Device", disk["Device"].text()},
+                                          {"MountPoint", disk["Mountpoint"].text()},
+                                          {"Size", bytes_text(disk["Size"].number())},
+                                          {"Used", bytes_text(disk["Used"].number())},
+                                          {"Available", bytes_text(disk["Available"].number())},
+                                          {"Used Percent", percent(disk["UsedPercent"])},
+                                          {"Inodes Percent", percent(disk["InodesUsedPercent"])},
+                                      })
+            );
+            first = false;
+        }
+    }
+
+    void show_map(const char* title, Doc map) const {
+        Pairs pairs;
+        for (const auto& [key, value] : map.map()) {
+            pairs.emplace_back(key, Doc(value).text());
+        }
+        context_.ui().section(title);
+        context_.ui().line(key_values(pairs));
+    }
+
+    Context& context_;
+    Api& api_;
+    Doc node_;
+    bool verbose_;
+    Value::List running_;
+};
+
+int list_nodes(Context& context, Api& api) {
+    Query query;
+    if (context.on("os")) {
+        query.emplace_back("os", "true");
+    }
+    for (const auto& [flag, name] :
+         {std::pair("filter", "filter"), std::pair("page-token", "next_token")}) {
+        if (!context.text(flag).empty()) {
+            query.emplace_back(name, context.text(flag));
+        }
+    }
+    if (context.flags().given("per-page")) {
+        query.emplace_back("per_page", fmt::format("{}", context.flags().integer("per-page")));
+    }
+    const auto answer = api.get_newest_first(api_path({"nodes"}), query);
+    if (!answer) {
+        return context.fail("Error querying node status: {}", answer.error().message);
+    }
+    const std::string next = api.next_token();
+    if (context.wants_object()) {
+        return context.print_object(*answer, "[]NodeListStub");
+    }
+    const Value::List& nodes = Doc(*answer).list();
+    if (nodes.empty()) {
+        context.line("No nodes registered");
+        return 0;
+    }
+    if (context.on("quiet")) {
+        for (const Value& node : nodes) {
+            context.ui().line(Doc(node)["ID"].text());
+        }
+        return 0;
+    }
+    NodeColumns columns;
+    columns.os = context.on("os");
+    if (context.on("allocs")) {
+        for (const Value& item : nodes) {
+            const std::string id = Doc(item)["ID"].text();
+            const auto allocations = api.get(api_path({"node", id, "allocations"}));
+            std::int64_t running = 0;
+            if (allocations) {
+                for (const Value& alloc : Doc(*allocations).list()) {
+                    running += Doc(alloc)["ClientStatus"].text() == "running" ? 1 : 0;
+                }
+            }
+            columns.running.emplace(id, fmt::format("{}", running));
+        }
+    }
+    context.ui().line(node_table(context, nodes, columns));
+    context.tell_next_page(next);
+    show_page_link(context, api, "/clients", "View and manage Nomad clients");
+    return 0;
+}
+
+}  // namespace
+
+int show_node_status(Context& context) {
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    std::string typed = context.argument(0);
+    if (context.on("self")) {
+        const auto own = own_node_id(context, *api);
+        if (!own) {
+            return 1;
+        }
+        typed = *own;
+    }
+    if (typed.empty() && context.on("quiet") && (context.on("verbose") || context.on("json"))) {
+        return context.fail("-quiet cannot be used with -verbose or -json");
+    }
+    if (typed.empty()) {
+        return list_nodes(context, *api);
+    }
+    const auto node = find_node(context, *api, typed);
+    if (!node) {
+        return 1;
+    }
+    if (context.wants_object()) {
+        return context.print_object(*node, "Node");
+    }
+    return NodeStatus(context, *api, *node).show();
+}
+
+Command node_status_command() {
+    return {
+        .path = "node status",
+        .usage = "[options] [<node>]",
+        .synopsis = "Show nodes, or one node in detail",
+        .help =
+            "Lists the nodes if there is no argument. With a node's id, or the beginning of one, "
+            "shows its\n"
+            "state, what is given out of its resources and used, and its allocations.\n\n"
+            "Examples:\n\n"
+            "  $ nomad-lite node status\n"
+            "  $ nomad-lite node status -self -verbose",
+        .flags =
+            std::vector<FlagSpec>{
+                {.name = "self",
+                 .kind = FlagKind::Bool,
+                 .help = "The node of the agent that is asked."},
+                {.name = "short",
+                 .kind = FlagKind::Bool,
+                 .help = "Only the node and its allocations."},
+                {.name = "verbose",
+                 .kind = FlagKind::Bool,
+                 .help = "Show whole ids, drivers, attributes."},
+                {.name = "stats",
+                 .kind = FlagKind::Bool,
+                 .help = "Show each CPU and each disk by itself."},
+                {.name = "os", .kind = FlagKind::Bool, .help = "Show the operating systems."},
+                {.name = "quiet", .kind = FlagKind::Bool, .help = "Only the whole ids."},
+                {.name = "allocs",
+                 .kind = FlagKind::Bool,
+                 .help = "Count each node's running allocations."},
+                {.name = "filter",
+                 .kind = FlagKind::Text,
+                 .help = "Only nodes for which this expression holds."},
+                {.name = "per-page", .kind = FlagKind::Integer, .help = "How many nodes at once."},
+                {.name = "page-token", .kind = FlagKind::Text, .help = "Where the page begins."},
+                page_flag(),
+            } +
+            object_flags(),
+        .arguments = {.least = 0, .most = 1, .words = "either no arguments or one: <node>"},
+        .run = show_node_status,
+        .aliases = {"node-status"},
+    };
+}
+
+}  // namespace nl::cli

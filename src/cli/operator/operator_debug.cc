@@ -1,0 +1,538 @@
+// operator debug: what the servers and nodes say of themselves over a while, as one file to look
+// into elsewhere: agents, logs, metrics, and the state's lists at every interval.
+
+#include "cli/alloc/frames.h"
+#include "cli/commands.h"
+#include "cli/context.h"
+#include "cli/operator/tar.h"
+#include "io/storage/snapshot_archive.h"
+
+#include <algorithm>
+#include <array>
+#include <atomic>
+#include <filesystem>
+#include <map>
+#include <mutex>
+#include <thread>
+
+namespace nl::cli {
+
+namespace {
+
+/// What one agent's log may add to the bundle.
+constexpr std::size_t kLogBytesMax = 64U << 20;
+/// How often the end of the capture is looked for.
+constexpr Duration kTick = milliseconds(100);
+
+struct Endpoint {
+    const char* file;
+    std::vector<std::string_view> path;
+    Query query;
+};
+
+/// How Nomad's command of this name asks Consul and Vault. Scripts have them; nothing is asked
+/// here.
+constexpr std::array<std::string_view, 14> kOutsideFlags{
+    "consul-http-addr",
+    "consul-auth",
+    "consul-token",
+    "consul-token-file",
+    "consul-client-cert",
+    "consul-client-key",
+    "consul-ca-cert",
+    "consul-ca-path",
+    "vault-address",
+    "vault-token",
+    "vault-ca-cert",
+    "vault-ca-path",
+    "vault-client-cert",
+    "vault-client-key",
+};
+
+/// What is asked at every interval.
+std::vector<Endpoint> interval_endpoints() {
+    return {
+        {"allocations.json", {"allocations"}, {{"namespace", "*"}}},
+        {"deployments.json", {"deployments"}, {{"namespace", "*"}}},
+        {"evaluations.json", {"evaluations"}, {{"namespace", "*"}}},
+        {"jobs.json", {"jobs"}, {{"namespace", "*"}}},
+        {"services.json", {"services"}, {{"namespace", "*"}}},
+        {"nodes.json", {"nodes"}, {{"resources", "true"}}},
+        {"node-pools.json", {"node", "pools"}, {}},
+        {"namespaces.json", {"namespaces"}, {}},
+        {"csi-volumes.json", {"volumes"}, {{"type", "csi"}, {"namespace", "*"}}},
+        {"host-volumes.json", {"volumes"}, {{"type", "host"}, {"namespace", "*"}}},
+        {"csi-plugins.json", {"plugins"}, {{"type", "csi"}}},
+        {"metrics.json", {"metrics"}, {}},
+        {"operator-raft.json", {"operator", "raft", "configuration"}, {}},
+        {"operator-autopilot-health.json", {"operator", "autopilot", "health"}, {}},
+        {"operator-scheduler.json", {"operator", "scheduler", "configuration"}, {}},
+    };
+}
+
+std::string joined(const std::vector<std::string_view>& segments) {
+    std::string path = "/v1";
+    for (const std::string_view segment : segments) {
+        path += "/" + percent_encode(segment);
+    }
+    return path;
+}
+
+std::vector<std::string> words_of(const std::string& list) {
+    std::vector<std::string> out;
+    for (std::size_t at = 0; at <= list.size();) {
+        const std::size_t comma = std::min(list.find(',', at), list.size());
+        if (comma > at) {
+            out.push_back(list.substr(at, comma - at));
+        }
+        at = comma + 1;
+    }
+    return out;
+}
+
+/// Files of the bundle by name, gathered by several threads.
+class Bundle {
+public:
+    void set(const std::string& name, std::string content) {
+        const std::lock_guard lock(mutex_);
+        files_[name] = std::move(content);
+    }
+    void append(const std::string& name, std::string_view content) {
+        const std::lock_guard lock(mutex_);
+        std::string& file = files_[name];
+        file += content.substr(0, kLogBytesMax - std::min(kLogBytesMax, file.size()));
+    }
+    std::map<std::string, std::string> take() {
+        const std::lock_guard lock(mutex_);
+        return std::move(files_);
+    }
+
+private:
+    std::mutex mutex_;
+    std::map<std::string, std::string> files_;
+};
+
+/// What one server or node goes on telling, until told to end.
+class Follower {
+public:
+    enum class Form : unsigned char { Frames, Lines };
+    struct Source {
+        std::string path;
+        Query query;
+        Form form{Form::Frames};
+    };
+
+    Follower(std::unique_ptr<Api> api, Source source, std::string file, Bundle& bundle)
+        : thread_([this,
+                   api = std::shared_ptr<Api>(std::move(api)),
+                   source = std::move(source),
+                   file = std::move(file),
+                   &bundle] {
+              FrameReader reader([&](const Frame& frame) {
+                  bundle.append(file, frame.data);
+                  return true;
+              });
+              // Heartbeats of logs come every second, those of events every 30: the end is seen
+              // then.
+              const auto done = api->stream(source.path, source.query, [&](std::string_view part) {
+                  if (source.form == Form::Frames) {
+                      return !ending_ && reader.feed(part);
+                  }
+                  bundle.append(file, part == "{}\n" ? "" : part);
+                  return !ending_.load();
+              });
+              if (!done && !ending_) {
+                  bundle.append(file, "this ended: " + done.error().message + "\n");
+              }
+          }) {}
+    ~Follower() {
+        ending_ = true;
+        thread_.join();
+    }
+    Follower(const Follower&) = delete;
+    Follower& operator=(const Follower&) = delete;
+
+private:
+    std::atomic<bool> ending_{false};
+    std::thread thread_;
+};
+
+struct Chosen {
+    std::vector<std::string> servers;
+    std::vector<std::string> nodes;
+    std::size_t servers_of = 0;
+    std::size_t nodes_of = 0;
+};
+
+class Debug {
+public:
+    Debug(Context& context, Api& api) : context_(context), api_(api) {}
+
+    int run() {
+        const Duration duration = context_.flags().duration("duration");
+        const Duration interval = context_.flags().duration("interval");
+        if (duration.ns <= 0 || interval.ns <= 0 || interval > duration) {
+            return context_.usage_error(
+                "Error: -duration and -interval must be above 0, and -interval not above -duration"
+            );
+        }
+        const std::string lookback = context_.text("log-lookback");
+        if (!lookback.empty() && !parse_duration(lookback)) {
+            return context_.fail("Error parsing -log-lookback: \"{}\" is no duration", lookback);
+        }
+        if (!lookback.empty() && context_.on("log-file-export")) {
+            return context_.fail(
+                "Error parsing inputs, -log-file-export and -log-lookback cannot be used together."
+            );
+        }
+        if (!choose()) {
+            return 1;
+        }
+        const std::string stamp = time_stamp();
+        root_ = "nomad-debug-" + stamp;
+        announce(duration, interval);
+        static_parts();
+        {
+            const auto followed = follow_all();
+            capture(duration, interval);
+        }
+        return write(stamp);
+    }
+
+private:
+    std::string time_stamp() const {
+        std::string text = to_rfc3339(context_.env().now()).substr(0, 19);
+        std::erase(text, ':');
+        std::ranges::replace(text, 'T', '-');
+        return text + "Z";
+    }
+
+    bool choose() {
+        const auto self = api_.get(api_path({"agent", "self"}));
+        if (!self) {
+            context_.fail("Error querying agent info: {}", self.error().message);
+            return false;
+        }
+        region_ = Doc(*self)["config"]["Region"].text();
+        const auto members = api_.get(api_path({"agent", "members"}));
+        const auto nodes = api_.get(api_path({"nodes"}));
+        if (!members || !nodes) {
+            context_.fail(
+                "Error looking for servers and nodes: {}",
+                (members ? nodes.error() : members.error()).message
+            );
+            return false;
+        }
+        const std::vector<std::string> servers = words_of(context_.text("server-id"));
+        const auto wanted_server = [&](const std::string& name) {
+            return std::ranges::any_of(servers, [&](const std::string& word) {
+                return word == "all" || word == "leader" || word == name ||
+                       name.starts_with(word + ".");
+            });
+        };
+        if (std::ranges::find(servers, "leader") != servers.end()) {
+            chosen_.servers = {"leader"};
+            chosen_.servers_of = Doc(*members)["Members"].list().size();
+        } else {
+            for (const Value& item : Doc(*members)["Members"].list()) {
+                ++chosen_.servers_of;
+                if (wanted_server(Doc(item)["Name"].text())) {
+                    chosen_.servers.push_back(Doc(item)["Name"].text());
+                }
+            }
+        }
+        const std::vector<std::string> ids = words_of(context_.text("node-id"));
+        const std::string node_class = context_.text("node-class");
+        const auto most = static_cast<std::size_t>(
+            std::max<std::int64_t>(context_.flags().integer("max-nodes"), 0)
+        );
+        for (const Value& item : Doc(*nodes).list()) {
+            const Doc node(item);
+            const std::string id = node["ID"].text();
+            ++chosen_.nodes_of;
+            const bool wanted = std::ranges::any_of(ids, [&](const std::string& word) {
+                return word == "all" || id.starts_with(word);
+            });
+            if (wanted && (node_class.empty() || node["NodeClass"].text() == node_class) &&
+                (most == 0 || chosen_.nodes.size() < most)) {
+                chosen_.nodes.push_back(id);
+            }
+        }
+        bundle_.set("cluster/agent-self.json", write_json(*self, JsonStyle::Indented));
+        bundle_.set("cluster/members.json", write_json(*members, JsonStyle::Indented));
+        return true;
+    }
+
+    void announce(Duration duration, Duration interval) const {
+        const auto some = [](const std::vector<std::string>& names, std::size_t of, bool shorten) {
+            std::vector<std::string> shown;
+            for (const std::string& name : names) {
+                shown.push_back(shorten ? short_id(name, IdLength::Short) : name);
+            }
+            return fmt::format("({}/{}) [{}]", names.size(), of, join(shown, " "));
+        };
+        context_.line("Starting debugger...\n");
+        context_.ui().line(key_values({
+            {"Region", region_},
+            {"Servers", some(chosen_.servers, chosen_.servers_of, false)},
+            {"Clients", some(chosen_.nodes, chosen_.nodes_of, true)},
+            {"Interval", short_duration(interval)},
+            {"Duration", short_duration(duration)},
+        }));
+        context_.line("\nCapturing cluster data...");
+        if (context_.on("verbose")) {
+            for (const std::string& node : chosen_.nodes) {
+                context_.line("    Client {}", node);
+            }
+        }
+    }
+
+    void fetch(const std::string& file, const std::string& path, Query query) {
+        if (context_.on("stale")) {
+            query.emplace_back("stale", "");
+        }
+        const auto reply = api_.exchange("GET", path, std::move(query), "");
+        // An agent that says why not is part of the picture.
+        if (!reply) {
+            bundle_.set(file, reply.error().message + "\n");
+        } else {
+            bundle_.set(
+                file,
+                reply->status == 200 && parse_json(reply->body) ? indent_json(reply->body, 2)
+                                                                : reply->body
+            );
+        }
+    }
+
+    void static_parts() {
+        fetch("cluster/regions.json", api_path({"regions"}), {});
+        fetch("cluster/keyring.json", api_path({"operator", "keyring", "keys"}), {});
+        for (const std::string& server : chosen_.servers) {
+            fetch(
+                fmt::format("server/{}/agent-host.json", server),
+                api_path({"agent", "host"}),
+                {{"server_id", server}}
+            );
+        }
+        for (const std::string& node : chosen_.nodes) {
+            fetch(
+                fmt::format("client/{}/agent-host.json", node),
+                api_path({"agent", "host"}),
+                {{"node_id", node}}
+            );
+            fetch(
+                fmt::format("client/{}/stats.json", node),
+                api_path({"client", "stats"}),
+                {{"node_id", node}}
+            );
+        }
+    }
+
+    std::vector<std::unique_ptr<Follower>> follow_all() {
+        std::vector<std::unique_ptr<Follower>> out;
+        const auto add = [&](Follower::Source source, std::string file) {
+            if (auto api = context_.open_api()) {
+                out.push_back(std::make_unique<Follower>(
+                    std::move(api), std::move(source), std::move(file), bundle_
+                ));
+            }
+        };
+        const std::string lookback = context_.text("log-lookback");
+        const auto follow = [&](const char* name, const char* folder, const std::string& id) {
+            // What led to the problem is in the last lines, as many as an agent keeps.
+            Query query{{"log_level", context_.text("log-level")}, {"lines", "500"}, {name, id}};
+            if (context_.on("log-include-location")) {
+                query.emplace_back("log_include_location", "true");
+            }
+            add({.path = api_path({"agent", "monitor"}), .query = std::move(query)},
+                fmt::format("{}/{}/monitor.log", folder, id));
+            if (lookback.empty() && !context_.on("log-file-export")) {
+                return;
+            }
+            Query earlier{{name, id}};
+            if (lookback.empty()) {
+                earlier.emplace_back("on_disk", "true");
+            } else {
+                earlier.emplace_back("service_name", "nomad");
+                earlier.emplace_back("logs_since", lookback);
+            }
+            add({.path = api_path({"agent", "monitor", "export"}), .query = std::move(earlier)},
+                fmt::format("{}/{}/monitor_export.log", folder, id));
+        };
+        for (const std::string& server : chosen_.servers) {
+            follow("server_id", "server", server);
+        }
+        for (const std::string& node : chosen_.nodes) {
+            follow("node_id", "client", node);
+        }
+        if (const std::string topics = context_.text("event-topic"); topics != "none") {
+            Query query{
+                {"namespace", "*"},
+                {"index", fmt::format("{}", context_.flags().integer("event-index"))}
+            };
+            for (std::string topic : words_of(topics == "all" ? "*" : topics)) {
+                // "job" means "Job:*".
+                std::ranges::transform(topic.begin(), topic.begin() + 1, topic.begin(), [](char c) {
+                    return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
+                });
+                query.emplace_back("topic", topic.contains(':') ? topic : topic + ":*");
+            }
+            add({.path = api_path({"event", "stream"}),
+                 .query = std::move(query),
+                 .form = Follower::Form::Lines},
+                "cluster/eventstream.json");
+        }
+        return out;
+    }
+
+    /// Each server's profile; an agent without enable_debug, or another server than the one that is
+    /// asked, has none to give.
+    void take_profiles(int round) {
+        const Duration span = context_.flags().duration("pprof-duration");
+        for (const std::string& server : chosen_.servers) {
+            const auto reply = api_.exchange(
+                "GET",
+                api_path({"agent", "pprof", "profile"}),
+                {{"server_id", server},
+                 {"seconds", fmt::format("{}", std::max<std::int64_t>(span.ns / seconds(1).ns, 1))}
+                },
+                ""
+            );
+            if (reply && reply->status == 200) {
+                bundle_.set(
+                    fmt::format("server/{}/profile_{:04}.prof", server, round), reply->body
+                );
+            }
+        }
+    }
+
+    void capture(Duration duration, Duration interval) {
+        const WallTime end = context_.env().now() + duration;
+        WallTime next_profile = context_.env().now();
+        for (int round = 0, profiles = 0;; ++round) {
+            if (context_.env().now() >= next_profile) {
+                take_profiles(profiles++);
+                next_profile = next_profile + context_.flags().duration("pprof-interval");
+            }
+            context_.line("    Capture interval {:04}", round);
+            for (const Endpoint& one : interval_endpoints()) {
+                fetch(fmt::format("nomad/{:04}/{}", round, one.file), joined(one.path), one.query);
+            }
+            const WallTime next = context_.env().now() + interval;
+            while (context_.env().now() < std::min(next, end)) {
+                context_.env().sleep(kTick);
+            }
+            if (context_.env().now() >= end) {
+                return;
+            }
+        }
+    }
+
+    int write(const std::string& stamp) {
+        const auto files = bundle_.take();
+        std::string index = fmt::format("Made {} of region {}:\n", stamp, region_);
+        for (const auto& [name, content] : files) {
+            index += fmt::format("  {} ({} bytes)\n", name, content.size());
+        }
+        TarWriter tar(context_.env().now());
+        tar.add(root_ + "/index.txt", index);
+        for (const auto& [name, content] : files) {
+            if (!tar.add(root_ + "/" + name, content)) {
+                context_.ui().warn(fmt::format("{} has too long a name and is left out", name));
+            }
+        }
+        std::string target = root_ + ".tar.gz";
+        if (const std::string folder = context_.text("output"); !folder.empty()) {
+            std::error_code ignored;  // the file says what is wrong
+            std::filesystem::create_directories(folder, ignored);
+            target = folder + "/" + target;
+        }
+        const auto written = context_.env().write_file(target, io::gzip(tar.take()));
+        if (!written) {
+            return context_.fail("Error creating archive: {}", written.error().message);
+        }
+        context_.line("\nCreated debug archive: {}", target);
+        return 0;
+    }
+
+    Context& context_;
+    Api& api_;
+    std::string region_;
+    std::string root_;
+    Chosen chosen_;
+    Bundle bundle_;
+};
+
+int run_debug(Context& context) {
+    Api* api = context.api();
+    return api == nullptr ? 1 : Debug(context, *api).run();
+}
+
+}  // namespace
+
+Command operator_debug_command() {
+    const auto text = [](const char* name, const char* help, const char* fallback) {
+        return FlagSpec{.name = name, .kind = FlagKind::Text, .help = help, .fallback = fallback};
+    };
+    std::vector<FlagSpec> flags{
+        {.name = "duration",
+         .kind = FlagKind::Duration,
+         .help = "How long the logs are followed.",
+         .fallback = "5m"},
+        {.name = "interval",
+         .kind = FlagKind::Duration,
+         .help = "The time between two captures of the lists.",
+         .fallback = "30s"},
+        text("log-level", "The least level of the logs' lines.", "TRACE"),
+        {.name = "log-include-location",
+         .kind = FlagKind::Bool,
+         .help = "With the source's file and line."},
+        {.name = "max-nodes",
+         .kind = FlagKind::Integer,
+         .help = "The most nodes that are asked; 0 is all.",
+         .fallback = "10"},
+        text("node-class", "Only nodes of this class.", ""),
+        text("node-id", "Prefixes of the nodes' ids, or all.", "all"),
+        text("server-id", "Names of servers, leader or all.", "all"),
+        {.name = "stale", .kind = FlagKind::Bool, .help = "Let any server answer."},
+        text("event-topic", "Events to follow: all, or topics as Job,Node:<id>.", "none"),
+        {.name = "event-index",
+         .kind = FlagKind::Integer,
+         .help = "Where the events begin.",
+         .fallback = "0"},
+        text("log-lookback", "Older lines of the system's journal, this far back.", ""),
+        {.name = "log-file-export",
+         .kind = FlagKind::Bool,
+         .help = "The log files of the agents as well."},
+        {.name = "pprof-duration",
+         .kind = FlagKind::Duration,
+         .help = "How long a profile is taken, where enable_debug allows it.",
+         .fallback = "1s"},
+        {.name = "pprof-interval",
+         .kind = FlagKind::Duration,
+         .help = "The time between two profiles.",
+         .fallback = "30s"},
+        text("output", "The folder of the file; else this one.", ""),
+        {.name = "verbose", .kind = FlagKind::Bool, .help = "Print more."},
+    };
+    for (const std::string_view name : kOutsideFlags) {
+        flags.push_back(
+            {.name = std::string(name), .kind = FlagKind::Text, .help = "Accepted.", .hidden = true}
+        );
+    }
+    return {
+        .path = "operator debug",
+        .usage = "[options]",
+        .synopsis = "Gather what the servers and nodes say of themselves into one file",
+        .help =
+            "Follows the logs of servers and nodes for a while, asks for the lists of jobs, "
+            "allocations,\nnodes and so on at every interval, and writes all of it to a tar.gz.\n\n"
+            "Example:\n\n  $ nomad-lite operator debug -duration 1m -interval 10s",
+        .flags = std::move(flags),
+        .arguments = {},
+        .run = run_debug,
+        .aliases = {"debug"},
+    };
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,181 @@
+// operator import: copies what another cluster has to this one; transfer.cc does it.
+
+#include "cli/commands.h"
+#include "cli/context.h"
+#include "cli/operator/transfer.h"
+#include "cli/requests/connection.h"
+
+#include <algorithm>
+
+namespace nl::cli {
+
+namespace {
+
+/// Servers list several mistakes in several lines; a cell of the table has one.
+std::string in_one_line(std::string_view text) {
+    std::string out;
+    for (const char c : text) {
+        const bool is_space = c == '\n' || c == '\t' || c == ' ';
+        if (!is_space) {
+            out += c;
+        } else if (!out.empty() && out.back() != ' ') {
+            out += ' ';
+        }
+    }
+    return out;
+}
+
+std::string told(const TransferPiece& piece, bool apply) {
+    switch (piece.step) {
+        case TransferPiece::Step::Create:
+            return apply ? "created" : "would be created";
+        case TransferPiece::Step::Replace:
+            return apply ? "replaced" : "would be replaced";
+        case TransferPiece::Step::Same:
+            return "the same on both sides";
+        case TransferPiece::Step::Keep:
+            return "differs; stays as it is (-overwrite replaces it)";
+        case TransferPiece::Step::Leave:
+            return "not copied: " + piece.why;
+        case TransferPiece::Step::Refused:
+            return "REFUSED: " + in_one_line(piece.why);
+    }
+    NL_UNREACHABLE();
+}
+
+bool is_wanted(const TransferPiece& piece, const std::vector<std::string>& only) {
+    return only.empty() || std::ranges::any_of(only, [&](const std::string& word) {
+               return word == piece.kind || word == piece.kind + "/" + piece.name;
+           });
+}
+
+std::unique_ptr<Api> open_source(const Context& context) {
+    Connection connection = connection_of(context);
+    const auto setting = [&](std::string_view flag, std::string& value) {
+        if (const std::string given = context.text(flag); !given.empty()) {
+            value = given;
+        }
+    };
+    connection.http.address = context.text("from");
+    setting("from-ca-cert", connection.http.ca_cert);
+    setting("from-client-cert", connection.http.client_cert);
+    setting("from-client-key", connection.http.client_key);
+    setting("from-tls-server-name", connection.http.tls_server_name);
+    // Neither cluster sees the other's token.
+    ApiSettings settings{
+        .address = connection.http.address,
+        .region = context.text("from-region"),
+        .namespace_ = {},
+        .token = context.env().variable("NOMAD_FROM_TOKEN").value_or(""),
+        .basic_auth = {}
+    };
+    setting("from-token", settings.token);
+    auto http = context.env().connect_http(connection.http);
+    if (!http) {
+        context.ui().error(fmt::format("Error initializing client: {}", http.error().message));
+        return nullptr;
+    }
+    return std::make_unique<Api>(std::move(*http), std::move(settings));
+}
+
+int run_import(Context& context) {
+    if (context.text("from").empty()) {
+        return context.usage_error("-from is needed: the address of the cluster to copy from");
+    }
+    Api* to = context.api();
+    const std::unique_ptr<Api> from = open_source(context);
+    if (to == nullptr || from == nullptr) {
+        return 1;
+    }
+    const bool apply = context.on("apply");
+    const Transfer transfer{
+        .from = *from,
+        .to = *to,
+        .overwrite = context.on("overwrite"),
+        .only = context.flags().list("only")
+    };
+    auto pieces = read_pieces(transfer);
+    if (!pieces) {
+        return context.fail(
+            "Error reading from {}: {}", context.text("from"), pieces.error().message
+        );
+    }
+    std::erase_if(*pieces, [&](const TransferPiece& piece) {
+        return !is_wanted(piece, context.flags().list("only"));
+    });
+    std::vector<Row> rows{{"Kind", "Name", apply ? "Result" : "Dry run"}};
+    std::size_t to_write = 0;
+    std::size_t refused = 0;
+    for (TransferPiece& piece : *pieces) {
+        const bool writes =
+            piece.step == TransferPiece::Step::Create || piece.step == TransferPiece::Step::Replace;
+        if (apply && writes) {
+            if (const auto done = write_piece(*to, piece); !done) {
+                piece.step = TransferPiece::Step::Refused;
+                piece.why = done.error().message;
+            }
+        }
+        to_write += writes ? 1 : 0;
+        refused += piece.step == TransferPiece::Step::Refused ? 1 : 0;
+        rows.push_back({piece.kind, piece.name, told(piece, apply)});
+    }
+    if (pieces->empty()) {
+        context.line("Nothing to copy");
+        return 0;
+    }
+    context.ui().line(table(rows));
+    if (!apply && to_write > 0) {
+        context.line("\nNothing was written. -apply writes these {} objects.", to_write);
+    }
+    return refused > 0 ? 1 : 0;
+}
+
+}  // namespace
+
+Command operator_import_command() {
+    const auto text = [](std::string name, std::string help) {
+        return FlagSpec{.name = std::move(name), .kind = FlagKind::Text, .help = std::move(help)};
+    };
+    return {
+        .path = "operator import",
+        .usage = "[options] -from=<address>",
+        .synopsis = "Copy jobs, policies, variables and more from another cluster",
+        .help =
+            "Copies quotas, namespaces, node pools, ACL policies and roles, variables and jobs "
+            "from a\n"
+            "cluster of Nomad or nomad-lite to this one. It shows what it would do; -apply does "
+            "it. What is\n"
+            "here already stays as it is unless -overwrite is given.\n\n"
+            "Jobs start here as soon as they are copied, while they run there: -only copies some "
+            "at a time.\n"
+            "Batch jobs that have ended are not copied, stopped jobs only when -only names them. "
+            "Nor "
+            "are ACL tokens: make new ones.\n\n"
+            "To go back, swap the addresses.\n\n"
+            "Examples:\n\n"
+            "  $ nomad-lite operator import -from http://10.0.0.5:4646\n"
+            "  $ nomad-lite operator import -from http://10.0.0.5:4646 -only job/default/web "
+            "-apply",
+        .flags =
+            {text("from", "The address of the cluster to copy from."),
+             {.name = "apply", .kind = FlagKind::Bool, .help = "Write, not only show."},
+             {.name = "overwrite",
+              .kind = FlagKind::Bool,
+              .help = "Replace objects that are here and differ."},
+             {.name = "only",
+              .kind = FlagKind::List,
+              .help =
+                  "Only this: a kind (quota, namespace, node-pool, policy, role, variable, job) "
+                  "or one object of it, as in job/default/web."},
+             text("from-token", "The ACL token's secret there; else NOMAD_FROM_TOKEN."),
+             text("from-region", "The region to ask there; else the agent's own."),
+             text("from-ca-cert", "The authority's certificate there; else that of -ca-cert."),
+             text("from-client-cert", "The client certificate for it; else that of -client-cert."),
+             text("from-client-key", "Its private key; else that of -client-key."),
+             text("from-tls-server-name", "The name to expect in the certificate there.")},
+        .arguments = {},
+        .run = run_import,
+    };
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,93 @@
+// What -json and -t print of answers that leave fields out.
+
+#include "cli/output/answer_shape.h"
+
+#include "cli/output/template.h"
+#include "cli/requests/json.h"
+
+#include <gtest/gtest.h>
+
+namespace nl::cli {
+namespace {
+
+std::string shown(const Value& answer, std::string_view shape, std::string_view form) {
+    const auto text = expand_template(form, shaped_for_template(answer, shape));
+    return text ? *text : "error: " + text.error().message;
+}
+
+TEST(AnswerShape, EveryFieldIsThere) {
+    const Value eval = shaped(Value::Map{{"ID", "e"}, {"Index", 1}}, "Evaluation");
+    const Value::Map& fields = *eval.as_map();
+    EXPECT_EQ(*fields.at("ID").as_string(), "e");
+    EXPECT_EQ(*fields.at("BlockedEval").as_string(), "");
+    EXPECT_EQ(*fields.at("Priority").as_int(), 0);
+    EXPECT_FALSE(*fields.at("AnnotatePlan").as_bool());
+    EXPECT_TRUE(fields.at("FailedTGAllocs").is_null());
+    EXPECT_EQ(*fields.at("WaitUntil").as_string(), "0001-01-01T00:00:00Z");
+    EXPECT_FALSE(fields.contains("Index")) << "Nomad's program does not know it";
+    const Value job = shaped(Value::Map{{"MaxRunDuration", 1}, {"Url", 1}}, "Job");
+    EXPECT_EQ(*job.as_map()->at("MaxRunDuration").as_int(), 1) << "an addition of this program";
+    EXPECT_FALSE(job.as_map()->contains("Url"));
+    const Value pool = shaped(Value::Map{{"NodeIdentityTTL", 86400000000000}}, "NodePool");
+    EXPECT_EQ(*pool.as_map()->at("NodeIdentityTTL").as_string(), "24h0m0s");
+}
+
+TEST(AnswerShape, JsonHasTheOrderOfNomadsStructs) {
+    const Value job = Value::Map{
+        {"Name", "web"},
+        {"ID", "web"},
+        {"MaxRunDuration", 1},
+        {"TaskGroups",
+         Value::List{Value::Map{
+             {"Services", Value::List{Value::Map{{"Namespace", "default"}, {"Name", "s"}}}}
+         }}},
+        {"Meta", Value::Map{{"b", "1"}, {"a", "2"}}},
+    };
+    EXPECT_EQ(shaped_json(job, "Job", 1), R"({
+ "ID": "web",
+ "Name": "web",
+ "TaskGroups": [
+  {
+   "Services": [
+    {
+     "Name": "s"
+    }
+   ]
+  }
+ ],
+ "Meta": {
+  "a": "2",
+  "b": "1"
+ },
+ "MaxRunDuration": 1
+})");
+    EXPECT_EQ(shaped_json(Value::List{}, "[]Job"), "[]");
+    EXPECT_EQ(shaped_json(Value(), "[]Job"), "null");
+}
+
+TEST(AnswerShape, PartsAreShapedToo) {
+    const Value allocs = shaped(
+        Value::List{Value::Map{{"TaskStates", Value::Map{{"t", Value::Map{{"State", "dead"}}}}}}},
+        "[]AllocationListStub"
+    );
+    const Doc state = Doc(allocs).at(0)["TaskStates"]["t"];
+    EXPECT_EQ(state["State"].text(), "dead");
+    EXPECT_FALSE(state.map().at("Failed").is_null());
+    // Left out by Nomad, too, where it is empty.
+    EXPECT_FALSE(Doc(allocs).at(0).map().contains("AllocatedResources"));
+}
+
+TEST(AnswerShape, TemplatesSeeWhatGoHas) {
+    const Value token =
+        Value::Map{{"Name", "t"}, {"Policies", Value()}, {"CreateTime", "2026-01-02T03:04:05.6Z"}};
+    EXPECT_EQ(shown(token, "ACLToken", "{{.Name}}|{{.SecretID}}|{{.Policies}}"), "t||[]");
+    EXPECT_EQ(shown(token, "ACLToken", "{{.CreateTime}}"), "2026-01-02 03:04:05.6 +0000 UTC");
+    EXPECT_EQ(shown(Value::Map{}, "Job", "{{.ID}} {{.Meta.x}}"), "<nil> <no value>");
+    EXPECT_TRUE(shown(token, "ACLToken", "{{.Nope}}").starts_with("error: "));
+    // Fields have Go's names, whatever JSON calls them.
+    const Value self = Value::Map{{"stats", Value::Map{{"nomad", Value::Map{{"leader", "true"}}}}}};
+    EXPECT_EQ(shown(self, "AgentSelf", "{{.Stats.nomad.leader}}"), "true");
+}
+
+}  // namespace
+}  // namespace nl::cli

@@ -1,0 +1,305 @@
+#include "cli/requests/api.h"
+
+#include "base/bytes.h"
+#include "cli/flags.h"
+#include "io/http/client.h"
+#include "telemetry/traces/tracer.h"
+
+#include <algorithm>
+#include <array>
+#include <functional>
+
+namespace nl::cli {
+
+namespace {
+
+Error status_error(const HttpReply& reply) {
+    std::string text = reply.body;
+    while (!text.empty() && (text.back() == '\n' || text.back() == ' ')) {
+        text.pop_back();
+    }
+    ErrorCode code = ErrorCode::Internal;
+    if (reply.status == 404) {
+        code = ErrorCode::NotFound;
+    } else if (reply.status == 403) {
+        code = ErrorCode::PermissionDenied;
+    } else if (reply.status == 409) {
+        code = ErrorCode::Conflict;
+    } else if (reply.status == 400) {
+        code = ErrorCode::InvalidArgument;
+    }
+    return {code, fmt::format("Unexpected response code: {} ({})", reply.status, text)};
+}
+
+}  // namespace
+
+std::string percent_encode(std::string_view text) {
+    std::string out;
+    for (const char c : text) {
+        const auto byte = static_cast<unsigned char>(c);
+        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+                           (c >= '0' && c <= '9') || c == '-' || c == '.' || c == '_' || c == '~';
+        if (plain) {
+            out += c;
+        } else {
+            out += fmt::format("%{:02X}", byte);
+        }
+    }
+    return out;
+}
+
+std::string api_path(std::initializer_list<std::string_view> segments) {
+    std::string out = "/v1";
+    for (const std::string_view segment : segments) {
+        out += '/';
+        out += percent_encode(segment);
+    }
+    return out;
+}
+
+std::string HttpReply::header(std::string_view lower_case_name) const {
+    for (const auto& [name, value] : headers) {
+        if (name == lower_case_name) {
+            return value;
+        }
+    }
+    return {};
+}
+
+Api::Api(std::unique_ptr<Http> http, ApiSettings settings)
+    : http_(std::move(http)), settings_(std::move(settings)) {}
+
+std::string Api::target(const std::string& path, Query query) const {
+    const auto has = [&](std::string_view name) {
+        return std::ranges::any_of(query, [&](const auto& item) { return item.first == name; });
+    };
+    if (!settings_.region.empty() && !has("region")) {
+        query.emplace_back("region", settings_.region);
+    }
+    if (!settings_.namespace_.empty() && !has("namespace")) {
+        query.emplace_back("namespace", settings_.namespace_);
+    }
+    std::string out = path;
+    char separator = path.find('?') == std::string::npos ? '?' : '&';
+    for (const auto& [name, value] : query) {
+        out += separator;
+        out += percent_encode(name);
+        out += '=';
+        out += percent_encode(value);
+        separator = '&';
+    }
+    return out;
+}
+
+Headers Api::headers() const {
+    Headers out;
+    if (!settings_.token.empty()) {
+        out.emplace_back("X-Nomad-Token", settings_.token);
+    }
+    if (!settings_.basic_auth.empty()) {
+        out.emplace_back("Authorization", "Basic " + base64_encode(settings_.basic_auth));
+    }
+    if (const auto trace = telemetry::current_trace()) {
+        out.emplace_back(telemetry::kTraceHeader, trace.str());
+    }
+    return out;
+}
+
+namespace {
+
+std::string no_scheme(std::string_view address) {
+    return fmt::format(
+        "unsupported protocol scheme in address \"{}\": http:// or https:// stands before it",
+        address
+    );
+}
+
+/// A word that is neither a URL nor host:port nor an address: more likely a slip than a server's
+/// name.
+bool is_bare_word(std::string_view address) {
+    return !address.empty() && address.find_first_of(":./") == std::string_view::npos &&
+           address != "localhost";
+}
+
+}  // namespace
+
+/// Which flag or variable mends a connection that failed so; "" where none does.
+std::string Api::cure(const Error& error) const {
+    if (settings_.address.find("://") == std::string::npos && !settings_.address.empty()) {
+        return "; " + no_scheme(settings_.address);
+    }
+    struct Cure {
+        std::string_view trouble;
+        const char* text;
+    };
+    constexpr std::array<Cure, 4> kCures{{
+        {"cannot connect to", " (is an agent running? -address or NOMAD_ADDR say where)"},
+        {io::http::kUnknownAuthority, " (-ca-cert or NOMAD_CACERT names its certificate)"},
+        {io::http::kNotForName,
+         " (-tls-server-name or NOMAD_TLS_SERVER_NAME says which of its names to expect)"},
+        {io::http::kWantsCertificate,
+         " (-client-cert and -client-key, or NOMAD_CLIENT_CERT and NOMAD_CLIENT_KEY, name one)"},
+    }};
+    for (const Cure& item : kCures) {
+        if (error.message.find(item.trouble) != std::string::npos) {
+            return item.text;
+        }
+    }
+    return "";
+}
+
+Error Api::refusal(const HttpReply& reply) {
+    Error error = status_error(reply);
+    if (reply.status == 403) {
+        error.message += why_denied();
+    }
+    return error;
+}
+
+// The servers say "Permission denied" and no more to whoever may not know more; who holds the token
+// may, and asks for it by its own name.
+std::string Api::why_denied() {
+    if (settings_.token.empty()) {
+        return "; no token was given (-token or NOMAD_TOKEN)";
+    }
+    // A workload's identity is no token that the servers keep.
+    if (settings_.token.find('.') != std::string::npos) {
+        return "";
+    }
+    const auto reply = http_->send(
+        {.method = "GET",
+         .target = target(api_path({"acl", "token", "self"}), {}),
+         .headers = headers(),
+         .body = {}}
+    );
+    if (!reply || reply->status >= 500) {
+        return "";
+    }
+    const auto token = reply->status == 200 ? parse_json(reply->body) : Result<Value>(Value());
+    if (!token || token->is_null()) {
+        return "; the token is unknown to the servers or has expired";
+    }
+    std::string policies;
+    for (const Value& name : Doc(*token)["Policies"].list()) {
+        policies += (policies.empty() ? "" : ", ") + Doc(name).text();
+    }
+    return fmt::format(
+        "; the token is valid, its policies ({}) do not allow this",
+        policies.empty() ? "those of its roles" : policies
+    );
+}
+
+Result<HttpReply> Api::exchange(
+    const std::string& method, const std::string& path, Query query, std::string body, Headers extra
+) {
+    HttpRequest request{
+        .method = method,
+        .target = target(path, std::move(query)),
+        .headers = headers(),
+        .body = std::move(body)
+    };
+    for (auto& header : extra) {
+        request.headers.push_back(std::move(header));
+    }
+    if (is_bare_word(settings_.address)) {
+        // No name server is asked for it.
+        return fail(ErrorCode::InvalidArgument, "{}", no_scheme(settings_.address));
+    }
+    Result<HttpReply> answer = http_->send(request);
+    if (!answer) {
+        answer.error().message += cure(answer.error());
+    }
+    NL_TRY(HttpReply reply, std::move(answer));
+    next_token_ = reply.header("x-nomad-nexttoken");
+    last_index_ =
+        static_cast<std::uint64_t>(parse_integer(reply.header("x-nomad-index")).value_or(0));
+    return reply;
+}
+
+Result<Value> Api::call(
+    const std::string& method, const std::string& path, Query query, std::string body
+) {
+    NL_TRY(const HttpReply reply, exchange(method, path, std::move(query), std::move(body)));
+    if (reply.status != 200) {
+        return std::unexpected(refusal(reply));
+    }
+    if (reply.body.find_first_not_of(" \n\r\t") == std::string::npos) {
+        return Value();
+    }
+    auto parsed = parse_json(reply.body);
+    if (!parsed) {
+        return fail(
+            ErrorCode::Internal, "the answer of {} {} is {}", method, path, parsed.error().message
+        );
+    }
+    return parsed;
+}
+
+Result<Value> Api::get(const std::string& path, Query query) {
+    return call("GET", path, std::move(query), {});
+}
+
+Result<Value> Api::get_newest_first(const std::string& path, Query query) {
+    NL_TRY(Value answer, get(path, std::move(query)));
+    if (Value::List* list = answer.as_list()) {
+        std::ranges::stable_sort(*list, std::greater<>{}, [](const Value& item) {
+            return Doc(item)["CreateIndex"].integer();
+        });
+    }
+    return answer;
+}
+
+Result<Value> Api::put(const std::string& path, Query query, const Value& body) {
+    return call(
+        "PUT",
+        path,
+        std::move(query),
+        body.is_null() ? std::string() : write_json(body, JsonStyle::Compact)
+    );
+}
+
+Result<Value> Api::post(const std::string& path, Query query, const Value& body) {
+    return call(
+        "POST",
+        path,
+        std::move(query),
+        body.is_null() ? std::string() : write_json(body, JsonStyle::Compact)
+    );
+}
+
+Result<Value> Api::remove(const std::string& path, Query query, const Value& body) {
+    return call(
+        "DELETE",
+        path,
+        std::move(query),
+        body.is_null() ? std::string() : write_json(body, JsonStyle::Compact)
+    );
+}
+
+Result<std::string> Api::get_text(const std::string& path, Query query) {
+    NL_TRY(HttpReply reply, exchange("GET", path, std::move(query), {}));
+    if (reply.status != 200) {
+        return std::unexpected(refusal(reply));
+    }
+    return std::move(reply.body);
+}
+
+Result<void> Api::stream(const std::string& path, Query query, const OnBytes& on_bytes) {
+    const HttpRequest request{
+        .method = "GET", .target = target(path, std::move(query)), .headers = headers(), .body = {}
+    };
+    if (is_bare_word(settings_.address)) {
+        return fail(ErrorCode::InvalidArgument, "{}", no_scheme(settings_.address));
+    }
+    Result<HttpReply> answer = http_->stream(request, on_bytes);
+    if (!answer) {
+        answer.error().message += cure(answer.error());
+    }
+    NL_TRY(const HttpReply reply, std::move(answer));
+    if (reply.status != 200) {
+        return std::unexpected(refusal(reply));
+    }
+    return {};
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,58 @@
+#include "cli/requests/command_trace.h"
+
+#include <algorithm>
+#include <array>
+#include <string_view>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::array<std::string_view, 3> kTraced{"job run", "job dispatch", "job restart"};
+/// A collector that is away holds up nobody for longer.
+constexpr Duration kPatience = seconds(2);
+
+}  // namespace
+
+CommandTrace::CommandTrace(const Environment& environment, const std::string& command) {
+    if (command == "agent") {
+        // What an agent does for others belongs to their traces.
+        return;
+    }
+    const auto caller =
+        telemetry::TraceContext::parse(environment.variable(telemetry::kTraceVariable).value_or("")
+        );
+    telemetry::TraceContext own = caller;
+    if (std::ranges::find(kTraced, command) != kTraced.end() && environment.variables_with_prefix) {
+        auto settings = telemetry::trace_settings({}, environment.variables_with_prefix("OTEL_"));
+        // What is wrong in variables for others is no reason to run no job.
+        if (settings && *settings) {
+            (*settings)->timeout = std::min((*settings)->timeout, kPatience);
+            (*settings)->resource.emplace("service.name", "nomad-lite");
+            telemetry::Tracer::start(std::move(**settings));
+            const std::string header = caller ? caller.str() : "";
+            step_ = telemetry::Step(
+                telemetry::Tracer::active()->admit(header, true),
+                "nomad-lite " + command,
+                telemetry::SpanKind::Client
+            );
+            if (step_.context()) {
+                own = step_.context();
+            }
+        }
+    }
+    if (own) {
+        scope_.emplace(own);
+    }
+}
+
+CommandTrace::~CommandTrace() {
+    step_.end();
+    telemetry::Tracer::stop();
+}
+
+int CommandTrace::ended(int code) {
+    step_.end(code == 0 ? "" : fmt::format("exit code {}", code));
+    return code;
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,445 @@
+#include "cli/requests/lookup.h"
+
+#include "base/check.h"
+#include "cli/output/tables.h"
+
+#include <algorithm>
+#include <set>
+
+namespace nl::cli {
+
+namespace {
+
+constexpr std::string_view kPageSize = "20";
+// So many jobs of all namespaces are looked through for names of namespaces.
+constexpr std::string_view kNamespaceSample = "1000";
+
+struct NounWords {
+    std::string_view asking;
+    std::string_view list;
+    std::string_view singular;
+    std::string_view plural;
+};
+
+NounWords words(IdNoun noun) {
+    switch (noun) {
+        case IdNoun::Allocation:
+            return {
+                .asking = "querying",
+                .list = "allocations",
+                .singular = "allocation",
+                .plural = "allocations"
+            };
+        case IdNoun::Node:
+            return {.asking = "querying", .list = "nodes", .singular = "node", .plural = "nodes"};
+        case IdNoun::Evaluation:
+            return {
+                .asking = "querying",
+                .list = "evaluations",
+                .singular = "evaluation",
+                .plural = "evaluations"
+            };
+        case IdNoun::Deployment:
+            return {
+                .asking = "retrieving",
+                .list = "deployments",
+                .singular = "deployment",
+                .plural = "deployments"
+            };
+    }
+    NL_UNREACHABLE();
+}
+
+/// The beginning of an id as ids are written.
+std::string id_prefix(std::string_view typed) {
+    std::string out;
+    for (const char c : typed) {
+        if (c == '-') {
+            continue;
+        }
+        if (out.size() == 8 || out.size() == 13 || out.size() == 18 || out.size() == 23) {
+            out += '-';
+        }
+        out += c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
+    }
+    return out;
+}
+
+/// The server compares whole bytes, so an odd number of digits is cut by one.
+std::string even_prefix(std::string prefix) {
+    if ((prefix.size() - static_cast<std::size_t>(std::ranges::count(prefix, '-'))) % 2 == 1) {
+        prefix.pop_back();
+    }
+    return prefix.ends_with('-') ? prefix.substr(0, prefix.size() - 1) : prefix;
+}
+
+/// Whole ids, to be copied into the next command, except where nodes are only looked at.
+std::string node_matches(const Context& context, const Value::List& nodes) {
+    const IdLength length =
+        context.command().path == "node status" ? context.id_length() : IdLength::Full;
+    std::vector<Row> rows{{"ID", "DC", "Name", "Class", "Drain", "Eligibility", "Status"}};
+    for (const Value& item : nodes) {
+        const Doc node(item);
+        rows.push_back(
+            {short_id(node["ID"].text(), length),
+             node["Datacenter"].text(),
+             node["Name"].text(),
+             node["NodeClass"].text(),
+             node["Drain"].flag() ? "true" : "false",
+             node["SchedulingEligibility"].text(),
+             node["Status"].text()}
+        );
+    }
+    return table(rows);
+}
+
+std::string matches_table(const Context& context, IdNoun noun, const Value::List& list) {
+    switch (noun) {
+        case IdNoun::Allocation:
+            return allocation_table(context, list);
+        case IdNoun::Node:
+            return node_matches(context, list);
+        case IdNoun::Evaluation:
+            return evaluation_list_table(context, list);
+        case IdNoun::Deployment:
+            return deployment_table(context, list);
+    }
+    NL_UNREACHABLE();
+}
+
+}  // namespace
+
+std::optional<FoundJob> find_job(
+    Context& context, Api& api, std::string_view typed, std::string_view filter
+) {
+    if (context.refuses_two_forms()) {
+        return std::nullopt;
+    }
+    const std::string_view kind = filter.starts_with("Periodic") ? "periodic " : "";
+    Query query{{"prefix", std::string(typed)}, {"per_page", std::string(kPageSize)}};
+    if (!filter.empty()) {
+        query.emplace_back("filter", filter);
+    }
+    const auto answer = api.get(api_path({"jobs"}), query);
+    if (!answer && answer.error().code == ErrorCode::PermissionDenied) {
+        // A token may work with a job without seeing the list: then what was typed is the whole id.
+        return FoundJob{.id = std::string(typed), .namespace_ = {}, .stub = {}, .by_prefix = false};
+    }
+    if (!answer) {
+        context.fail("Error querying job prefix \"{}\": {}", typed, answer.error().message);
+        return std::nullopt;
+    }
+    const Value::List& jobs = Doc(*answer).list();
+    std::vector<const Value*> exact;
+    for (const Value& job : jobs) {
+        if (Doc(job)["ID"].text() == typed) {
+            exact.push_back(&job);
+        }
+    }
+    const auto found = [&](const Value& stub, bool by_prefix) -> std::optional<FoundJob> {
+        const Doc job(stub);
+        FoundJob out{
+            .id = job["ID"].text(),
+            .namespace_ = job["Namespace"].text_or(job["JobSummary"]["Namespace"].text()),
+            .stub = stub,
+            .by_prefix = by_prefix
+        };
+        if (!out.namespace_.empty()) {
+            api.use_namespace(out.namespace_);
+        }
+        return out;
+    };
+    if (exact.size() == 1) {
+        return found(*exact[0], false);
+    }
+    if (jobs.empty()) {
+        context.fail("No {}job(s) with prefix or ID \"{}\" found", kind, typed);
+        tell_other_namespaces(context, api, typed);
+        if (!filter.empty() && api.get(api_path({"job", typed}))) {
+            context.fail("There is a job \"{}\", but not of the kind that this needs", typed);
+        }
+        return std::nullopt;
+    }
+    if (jobs.size() == 1 && exact.empty()) {
+        return found(jobs[0], true);
+    }
+    context.fail(
+        "Prefix \"{}\" matched multiple jobs\n\n{}",
+        typed,
+        job_table(context, jobs, api.settings().namespace_ == "*")
+    );
+    return std::nullopt;
+}
+
+void tell_other_namespaces(const Context& context, Api& api, std::string_view typed) {
+    const std::string here =
+        api.settings().namespace_.empty() ? "default" : api.settings().namespace_;
+    if (here == "*") {
+        return;
+    }
+    Query query{{"namespace", "*"}, {"per_page", std::string(kNamespaceSample)}};
+    if (!typed.empty()) {
+        query.emplace_back("prefix", typed);
+    }
+    const auto answer = api.get(api_path({"jobs"}), std::move(query));
+    std::set<std::string> elsewhere;
+    if (answer) {
+        for (const Value& job : Doc(*answer).list()) {
+            elsewhere.insert(Doc(job)["Namespace"].text_or("default"));
+        }
+    }
+    elsewhere.erase(here);
+    const auto known = api.get(api_path({"namespace", here}));
+    if (!known && known.error().code == ErrorCode::NotFound && here != "default") {
+        context.ui().error(fmt::format("There is no namespace \"{}\"", here));
+    }
+    if (!elsewhere.empty()) {
+        context.ui().error(fmt::format(
+            "Namespace \"{}\" was asked; there {} in \"{}\" (-namespace or NOMAD_NAMESPACE choose)",
+            here,
+            typed.empty() ? "are jobs" : "is such a job",
+            join({elsewhere.begin(), elsewhere.end()}, "\", \"")
+        ));
+    }
+}
+
+Value::List launches_of(Api& api, const std::string& job) {
+    const auto launches = api.get(
+        api_path({"jobs"}),
+        {{"prefix", fmt::format("{}/", job)},
+         {"filter", "ParentID == " + write_json(Value(job), JsonStyle::Compact)}}
+    );
+    return launches ? Doc(*launches).list() : Value::List{};
+}
+
+void choose_run(const Context& context, Api& api, FoundJob& job) {
+    const Doc stub(job.stub);
+    if (!stub["Periodic"].flag() && !stub["ParameterizedJob"].flag()) {
+        return;
+    }
+    const Value::List runs = launches_of(api, job.id);
+    if (runs.empty()) {
+        context.ui().warn(fmt::format("Job {} has no run yet", job.id));
+        return;
+    }
+    const Doc newest(*std::ranges::max_element(runs, {}, [](const Value& run) {
+        return Doc(run)["CreateIndex"].integer();
+    }));
+    context.ui().warn(fmt::format(
+        "The newest run of {}: {}, {}", job.id, newest["ID"].text(), run_result(context, newest)
+    ));
+    job.id = newest["ID"].text();
+}
+
+std::optional<Value::List> find_all_by_id(
+    Context& context, Api& api, IdNoun noun, std::string_view typed, std::string_view trouble
+) {
+    const NounWords name = words(noun);
+    if (context.refuses_two_forms()) {
+        return std::nullopt;
+    }
+    if (typed.size() < 2) {
+        context.fail("Identifier must contain at least two characters.");
+        return std::nullopt;
+    }
+    // An id is unique without its namespace; the object's own is used afterwards.
+    const std::string prefix = id_prefix(typed);
+    Query query{{"prefix", even_prefix(prefix)}};
+    if (noun != IdNoun::Node) {
+        query.emplace_back(
+            "namespace", api.settings().namespace_.empty() ? "*" : api.settings().namespace_
+        );
+    }
+    const auto answer = api.get_newest_first(api_path({name.list}), query);
+    const bool is_hex =
+        typed.find_first_not_of("0123456789abcdefABCDEF-") == std::string_view::npos;
+    if (!answer && !is_hex && answer.error().message.find("UUID") != std::string::npos) {
+        // Often a job's name, and no help to hear of bytes in an UUID.
+        const bool by_job = std::ranges::any_of(context.command().flags, [](const FlagSpec& spec) {
+            return spec.name == "job" && spec.kind == FlagKind::Bool;
+        });
+        context.fail(
+            "No {}(s) with prefix or id \"{}\" found{}",
+            name.singular,
+            typed,
+            by_job ? "; for an allocation of a job of that name give -job" : ""
+        );
+        return std::nullopt;
+    }
+    if (!answer) {
+        context.fail(
+            "{} {}: {}",
+            trouble.empty() ? fmt::format("Error {}", name.asking) : std::string(trouble),
+            name.singular,
+            answer.error().message
+        );
+        return std::nullopt;
+    }
+    Value::List matches;
+    for (const Value& item : Doc(*answer).list()) {
+        // The cut digit still counts when we choose among the answers.
+        if (Doc(item)["ID"].text().starts_with(prefix)) {
+            matches.push_back(item);
+        }
+    }
+    if (matches.empty()) {
+        context.fail("No {}(s) with prefix or id \"{}\" found", name.singular, typed);
+        return std::nullopt;
+    }
+    if (const std::string found = Doc(matches[0])["Namespace"].text();
+        matches.size() == 1 && !found.empty()) {
+        api.use_namespace(found);
+    }
+    return matches;
+}
+
+std::optional<Value> find_by_id(
+    Context& context, Api& api, IdNoun noun, std::string_view typed, std::string_view trouble
+) {
+    auto matches = find_all_by_id(context, api, noun, typed, trouble);
+    if (!matches) {
+        return std::nullopt;
+    }
+    if (matches->size() > 1) {
+        context.fail(
+            "Prefix matched multiple {}\n\n{}",
+            words(noun).plural,
+            matches_table(context, noun, *matches)
+        );
+        return std::nullopt;
+    }
+    return std::move(matches->front());
+}
+
+std::optional<Value> find_allocation(Context& context, Api& api, std::string_view typed) {
+    const auto stub = find_by_id(context, api, IdNoun::Allocation, typed);
+    if (!stub) {
+        return std::nullopt;
+    }
+    auto whole = api.get(api_path({"allocation", Doc(*stub)["ID"].text()}));
+    if (!whole) {
+        context.fail("Error querying allocation: {}", whole.error().message);
+        return std::nullopt;
+    }
+    return std::move(*whole);
+}
+
+std::optional<Value> find_allocation_of_job(
+    Context& context, Api& api, std::string_view job, std::string_view group
+) {
+    auto found = find_job(context, api, job);
+    if (!found) {
+        return std::nullopt;
+    }
+    choose_run(context, api, *found);
+    const auto answer = api.get(api_path({"job", found->id, "allocations"}));
+    if (!answer) {
+        context.fail("Error querying job allocations: {}", answer.error().message);
+        return std::nullopt;
+    }
+    // A running allocation serves best; else the newest.
+    const Value* best = nullptr;
+    const auto rank = [](const Value& alloc) {
+        const bool running = Doc(alloc)["ClientStatus"].text() == "running";
+        return std::pair(running, Doc(alloc)["CreateIndex"].integer());
+    };
+    for (const Value& alloc : Doc(*answer).list()) {
+        if (!group.empty() && Doc(alloc)["TaskGroup"].text() != group) {
+            continue;
+        }
+        if (best == nullptr || rank(*best) < rank(alloc)) {
+            best = &alloc;
+        }
+    }
+    if (best == nullptr) {
+        if (group.empty()) {
+            context.fail("No allocations found for job \"{}\"", found->id);
+        } else {
+            context.fail("No allocations found for group \"{}\" of job \"{}\"", group, found->id);
+        }
+        return std::nullopt;
+    }
+    auto whole = api.get(api_path({"allocation", Doc(*best)["ID"].text()}));
+    if (!whole) {
+        context.fail("Error querying allocation: {}", whole.error().message);
+        return std::nullopt;
+    }
+    return std::move(*whole);
+}
+
+std::optional<Value> find_node(
+    Context& context, Api& api, std::string_view typed, std::string_view trouble
+) {
+    const auto stub = find_by_id(context, api, IdNoun::Node, typed, trouble);
+    if (!stub) {
+        return std::nullopt;
+    }
+    auto whole = api.get(api_path({"node", Doc(*stub)["ID"].text()}));
+    if (!whole) {
+        context.fail("Error querying node info: {}", whole.error().message);
+        return std::nullopt;
+    }
+    return std::move(*whole);
+}
+
+std::optional<std::string> own_node_id(Context& context, Api& api) {
+    const auto answer = api.get(api_path({"agent", "self"}));
+    if (!answer) {
+        context.fail("Error querying agent info: {}", answer.error().message);
+        return std::nullopt;
+    }
+    std::string id = Doc(*answer)["stats"]["client"]["node_id"].text();
+    if (id.empty()) {
+        context.fail("Local node not found: the agent does not run a client");
+        return std::nullopt;
+    }
+    return id;
+}
+
+Doc job_group(Doc job, std::string_view group) {
+    for (const Value& item : job["TaskGroups"].list()) {
+        if (Doc(item)["Name"].text() == group) {
+            return item;
+        }
+    }
+    return {};
+}
+
+std::optional<std::string> choose_task(
+    Context& context, const Value& allocation, std::string_view named
+) {
+    const Doc alloc(allocation);
+    const Doc group = job_group(alloc["Job"], alloc["TaskGroup"].text());
+    std::vector<std::string> names;
+    for (const Value& task : group["Tasks"].list()) {
+        names.push_back(Doc(task)["Name"].text());
+    }
+    const std::string id = short_id(alloc["ID"].text(), context.id_length());
+    if (!named.empty()) {
+        for (const std::string& name : names) {
+            if (name == named) {
+                return name;
+            }
+        }
+        const std::string near = nearest(named, names);
+        context.fail(
+            "Could not find task named: {} in allocation \"{}\"{}; its tasks are: {}",
+            named,
+            id,
+            near.empty() ? "" : fmt::format(" (did you mean \"{}\"?)", near),
+            join(names, ", ")
+        );
+        return std::nullopt;
+    }
+    if (names.size() == 1) {
+        return names[0];
+    }
+    context.fail(
+        "Allocation \"{}\" is running the following tasks:\n  * {}\n\nPlease specify the task.",
+        id,
+        join(names, "\n  * ")
+    );
+    return std::nullopt;
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,167 @@
+// The output of all steps of a job, or of one, each line behind the step that wrote it.
+#include "base/bytes.h"
+#include "cli/context.h"
+#include "cli/requests/lookup.h"
+
+#include <map>
+#include <utility>
+
+namespace nl::cli {
+
+namespace {
+
+/// "table[3]" for each allocation; "[0]" is left out where there is only one.
+class StepNames {
+public:
+    StepNames(Api& api, std::string job) : api_(api), job_(std::move(job)) {}
+
+    const std::string& of(const std::string& allocation) {
+        if (!names_.contains(allocation)) {
+            load();
+        }
+        return names_[allocation];
+    }
+    /// Of an allocation that the servers have forgotten.
+    void note(const std::string& allocation, const std::string& group) {
+        if (!group.empty()) {
+            names_.try_emplace(allocation, group);
+        }
+    }
+    bool failed(const std::string& allocation) {
+        static_cast<void>(of(allocation));
+        return failed_[allocation];
+    }
+
+private:
+    void load() {
+        const auto list = api_.get(api_path({"job", job_, "allocations"}));
+        if (!list) {
+            return;
+        }
+        std::map<std::string, int> copies;
+        for (const Value& value : Doc(*list).list()) {
+            const Doc alloc(value);
+            const std::string name = alloc["Name"].text();
+            copies[alloc["TaskGroup"].text()] += name.ends_with("[0]") ? 0 : 1;
+        }
+        for (const Value& value : Doc(*list).list()) {
+            const Doc alloc(value);
+            const std::string group = alloc["TaskGroup"].text();
+            const std::string name = alloc["Name"].text();
+            const std::size_t index = name.rfind('[');
+            const std::string id = alloc["ID"].text();
+            names_[id] = copies[group] == 0 || index == std::string::npos
+                             ? group
+                             : group + name.substr(index);
+            failed_[id] = alloc["ClientStatus"].text() == "failed";
+        }
+    }
+
+    Api& api_;
+    std::string job_;
+    std::map<std::string, std::string> names_;
+    std::map<std::string, bool> failed_;
+};
+
+/// A job that the servers have forgotten, if nodes have kept its output.
+std::optional<FoundJob> find_kept_job(Api& api, const std::string& typed) {
+    const auto known = api.get(api_path({"jobs"}), {{"prefix", typed}, {"per_page", "1"}});
+    if (typed.empty() || !known || !Doc(*known).list().empty()) {
+        return std::nullopt;
+    }
+    const auto kept = api.get(api_path({"kept-logs"}), {{"job", typed}});
+    if (!kept || Doc(*kept).list().empty()) {
+        return std::nullopt;
+    }
+    return FoundJob{.id = typed, .namespace_ = {}, .stub = {}, .by_prefix = false};
+}
+
+int run_job_logs(Context& context) {
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    auto found = find_kept_job(*api, context.argument(0));
+    if (!found) {
+        found = find_job(context, *api, context.argument(0));
+    }
+    const std::unique_ptr<Api> other = found ? context.open_api() : nullptr;
+    if (other == nullptr) {
+        return 1;
+    }
+    other->use_namespace(api->settings().namespace_);
+    choose_run(context, *api, *found);
+    StepNames names(*other, found->id);
+    Query query{{"follow", context.on("f") ? "true" : "false"}};
+    if (const std::string step = context.argument(1); !step.empty()) {
+        query.emplace_back("group", step);
+    }
+    // Output comes in pieces; a line is printed when it is whole.
+    std::map<std::string, std::pair<std::string, std::string>> begun;
+    const auto print = [&](const std::string& allocation, std::string_view line) {
+        if (!context.on("failed") || names.failed(allocation)) {
+            context.line("{}  {}", context.ui().cyan(names.of(allocation)), line);
+        }
+    };
+    std::string rest;
+    const auto take = [&](std::string_view bytes) {
+        rest += bytes;
+        std::size_t end = 0;
+        while ((end = rest.find('\n')) != std::string::npos) {
+            const auto frame = parse_json(std::string_view(rest).substr(0, end));
+            rest.erase(0, end + 1);
+            if (!frame) {
+                continue;
+            }
+            const Doc piece(*frame);
+            const std::string allocation = piece["AllocID"].text();
+            names.note(allocation, piece["TaskGroup"].text());
+            auto& [owner, text] =
+                begun[allocation + piece["Task"].text() + "/" + piece["Type"].text()];
+            owner = allocation;
+            text += base64_decode(piece["Data"].text()).value_or("");
+            std::size_t at = 0;
+            for (std::size_t stop = 0; (stop = text.find('\n', at)) != std::string::npos;
+                 at = stop + 1) {
+                print(allocation, std::string_view(text).substr(at, stop - at));
+            }
+            text.erase(0, at);
+        }
+        return true;
+    };
+    const auto done = api->stream(api_path({"job", found->id, "logs"}), std::move(query), take);
+    for (const auto& [stream, piece] : begun) {
+        if (!piece.second.empty()) {
+            print(piece.first, piece.second);
+        }
+    }
+    return done ? 0 : context.fail("Error reading logs: {}", done.error().message);
+}
+
+}  // namespace
+
+Command job_logs_command() {
+    return {
+        .path = "job logs",
+        .usage = "[options] <job> [<step>]",
+        .synopsis = "Show the output of all steps of a job",
+        .help =
+            "Prints what the tasks of a job have written, each line behind its group, and behind "
+            "the\n"
+            "number of the copy where there are several. Of a periodic or parameterized job the "
+            "newest\n"
+            "run is meant.\n\n"
+            "Examples:\n\n"
+            "  $ nomad-lite job logs -f etl\n"
+            "  $ nomad-lite job logs -failed etl load",
+        .flags =
+            {{.name = "f", .kind = FlagKind::Bool, .help = "Follow the output as it is written."},
+             {.name = "failed",
+              .kind = FlagKind::Bool,
+              .help = "Only of allocations that have failed."}},
+        .arguments = {.least = 1, .most = 2, .words = "one or two arguments: <job> [<step>]"},
+        .run = run_job_logs,
+    };
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,233 @@
+#include "cli/runs/job_result.h"
+
+#include "cli/follow/failure.h"
+#include "cli/follow/monitor.h"
+#include "cli/output/tables.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <map>
+#include <set>
+#include <utility>
+
+namespace nl::cli {
+namespace {
+
+/// A blocking read returns at least this often; then the job is looked at again.
+constexpr const char* kPatience = "2s";
+/// What a shell can be told.
+constexpr std::int64_t kExitCodeMax = 255;
+
+/// The exit code of a task's last end; nullopt if it never ran.
+std::optional<std::int64_t> exit_code(const Doc& task) {
+    std::optional<std::int64_t> code;
+    for (const Value& item : task["Events"].list()) {
+        const Doc event(item);
+        if (event["Type"].text() == "Terminated") {
+            code = event["ExitCode"].integer();
+            if (*code == 0 && event["Signal"].integer() != 0) {
+                code = 128 + event["Signal"].integer();
+            }
+        }
+    }
+    return code;
+}
+
+bool has_started(Doc task) {
+    return !read_time(task["StartedAt"]).is_zero();
+}
+
+class Run {
+public:
+    Run(Context& context, Api& api, std::string job)
+        : context_(context), api_(api), job_(std::move(job)) {}
+
+    /// Says once why nothing of the job is placed.
+    void tell_waiting(const std::string& evaluation) {
+        if (told_waiting_ || evaluation.empty()) {
+            return;
+        }
+        const auto answer = api_.get(api_path({"evaluation", evaluation}));
+        if (!answer || Doc(*answer)["Status"].text() == "pending") {
+            return;
+        }
+        told_waiting_ = true;
+        if (const Doc failed = Doc(*answer)["FailedTGAllocs"]; !failed.map().empty()) {
+            context_.ui().error("It waits for a place.\n" + failed_groups(context_, failed, ""));
+            point_to_explanation(context_, job_);
+        }
+    }
+
+    /// Says each new try, and notes how much the tries before it wrote.
+    void watch(const Value::List& allocations) {
+        for (const Value& item : allocations) {
+            const Doc alloc(item);
+            const std::string id = alloc["ID"].text();
+            for (const auto& [task, state] : alloc["TaskStates"].map()) {
+                watch_task(id, task, state);
+            }
+            if (const std::string next = alloc["FollowupEvalID"].text();
+                !next.empty() && rescheduled_.insert(id).second) {
+                context_.ui().error(fmt::format(
+                    "Allocation {} failed; the job's reschedule block tries another one later",
+                    short_id(id, IdLength::Short)
+                ));
+            }
+        }
+    }
+
+    void print(Doc alloc, const std::string& task, Doc state) {
+        const std::string id = alloc["ID"].text();
+        if (!has_started(state)) {
+            return;
+        }
+        for (const char* kind : {"stdout", "stderr"}) {
+            const auto text = output(id, task, kind);
+            if (!text) {
+                context_.ui().warn(fmt::format(
+                    "The {} of task {} could not be read: {}", kind, task, text.error().message
+                ));
+                continue;
+            }
+            std::string_view shown = *text;
+            shown.remove_prefix(std::min(shown.size(), earlier_[{id, task, kind}]));
+            if (std::string_view(kind) == "stdout") {
+                context_.ui().raw(shown);
+            } else if (!shown.empty()) {
+                if (shown.ends_with('\n')) {
+                    shown.remove_suffix(1);
+                }
+                context_.ui().error(shown);
+            }
+        }
+    }
+
+private:
+    struct Output {
+        std::string alloc;
+        std::string task;
+        std::string kind;
+        auto operator<=>(const Output&) const = default;
+    };
+
+    Result<std::string> output(
+        const std::string& alloc, const std::string& task, const char* kind
+    ) {
+        return api_.get_text(
+            api_path({"client", "fs", "logs", alloc}),
+            {{"task", task}, {"type", kind}, {"plain", "true"}}
+        );
+    }
+
+    void watch_task(const std::string& alloc, const std::string& task, Doc state) {
+        const Value::List& events = state["Events"].list();
+        std::int64_t tries = 0;
+        std::string why;
+        for (const Value& item : events) {
+            const Doc event(item);
+            if (event["Type"].text() == "Restarting") {
+                ++tries;
+            } else if (event["Type"].text() != "Started") {
+                why = event_text(event);
+            }
+        }
+        std::int64_t& told = tries_[{alloc, task}];
+        if (tries <= told) {
+            return;
+        }
+        told = tries;
+        const Doc last(events.back());
+        const bool waits = last["Type"].text() == "Restarting";
+        context_.ui().error(fmt::format(
+            "Task \"{}\" failed ({}){}; the job's restart block tries it again",
+            task,
+            why,
+            waits ? ". " + event_text(last) : ""
+        ));
+        // The log goes on where it was. Once the next try runs nobody can tell where it began.
+        if (waits) {
+            for (const char* kind : {"stdout", "stderr"}) {
+                if (const auto text = output(alloc, task, kind)) {
+                    earlier_[{alloc, task, kind}] = text->size();
+                }
+            }
+        }
+    }
+
+    Context& context_;
+    Api& api_;
+    std::string job_;
+    bool told_waiting_{false};
+    std::map<std::pair<std::string, std::string>, std::int64_t> tries_;
+    std::set<std::string> rescheduled_;
+    std::map<Output, std::size_t> earlier_;
+};
+
+/// Of the allocations of one name the last: it took the place of the others.
+std::map<std::string, Doc> last_of_each_name(const Value::List& allocations) {
+    std::map<std::string, Doc> last;
+    for (const Value& item : allocations) {
+        const Doc alloc(item);
+        const std::string name = alloc["TaskGroup"].text() + '\0' + alloc["Name"].text();
+        const auto known = last.find(name);
+        if (known == last.end() ||
+            known->second["CreateIndex"].integer() < alloc["CreateIndex"].integer()) {
+            last.insert_or_assign(name, alloc);
+        }
+    }
+    return last;
+}
+
+}  // namespace
+
+int wait_for_result(
+    Context& context, Api& api, const std::string& job_id, const std::string& evaluation_id
+) {
+    Run run(context, api, job_id);
+    std::uint64_t index = 0;
+    Value allocations;
+    while (true) {
+        // The job first: what is read after its end is all there is.
+        const auto job = api.get(api_path({"job", job_id}));
+        if (!job) {
+            return context.fail("Error waiting for job: {}", job.error().message);
+        }
+        const bool ended = Doc(*job)["Status"].text() == "dead";
+        auto answer = api.get(
+            api_path({"job", job_id, "allocations"}),
+            ended ? Query{} : Query{{"index", fmt::format("{}", index)}, {"wait", kPatience}}
+        );
+        if (!answer) {
+            return context.fail("Error reading allocations: {}", answer.error().message);
+        }
+        index = api.last_index();
+        allocations = std::move(*answer);
+        if (ended) {
+            break;
+        }
+        run.watch(Doc(allocations).list());
+        if (Doc(allocations).list().empty()) {
+            run.tell_waiting(evaluation_id);
+        }
+    }
+    const auto last = last_of_each_name(Doc(allocations).list());
+    std::int64_t worst = last.empty() ? 1 : 0;
+    for (const auto& [name, alloc] : last) {
+        for (const auto& [task, state] : alloc["TaskStates"].map()) {
+            run.print(alloc, task, state);
+            const std::int64_t otherwise = Doc(state)["Failed"].flag() ? 1 : 0;
+            worst = std::max(worst, std::max(exit_code(Doc(state)).value_or(otherwise), otherwise));
+        }
+        if (alloc["ClientStatus"].text() != "complete") {
+            worst = std::max<std::int64_t>(worst, 1);
+        }
+    }
+    if (worst != 0) {
+        if (const auto failure = first_failure(Doc(allocations).list())) {
+            tell_failure(context, *failure);
+        }
+    }
+    return static_cast<int>(std::min(worst, kExitCodeMax));
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,180 @@
+#include "cli/runs/run_view.h"
+
+#include "cli/alloc/terminal.h"
+#include "cli/runs/run_tree.h"
+
+#include <algorithm>
+#include <map>
+
+namespace nl::cli {
+
+namespace {
+
+/// One look at a run waits so long for a change.
+constexpr const char* kWait = "60s";
+/// On a terminal the times of what runs go on.
+constexpr const char* kRedraw = "1s";
+/// Looks that may fail in a row, as while a new leader is being elected.
+constexpr int kFailuresMax = 20;
+constexpr Duration kPause = milliseconds(500);
+/// A run of so many steps changes all the time, and each look at it costs the servers megabytes.
+constexpr std::size_t kManySteps = 1'000;
+
+Doc last_attempt(Doc step) {
+    const Value::List& attempts = step["Attempts"].list();
+    return attempts.empty() ? Doc() : Doc(attempts.back());
+}
+
+std::string painted(const Context& context, const std::string& state) {
+    const Ui& ui = context.ui();
+    return state == "succeeded"                        ? ui.green(state)
+           : state == "failed" || state == "unreached" ? ui.red(state)
+           : state == "retrying" || state == "stopped" ? ui.yellow(state)
+                                                       : state;
+}
+
+void print_change(const Context& context, Doc step, std::size_t width) {
+    const std::string state = step["State"].text();
+    std::vector<std::string> more;
+    const auto add = [&](std::string text) {
+        if (!text.empty()) {
+            more.push_back(std::move(text));
+        }
+    };
+    add(step_progress(step));
+    const bool is_over = state == "succeeded" || state == "failed" || state == "stopped";
+    add(is_over ? step_took(context, step) : "");
+    add(step["Why"].text());
+    context.line(
+        "    {}  {:<{}}  {}{}",
+        local_time(context.env().now(), context.env().utc_offset_seconds(context.env().now())),
+        step["Name"].text(),
+        width,
+        painted(context, state),
+        more.empty() ? "" : fmt::format(" ({})", join(more, "; "))
+    );
+}
+
+/// Steps whose state, or what they wait for elsewhere, has changed.
+void print_changes(const Context& context, Doc run, std::map<std::string, std::string>& seen) {
+    std::size_t width = 0;
+    for (const Value& step : run["Steps"].list()) {
+        width = std::max(width, Doc(step)["Name"].text().size());
+    }
+    for (const Value& value : run["Steps"].list()) {
+        const Doc step(value);
+        const std::string state = step["State"].text();
+        const std::string why = step["Why"].text();
+        const bool waits_elsewhere = state == "waiting" && why.starts_with("waits for ");
+        const std::string now = state + step_progress(step) + (waits_elsewhere ? why : "");
+        std::string& known = seen[step["Name"].text()];
+        if (now != known && (state != "waiting" || waits_elsewhere)) {
+            print_change(context, step, width);
+        }
+        known = now;
+    }
+}
+
+/// Over what was drawn last; answers the number of lines.
+std::size_t draw(const Context& context, Doc run, std::size_t drawn) {
+    TreeSize size;
+    if (const TerminalAccess terminal = system_terminal(); terminal.size) {
+        const TerminalSize now = terminal.size();
+        if (now.rows > 0 && now.columns > 0) {
+            size = {static_cast<std::size_t>(now.rows), static_cast<std::size_t>(now.columns)};
+        }
+    }
+    const std::string tree = run_tree(context, run, size);
+    if (drawn > 0) {
+        context.ui().raw(fmt::format("\x1b[{}A\x1b[J", drawn));
+    }
+    context.ui().raw(tree);
+    return static_cast<std::size_t>(std::ranges::count(tree, '\n'));
+}
+
+}  // namespace
+
+bool is_workflow(Doc job) {
+    return !job["OnFailure"].text().empty() || !job["After"].list().empty() ||
+           std::ranges::any_of(job["TaskGroups"].list(), [](const Value& value) {
+               const Doc group(value);
+               return !group["After"].list().empty() || !group["Output"].list().empty() ||
+                      !group["Type"].text().empty() || !group["Each"].is_null() ||
+                      !group["When"].text().empty();
+           });
+}
+
+int follow_run(
+    Context& context, Api& api, const std::string& job, std::optional<std::int64_t> version
+) {
+    std::map<std::string, std::string> seen;
+    const bool draws = context.env().out_is_terminal;
+    std::size_t drawn = 0;
+    std::string index = "0";
+    int failures = 0;
+    while (true) {
+        Query query{{"index", index}, {"wait", draws ? kRedraw : kWait}};
+        if (version) {
+            query.emplace_back("version", fmt::format("{}", *version));
+        }
+        const auto answer = api.get(api_path({"job", job, "run"}), std::move(query));
+        if (!answer) {
+            if (answer.error().code == ErrorCode::NotFound || ++failures > kFailuresMax) {
+                return context.fail("Error reading the run: {}", answer.error().message);
+            }
+            context.env().sleep(kPause);
+            continue;
+        }
+        failures = 0;
+        index = fmt::format("{}", api.last_index());
+        const Doc run(*answer);
+        if (draws) {
+            drawn = draw(context, run, drawn);
+        } else {
+            print_changes(context, run, seen);
+        }
+        if (run["ExitCode"].is_null()) {
+            if (run["Steps"].list().size() >= kManySteps) {
+                context.env().sleep(kPause);
+            }
+            continue;
+        }
+        const std::string state = run["State"].text();
+        const std::string why = run["Why"].text();
+        context.line(
+            "\nThe run of version {} {}{}",
+            run["JobVersion"].integer(),
+            state == "stopped" ? "was " + painted(context, state) : painted(context, state),
+            why.empty() ? "" : ": " + why
+        );
+        if (state == "failed") {
+            context.line(
+                "See `{0} job logs -failed {1}`; `{0} job again {1}` repeats what failed",
+                context.program(),
+                job
+            );
+        }
+        return static_cast<int>(run["ExitCode"].integer());
+    }
+}
+
+void show_steps(const Context& context, Doc run) {
+    std::vector<Row> rows{{"Step", "State", "Copies", "Attempts", "Took", "Exit Code", "Reason"}};
+    for (const Value& value : run["Steps"].list()) {
+        const Doc step(value);
+        const Doc last = last_attempt(step);
+        const std::string copies = step_progress(step);
+        rows.push_back(
+            {step["Name"].text(),
+             step["State"].text(),
+             copies.empty() ? fmt::format("{}", step["Count"].integer()) : copies,
+             fmt::format("{}", step["Attempts"].list().size()),
+             step_took(context, step),
+             last["ExitCode"].is_null() ? "" : fmt::format("{}", last["ExitCode"].integer()),
+             step["Why"].text()}
+        );
+    }
+    context.ui().line(table(rows, "-"));
+}
+
+}  // namespace nl::cli

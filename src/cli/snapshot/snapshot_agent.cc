@@ -1,0 +1,300 @@
+#include "cli/snapshot/snapshot_agent.h"
+
+#include "cli/context.h"
+#include "cli/settings_file.h"
+#include "cli/snapshot/snapshot_bucket.h"
+#include "cli/text_file.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <system_error>
+#include <utility>
+#include <vector>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::string_view kEnding = ".snap";
+
+/// What is not said in the file or by a flag is Nomad's default.
+struct Schedule {
+    Duration interval = hours(1);
+    /// 0: all.
+    std::int64_t retain = 30;
+    /// One after another; then somebody has to look.
+    std::int64_t failures_max = 3;
+    bool stale = false;
+    std::string prefix = "nomad";
+    std::string folder = ".";
+    /// Takes the folder's place.
+    std::optional<SnapshotBucket> bucket{};
+    /// Flags that say which servers: those of this command, over the block `nomad` of the file.
+    std::vector<std::string> servers;
+};
+
+Result<void> take_interval(Doc given, Duration& to) {
+    if (const std::string text = given.text(); !text.empty()) {
+        const auto time = parse_duration(text);
+        if (!time || time->ns < 0) {
+            return fail(
+                ErrorCode::InvalidArgument, "interval = \"{}\" is no time such as \"1h\"", text
+            );
+        }
+        to = *time;
+    }
+    return {};
+}
+
+/// What the file says, under the flags.
+Result<void> read_file(Context& context, const std::string& path, Schedule& to) {
+    NL_TRY(const std::string text, read_text(context, path));
+    NL_TRY(const SettingsBlocks blocks, read_settings(text, path));
+    for (const auto& [name, block] : blocks) {
+        const Doc doc(block);
+        if (name == "nomad") {
+            for (const auto& [key, value] : doc.map()) {
+                std::string flag = key;
+                std::ranges::replace(flag, '_', '-');
+                // Files have Nomad's words for what its flags call otherwise.
+                flag = flag == "cert-file"  ? "client-cert"
+                       : flag == "key-file" ? "client-key"
+                                            : flag;
+                flag = flag == "ca-file" ? "ca-cert" : flag;
+                if (const std::string* given = value.as_string();
+                    given != nullptr && !given->empty()) {
+                    to.servers.push_back("-" + flag + "=" + *given);
+                }
+            }
+        } else if (name == "snapshot") {
+            NL_TRY_VOID(take_interval(doc["interval"], to.interval));
+            to.retain = doc["retain"].is_null() ? to.retain : doc["retain"].integer();
+            to.failures_max =
+                doc["max_failures"].is_null() ? to.failures_max : doc["max_failures"].integer();
+            to.stale = doc["stale"].flag();
+            to.prefix = doc["prefix"].text_or(to.prefix);
+        } else if (name == "local_storage") {
+            to.folder = doc["path"].text_or(to.folder);
+        } else if (name == "aws_storage") {
+            NL_TRY(to.bucket, read_bucket(context, doc, true));
+        } else if (name == "log" || name == "consul") {
+            context.ui().warn(fmt::format("the block {} has no effect", name));
+        } else {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "the block {} is not known here: snapshots are kept in a folder (local_storage) or "
+                "an "
+                "S3 store (aws_storage)",
+                name
+            );
+        }
+    }
+    return {};
+}
+
+Result<Schedule> schedule_of(Context& context) {
+    Schedule out;
+    if (const std::string path = context.argument(0); !path.empty()) {
+        NL_TRY_VOID(read_file(context, path, out));
+    }
+    const FlagValues& flags = context.flags();
+    if (flags.given("interval")) {
+        out.interval = flags.duration("interval");
+    }
+    if (flags.given("retain")) {
+        out.retain = flags.integer("retain");
+    }
+    if (flags.given("max-failures")) {
+        out.failures_max = flags.integer("max-failures");
+    }
+    if (flags.given("local-path")) {
+        out.folder = flags.text("local-path");
+    }
+    if (flags.given("aws-s3-bucket") && !out.bucket) {
+        NL_TRY(out.bucket, read_bucket(context, Doc(), true));
+    }
+    out.stale = out.stale || flags.on("stale");
+    for (const FlagSpec& flag : general_flags(Family::Http)) {
+        if (flag.kind == FlagKind::Text && flags.given(flag.name)) {
+            // Later ones count.
+            out.servers.push_back("-" + flag.name + "=" + flags.text(flag.name));
+        }
+    }
+    if (out.retain < 0 || out.prefix.empty() || out.prefix.find('/') != std::string::npos) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "retain must not be negative, and prefix a name without \"/\""
+        );
+    }
+    return out;
+}
+
+/// Removes the oldest beyond `retain`, each with its key. Nothing else in the folder is touched.
+Result<void> prune(const Schedule& schedule) {
+    if (schedule.retain == 0) {
+        return {};
+    }
+    std::vector<std::string> names;
+    std::error_code failed;
+    for (const auto& entry : std::filesystem::directory_iterator(schedule.folder, failed)) {
+        const std::string name = entry.path().filename().string();
+        const std::string begin = schedule.prefix + "-";
+        if (name.size() > begin.size() + kEnding.size() && name.starts_with(begin) &&
+            name.ends_with(kEnding) &&
+            std::all_of(
+                name.begin() + static_cast<std::ptrdiff_t>(begin.size()),
+                name.end() - static_cast<std::ptrdiff_t>(kEnding.size()),
+                [](char c) { return c >= '0' && c <= '9'; }
+            )) {
+            names.push_back(name);
+        }
+    }
+    // Times of one length: the order of names is that of the times.
+    std::ranges::sort(names);
+    const auto kept = static_cast<std::size_t>(schedule.retain);
+    for (std::size_t i = 0; !failed && i + kept < names.size(); ++i) {
+        const std::filesystem::path path = std::filesystem::path(schedule.folder) / names[i];
+        std::filesystem::remove(path, failed);
+        if (!failed) {
+            std::filesystem::remove(path.string() + ".key", failed);
+        }
+    }
+    if (failed) {
+        return fail(
+            ErrorCode::Unavailable,
+            "old snapshots in {} could not be removed: {}",
+            schedule.folder,
+            failed.message()
+        );
+    }
+    return {};
+}
+
+std::string snapshot_name(const Context& context, const Schedule& schedule) {
+    return fmt::format("{}-{}{}", schedule.prefix, context.env().now().unix_ns, kEnding);
+}
+
+/// The exit code of `operator snapshot save`.
+int save(Context& context, const Schedule& schedule, const std::string& file) {
+    const Command* command = context.registry().find("operator snapshot save");
+    NL_ASSERT(command != nullptr);
+    std::vector<std::string> words = schedule.servers;
+    if (schedule.stale) {
+        words.emplace_back("-stale");
+    }
+    words.push_back(file);
+    auto line =
+        parse_flags(command->flags + general_flags(command->family), words, FlagOrder::First);
+    if (!line) {
+        return context.fail("{}", line.error().message);
+    }
+    if (!schedule.bucket) {
+        Context saving = context.routed(*command, std::move(*line));
+        return command->run(saving);
+    }
+    // The file is on its way only: what is told of it would mislead, but for mistakes.
+    std::string said;
+    Environment quiet = context.env();
+    quiet.out = [](std::string_view) {};
+    quiet.err = [&said](std::string_view text) { said += text; };
+    Context saving(quiet, context.registry(), *command, std::move(*line), context.program());
+    const int code = command->run(saving);
+    if (code != 0) {
+        context.env().err(said);
+    }
+    return code;
+}
+
+/// One snapshot to its place, without the oldest there. Says what is wrong.
+bool save_one(Context& context, const Schedule& schedule) {
+    const std::string name = snapshot_name(context, schedule);
+    Result<void> kept;
+    if (!schedule.bucket) {
+        if (save(context, schedule, schedule.folder + "/" + name) != 0) {
+            return false;
+        }
+        kept = prune(schedule);
+    } else {
+        const auto folder = PrivateFolder::make();
+        const std::string file = folder ? folder->path() + "/" + name : "";
+        if (folder && save(context, schedule, file) != 0) {
+            return false;
+        }
+        kept =
+            folder
+                ? store_snapshot(
+                      context, *schedule.bucket, file, name, schedule.prefix + "-", schedule.retain
+                  )
+                : std::unexpected(folder.error());
+    }
+    if (!kept) {
+        context.ui().error(kept.error().message);
+    }
+    return kept.has_value();
+}
+
+int run_snapshot_agent(Context& context) {
+    const auto schedule = schedule_of(context);
+    if (!schedule) {
+        return context.fail("Error reading configuration: {}", schedule.error().message);
+    }
+    std::int64_t failures = 0;
+    while (true) {
+        failures = save_one(context, *schedule) ? 0 : failures + 1;
+        if (schedule->interval.ns == 0) {
+            return failures == 0 ? 0 : 1;
+        }
+        if (failures >= std::max<std::int64_t>(1, schedule->failures_max)) {
+            return context.fail("{} snapshots failed one after another", failures);
+        }
+        context.env().sleep(schedule->interval);
+    }
+}
+
+}  // namespace
+
+Command snapshot_agent_command() {
+    return {
+        .path = "operator snapshot agent",
+        .usage = "[options] [config_file]",
+        .synopsis = "Save snapshots of the servers' state on a schedule",
+        .help =
+            "Saves a snapshot at once and then at every interval, as `operator snapshot save` "
+            "does, and "
+            "removes the oldest. Runs until it is stopped; with -interval=0 it saves one and ends. "
+            "The "
+            "configuration file has Nomad's blocks nomad, snapshot, local_storage and aws_storage; "
+            "flags "
+            "stand above it.\n\nExample:\n\n  $ nomad-lite operator snapshot agent -interval=1h "
+            "-retain=48 "
+            "-local-path=/var/backups/nomad",
+        .flags =
+            std::vector<FlagSpec>{
+                {.name = "interval",
+                 .kind = FlagKind::Duration,
+                 .help = "Between two snapshots; 0 saves one and ends.",
+                 .fallback = "1h"},
+                {.name = "retain",
+                 .kind = FlagKind::Integer,
+                 .help = "How many are kept; 0 keeps all.",
+                 .fallback = "30"},
+                {.name = "max-failures",
+                 .kind = FlagKind::Integer,
+                 .help = "Ends with an error after so many failures one after another.",
+                 .fallback = "3"},
+                {.name = "local-path",
+                 .kind = FlagKind::Text,
+                 .help = "The folder for them; this one unless given."},
+                {.name = "stale",
+                 .kind = FlagKind::Bool,
+                 .help = "Let any server answer, also without a leader."}
+            } +
+            bucket_flags(),
+        .arguments = {.least = 0, .most = 1, .words = "at most one argument: <config_file>"},
+        .run = run_snapshot_agent,
+    };
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,426 @@
+#include "cli/var/var.h"
+
+#include "cli/commands.h"
+#include "cli/output/answer_shape.h"
+#include "cli/output/page_link.h"
+#include "cli/output/template.h"
+
+#include <algorithm>
+
+namespace nl::cli {
+
+namespace {
+
+/// As Nomad lays it out; the names of the items stand to the right.
+std::string as_hcl(Doc variable) {
+    const auto quoted = [](const std::string& text) {
+        return write_json(Value(text), JsonStyle::Compact);
+    };
+    std::string out = fmt::format(
+        "\nnamespace    = {}\npath         = {}\ncreate_index = {}  # Set by server\n"
+        "modify_index = {}  # Set by server; consulted for check-and-set\n"
+        "create_time  = {}   # Set by server\nmodify_time  = {}   # Set by server\n\nitems = {{\n",
+        quoted(variable["Namespace"].text()),
+        quoted(variable["Path"].text()),
+        variable["CreateIndex"].integer(),
+        variable["ModifyIndex"].integer(),
+        variable["CreateTime"].integer(),
+        variable["ModifyTime"].integer()
+    );
+    std::size_t width = 0;
+    for (const auto& [name, value] : variable["Items"].map()) {
+        width = std::max(width, name.size());
+    }
+    for (const auto& [name, value] : variable["Items"].map()) {
+        out += fmt::format("  {:>{}} = {}\n", name, width, quoted(Doc(value).text()));
+    }
+    return out + "}\n";
+}
+
+void show_table(const Context& context, Doc doc) {
+    Pairs pairs{
+        {"Namespace", doc["Namespace"].text()},
+        {"Path", doc["Path"].text()},
+        {"Create Time", context.time(doc["CreateTime"])},
+    };
+    if (doc["CreateTime"].integer() != doc["ModifyTime"].integer()) {
+        pairs.emplace_back("Modify Time", context.time(doc["ModifyTime"]));
+    }
+    pairs.emplace_back("Check Index", fmt::format("{}", doc["ModifyIndex"].integer()));
+    context.ui().line(key_values(pairs));
+    context.ui().section("Items");
+    Pairs items;
+    for (const auto& [name, value] : doc["Items"].map()) {
+        items.emplace_back(name, Doc(value).text());
+    }
+    context.ui().line(key_values(items));
+}
+
+void show_variable_link(Context& context, Api& api, const Value& variable) {
+    const Doc doc(variable);
+    show_page_link(
+        context,
+        api,
+        fmt::format("/variables/var/{}@{}", doc["Path"].text(), doc["Namespace"].text()),
+        "View variable details"
+    );
+}
+
+int run_var_get(Context& context) {
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    const std::string path = context.argument(0);
+    const std::string item = context.text("item");
+    const std::string form = output_form(context, "table");
+    if (!has_template(context, form)) {
+        return 1;
+    }
+    const auto answer = api->get(variable_path(path));
+    if (!answer) {
+        return answer.error().code == ErrorCode::NotFound
+                   ? context.fail("Variable not found")
+                   : context.fail("Error retrieving variable: {}", answer.error().message);
+    }
+    if (!item.empty()) {
+        const Value::Map& items = Doc(*answer)["Items"].map();
+        const auto found = items.find(item);
+        if (found == items.end()) {
+            return context.fail("Variable does not contain \"{}\" item", item);
+        }
+        // Without a newline, as it is stored.
+        context.ui().raw(Doc(found->second).text());
+        return 0;
+    }
+    if (form == "none") {
+        return 0;
+    }
+    return show_variable(context, *api, *answer, form);
+}
+
+int run_var_list(Context& context) {
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    Query query;
+    const auto add = [&](const char* name, const std::string& value) {
+        if (!value.empty()) {
+            query.emplace_back(name, value);
+        }
+    };
+    add("prefix", context.argument(0));
+    add("filter", context.text("filter"));
+    add("next_token", context.text("page-token"));
+    if (context.flags().integer("per-page") > 0) {
+        add("per_page", fmt::format("{}", context.flags().integer("per-page")));
+    }
+    const std::string form = output_form(context, "table");
+    if (!has_template(context, form)) {
+        return 1;
+    }
+    const WallTime asked = context.env().now();
+    const auto answer = api->get(api_path({"vars"}), query);
+    if (!answer) {
+        return context.fail("Error retrieving vars: {}", answer.error().message);
+    }
+    const Value::List& variables = Doc(*answer).list();
+    const std::string next = api->next_token();
+    if (form == "json") {
+        // Who asks for pages needs the token of the next one.
+        const bool paged = context.flags().integer("per-page") > 0;
+        context.ui().line(write_json(
+            paged ? Value(Value::Map{
+                        {"Data", *answer},
+                        {"QueryMeta",
+                         Value::Map{
+                             {"KnownLeader", true},
+                             {"LastContact", 0},
+                             {"LastIndex", static_cast<std::int64_t>(api->last_index())},
+                             {"NextToken", next},
+                             {"RequestTime", context.env().now().unix_ns - asked.unix_ns}
+                         }}
+                    })
+                  : *answer,
+            JsonStyle::Indented
+        ));
+        return 0;
+    }
+    if (form == "terse") {
+        std::vector<Row> rows;
+        for (const Value& item : variables) {
+            rows.push_back({Doc(item)["Path"].text()});
+            if (api->settings().namespace_ == "*") {
+                rows.back().insert(rows.back().begin(), Doc(item)["Namespace"].text());
+            }
+        }
+        context.ui().line(table(rows));
+    } else if (form == "go-template") {
+        const auto text = expand_template(
+            context.text("template"), shaped_for_template(*answer, "[]VariableMetadata")
+        );
+        if (!text) {
+            return context.fail("{}", text.error().message);
+        }
+        context.ui().line(*text);
+    } else if (form != "table") {
+        return context.fail(
+            "Invalid value for \"-out\"; valid values are [go-template, json, table, terse]"
+        );
+    } else if (variables.empty()) {
+        context.ui().line("No matching variables found");
+    } else {
+        std::vector<Row> rows{{"Namespace", "Path", "Last Updated"}};
+        for (const Value& item : variables) {
+            const Doc variable(item);
+            rows.push_back(
+                {variable["Namespace"].text(),
+                 variable["Path"].text(),
+                 context.time(variable["ModifyTime"])}
+            );
+        }
+        std::sort(rows.begin() + 1, rows.end());
+        context.ui().line(table(rows));
+    }
+    if (!next.empty()) {
+        context.ui().warn(fmt::format("Next page token: {}", next));
+    }
+    const std::string prefix = context.argument(0);
+    show_page_link(
+        context,
+        *api,
+        prefix.empty() ? "/variables" : "/variables/path/" + prefix,
+        prefix.empty() ? "View Nomad variables" : "View Nomad variables at this path"
+    );
+    return 0;
+}
+
+int run_purge(Context& context) {
+    Api* api = context.api();
+    if (api == nullptr) {
+        return 1;
+    }
+    const std::string path = context.argument(0);
+    Query query;
+    if (const std::string index = context.text("check-index"); !index.empty()) {
+        if (const auto parsed = parse_integer(index); !parsed || *parsed < 0) {
+            return context.fail("Invalid -check-index value \"{}\": not a whole number", index);
+        }
+        query.emplace_back("cas", index);
+    }
+    const auto reply = api->exchange("DELETE", variable_path(path), query, "");
+    if (!reply) {
+        return context.fail("Error purging variable: {}", reply.error().message);
+    }
+    if (reply->status == 409) {
+        const auto current = parse_json(reply->body);
+        return current && current->as_map() != nullptr
+                   ? context.fail(
+                         "\nCheck-and-Set conflict\n\n    Your provided check-index ({}) does not "
+                         "match the server-side index ({}).\n    The variable was not purged.",
+                         context.text("check-index"),
+                         Doc(*current)["ModifyIndex"].integer()
+                     )
+                   : context.fail("Error purging variable: {}", reply->body);
+    }
+    if (reply->status != 200 && reply->status != 204) {
+        return context.fail(
+            "Error purging variable: Unexpected response code: {} ({})", reply->status, reply->body
+        );
+    }
+    context.line("Successfully purged variable \"{}\"!", path);
+    return 0;
+}
+
+constexpr std::string_view kHclExample =
+    "# A variable's path, if it is not given on the command line.\n"
+    "# path = \"path/to/variable\"\n"
+    "\n"
+    "# namespace = \"default\"\n"
+    "\n"
+    "# Writing is checked against this index: 0 writes only a new variable.\n"
+    "# modify_index = 0\n"
+    "\n"
+    "# The items are the only part that is needed; values are texts.\n"
+    "items = {\n"
+    "  key1 = \"value 1\"\n"
+    "  key2 = \"value 2\"\n"
+    "}\n";
+constexpr std::string_view kJsonExample =
+    "{\n"
+    "  \"Items\": {\n"
+    "    \"key1\": \"value 1\",\n"
+    "    \"key2\": \"value 2\"\n"
+    "  }\n"
+    "}\n";
+
+constexpr std::string_view kItemsNote =
+    "Items is all that a specification needs: path and namespace can also be given on the\n"
+    "command line. It holds what is secret, and is encrypted and decrypted as a whole.";
+constexpr std::string_view kDotsNote =
+    "Keys in Items may contain dots, but templates read those without more easily.";
+
+int run_var_init(Context& context) {
+    const std::string form = context.text("out");
+    if (form != "hcl" && form != "json") {
+        return context.fail("Unknown value for -out flag: \"{}\"; use hcl or json", form);
+    }
+    std::string file = context.argument(0);
+    if (file.empty()) {
+        file = form == "hcl" ? "spec.nv.hcl" : "spec.nv.json";
+    }
+    if (context.env().file_exists(file)) {
+        return context.fail("File \"{}\" already exists", file);
+    }
+    const auto written = context.env().write_file(file, form == "hcl" ? kHclExample : kJsonExample);
+    if (!written) {
+        return context.fail("Failed to write \"{}\": {}", file, written.error().message);
+    }
+    if (!context.on("quiet")) {
+        if (form == "json") {
+            // What the example in HCL says in its comments.
+            context.line("{}", kItemsNote);
+            context.ui().warn(kDotsNote);
+        }
+        context.line("Example variable specification written to {}", file);
+    }
+    return 0;
+}
+
+}  // namespace
+
+std::string variable_path(const std::string& path) {
+    return api_path({"var", path});
+}
+
+std::string output_form(const Context& context, std::string_view on_terminal) {
+    const std::string given = context.text("out");
+    if (!given.empty()) {
+        return given;
+    }
+    if (!context.text("template").empty()) {
+        return "go-template";
+    }
+    return context.env().out_is_terminal ? std::string(on_terminal) : "json";
+}
+
+bool has_template(const Context& context, std::string_view form) {
+    const bool given = !context.text("template").empty();
+    if (form == "go-template" && !given) {
+        context.fail(
+            "A template must be supplied using '-template' when using go-template formatting"
+        );
+        return false;
+    }
+    if (form != "go-template" && given) {
+        context.fail("The '-template' flag is only valid when using 'go-template' formatting");
+        return false;
+    }
+    return true;
+}
+
+int show_variable(Context& context, Api& api, const Value& variable, const std::string& form) {
+    const Doc doc(variable);
+    if (form == "json") {
+        context.ui().line(shaped_json(variable, "Variable", 2));
+    } else if (form == "hcl") {
+        context.ui().line(as_hcl(doc));
+    } else if (form == "go-template") {
+        const auto text =
+            expand_template(context.text("template"), shaped_for_template(variable, "Variable"));
+        if (!text) {
+            return context.fail("{}", text.error().message);
+        }
+        context.ui().line(*text);
+    } else if (form == "table") {
+        show_table(context, doc);
+    } else {
+        return context.fail(
+            "Invalid value for \"-out\"; valid values are [go-template, hcl, json, none, table]"
+        );
+    }
+    show_variable_link(context, api, variable);
+    return 0;
+}
+
+Command var_get_command() {
+    return {
+        .path = "var get",
+        .usage = "[options] <path>",
+        .synopsis = "Read a variable",
+        .help =
+            "Prints a variable: as a table on a terminal, as JSON elsewhere.\n\nExample:\n\n"
+            "  $ nomad-lite var get -item password app/db",
+        .flags =
+            {
+                text_flag("item", "Print only the value of this item."),
+                text_flag("out", "go-template, hcl, json, none or table."),
+                text_flag("template", "A Go template, with -out go-template."),
+                page_flag(),
+            },
+        .arguments = one_argument("path"),
+        .run = run_var_get,
+    };
+}
+
+Command var_list_command() {
+    return {
+        .path = "var list",
+        .usage = "[options] [<prefix>]",
+        .synopsis = "List variables",
+        .help =
+            "Lists the variables whose paths begin with the prefix."
+            "\n\nExample:\n\n  $ nomad-lite var list nomad/jobs",
+        .flags =
+            {
+                text_flag("out", "go-template, json, table or terse."),
+                text_flag("template", "A Go template, with -out go-template."),
+                text_flag("filter", "A filter expression."),
+                text_flag("page-token", "Where the page begins."),
+                {.name = "per-page",
+                 .kind = FlagKind::Integer,
+                 .help = "Variables on a page; 0 for all.",
+                 .fallback = "0"},
+                page_flag(),
+            },
+        .arguments =
+            {.least = 0, .most = 1, .words = "flags and either no arguments or one: <prefix>"},
+        .run = run_var_list,
+    };
+}
+
+Command var_purge_command() {
+    return {
+        .path = "var purge",
+        .usage = "[options] <path>",
+        .synopsis = "Delete a variable",
+        .help =
+            "Deletes a variable for good."
+            "\n\nExample:\n\n  $ nomad-lite var purge app/db",
+        .flags = {text_flag("check-index", "Only if the variable's index is this one.")},
+        .arguments = one_argument("path"),
+        .run = run_purge,
+    };
+}
+
+Command var_init_command() {
+    return {
+        .path = "var init",
+        .usage = "[options] [<filename>]",
+        .synopsis = "Write an example of a variable specification",
+        .help =
+            "Writes an example that `var put` can read."
+            "\n\nExample:\n\n  $ nomad-lite var init secret.nv.hcl",
+        .flags =
+            {
+                {.name = "out", .kind = FlagKind::Text, .help = "hcl or json.", .fallback = "hcl"},
+                {.name = "quiet", .kind = FlagKind::Bool, .help = "Print nothing."},
+            },
+        .arguments = {.least = 0, .most = 1, .words = "no arguments or one: <filename>"},
+        .run = run_var_init,
+        .family = Family::Local,
+    };
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,93 @@
+// Whether an allocation is healthy, for deployments, drains and the steps of a workflow that wait
+// for it.
+#include "client/alloc/alloc_runner.h"
+#include "client/task/task_events.h"
+#include "model/runs/steps.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::client {
+
+HealthWatch::Rule AllocRunner::health_rule() const {
+    if (!alloc_->deployment_id.is_nil() && group_->update) {
+        return {
+            group_->update->health_check,
+            group_->update->min_healthy_time,
+            group_->update->healthy_deadline
+        };
+    }
+    if (group_->migrate) {
+        return {
+            group_->migrate->health_check,
+            group_->migrate->min_healthy_time,
+            group_->migrate->healthy_deadline
+        };
+    }
+    // Where the next step waits for it, checks tell; without any, one that dies at once does not
+    // count.
+    return {"checks", group_->type.empty() ? seconds(10) : seconds(1), minutes(5)};
+}
+
+HealthWatch::Seen AllocRunner::seen_health(const RunnerContext& c) const {
+    const auto runs = [](const TaskRunner& runner) {
+        return runner.running() || runner.rests() || runner.succeeded();
+    };
+    return {
+        .tasks_run = every(Role::Main, runs) && every(Role::PrestartSidecar, runs),
+        .checks_pass = services_.checks().all_pass(),
+        .any_failed = std::ranges::any_of(
+            tasks_, [](const auto& runner) { return runner->dead() && runner->failed(); }
+        ),
+        .listed = c.services.settled(alloc_->id),
+        .problem = services_.problem()
+    };
+}
+
+std::string AllocRunner::why_unhealthy(const HealthWatch& watch) const {
+    const std::string failing = services_.checks().first_failing();
+    return !failing.empty() && watch.why().starts_with("Services not healthy")
+               ? fmt::format("{}: {}", watch.why(), failing)
+               : watch.why();
+}
+
+void AllocRunner::watch_health(RunnerContext& c) {
+    // Of what is no service nobody asks the health.
+    if (stopping_ ||
+        (model::type_of(*alloc_->job, *group_) != "service" && alloc_->deployment_id.is_nil())) {
+        health_.pause();
+        return;
+    }
+    const HealthWatch::Seen seen = seen_health(c);
+    HealthWatch::Rule rule = health_rule();
+    if (terminal()) {
+        // What has done its work need not prove itself.
+        rule.min_healthy_time = {};
+    }
+    if (!health_.look(rule, seen, c.now)) {
+        return;
+    }
+    if (alloc_->deployment_id.is_nil() && group_->type.empty() && !*health_.healthy() &&
+        !seen.any_failed && seen.problem.empty()) {
+        // Others that are to be moved wait for it, and it may get well yet.
+        health_.ask_anew();
+        return;
+    }
+    record_changed_ = true;
+    status_changed_ = true;
+    // Without a deployment nobody waits for its health, and its own words say enough.
+    if (*health_.healthy() || alloc_->deployment_id.is_nil()) {
+        return;
+    }
+    const std::string why = why_unhealthy(health_);
+    for (const auto& runner : tasks_) {
+        // Where one has failed the others are not to blame.
+        const bool failed = runner->dead() && runner->failed();
+        if (role_of(runner->task()) == Role::Main && failed == seen.any_failed) {
+            runner->say(c, events::unhealthy(why));
+        }
+    }
+}
+
+}  // namespace nl::client

@@ -1,0 +1,64 @@
+// What an allocation may take: time (max_run_duration) and its ephemeral disk.
+#include "client/alloc/alloc_runner.h"
+#include "client/task/task_events.h"
+#include "model/allocation/task_event_words.h"
+#include "model/runs/steps.h"
+
+#include <fmt/format.h>
+
+namespace nl::client {
+
+bool AllocRunner::may_measure() const {
+    // Data on its way in lies there twice for a while.
+    return directory_ready_ && !measuring_ticket_ && !moving_ticket_;
+}
+
+void AllocRunner::watch_limits(RunnerContext& c) {
+    if (terminal() || stopping_) {
+        limits_.clear();
+        return;
+    }
+    const auto why = [](Duration limit) {
+        return fmt::format("max_run_duration of {} exceeded", to_string(limit));
+    };
+    WallTime first_start;
+    for (const auto& runner : tasks_) {
+        const std::string& name = runner->task().name;
+        const WallTime began = runner->state().started_at;
+        first_start = began.is_zero() || (!first_start.is_zero() && first_start < began)
+                          ? first_start
+                          : began;
+        const bool runs = runner->phase() == TaskRunner::Phase::Running;
+        const Duration limit = runner->task().max_run_duration.value_or(Duration{});
+        if (limits_.task_is_up(name, runs ? limit : Duration{}, began, c.now)) {
+            fail_because(fmt::format("task \"{}\": {}", name, why(limit)));
+            runner->kill_as_failed(c, events::said("Task hook message", why(limit)), why(limit));
+        }
+    }
+    const WallTime known = limits_.began();
+    const Duration limit = group_->max_run_duration.value_or(Duration{});
+    if (limits_.group_is_up(limit, first_start, c.now)) {
+        // What comes after a step must not take half of its work for all of it.
+        if (model::runs_to_end(*alloc_->job, *group_) && !model::is_workflow(*alloc_->job)) {
+            end_out_of_time(c);
+        } else {
+            fail_because(why(limit));
+            fail_running(c, events::said("Task hook message", why(limit)), why(limit));
+        }
+    }
+    record_changed_ = record_changed_ || !(limits_.began() == known);
+    if (may_measure() && measure_due_ <= c.now.instant) {
+        measuring_ticket_ = c.tickets.issue(alloc_->id);
+        c.out.files.push_back({*measuring_ticket_, env::MeasureAlloc{alloc_->id}});
+    }
+}
+
+void AllocRunner::end_out_of_time(RunnerContext& c) {
+    why_ended_ = model::kOutOfTime;
+    record_changed_ = true;
+    for (const auto& runner : tasks_) {
+        runner->kill_because(c, why_ended_);
+    }
+}
+
+}  // namespace nl::client

@@ -1,0 +1,105 @@
+// The network of an allocation: asked for once its directory is there, taken down at its end.
+#include "client/alloc/alloc_runner.h"
+#include "client/task/task_events.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::client {
+
+model::NetworkResource AllocRunner::expanded_network(const RunnerContext& c) const {
+    model::NetworkResource out = group_->networks.front();
+    TaskEnv env = env_of(c, group_->tasks.front());
+    // What makes the network runs on the node: to it that is the whole allocation's directory.
+    env.add({{"NOMAD_ALLOC_DIR", c.settings.alloc_root + "/" + alloc_->id.str()}});
+    out.hostname = env.expand(out.hostname);
+    if (out.dns) {
+        env.expand_in(*out.dns);
+    }
+    if (out.cni) {
+        for (auto& [name, value] : out.cni->args) {
+            value = env.expand(value);
+        }
+    }
+    return out;
+}
+
+void AllocRunner::coordinate_network(RunnerContext& c) {
+    if (network_phase_ == Network::Ready && std::ranges::any_of(tasks_, [](const auto& runner) {
+            return runner->waits_for_network();
+        })) {
+        network_phase_ = Network::Wanted;
+    }
+    const bool made = network_phase_ == Network::Asked || network_phase_ == Network::Ready;
+    if (terminal() && (made || (network_phase_ == Network::Wanted && restored_))) {
+        network_phase_ = Network::Gone;
+        c.out.networks.push_back({c.tickets.issue(alloc_->id), alloc_->id, TearDownNetwork{}});
+        return;
+    }
+    if (network_phase_ != Network::Wanted || !directory_ready_ || terminal()) {
+        return;
+    }
+    network_phase_ = Network::Asked;
+    network_ticket_ = c.tickets.issue(alloc_->id);
+    SetUpNetwork work;
+    work.network = expanded_network(c);
+    if (alloc_->allocated_resources && alloc_->allocated_resources->shared) {
+        work.ports = alloc_->allocated_resources->shared->ports;
+    }
+    for (const auto& runner : tasks_) {
+        if (runner->task().driver == "docker") {
+            work.engine = "docker";
+        }
+    }
+    work.labels = {
+        {"NOMAD_ALLOC_ID", alloc_->id.str()},
+        {"NOMAD_GROUP_NAME", alloc_->task_group},
+        {"NOMAD_JOB_ID", alloc_->job_id},
+        {"NOMAD_NAMESPACE", alloc_->namespace_},
+        {"NOMAD_REGION", c.settings.region}
+    };
+    c.out.networks.push_back({*network_ticket_, alloc_->id, std::move(work)});
+}
+
+void AllocRunner::on_network(RunnerContext& c, const NetworkDone& event) {
+    if (!network_ticket_ || *network_ticket_ != event.ticket || network_phase_ != Network::Asked) {
+        return;
+    }
+    network_ticket_.reset();
+    if (event.result) {
+        network_phase_ = Network::Ready;
+        network_ = std::make_shared<const NetworkState>(*event.result);
+        if (event.made) {
+            // Its address may be another.
+            services_.changed();
+        }
+        for (const auto& runner : tasks_) {
+            runner->use_network(c, network_, event.made);
+        }
+        status_changed_ = true;
+    } else if (network_) {
+        // Whoever holds it may be away for a moment.
+        network_phase_ = Network::Ready;
+        for (const auto& runner : tasks_) {
+            runner->network_failed(c, event.result.error().message);
+        }
+    } else {
+        fail_because(fmt::format(
+            "failed to setup alloc: pre-run hook \"network\" failed: {}",
+            event.result.error().message
+        ));
+        const model::TaskEvent reason = events::setup_failure(why_ended_);
+        for (const auto& runner : tasks_) {
+            // Found again after a restart, it runs in a network that is gone.
+            if (runner->running()) {
+                runner->kill(c, reason, true);
+            } else {
+                runner->abandon(c, reason);
+            }
+        }
+        status_changed_ = true;
+    }
+    coordinate(c);
+}
+
+}  // namespace nl::client

@@ -1,0 +1,198 @@
+// Changed files of templates with change_mode "rollout": the allocation says that they wait, keeps
+// the old ones, and takes the new ones when the servers give it its turn
+// (server/updates/rollouts.h).
+#include "client/alloc/alloc_runner.h"
+#include "client/task/task_events.h"
+
+#include <fmt/format.h>
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::client {
+namespace {
+
+using Stage = RolloutProgress::Stage;
+
+/// How long the servers have to write down that the services are taken back.
+constexpr Duration kTakenBackWithin = seconds(1);
+/// Whoever crashes as it starts runs for a moment, too: others do not follow before this, however
+/// short the group's min_healthy_time is.
+constexpr Duration kProvesItselfMin = seconds(2);
+
+}  // namespace
+
+void AllocRunner::follow_rollout(RunnerContext& c) {
+    if (stopping_ || terminal()) {
+        rollout_.stage = Stage::Idle;
+        rollout_.due = Instant::max();
+        return;
+    }
+    note_waiting_files(c);
+    const bool has_turn = alloc_->rollout && !rollout_.said.waiting.is_zero() &&
+                          alloc_->rollout->turn == rollout_.said.waiting;
+    if (rollout_.stage == Stage::Idle && has_turn) {
+        begin_to_take_files(c);
+    }
+    if (rollout_.stage == Stage::Leaving &&
+        (c.services.settled(alloc_->id) || c.now.instant >= rollout_.due)) {
+        // Requests that are under way end first.
+        Duration delay = group_->shutdown_delay.value_or(Duration{});
+        for (const auto& runner : tasks_) {
+            if (!runner->waits_since().is_zero()) {
+                delay = std::max(delay, runner->task().shutdown_delay);
+            }
+        }
+        const bool any_runs =
+            std::ranges::any_of(tasks_, [](const auto& runner) { return runner->running(); });
+        rollout_.stage = Stage::Delay;
+        rollout_.due = c.now.instant + (any_runs ? delay : Duration{});
+    }
+    if (rollout_.stage == Stage::Delay && c.now.instant >= rollout_.due) {
+        take_files(c);
+    }
+    if (rollout_.stage == Stage::Restarting) {
+        restart_with_files(c);
+    }
+}
+
+void AllocRunner::note_waiting_files(RunnerContext& c) {
+    // On its way to the restart it takes whatever waits by then. And after a restart of the agent
+    // nobody knows what waits before the templates were looked at: what was said stands.
+    if (rollout_.stage == Stage::Leaving || rollout_.stage == Stage::Delay ||
+        std::ranges::any_of(tasks_, [](const auto& runner) {
+            return runner->phase() == TaskRunner::Phase::Recovering ||
+                   (runner->running() && !runner->has_files());
+        })) {
+        return;
+    }
+    WallTime newest;
+    std::vector<std::string> files;
+    for (const auto& runner : tasks_) {
+        newest = std::max(newest, runner->waits_since());
+        for (const std::string& file : runner->waiting_files()) {
+            files.push_back(fmt::format("{}/{}", runner->task().name, file));
+        }
+    }
+    model::AllocRollout& said = rollout_.said;
+    if (said.waiting == newest && said.files == files) {
+        return;
+    }
+    for (const auto& runner : tasks_) {
+        if (newest > said.waiting && runner->waits_since() == newest) {
+            runner->say(
+                c,
+                events::said(
+                    "Template",
+                    fmt::format(
+                        "{} changed and waits for the allocation's turn",
+                        fmt::join(runner->waiting_files(), ", ")
+                    )
+                )
+            );
+        }
+    }
+    said.waiting = newest;
+    said.files = std::move(files);
+    record_changed_ = true;
+    status_changed_ = true;
+}
+
+void AllocRunner::begin_to_take_files(RunnerContext& c) {
+    model::AllocRollout& said = rollout_.said;
+    said.taken = std::exchange(said.waiting, {});
+    said.files.clear();
+    said.healthy.reset();
+    said.why.clear();
+    const bool offered = c.services.has_any(alloc_->id);
+    services_.take_back_all(c, alloc_->id);
+    rollout_.stage = Stage::Leaving;
+    rollout_.due = c.now.instant + (offered ? kTakenBackWithin : Duration{});
+    record_changed_ = true;
+    status_changed_ = true;
+}
+
+void AllocRunner::take_files(RunnerContext& c) {
+    rollout_.stage = Stage::Restarting;
+    rollout_.due = Instant::max();
+    rollout_.trial.ask_anew();
+    for (const auto& runner : tasks_) {
+        if (!runner->waits_since().is_zero()) {
+            rollout_.to_restart.insert_or_assign(runner->task().name, runner->attempt());
+            runner->take_files(c);
+        }
+    }
+    record_changed_ = true;
+}
+
+void AllocRunner::restart_with_files(RunnerContext& c) {
+    auto& waits = rollout_.to_restart;
+    for (auto at = waits.begin(); at != waits.end();) {
+        TaskRunner* runner = find(at->first);
+        // One that rests starts with them when its hour has come.
+        if (runner == nullptr || runner->dead() || runner->rests() ||
+            runner->attempt() > at->second) {
+            at = waits.erase(at);
+            record_changed_ = true;
+            continue;
+        }
+        if (runner->serving() && runner->has_files()) {
+            static_cast<void>(runner->restart(c, "Files with change_mode rollout changed"));
+        }
+        ++at;
+    }
+    if (waits.empty()) {
+        rollout_.stage = Stage::Idle;
+    }
+}
+
+HealthWatch::Rule AllocRunner::rollout_rule() const {
+    if (!group_->update) {
+        return {"checks", seconds(10), minutes(5)};
+    }
+    // Nobody is asked to judge by hand each time that a file changes.
+    const std::string& check = group_->update->health_check;
+    const Duration proven = std::max(group_->update->min_healthy_time, kProvesItselfMin);
+    return {
+        check == "manual" ? "task_states" : check,
+        proven,
+        std::max(group_->update->healthy_deadline, proven * 2)
+    };
+}
+
+void AllocRunner::watch_rollout(RunnerContext& c) {
+    if (!rollout_.is_used || stopping_) {
+        rollout_.trial.pause();
+        return;
+    }
+    HealthWatch::Seen seen = seen_health(c);
+    seen.tasks_run = seen.tasks_run && rollout_.stage == Stage::Idle;
+    model::AllocRollout& said = rollout_.said;
+    if (said.healthy.value_or(false) && !seen.tasks_run) {
+        // Whatever ended them may end them again: others wait until they have proved themselves.
+        said.healthy.reset();
+        rollout_.trial.ask_anew();
+        record_changed_ = true;
+        status_changed_ = true;
+    }
+    if (!rollout_.is_watched() || !rollout_.trial.look(rollout_rule(), seen, c.now)) {
+        return;
+    }
+    const bool healthy = rollout_.trial.healthy().value_or(false);
+    if (said.healthy != healthy) {
+        said.healthy = healthy;
+        said.why = healthy ? "" : why_unhealthy(rollout_.trial);
+        record_changed_ = true;
+        status_changed_ = true;
+        if (!healthy && !said.taken.is_zero()) {
+            tasks_.front()->say(c, events::unhealthy("With its changed files: " + said.why));
+        }
+    }
+    if (!healthy) {
+        // It may get well yet, when something else is mended.
+        rollout_.trial.ask_anew();
+    }
+}
+
+}  // namespace nl::client

@@ -1,0 +1,643 @@
+#include "client/alloc/alloc_runner.h"
+
+#include "client/alloc/step_values.h"
+#include "client/task/task_env.h"
+#include "client/task/task_events.h"
+#include "model/allocation/task_event_words.h"
+#include "model/job/change_modes.h"
+#include "model/job/service_provider.h"
+#include "model/runs/steps.h"
+
+#include <algorithm>
+#include <charconv>
+#include <utility>
+
+namespace nl::client {
+namespace {
+
+constexpr std::int64_t kMegabyte = 1 << 20;
+/// When the disk that an allocation takes is looked at. Walking a small tree costs some 50 µs.
+constexpr Duration kFirstMeasure = seconds(2);
+constexpr Duration kMeasureEvery = seconds(10);
+/// The more allocations there are, the rarer each is measured: together not more often than this.
+constexpr Duration kBetweenMeasures = milliseconds(5);
+
+}  // namespace
+
+AllocRunner::AllocRunner(
+    std::shared_ptr<const model::Allocation> alloc, const RestoredAlloc* restored
+)
+    : alloc_(std::move(alloc)),
+      group_(group_of(*alloc_)),
+      restored_(restored != nullptr),
+      why_ended_(restored != nullptr ? restored->why_ended : ""),
+      limits_(restored != nullptr ? restored->began : WallTime{}),
+      health_(restored != nullptr && restored->health_reported),
+      rollout_(restored) {
+    NL_ASSERT(group_ != nullptr);
+    rollout_.is_used = std::ranges::any_of(group_->tasks, model::changes_in_turn);
+    for (const model::Task& task : group_->tasks) {
+        const TaskRecord* record = nullptr;
+        if (restored != nullptr) {
+            const auto at = restored->tasks.find(task.name);
+            record = at == restored->tasks.end() ? nullptr : &at->second;
+        }
+        tasks_.push_back(std::make_unique<TaskRunner>(alloc_, *group_, task, record));
+    }
+    ended_before_ = restored_ && terminal();
+    network_phase_ = needs_namespace(*group_) ? Network::Wanted : Network::None;
+}
+
+AllocRunner::Role AllocRunner::role_of(const model::Task& task) {
+    if (!task.lifecycle || task.lifecycle->hook.empty()) {
+        return Role::Main;
+    }
+    const bool sidecar = task.lifecycle->sidecar;
+    if (task.lifecycle->hook == "prestart") {
+        return sidecar ? Role::PrestartSidecar : Role::Prestart;
+    }
+    if (task.lifecycle->hook == "poststart") {
+        return sidecar ? Role::PoststartSidecar : Role::Poststart;
+    }
+    return Role::Poststop;
+}
+
+TaskRunner* AllocRunner::find(const std::string& name) {
+    const auto at = std::ranges::find_if(tasks_, [&](const auto& runner) {
+        return runner->task().name == name;
+    });
+    return at == tasks_.end() ? nullptr : at->get();
+}
+
+bool AllocRunner::has_task(const std::string& name) const {
+    return std::ranges::any_of(tasks_, [&](const auto& runner) {
+        return runner->task().name == name;
+    });
+}
+
+bool AllocRunner::task_started(const std::string& name) const {
+    return std::ranges::any_of(tasks_, [&](const auto& runner) {
+        return runner->task().name == name && !runner->state().started_at.is_zero();
+    });
+}
+
+bool AllocRunner::terminal() const {
+    return std::ranges::all_of(tasks_, [](const auto& runner) { return runner->dead(); });
+}
+
+void AllocRunner::start(RunnerContext& c, bool previous_is_here) {
+    begun_ = true;
+    stopping_ = stopping_ || alloc_->desired_status != model::AllocDesiredStatus::Run;
+    if (restored_) {
+        for (const auto& runner : tasks_) {
+            runner->recover(c);
+        }
+        if (why_ended_ == model::kOutOfTime) {
+            end_out_of_time(c);
+        }
+    }
+    if (terminal()) {
+        c.out.files.push_back({c.tickets.issue(alloc_->id), env::ReleaseAllocDir{alloc_->id}});
+        released_ = true;
+    } else {
+        const Ticket ticket = c.tickets.issue(alloc_->id);
+        directory_ticket_ = ticket;
+        c.out.files.push_back({ticket, env::MakeAllocDir{alloc_->id}});
+        follow_previous(c, previous_is_here);
+        measure_due_ = c.now.instant + kFirstMeasure;
+    }
+    coordinate(c);
+}
+
+void AllocRunner::update(RunnerContext& c, std::shared_ptr<const model::Allocation> alloc) {
+    // The servers did not know what became of it while the node was away.
+    const bool was_unknown = alloc->client_status == model::AllocClientStatus::Unknown;
+    if (was_unknown && !said_reconnected_) {
+        for (const auto& runner : tasks_) {
+            runner->say(c, events::plain("Reconnected"));
+        }
+        status_changed_ = true;
+    }
+    said_reconnected_ = was_unknown;
+    // A push without a job tells only what is desired.
+    if (!alloc->job) {
+        auto merged = std::make_shared<model::Allocation>(*alloc_);
+        merged->desired_status = alloc->desired_status;
+        merged->desired_description = alloc->desired_description;
+        merged->desired_transition = alloc->desired_transition;
+        merged->rollout = alloc->rollout;
+        merged->modify_index = alloc->modify_index;
+        alloc = std::move(merged);
+    }
+    const model::TaskGroup* group = group_of(*alloc);
+    if (group == nullptr || *alloc == *alloc_) {
+        return;
+    }
+    const bool new_deployment = alloc->deployment_id != alloc_->deployment_id;
+    // The old job stays alive until every runner looks at the new one.
+    const std::shared_ptr<const model::Allocation> before = std::exchange(alloc_, std::move(alloc));
+    group_ = group;
+    for (const auto& runner : tasks_) {
+        for (const model::Task& task : group_->tasks) {
+            if (task.name == runner->task().name) {
+                runner->update(alloc_, *group_, task);
+            }
+        }
+    }
+    // A task that the new version lacks cannot be: that is a destructive change, which makes
+    // another allocation.
+    record_changed_ = true;
+    services_.changed();
+    if (new_deployment) {
+        health_.ask_anew();
+    }
+    stopping_ = stopping_ || alloc_->desired_status != model::AllocDesiredStatus::Run;
+    coordinate(c);
+}
+
+void AllocRunner::stop(RunnerContext& c) {
+    stopping_ = true;
+    coordinate(c);
+}
+
+void AllocRunner::destroy(RunnerContext& c) {
+    destroyed_ = true;
+    stop(c);
+}
+
+void AllocRunner::fail_because(std::string why) {
+    why_ended_ = std::move(why);
+    record_changed_ = true;
+}
+
+void AllocRunner::fail_all(RunnerContext& c, const std::string& error) {
+    fail_because("failed to setup alloc: " + error);
+    for (const auto& runner : tasks_) {
+        runner->abandon(c, events::setup_failure(why_ended_));
+    }
+    status_changed_ = true;
+}
+
+void AllocRunner::on_files(RunnerContext& c, const env::FileDone& done) {
+    if (directory_ticket_ == done.ticket) {
+        directory_ticket_.reset();
+        directory_ready_ = done.result.has_value();
+        if (!done.result) {
+            fail_all(c, done.result.error().message);
+        }
+    } else if (moving_ticket_ == done.ticket) {
+        moving_ticket_.reset();
+        if (!done.result) {
+            // As in Nomad: better without the old data than not at all.
+            for (const auto& runner : tasks_) {
+                runner->say(
+                    c,
+                    events::said(
+                        "Task hook message",
+                        "The data of the previous allocation could not be taken over: " +
+                            done.result.error().message
+                    )
+                );
+            }
+        }
+    } else if (values_ticket_ == done.ticket) {
+        take_values(done);
+    } else if (measuring_ticket_ == done.ticket) {
+        measuring_ticket_.reset();
+        measure_due_ =
+            c.now.instant +
+            std::max(kMeasureEvery, kBetweenMeasures * static_cast<std::int64_t>(c.allocs));
+        std::int64_t bytes = 0;
+        std::from_chars(done.data.data(), done.data.data() + done.data.size(), bytes);
+        const std::int64_t limit_mb = group_->ephemeral_disk ? group_->ephemeral_disk->size_mb : 0;
+        if (done.result && limit_mb > 0 && bytes > limit_mb * kMegabyte) {
+            fail_running(
+                c,
+                events::disk_exceeded(limit_mb),
+                fmt::format("the allocation takes more than its ephemeral disk of {} MB", limit_mb)
+            );
+        }
+    }
+    if (const auto news = outputs_.on_files(c, done)) {
+        say_of_outputs(c, *news);
+    }
+    for (const auto& runner : tasks_) {
+        runner->on_files(c, done);
+    }
+    coordinate(c);
+}
+
+void AllocRunner::on_check(RunnerContext& c, const CheckDone& done) {
+    const auto restart = services_.checks().done(done, c.now.instant, c.now.wall);
+    if (restart && !stopping_) {
+        for (const auto& runner : tasks_) {
+            if ((restart->task.empty() || runner->task().name == restart->task) &&
+                runner->serving()) {
+                static_cast<void>(
+                    runner->restart(c, restart->reason, TaskRunner::RestartKind::Failure)
+                );
+            }
+        }
+    }
+    coordinate(c);
+}
+
+void AllocRunner::on_script(RunnerContext& c, const ScriptDone& done) {
+    if (TaskRunner* runner = find(done.id.task)) {
+        runner->on_script(c, done);
+        coordinate(c);
+    }
+}
+
+void AllocRunner::on_vault(RunnerContext& c, const VaultDone& done) {
+    for (const auto& runner : tasks_) {
+        runner->on_vault(c, done);
+    }
+    coordinate(c);
+}
+
+void AllocRunner::on_watch(
+    RunnerContext& c, const std::string& task, const protocol::WatchUpdate& update
+) {
+    if (update.watch == previous_watch_ && previous_watch_ != 0) {
+        on_previous(c, update);
+        coordinate(c);
+    } else if (std::ranges::any_of(service_waits_, [&](auto& wait) {
+                   return wait.second.on_watch(update);
+               })) {
+        coordinate(c);
+    } else if (TaskRunner* runner = find(task)) {
+        runner->on_watch(c, update);
+        coordinate(c);
+    }
+}
+
+void AllocRunner::fail_running(
+    RunnerContext& c, const model::TaskEvent& event, const std::string& reason
+) {
+    for (const auto& runner : tasks_) {
+        if (role_of(runner->task()) != Role::Poststop) {
+            runner->kill_as_failed(c, event, reason);
+        }
+    }
+}
+
+TaskEnv AllocRunner::env_of(const RunnerContext& c, const model::Task& task) const {
+    const TaskPaths paths = has_own_files(task.driver)
+                                ? own_paths()
+                                : host_paths(c.settings.alloc_root, alloc_->id, task.name);
+    return TaskEnv(
+        {*alloc_,
+         *alloc_->job,
+         *group_,
+         task,
+         c.node,
+         c.settings.region,
+         c.settings.parent_cgroup,
+         paths,
+         network_.get(),
+         nullptr,
+         has_images(task.driver) ? nullptr : &c.settings.host_env}
+    );
+}
+
+std::optional<Duration> AllocRunner::stop_after_disconnect() const {
+    if (group_->disconnect && group_->disconnect->stop_on_client_after) {
+        return group_->disconnect->stop_on_client_after;
+    }
+    return group_->stop_after_client_disconnect;
+}
+
+void AllocRunner::add_instances(std::set<std::string>& to) const {
+    for (const auto& runner : tasks_) {
+        // The next attempt may be on its way to the driver already.
+        to.insert(TaskId{alloc_->id, runner->task().name, runner->attempt()}.str());
+        to.insert(TaskId{alloc_->id, runner->task().name, runner->attempt() + 1}.str());
+    }
+}
+
+void AllocRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
+    if (std::holds_alternative<Exited>(event.what) ||
+        std::holds_alternative<StartFailed>(event.what)) {
+        for (const auto& runner : tasks_) {
+            runner->doubt_network();
+        }
+    }
+    if (TaskRunner* runner = find(event.id.task)) {
+        runner->on_driver(c, event);
+        runner->leave_lost_network(c);
+        coordinate(c);
+    }
+}
+
+void AllocRunner::tick(RunnerContext& c) {
+    for (const auto& runner : tasks_) {
+        runner->tick(c);
+    }
+    coordinate(c);
+}
+
+Instant AllocRunner::deadline() const {
+    Instant at = Instant::max();
+    for (const auto& runner : tasks_) {
+        at = std::min(at, runner->deadline());
+    }
+    at = std::min({at, stop_due_, services_.checks().deadline(), limits_.deadline()});
+    if (has_outputs_to_keep() && !has_values_to_read()) {
+        at = std::min(at, outputs_.deadline());
+    }
+    if (terminal() || stopping_) {
+        return at;
+    }
+    if (may_measure()) {
+        at = std::min(at, measure_due_);
+    }
+    return std::min({at, health_.deadline(health_rule()), rollout_.deadline(rollout_rule())});
+}
+
+std::vector<TaskSeen> AllocRunner::seen_tasks(const RunnerContext& c) const {
+    std::vector<TaskSeen> out;
+    const std::vector<model::CheckQueryResult> checks = services_.checks().results();
+    for (const auto& runner : tasks_) {
+        const model::Task& task = runner->task();
+        std::size_t wanted = 0;
+        for (const model::Service& service : task.services) {
+            wanted += model::in_own_catalogue(service, c.node) ? service.checks.size() : 0;
+        }
+        const auto passing = std::ranges::count_if(checks, [&](const auto& check) {
+            return check.task == task.name && check.status == "success";
+        });
+        out.push_back(
+            {.task = &task,
+             .started = !runner->state().started_at.is_zero(),
+             .healthy = runner->succeeded() ||
+                        (runner->serving() && static_cast<std::size_t>(passing) >= wanted),
+             .dead = runner->dead(),
+             .failed = runner->dead() && runner->failed()}
+        );
+    }
+    return out;
+}
+
+bool AllocRunner::goes_on_after_failure() const {
+    std::vector<TaskSeen> seen;
+    for (const auto& runner : tasks_) {
+        seen.push_back(
+            {.task = &runner->task(),
+             .dead = runner->dead(),
+             .failed = runner->dead() && runner->failed()}
+        );
+    }
+    return !after_failure(seen).empty();
+}
+
+void AllocRunner::begin(RunnerContext& c, Role role) {
+    for (const auto& runner : tasks_) {
+        const model::Task& task = runner->task();
+        if (role_of(task) != role || runner->phase() != TaskRunner::Phase::Waiting) {
+            continue;
+        }
+        if (!task.after.empty()) {
+            const bool runs_to_end = model::runs_to_end(*alloc_->job, *group_);
+            const TaskTurn turn = turn_of(task, seen_tasks(c), runs_to_end);
+            if (turn == TaskTurn::Never) {
+                runner->kill(
+                    c, events::said("Skipped", "What it comes after can't happen any more")
+                );
+            }
+            if (turn != TaskTurn::Now) {
+                continue;
+            }
+        }
+        const std::vector<std::string> services = awaited_services(*alloc_->job, *group_, task);
+        if (!services.empty()) {
+            ServiceWait& wait = service_waits_[task.name];
+            if (!wait.holds(c, *alloc_, task.name, services)) {
+                if (std::string message = wait.take_message(); !message.empty()) {
+                    runner->say(c, events::said("Waiting", std::move(message)));
+                }
+                continue;
+            }
+        }
+        runner->begin(c);
+    }
+    for (auto at = service_waits_.begin(); at != service_waits_.end();) {
+        const TaskRunner* runner = find(at->first);
+        if (runner != nullptr && runner->phase() == TaskRunner::Phase::Waiting) {
+            ++at;
+        } else {
+            at->second.end(c);
+            at = service_waits_.erase(at);
+        }
+    }
+}
+
+void AllocRunner::coordinate(RunnerContext& c) {
+    coordinate_network(c);
+    const bool network_ready = network_phase_ == Network::None || network_phase_ == Network::Ready;
+    const auto dead = [](const TaskRunner& runner) { return runner.dead(); };
+    const auto up = [](const TaskRunner& runner) {
+        return runner.running() || runner.dead() || runner.rests();
+    };
+    const auto begin = [&](Role role) { this->begin(c, role); };
+    const TaskRunner* leader = nullptr;
+    const TaskRunner* failed = nullptr;
+    for (const auto& runner : tasks_) {
+        leader = runner->task().leader ? runner.get() : leader;
+        failed = failed == nullptr && runner->dead() && runner->failed() &&
+                         role_of(runner->task()) != Role::Poststop
+                     ? runner.get()
+                     : failed;
+    }
+    if (stopping_) {
+        stop_in_order(c);
+    } else if (failed != nullptr) {
+        const model::TaskEvent reason = events::sibling_failed(failed->task().name);
+        std::set<std::string> others = after_failure(seen_tasks(c));
+        others.insert(failed->task().name);
+        kill_all_but_poststop(c, &reason, others);
+        begin(Role::Main);
+    } else if (leader != nullptr && leader->dead()) {
+        const model::TaskEvent reason = events::leader_dead();
+        kill_all_but_poststop(c, &reason, {leader->task().name});
+    } else if (every(Role::Main, dead) && every(Role::Poststart, dead)) {
+        // Sidecars have nobody left to serve.
+        const model::TaskEvent reason = events::main_tasks_dead();
+        kill_all_but_poststop(c, &reason, {});
+    } else if (directory_ready_ && !moving_ticket_ && previous_watch_ == 0 && network_ready) {
+        begin(Role::Prestart);
+        begin(Role::PrestartSidecar);
+        if (every(Role::Prestart, dead) && every(Role::PrestartSidecar, up)) {
+            begin(Role::Main);
+        }
+        if (every(Role::Main, up)) {
+            begin(Role::Poststart);
+            begin(Role::PoststartSidecar);
+        }
+    }
+    const bool others_dead = std::ranges::all_of(tasks_, [](const auto& runner) {
+        return role_of(runner->task()) == Role::Poststop || runner->dead();
+    });
+    if (others_dead && directory_ready_ && network_ready) {
+        begin(Role::Poststop);
+    }
+    read_values(c);
+    keep_outputs(c);
+    if (settled() && !released_ && directory_ready_) {
+        released_ = true;
+        c.out.files.push_back({c.tickets.issue(alloc_->id), env::ReleaseAllocDir{alloc_->id}});
+    }
+    follow_rollout(c);
+    sync_services(c);
+    watch_limits(c);
+    coordinate_network(c);
+    watch_health(c);
+    watch_rollout(c);
+}
+
+void AllocRunner::sync_services(RunnerContext& c) {
+    const auto offer = [&](const AllocServices::Owner& owner,
+                           const model::Task& task,
+                           const DriverNetwork& driver_network,
+                           const std::function<TaskEnv()>& env) {
+        const auto make = [&] {
+            const model::AllocNetworkStatus* network = network_ ? &network_->status
+                                                       : alloc_->network_status
+                                                           ? &*alloc_->network_status
+                                                           : nullptr;
+            return service_instances(
+                {*alloc_,
+                 *group_,
+                 c.node,
+                 network,
+                 env(),
+                 owner.name,
+                 owner.services,
+                 driver_network}
+            );
+        };
+        for (std::string& problem : services_.sync(c, alloc_->id, owner, make)) {
+            if (TaskRunner* runner = find(task.name)) {
+                runner->say(c, events::said("Task hook message", std::move(problem)));
+            }
+        }
+    };
+    const bool may_offer = !stopping_ && !rollout_.is_away();
+    const model::Task& first = group_->tasks.front();
+    const bool any_main = std::ranges::any_of(tasks_, [](const auto& runner) {
+        return role_of(runner->task()) == Role::Main && runner->serving();
+    });
+    // Once offered, the group's services stay while a main task is being restarted.
+    const auto is_dead = [](const TaskRunner& runner) { return runner.dead() || runner.rests(); };
+    const bool group_wanted = any_main || (services_.offers("") && !every(Role::Main, is_dead));
+    offer({"", group_->services, group_wanted && may_offer, 1}, first, {}, [&] {
+        return env_of(c, first);
+    });
+    for (const auto& runner : tasks_) {
+        const model::Task& task = runner->task();
+        std::uint64_t& seen = attempts_seen_[task.name];
+        if (runner->serving() && seen != runner->attempt()) {
+            seen = runner->attempt();
+            services_.checks().task_restarted(task.name, c.now.instant);
+        }
+        const bool wanted = runner->serving() && may_offer;
+        offer(
+            {task.name, task.services, wanted, runner->attempt()},
+            task,
+            runner->driver_network(),
+            [&] { return runner->environment(c); }
+        );
+    }
+    services_.follow_checks(c, alloc_->id);
+}
+
+Result<void> AllocRunner::restart(RunnerContext& c, const std::string& task, bool all) {
+    if (!task.empty()) {
+        TaskRunner* runner = find(task);
+        if (runner == nullptr) {
+            return fail(ErrorCode::NotFound, "Could not find task runner for task: {}", task);
+        }
+        return runner->restart_on_request(c, "User requested task to restart");
+    }
+    if (terminal() || stopping_) {
+        return fail(ErrorCode::FailedPrecondition, "restart of an alloc that should not run");
+    }
+    for (const auto& runner : tasks_) {
+        if (!all) {
+            // One that has ended is none of the running ones.
+            static_cast<void>(
+                runner->restart_on_request(c, "User requested running tasks to restart")
+            );
+        } else if (!runner->start_now(c, "User requested tasks to restart") &&
+                   role_of(runner->task()) != Role::Poststop) {
+            runner->start_over(c, "User requested all tasks to restart");
+        }
+    }
+    return {};
+}
+
+Result<void> AllocRunner::signal(RunnerContext& c, const std::string& task, int number) {
+    if (!task.empty()) {
+        TaskRunner* runner = find(task);
+        if (runner == nullptr) {
+            return fail(ErrorCode::NotFound, "Task not found");
+        }
+        return runner->signal(c, number);
+    }
+    bool reached = false;
+    for (const auto& runner : tasks_) {
+        // One that has ended is no reason not to reach the others.
+        reached = runner->signal(c, number).has_value() || reached;
+    }
+    return reached ? Result<void>() : fail(ErrorCode::FailedPrecondition, "Task not running");
+}
+
+Result<void> AllocRunner::pause(RunnerContext& c, const std::string& task, std::string_view state) {
+    TaskRunner* runner = find(task);
+    if (runner == nullptr) {
+        return fail(ErrorCode::NotFound, "Task not found");
+    }
+    return runner->pause(c, state);
+}
+
+std::vector<TaskId> AllocRunner::running_tasks() const {
+    std::vector<TaskId> out;
+    for (const auto& runner : tasks_) {
+        if (runner->running()) {
+            out.push_back({alloc_->id, runner->task().name, runner->record().attempt});
+        }
+    }
+    return out;
+}
+
+bool AllocRunner::flush(RunnerContext& c) {
+    std::vector<StateWrite> writes;
+    if (std::exchange(record_changed_, false)) {
+        writes.push_back(save_alloc(
+            {*alloc_,
+             health_.reported(),
+             limits_.began(),
+             why_ended_,
+             rollout_.report(),
+             rollout_.to_restart}
+        ));
+    }
+    for (const auto& runner : tasks_) {
+        if (runner->take_changed()) {
+            writes.push_back(save_task(alloc_->id, runner->task().name, runner->record()));
+            status_changed_ = true;
+        }
+    }
+    for (StateWrite& write : writes) {
+        c.out.state.push_back(std::move(write));
+    }
+    // One batch of reports is on its way at a time, each a write to the servers' log. What a
+    // moment's work on local files will complete is told then, and holds up nothing that others
+    // wait for: the next steps of a workflow for the end of this one.
+    if (directory_ticket_ || (values_ticket_ && has_values_to_read())) {
+        return false;
+    }
+    return std::exchange(status_changed_, false);
+}
+
+}  // namespace nl::client

@@ -1,0 +1,224 @@
+#pragma once
+// One allocation on this node: its directory, its tasks in life-cycle order, its state for the
+// servers, its records in the local state. A value machine owned by client::Node. Order of tasks
+// (job specification, lifecycle): prestart, then main, then poststart once the main ones run, and
+// poststop when they are dead; sidecars end with the main tasks; a leader's end ends the others; a
+// failed task ends its siblings.
+
+#include "client/alloc/output_keeping.h"
+#include "client/alloc/rollout_progress.h"
+#include "client/alloc/run_limits.h"
+#include "client/alloc/task_order.h"
+#include "client/local_state.h"
+#include "client/runner_context.h"
+#include "client/services/alloc_services.h"
+#include "client/services/health_watch.h"
+#include "client/services/service_wait.h"
+#include "client/task/task_runner.h"
+#include "model/allocation/allocation.h"
+#include "protocol/node_watches.h"
+
+#include <algorithm>
+#include <cstdint>
+#include <initializer_list>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace nl::client {
+
+struct TaskSummary;
+
+class AllocRunner {
+public:
+    /// `alloc->job` must be set and hold the group. `restored` is what the local state held, if
+    /// anything.
+    AllocRunner(std::shared_ptr<const model::Allocation> alloc, const RestoredAlloc* restored);
+    AllocRunner(const AllocRunner&) = delete;
+    AllocRunner& operator=(const AllocRunner&) = delete;
+
+    /// Once, first. A restored one finds its tasks again; a new one makes its directory and begins.
+    /// `previous_is_here`: this node holds the allocation that it replaces.
+    void start(RunnerContext& c, bool previous_is_here = false);
+    /// Pushed again: stop, or changed in place.
+    void update(RunnerContext& c, std::shared_ptr<const model::Allocation> alloc);
+    /// Ends every task, in order.
+    void stop(RunnerContext& c);
+    /// The servers forgot it: end it, then remove it.
+    void destroy(RunnerContext& c);
+    /// `task` empty: every main task, or all that run if `all`. Errors: NotFound,
+    /// FailedPrecondition.
+    Result<void> restart(RunnerContext& c, const std::string& task, bool all);
+    Result<void> signal(RunnerContext& c, const std::string& task, int number);
+    /// `state` as TaskRunner::pause takes it. Errors: as there, and NotFound (no such task).
+    Result<void> pause(RunnerContext& c, const std::string& task, std::string_view state);
+
+    void on_files(RunnerContext& c, const env::FileDone& done);
+    void on_check(RunnerContext& c, const CheckDone& done);
+    void on_script(RunnerContext& c, const ScriptDone& done);
+    void on_vault(RunnerContext& c, const VaultDone& done);
+    void on_watch(RunnerContext& c, const std::string& task, const protocol::WatchUpdate& update);
+    void on_driver(RunnerContext& c, const DriverEvent& event);
+    void on_network(RunnerContext& c, const NetworkDone& event);
+    void tick(RunnerContext& c);
+    Instant deadline() const;
+
+    const model::Allocation& alloc() const { return *alloc_; }
+    bool has_task(const std::string& name) const;
+    /// Whether the task has run, so that there are logs.
+    bool task_started(const std::string& name) const;
+    bool stopping() const { return stopping_; }
+    /// Whether something begins or goes on when the servers have written its services down.
+    bool waits_for_catalogue() const {
+        return (stopping_ && !terminal()) || health_.unlisted() || rollout_.waits_for_catalogue();
+    }
+    bool restored() const { return restored_; }
+    /// It had ended when the agent began.
+    bool ended_before() const { return ended_before_; }
+    /// Every task is dead.
+    bool terminal() const;
+    /// Its files are needed no more, either, and its last status tells how it ended.
+    bool settled() const { return terminal() && !has_values_to_read() && !has_outputs_to_keep(); }
+    bool to_be_removed() const { return destroyed_ && terminal(); }
+    model::AllocStatus status() const;
+    /// The instances that run now, for statistics.
+    std::vector<TaskId> running_tasks() const;
+    void add_tasks(std::vector<TaskSummary>& to) const;
+    /// Instances a driver may hold or be told to start next, as TaskId::str().
+    void add_instances(std::set<std::string>& to) const;
+    std::vector<model::CheckQueryResult> check_results() const {
+        return services_.checks().results();
+    }
+    /// How long it may run without hearing from a server; nullopt for ever.
+    std::optional<Duration> stop_after_disconnect() const;
+    /// Writes what changed to the local state. True if the servers are to be told.
+    bool flush(RunnerContext& c);
+
+private:
+    enum class Role : unsigned char {
+        Prestart,
+        PrestartSidecar,
+        Main,
+        Poststart,
+        PoststartSidecar,
+        Poststop
+    };
+    static Role role_of(const model::Task& task);
+
+    void coordinate(RunnerContext& c);
+    /// Begins tasks of the role whose turn has come: after others of the group and after services.
+    void begin(RunnerContext& c, Role role);
+    std::vector<TaskSeen> seen_tasks(const RunnerContext& c) const;
+    /// Whether tasks that come after the failure of another are still to run, or run.
+    bool goes_on_after_failure() const;
+    /// Asks for the allocation's namespace once its directory is there, and for its end when every
+    /// task is dead.
+    void coordinate_network(RunnerContext& c);
+    model::NetworkResource expanded_network(const RunnerContext& c) const;
+    /// An allocation begins when the one before it has ended, wherever that runs, and takes its
+    /// data along if the job wants that. (One on this node has ended already.)
+    void follow_previous(RunnerContext& c, bool previous_is_here);
+    void on_previous(RunnerContext& c, const protocol::WatchUpdate& update);
+    void stop_waiting_for_previous(RunnerContext& c);
+    void fail_all(RunnerContext& c, const std::string& error);
+    void kill_all_but_poststop(
+        RunnerContext& c, const model::TaskEvent* reason, const std::set<std::string>& except
+    );
+    void kill_roles(
+        RunnerContext& c,
+        std::initializer_list<Role> roles,
+        const model::TaskEvent* reason,
+        const std::string& except
+    );
+    void stop_in_order(RunnerContext& c);
+    HealthWatch::Seen seen_health(const RunnerContext& c) const;
+    std::string why_unhealthy(const HealthWatch& watch) const;
+    void watch_health(RunnerContext& c);
+    /// Files with change_mode "rollout" (alloc_rollout.cc): says what waits, and takes it when the
+    /// servers say so, with the services taken back first.
+    void follow_rollout(RunnerContext& c);
+    void note_waiting_files(RunnerContext& c);
+    void begin_to_take_files(RunnerContext& c);
+    void take_files(RunnerContext& c);
+    void restart_with_files(RunnerContext& c);
+    /// How the tasks do with what they took.
+    void watch_rollout(RunnerContext& c);
+    HealthWatch::Rule rollout_rule() const;
+    void watch_limits(RunnerContext& c);
+    bool may_measure() const;
+    void sync_services(RunnerContext& c);
+    void fail_running(RunnerContext& c, const model::TaskEvent& event, const std::string& reason);
+    TaskEnv env_of(const RunnerContext& c, const model::Task& task) const;
+    bool no_shutdown_delay() const;
+    TaskRunner* find(const std::string& name);
+    HealthWatch::Rule health_rule() const;
+    void fail_because(std::string why);
+    /// Work that took longer than its group's max_run_duration is over, as complete; its poststop
+    /// tasks do not run. Source: Nomad's documentation of max_run_duration.
+    void end_out_of_time(RunnerContext& c);
+    template <class Predicate>
+    bool every(Role role, Predicate predicate) const {
+        return std::ranges::all_of(tasks_, [&](const auto& runner) {
+            return role_of(runner->task()) != role || predicate(*runner);
+        });
+    }
+
+    std::shared_ptr<const model::Allocation> alloc_;
+    const model::TaskGroup* group_;
+    std::vector<std::unique_ptr<TaskRunner>> tasks_;
+    bool restored_;
+    bool ended_before_ = false;
+    bool directory_ready_ = false;
+    std::optional<Ticket> directory_ticket_;
+    /// For its description, beside what its tasks say.
+    std::string why_ended_;
+    /// Data of the allocation before this one is on its way into the directory.
+    std::optional<Ticket> moving_ticket_;
+    enum class Network : unsigned char { None, Wanted, Asked, Ready, Gone };
+    Network network_phase_ = Network::None;
+    std::optional<Ticket> network_ticket_;
+    std::shared_ptr<const NetworkState> network_;
+    bool stopping_ = false;
+    bool destroyed_ = false;
+    bool begun_ = false;
+    bool said_reconnected_ = false;
+    /// What it had mounted was given back.
+    bool released_ = false;
+    /// The end of the allocation before this one, on another node.
+    std::uint64_t previous_watch_ = 0;
+    /// Services are taken back before the tasks are ended, and the group's shutdown delay follows.
+    enum class StopStage : unsigned char { None, Deregistering, Delay, Killing };
+    StopStage stop_stage_ = StopStage::None;
+    Instant stop_due_{Instant::max()};
+    AllocServices services_;
+    /// By task, while it waits.
+    std::map<std::string, ServiceWait> service_waits_;
+    std::map<std::string, std::uint64_t> attempts_seen_;
+    std::optional<Ticket> measuring_ticket_;
+    Instant measure_due_{Instant::max()};
+    RunLimits limits_;
+    HealthWatch health_;
+    RolloutProgress rollout_;
+    /// A workflow's step has ended only when what it gives to later ones is known.
+    bool has_values_to_read() const;
+    void read_values(RunnerContext& c);
+    void take_values(const env::FileDone& done);
+    std::optional<Ticket> values_ticket_;
+    /// Tasks whose file is still to be read, the one that ended last first.
+    std::vector<const TaskRunner*> values_left_;
+    bool values_read_ = false;
+    std::size_t value_bytes_ = 0;
+    ValueMap values_;
+    std::string values_problem_;
+    bool has_outputs_to_keep() const;
+    void keep_outputs(RunnerContext& c);
+    void say_of_outputs(RunnerContext& c, const OutputKeeping::News& news);
+    OutputKeeping outputs_;
+    bool record_changed_ = true;
+    bool status_changed_ = true;
+};
+
+}  // namespace nl::client

@@ -1,0 +1,100 @@
+// How an allocation ends: its tasks one after another, when nobody is sent to them any more.
+#include "client/alloc/alloc_runner.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::client {
+namespace {
+
+/// How long the end of an allocation waits for the servers to have taken its services back.
+constexpr Duration kDeregisterWithin = seconds(1);
+
+}  // namespace
+
+void AllocRunner::kill_all_but_poststop(
+    RunnerContext& c, const model::TaskEvent* reason, const std::set<std::string>& except
+) {
+    const bool no_delay = alloc_->desired_transition &&
+                          alloc_->desired_transition->no_shutdown_delay &&
+                          *alloc_->desired_transition->no_shutdown_delay;
+    for (const auto& runner : tasks_) {
+        if (role_of(runner->task()) != Role::Poststop && !except.contains(runner->task().name) &&
+            !runner->dead()) {
+            runner->kill(c, reason != nullptr ? std::optional(*reason) : std::nullopt, no_delay);
+        }
+    }
+}
+
+bool AllocRunner::no_shutdown_delay() const {
+    return alloc_->desired_transition && alloc_->desired_transition->no_shutdown_delay &&
+           *alloc_->desired_transition->no_shutdown_delay;
+}
+
+void AllocRunner::kill_roles(
+    RunnerContext& c,
+    std::initializer_list<Role> roles,
+    const model::TaskEvent* reason,
+    const std::string& except
+) {
+    for (const auto& runner : tasks_) {
+        const Role role = role_of(runner->task());
+        if (std::ranges::find(roles, role) != roles.end() && runner->task().name != except &&
+            !runner->dead()) {
+            runner->kill(
+                c, reason != nullptr ? std::optional(*reason) : std::nullopt, no_shutdown_delay()
+            );
+        }
+    }
+}
+
+void AllocRunner::stop_in_order(RunnerContext& c) {
+    stop_waiting_for_previous(c);
+    if (stop_stage_ == StopStage::None) {
+        if (!terminal()) {
+            const std::string& why = alloc_->desired_description;
+            c.out.log.push_back(fmt::format(
+                "allocation {}: stopping{}", alloc_->id, why.empty() ? "" : " (" + why + ")"
+            ));
+        }
+        const bool offered = c.services.has_any(alloc_->id);
+        services_.take_back_all(c, alloc_->id);
+        stop_stage_ = StopStage::Deregistering;
+        stop_due_ = c.now.instant + (offered ? kDeregisterWithin : Duration{});
+    }
+    // Clients are sent elsewhere before there is nobody to answer them.
+    if (stop_stage_ == StopStage::Deregistering &&
+        (c.services.settled(alloc_->id) || c.now.instant >= stop_due_)) {
+        stop_stage_ = StopStage::Delay;
+        const bool any_runs =
+            std::ranges::any_of(tasks_, [](const auto& r) { return r->running(); });
+        const bool delay = any_runs && group_->shutdown_delay && !no_shutdown_delay();
+        stop_due_ = c.now.instant + (delay ? *group_->shutdown_delay : Duration{});
+    }
+    if (stop_stage_ == StopStage::Delay && (c.now.instant >= stop_due_ || no_shutdown_delay())) {
+        stop_stage_ = StopStage::Killing;
+        stop_due_ = Instant::max();
+    }
+    if (stop_stage_ != StopStage::Killing) {
+        return;
+    }
+    // The leader goes first, the others while it is dying keep serving it; then the main tasks,
+    // and their sidecars last.
+    for (const auto& runner : tasks_) {
+        if (runner->task().leader && !runner->dead()) {
+            runner->kill(c, std::nullopt, no_shutdown_delay());
+            return;
+        }
+    }
+    kill_roles(c, {Role::Prestart, Role::Main, Role::Poststart}, nullptr, "");
+    if (!begun_) {
+        // It waited for another one's end: there is nothing to clean up after.
+        kill_roles(c, {Role::Poststop}, nullptr, "");
+    }
+    const auto dead = [](const TaskRunner& runner) { return runner.dead(); };
+    if (every(Role::Main, dead) && every(Role::Prestart, dead) && every(Role::Poststart, dead)) {
+        kill_roles(c, {Role::PrestartSidecar, Role::PoststartSidecar}, nullptr, "");
+    }
+}
+
+}  // namespace nl::client

@@ -1,0 +1,91 @@
+#include "client/services/alloc_services.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+namespace nl::client {
+
+/// Whether any instance has become healthy, or is no longer.
+bool AllocServices::judge(ServiceInstances& made) const {
+    bool changed = false;
+    for (model::ServiceRegistration& row : made.registrations) {
+        const bool unhealthy = !checks_.passes(row.id);
+        changed = std::exchange(row.unhealthy, unhealthy) != unhealthy || changed;
+    }
+    return changed;
+}
+
+std::vector<std::string> AllocServices::sync(
+    RunnerContext& c, const Uuid& alloc, const Owner& owner, const MakeInstances& make
+) {
+    const auto at = offered_.find(owner.name);
+    if (!owner.wanted || owner.services.empty()) {
+        if (at != offered_.end()) {
+            offered_.erase(at);
+            checks_.clear(owner.name);
+            c.services.set(alloc, owner.name, {});
+        }
+        return {};
+    }
+    if (at != offered_.end() && at->second.attempt == owner.attempt &&
+        at->second.revision == revision_) {
+        return {};
+    }
+    Offer& offer = offered_[owner.name];
+    offer.attempt = owner.attempt;
+    offer.revision = revision_;
+    const std::vector<std::string> known = std::move(offer.made.problems);
+    std::set<std::string> before;
+    for (const model::ServiceRegistration& row : offer.made.registrations) {
+        before.insert(row.id);
+    }
+    offer.made = make();
+    for (const model::ServiceRegistration& row : offer.made.registrations) {
+        if (!before.contains(row.id)) {
+            c.out.log.push_back(fmt::format(
+                "allocation {}: service \"{}\" registered at {}:{}",
+                alloc,
+                row.service_name,
+                row.address,
+                row.port
+            ));
+        }
+    }
+    checks_.set(owner.name, offer.made.checks, c.now.instant);
+    judge(offer.made);
+    c.services.set(alloc, owner.name, offer.made.registrations);
+    std::vector<std::string> fresh;
+    std::ranges::copy_if(offer.made.problems, std::back_inserter(fresh), [&](const auto& problem) {
+        return std::ranges::find(known, problem) == known.end();
+    });
+    return fresh;
+}
+
+void AllocServices::follow_checks(RunnerContext& c, const Uuid& alloc) {
+    for (auto& [owner, offer] : offered_) {
+        if (judge(offer.made)) {
+            c.services.set(alloc, owner, offer.made.registrations);
+        }
+    }
+    for (CheckWork& work : checks_.take_due(alloc, c.now.instant)) {
+        c.out.checks.push_back(std::move(work));
+    }
+}
+
+void AllocServices::take_back_all(RunnerContext& c, const Uuid& alloc) {
+    checks_.clear_all();
+    offered_.clear();
+    c.services.remove_all(alloc);
+}
+
+std::string AllocServices::problem() const {
+    for (const auto& [owner, offer] : offered_) {
+        if (!offer.made.problems.empty()) {
+            return offer.made.problems.front();
+        }
+    }
+    return "";
+}
+
+}  // namespace nl::client

@@ -1,0 +1,62 @@
+#pragma once
+// The services of one allocation: which instances are offered, with which checks, and what keeps
+// one from being registered. They follow the allocation: what an update in place or a promotion
+// changes is registered anew, and a check that stays as it was keeps its result. A value machine
+// owned by AllocRunner, which says which tasks serve.
+
+#include "client/runner_context.h"
+#include "client/services/check_runner.h"
+#include "client/services/service_instances.h"
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <string>
+#include <vector>
+
+namespace nl::client {
+
+class AllocServices {
+public:
+    /// The services of one owner: a task, or "" for the group.
+    struct Owner {
+        std::string name;
+        const std::vector<model::Service>& services;
+        /// They are to be offered now.
+        bool wanted{};
+        /// Another attempt offers them anew.
+        std::uint64_t attempt{};
+    };
+    using MakeInstances = std::function<ServiceInstances()>;
+
+    /// The allocation is another than when its services were offered.
+    void changed() { ++revision_; }
+    /// Offers or takes back. Answers sentences about what cannot be registered, each once.
+    std::vector<std::string> sync(
+        RunnerContext& c, const Uuid& alloc, const Owner& owner, const MakeInstances& make
+    );
+    /// After every owner: tells which instances became healthy or are no longer, and probes what is
+    /// due.
+    void follow_checks(RunnerContext& c, const Uuid& alloc);
+    void take_back_all(RunnerContext& c, const Uuid& alloc);
+
+    bool offers(const std::string& owner) const { return offered_.contains(owner); }
+    /// Why one of them is in no catalogue; "" if all are.
+    std::string problem() const;
+    CheckRunner& checks() { return checks_; }
+    const CheckRunner& checks() const { return checks_; }
+
+private:
+    struct Offer {
+        std::uint64_t attempt{};
+        std::uint64_t revision{};
+        ServiceInstances made;
+    };
+    bool judge(ServiceInstances& made) const;
+
+    CheckRunner checks_;
+    std::map<std::string, Offer> offered_;
+    std::uint64_t revision_ = 0;
+};
+
+}  // namespace nl::client

@@ -1,0 +1,186 @@
+#include "client/services/check_runner.h"
+
+#include <algorithm>
+#include <set>
+#include <utility>
+
+namespace nl::client {
+namespace {
+
+/// What a check said, for a sentence: pages of HTML and the like are cut short.
+std::string in_short(const std::string& output) {
+    constexpr std::size_t kLongest = 200;
+    std::string out;
+    for (const char c : output) {
+        const bool is_space = static_cast<unsigned char>(c) <= ' ';
+        if (!is_space) {
+            out += c;
+        } else if (!out.empty() && out.back() != ' ') {
+            out += ' ';
+        }
+    }
+    while (out.ends_with(' ')) {
+        out.pop_back();
+    }
+    if (out.size() > kLongest) {
+        std::size_t end = kLongest;
+        // Not in the middle of a character.
+        while (end > 0 && (static_cast<unsigned char>(out[end]) & 0xC0U) == 0x80U) {
+            --end;
+        }
+        out.resize(end);
+        out += "...";
+    }
+    return out;
+}
+
+}  // namespace
+
+void CheckRunner::set(const std::string& owner, std::vector<CheckSpec> checks, Instant now) {
+    std::set<std::string> kept;
+    for (CheckSpec& spec : checks) {
+        kept.insert(spec.id);
+        const auto at = checks_.find(spec.id);
+        if (at != checks_.end() && at->second.spec == spec) {
+            continue;
+        }
+        State state;
+        if (at != checks_.end()) {
+            // The same check, asked in another way: its last answer stands until the next one.
+            state = std::move(at->second);
+            state.running = false;
+        } else if (spec.initial_status == "passing") {
+            state.status = "success";
+        } else if (spec.initial_status == "critical" || spec.initial_status == "warning") {
+            state.status = "failure";
+        }
+        state.owner = owner;
+        state.due = now;
+        state.grace_until = now + spec.restart_grace;
+        const std::string id = spec.id;
+        state.spec = std::move(spec);
+        checks_.insert_or_assign(id, std::move(state));
+    }
+    std::erase_if(checks_, [&](const auto& entry) {
+        return entry.second.owner == owner && !kept.contains(entry.first);
+    });
+}
+
+void CheckRunner::clear(const std::string& owner) {
+    std::erase_if(checks_, [&](const auto& entry) { return entry.second.owner == owner; });
+}
+
+void CheckRunner::clear_all() {
+    checks_.clear();
+}
+
+std::vector<CheckWork> CheckRunner::take_due(const Uuid& alloc, Instant now) {
+    std::vector<CheckWork> out;
+    for (auto& [id, state] : checks_) {
+        if (state.running || state.due > now) {
+            continue;
+        }
+        state.running = true;
+        state.probe = ++last_probe_;
+        out.push_back({alloc, state.probe, state.spec});
+    }
+    return out;
+}
+
+std::optional<CheckRunner::Restart> CheckRunner::done(
+    const CheckDone& done, Instant now, WallTime wall
+) {
+    const auto at = checks_.find(done.check_id);
+    if (at == checks_.end() || at->second.probe != done.probe || !at->second.running) {
+        return std::nullopt;
+    }
+    State& state = at->second;
+    state.running = false;
+    state.due = now + state.spec.interval;
+    const std::string status = done.success ? "success" : "failure";
+    state.status = status;
+    state.status_code = done.status_code;
+    state.output = done.output;
+    state.at = wall;
+    if (done.success) {
+        state.failures = 0;
+        return std::nullopt;
+    }
+    if (state.spec.restart_limit <= 0 || now < state.grace_until) {
+        return std::nullopt;
+    }
+    if (++state.failures < state.spec.restart_limit) {
+        return std::nullopt;
+    }
+    state.failures = 0;
+    return Restart{
+        state.spec.restart_task, fmt::format("healthcheck: check \"{}\" unhealthy", state.spec.name)
+    };
+}
+
+void CheckRunner::task_restarted(const std::string& task, Instant now) {
+    for (auto& [id, state] : checks_) {
+        if (state.spec.restart_task == task || state.spec.restart_task.empty()) {
+            state.failures = 0;
+            state.grace_until = now + state.spec.restart_grace;
+        }
+    }
+}
+
+Instant CheckRunner::deadline() const {
+    Instant at = Instant::max();
+    for (const auto& [id, state] : checks_) {
+        if (!state.running) {
+            at = std::min(at, state.due);
+        }
+    }
+    return at;
+}
+
+bool CheckRunner::all_pass() const {
+    return std::ranges::all_of(checks_, [](const auto& entry) {
+        return entry.second.spec.readiness || entry.second.status == "success";
+    });
+}
+
+std::string CheckRunner::first_failing() const {
+    for (const auto& [id, state] : checks_) {
+        if (!state.spec.readiness && state.status != "success") {
+            return fmt::format(
+                "check \"{}\" of service \"{}\": {}",
+                state.spec.name,
+                state.spec.service,
+                state.output.empty() ? state.status : in_short(state.output)
+            );
+        }
+    }
+    return "";
+}
+
+bool CheckRunner::passes(const std::string& service_id) const {
+    return std::ranges::all_of(checks_, [&](const auto& entry) {
+        return entry.second.spec.service_id != service_id || entry.second.status == "success";
+    });
+}
+
+std::vector<model::CheckQueryResult> CheckRunner::results() const {
+    std::vector<model::CheckQueryResult> out;
+    for (const auto& [id, state] : checks_) {
+        model::CheckQueryResult result;
+        result.id = id;
+        result.mode = state.spec.readiness ? "readiness" : "healthiness";
+        result.status = state.status;
+        result.status_code = state.status_code;
+        result.output = state.output.empty() && state.status == "pending" ? "nomad: waiting to run"
+                                                                          : state.output;
+        result.timestamp = state.at.unix_ns / 1'000'000'000;
+        result.group = state.spec.group;
+        result.task = state.spec.task;
+        result.service = state.spec.service;
+        result.check = state.spec.name;
+        out.push_back(std::move(result));
+    }
+    return out;
+}
+
+}  // namespace nl::client

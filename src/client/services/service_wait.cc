@@ -1,0 +1,82 @@
+#include "client/services/service_wait.h"
+
+#include "model/runs/outside_work.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::client {
+
+std::vector<std::string> awaited_services(
+    const model::Job& job, const model::TaskGroup& group, const model::Task& task
+) {
+    std::vector<std::string> out;
+    for (const auto* after : {&job.after, &group.after, &task.after}) {
+        for (const model::Dependency& dependency : *after) {
+            const auto work = model::outside_work(dependency.name);
+            if (work && work->is_service && std::ranges::find(out, work->name) == out.end()) {
+                out.emplace_back(work->name);
+            }
+        }
+    }
+    return out;
+}
+
+bool ServiceWait::holds(
+    RunnerContext& c,
+    const model::Allocation& alloc,
+    const std::string& task,
+    const std::vector<std::string>& services
+) {
+    bool all = true;
+    for (const std::string& service : services) {
+        Watch& watch = watches_[service];
+        if (watch.id == 0) {
+            protocol::WatchRequest request;
+            request.kind = protocol::WatchKind::Service;
+            request.namespace_ = alloc.namespace_;
+            request.name = service;
+            request.alloc_id = alloc.id;
+            request.task = task;
+            watch.id = c.watches.open(std::move(request));
+        }
+        all = all && watch.healthy;
+    }
+    return all;
+}
+
+bool ServiceWait::on_watch(const protocol::WatchUpdate& update) {
+    for (auto& [service, watch] : watches_) {
+        if (watch.id != update.watch) {
+            continue;
+        }
+        const auto answer = decode<protocol::ServiceAnswer>(update.data);
+        watch.told = true;
+        watch.problem = update.error != 0 ? update.message : "no healthy instance";
+        watch.healthy =
+            update.error == 0 && answer &&
+            std::ranges::any_of(answer->services, [](const auto& one) { return !one.unhealthy; });
+        return true;
+    }
+    return false;
+}
+
+void ServiceWait::end(RunnerContext& c) {
+    for (const auto& [service, watch] : watches_) {
+        c.watches.close(watch.id);
+    }
+    watches_.clear();
+}
+
+std::string ServiceWait::take_message() {
+    for (auto& [service, watch] : watches_) {
+        if (watch.told && !watch.healthy && !watch.said) {
+            watch.said = true;
+            return fmt::format("waits for service {}: {}", service, watch.problem);
+        }
+    }
+    return "";
+}
+
+}  // namespace nl::client

@@ -1,0 +1,79 @@
+// When a task rests: as its schedule says (task_schedule.h), or as somebody wants.
+#include "client/task/task_events.h"
+#include "client/task/task_runner.h"
+#include "client/task/task_schedule.h"
+
+namespace nl::client {
+namespace {
+
+/// TaskState.Paused of a task that rests.
+// TaskState.Paused; JSON conventions, task states.
+constexpr std::string_view kScheduledPause = "scheduled_pause";
+constexpr std::string_view kForcedPause = "force_pause";
+constexpr std::string_view kForcedRun = "force_run";
+
+}  // namespace
+
+Result<bool> TaskRunner::is_to_rest(RunnerContext& c) {
+    schedule_due_ = Instant::max();
+    if (state_.paused == kForcedPause || state_.paused == kForcedRun) {
+        return state_.paused == kForcedPause;
+    }
+    bool rest = false;
+    if (task_->schedule && task_->schedule->cron) {
+        NL_TRY(
+            const ScheduleNow plan,
+            schedule_at(
+                *task_->schedule->cron, c.settings.zones.get(), c.settings.local_zone, c.now.wall
+            )
+        );
+        rest = !plan.runs;
+        if (plan.until) {
+            schedule_due_ = c.now.instant + (*plan.until - c.now.wall);
+        }
+    }
+    if (rest != (state_.paused == kScheduledPause)) {
+        state_.paused = rest ? kScheduledPause : "";
+        add_event(
+            c,
+            rest ? events::said("Pausing", "Pausing due to schedule")
+                 : events::said("Running", "Running due to schedule")
+        );
+    }
+    return rest;
+}
+
+void TaskRunner::follow_schedule(RunnerContext& c) {
+    // In every other phase it is looked at when the task runs, or is about to.
+    if (phase_ == Phase::Paused) {
+        phase_ = Phase::Waiting;
+        begin(c);
+    } else if (phase_ == Phase::Running && is_to_rest(c).value_or(false) && !kill_wanted_ &&
+               !restart_wanted_) {
+        end_instance(c, RestartKind::Pause);
+    }
+}
+
+Result<void> TaskRunner::pause(RunnerContext& c, std::string_view state) {
+    if (phase_ == Phase::Dead || kill_wanted_) {
+        return fail(ErrorCode::FailedPrecondition, "Task not running");
+    }
+    if (state == "pause") {
+        state_.paused = kForcedPause;
+        add_event(c, events::said("Pausing", "User requested task to pause"));
+    } else if (state == "run") {
+        state_.paused = kForcedRun;
+        add_event(c, events::said("Running", "User requested task to run"));
+    } else if (state == "scheduled") {
+        state_.paused = "";
+        add_event(c, events::said("Running", "User requested task to follow its schedule"));
+    } else {
+        return fail(ErrorCode::InvalidArgument, "Not a valid task schedule state");
+    }
+    // While it is being set up or started, it is looked at as soon as it runs.
+    schedule_due_ = Instant{};
+    follow_schedule(c);
+    return {};
+}
+
+}  // namespace nl::client

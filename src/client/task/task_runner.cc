@@ -1,0 +1,646 @@
+#include "client/task/task_runner.h"
+
+#include "client/services/service_wait.h"
+#include "client/task/signals.h"
+#include "client/task/task_events.h"
+#include "client/task/task_schedule.h"
+#include "model/runs/steps.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::client {
+namespace {
+
+/// A service's main tasks and every sidecar run again after a good end; batch tasks and one-off
+/// life-cycle tasks are then complete.
+bool restarts_on_success(
+    const model::Job& job, const model::TaskGroup& group, const model::Task& task
+) {
+    if (task.lifecycle && !task.lifecycle->hook.empty()) {
+        return task.lifecycle->sidecar;
+    }
+    return !model::runs_to_end(job, group);
+}
+
+model::RestartPolicy policy_of(const model::TaskGroup& group, const model::Task& task) {
+    if (task.restart_policy) {
+        return *task.restart_policy;
+    }
+    return group.restart_policy ? *group.restart_policy : model::RestartPolicy{};
+}
+
+}  // namespace
+
+TaskRunner::TaskRunner(
+    std::shared_ptr<const model::Allocation> alloc,
+    const model::TaskGroup& group,
+    const model::Task& task,
+    const TaskRecord* record
+)
+    : alloc_(std::move(alloc)),
+      group_(&group),
+      task_(&task),
+      restarts_(
+          policy_of(group, task),
+          restarts_on_success(*alloc_->job, group, task),
+          record != nullptr ? record->restarts : RestartCounters{}
+      ),
+      hooks_(make_task_hooks()),
+      network_known_(!needs_namespace(group)) {
+    state_.state = "pending";
+    make_followers(record);
+    if (record != nullptr) {
+        state_ = record->state;
+        attempt_ = record->attempt;
+        starting_ = record->starting;
+        hooks_done_ = record->hooks_done;
+        kill_reason_ = record->kill_reason;
+        kill_fails_ = !kill_reason_.empty();
+        kill_wanted_ = kill_fails_;
+        tokens_changed_ = record->tokens_changed;
+        if (record->handle) {
+            handle_ = *record->handle;
+        }
+        if (state_.state == "dead") {
+            phase_ = Phase::Dead;
+        }
+    }
+}
+
+void TaskRunner::update(
+    std::shared_ptr<const model::Allocation> alloc,
+    const model::TaskGroup& group,
+    const model::Task& task
+) {
+    alloc_ = std::move(alloc);
+    group_ = &group;
+    task_ = &task;
+    restarts_ = RestartTracker(
+        policy_of(group, task), restarts_on_success(*alloc_->job, group, task), restarts_.counters()
+    );
+    schedule_due_ = has_schedule() ? Instant{} : Instant::max();
+}
+
+TaskId TaskRunner::id() const {
+    return {alloc_->id, task_->name, attempt_};
+}
+
+TaskRecord TaskRunner::record() const {
+    TaskRecord record;
+    record.state = state_;
+    record.attempt = attempt_;
+    if (handle_) {
+        record.handle = *handle_;
+    }
+    record.restarts = restarts_.counters();
+    record.starting = phase_ == Phase::Starting;
+    record.tokens_changed = tokens_changed_;
+    record.hooks_done = hooks_done_;
+    record.kill_reason = kill_wanted_ && kill_fails_ ? kill_reason_ : "";
+    if (identities_) {
+        record.identity_ends = identities_->ends();
+    }
+    if (vault_) {
+        record.vault = vault_->record();
+    }
+    if (templates_) {
+        for (const auto& [destination, check] : templates_->checks()) {
+            record.template_checks.emplace(destination, check);
+        }
+    }
+    return record;
+}
+
+void TaskRunner::add_event(RunnerContext& c, model::TaskEvent event) {
+    if (const std::string words = log_words(event); !words.empty()) {
+        c.out.log.push_back(
+            fmt::format("allocation {}: task \"{}\" {}", alloc_->id, task_->name, words)
+        );
+    }
+    append_event(state_, std::move(event), c.now.wall);
+    changed_ = true;
+}
+
+void TaskRunner::call(RunnerContext& c, decltype(DriverCall::what) what) {
+    driver_ticket_ = c.tickets.issue(alloc_->id);
+    c.out.drivers.push_back({driver_ticket_, task_->driver, id(), std::move(what)});
+}
+
+void TaskRunner::recover(RunnerContext& c) {
+    if (vault_ && phase_ == Phase::Dead) {
+        // Its token is still to be revoked.
+        vault_->end(c);
+    }
+    if (handle_ && phase_ != Phase::Dead) {
+        phase_ = Phase::Recovering;
+        found_again_ = true;
+        call(c, CallRecover{*handle_});
+        return;
+    }
+    if (starting_ && phase_ != Phase::Dead && !c.settings.rebooted) {
+        // Stopped between the order to start and its answer. Starting is idempotent: the same
+        // attempt is started again.
+        --attempt_;
+        return;
+    }
+    if (attempt_ > 0) {
+        // Its end was written down; that the driver was told to forget it is not certain.
+        call(c, CallDestroy{});
+        handle_.reset();
+    }
+}
+
+void TaskRunner::begin(RunnerContext& c) {
+    if (phase_ != Phase::Waiting || (waits_for_servers_ && !c.servers_heard)) {
+        return;
+    }
+    waits_for_servers_ = false;
+    if (state_.events.empty()) {
+        add_event(c, events::received());
+    }
+    const auto rest = is_to_rest(c);
+    if (!rest) {
+        hook_failed(c, "schedule", {HookFailure::Validation, rest.error().message});
+        return;
+    }
+    if (*rest) {
+        phase_ = Phase::Paused;
+        return;
+    }
+    phase_ = Phase::Setup;
+    next_hook_ = 0;
+    if (secrets_ && attempt_ > 0) {
+        secrets_->begin(c, true);
+    }
+    spec_ = TaskSpec{};
+    if (attempt_ == 0) {
+        add_event(c, events::setup("Building Task Directory"));
+    }
+    run_hooks(c);
+}
+
+TaskEnv TaskRunner::make_env(const RunnerContext& c) const {
+    const TaskPaths paths = has_own_files(task_->driver)
+                                ? own_paths()
+                                : host_paths(c.settings.alloc_root, alloc_->id, task_->name);
+    TaskEnv env(
+        {*alloc_,
+         *alloc_->job,
+         *group_,
+         *task_,
+         c.node,
+         c.settings.region,
+         c.settings.parent_cgroup,
+         paths,
+         network_.get(),
+         secrets_ ? &secrets_->values() : nullptr,
+         has_images(task_->driver) ? nullptr : &c.settings.host_env}
+    );
+    if (identities_) {
+        env.add(identities_->env());
+    }
+    if (vault_) {
+        env.add(vault_->env());
+    }
+    return env;
+}
+
+TaskEnv TaskRunner::environment(const RunnerContext& c) const {
+    TaskEnv env = make_env(c);
+    if (templates_) {
+        env.add(templates_->env());
+    }
+    return env;
+}
+
+void TaskRunner::on_watch(RunnerContext& c, const protocol::WatchUpdate& update) {
+    if (secrets_ && secrets_->on_watch(c, update)) {
+        follow_secrets(c);
+        return;
+    }
+    if (vault_ && vault_->on_watch(c, update)) {
+        follow_vault(c);
+        return;
+    }
+    if (identities_ && identities_->on_watch(c, update)) {
+        changed_ = true;
+        follow_identities(c);
+        return;
+    }
+    if (templates_) {
+        templates_->on_watch(c, update);
+        follow_templates(c);
+        changed_ = true;
+    }
+}
+
+Instant TaskRunner::deadline() const {
+    const bool scheduled = phase_ == Phase::Running || phase_ == Phase::Paused;
+    Instant at = scheduled ? std::min(deadline_, schedule_due_) : deadline_;
+    if (templates_ && phase_ != Phase::Dead) {
+        at = std::min(at, templates_->deadline());
+    }
+    if (identities_ && phase_ != Phase::Dead) {
+        at = std::min(at, identities_->deadline());
+    }
+    if (secrets_ && phase_ != Phase::Dead) {
+        at = std::min(at, secrets_->deadline());
+    }
+    if (vault_) {
+        at = std::min(at, vault_->deadline());
+    }
+    return at;
+}
+
+void TaskRunner::start(RunnerContext& c) {
+    ++attempt_;
+    starting_ = false;
+    changed_ = true;
+    lost_secrets_ = false;
+    found_again_ = false;
+    spec_.id = id();
+    spec_.driver = task_->driver;
+    spec_.job_id = alloc_->job->id;
+    spec_.group = group_->name;
+    spec_.namespace_ = alloc_->namespace_;
+    spec_.job_name = alloc_->job->name;
+    spec_.alloc_name = alloc_->name;
+    spec_.node_id = c.node.id.str();
+    spec_.node_name = c.node.name;
+    spec_.job_submitted = alloc_->job->submit_time;
+    phase_ = Phase::Starting;
+    tokens_changed_ = {};
+    if (templates_) {
+        templates_->hold_changes();
+    }
+    call(c, CallStart{std::exchange(spec_, {})});
+}
+
+void TaskRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
+    const bool answer = event.ticket == driver_ticket_ && event.ticket.value != 0;
+    if (event.id.attempt != attempt_) {
+        return;
+    }
+    if (const auto* started = std::get_if<Started>(&event.what)) {
+        if (phase_ != Phase::Starting || !answer) {
+            return;
+        }
+        handle_ = started->handle;
+        state_.state = "running";
+        state_.failed = false;
+        state_.started_at = started->at;
+        state_.finished_at = {};
+        phase_ = Phase::Running;
+        add_event(c, events::started());
+        if (templates_) {
+            run_scripts(c, templates_->take_first_scripts());
+        }
+        if (kill_wanted_) {
+            kill_wanted_ = false;
+            kill(c, std::nullopt, skip_shutdown_delay_);
+        } else {
+            restart_as_requested(c);
+        }
+    } else if (const auto* failed = std::get_if<StartFailed>(&event.what)) {
+        if (phase_ != Phase::Starting || !answer) {
+            return;
+        }
+        add_event(c, events::driver_failure(failed->error.message));
+        if (kill_wanted_) {
+            die(c, true);
+            return;
+        }
+        decide(c, restarts_.after_start_error(failed->recoverable, c.now.wall, c.rng));
+    } else if (std::get_if<Recovered>(&event.what) != nullptr) {
+        if (phase_ != Phase::Recovering || !answer) {
+            return;
+        }
+        phase_ = Phase::Running;
+        c.out.log.push_back(
+            fmt::format("allocation {}: task \"{}\" found running", alloc_->id, task_->name)
+        );
+        schedule_due_ = has_schedule() ? Instant{} : Instant::max();
+        // A task that ended with its machine counts as running until its driver tells: nothing may
+        // be written before the memory for its secrets is there.
+        directory_ticket_ = c.tickets.issue(alloc_->id);
+        c.out.files.push_back({directory_ticket_, task_directory(*alloc_, *task_, true)});
+        if (identities_) {
+            identities_->resume(c);
+        }
+        if (vault_) {
+            vault_->resume(c);
+            follow_vault(c);
+        }
+        if (templates_) {
+            templates_->hold_changes();
+            templates_->begin(c, make_env(c).with_host(), false);
+        }
+        if (kill_wanted_) {
+            kill_wanted_ = false;
+            kill(c, std::nullopt, skip_shutdown_delay_);
+        } else {
+            restart_as_requested(c);
+        }
+    } else if (const auto* lost = std::get_if<RecoverFailed>(&event.what)) {
+        if (phase_ != Phase::Recovering || !answer) {
+            return;
+        }
+        lose_instance(c, lost->error.message);
+    } else if (const auto* exited = std::get_if<Exited>(&event.what)) {
+        on_exit(c, exited->result);
+    } else if (const auto* message = std::get_if<DriverMessage>(&event.what)) {
+        add_event(c, events::driver_message(message->message));
+    } else if (const auto* done = std::get_if<CallDone>(&event.what)) {
+        if (answer && !done->result && phase_ == Phase::Stopping) {
+            // It could not be asked politely: end it now instead of waiting for the grace.
+            deadline_ = c.now.instant;
+        }
+    }
+}
+
+void TaskRunner::lose_instance(RunnerContext& c, std::string why) {
+    // A system job runs on every node anyway.
+    waits_for_servers_ = !c.servers_heard && alloc_->job->type != "system";
+    add_event(c, events::failed_restoring(waits_for_servers_, std::move(why)));
+    call(c, CallDestroy{});
+    handle_.reset();
+    state_.state = "pending";
+    phase_ = Phase::Waiting;
+    if (kill_wanted_) {
+        die(c, kill_fails_);
+    }
+}
+
+void TaskRunner::use_network(
+    RunnerContext& c, std::shared_ptr<const NetworkState> network, bool made
+) {
+    network_ = std::move(network);
+    network_known_ = true;
+    if (phase_ == Phase::Setup && std::exchange(waits_for_network_, false)) {
+        run_hooks(c);
+    } else if (made && handle_) {
+        leaves_network_ = true;
+        leave_lost_network(c);
+    }
+}
+
+void TaskRunner::leave_lost_network(RunnerContext& c) {
+    if (leaves_network_ && phase_ == Phase::Running) {
+        leaves_network_ = false;
+        static_cast<void>(restart(c, "The allocation's network was lost and made again"));
+    }
+}
+
+void TaskRunner::network_failed(RunnerContext& c, const std::string& why) {
+    if (phase_ == Phase::Setup && std::exchange(waits_for_network_, false)) {
+        hook_failed(c, "network", {HookFailure::Setup, why});
+    }
+}
+
+void TaskRunner::on_exit(RunnerContext& c, const ExitResult& result) {
+    switch (phase_) {
+        case Phase::Starting:
+        case Phase::Running:
+        case Phase::Recovering:
+        case Phase::ShutdownDelay:
+        case Phase::Stopping:
+            break;
+        case Phase::Waiting:
+        case Phase::Setup:
+        case Phase::Restarting:
+        case Phase::Paused:
+        case Phase::Dead:
+            // Told twice; the first time it was handled.
+            return;
+    }
+    const bool stopping = phase_ == Phase::Stopping || phase_ == Phase::ShutdownDelay;
+    deadline_ = Instant::max();
+    leaves_network_ = false;
+    const bool is_complete =
+        RestartTracker(restarts_).after_exit(result, c.now.wall, c.rng).verdict ==
+        RestartVerdict::Complete;
+    if (found_again_ && c.settings.rebooted && !stopping && !is_complete) {
+        restart_wanted_ = false;
+        lose_instance(c, "the machine was restarted");
+        return;
+    }
+    if (phase_ == Phase::Starting) {
+        // A short program's end overtook the answer to its start.
+        state_.started_at = c.now.wall;
+        add_event(c, events::started());
+    }
+    add_event(c, events::terminated(result));
+    // The record with this end is written before the driver forgets it: effects are carried out in
+    // that order.
+    call(c, CallDestroy{});
+    handle_.reset();
+    if (std::exchange(restart_wanted_, false) && !kill_wanted_) {
+        switch (restart_kind_) {
+            case RestartKind::Failure:
+                decide(c, restarts_.after_failure(c.now.wall, c.rng));
+                return;
+            case RestartKind::Wanted:
+                decide(c, {RestartVerdict::Restart, {}, ""});
+                return;
+            case RestartKind::Pause:
+                state_.state = "pending";
+                phase_ = Phase::Waiting;
+                begin(c);
+                return;
+            case RestartKind::Anew:
+                wait_again(c);
+                return;
+        }
+    }
+    if (stopping || kill_wanted_) {
+        add_event(c, events::killed());
+        die(c, kill_fails_);
+        return;
+    }
+    decide(c, restarts_.after_exit(result, c.now.wall, c.rng));
+}
+
+void TaskRunner::decide(RunnerContext& c, const RestartDecision& decision) {
+    if (kill_wanted_) {
+        die(c, false);
+        return;
+    }
+    switch (decision.verdict) {
+        case RestartVerdict::Complete:
+            die(c, false);
+            return;
+        case RestartVerdict::Fail:
+            add_event(c, events::not_restarting(decision.reason));
+            die(c, true);
+            return;
+        case RestartVerdict::Restart:
+            break;
+    }
+    state_.state = "pending";
+    ++state_.restarts;
+    state_.last_restart = c.now.wall;
+    restart_again_ = true;
+    model::TaskEvent event = events::restarting(decision.reason, decision.delay);
+    event.message = decision.left;
+    add_event(c, std::move(event));
+    phase_ = Phase::Restarting;
+    deadline_ = c.now.instant + decision.delay;
+    if (decision.delay.ns <= 0) {
+        tick(c);
+    }
+}
+
+void TaskRunner::tick(RunnerContext& c) {
+    if (vault_) {
+        vault_->tick(c);
+        follow_vault(c);
+    }
+    if (secrets_ && phase_ != Phase::Dead) {
+        secrets_->tick(c);
+    }
+    if (identities_ && phase_ != Phase::Dead) {
+        identities_->tick(c);
+    }
+    if (templates_ && phase_ != Phase::Dead) {
+        templates_->tick(c);
+        follow_templates(c);
+    }
+    if (schedule_due_ <= c.now.instant) {
+        follow_schedule(c);
+    }
+    if (deadline_ > c.now.instant) {
+        return;
+    }
+    deadline_ = Instant::max();
+    if (phase_ == Phase::Restarting) {
+        phase_ = Phase::Waiting;
+        // Services that it comes after are asked for anew, which its allocation does.
+        if (awaited_services(*alloc_->job, *group_, *task_).empty()) {
+            begin(c);
+        }
+    } else if (phase_ == Phase::ShutdownDelay) {
+        stop_now(c);
+    } else if (phase_ == Phase::Stopping) {
+        call(c, CallDestroy{});
+        handle_.reset();
+        model::TaskEvent event = events::killed();
+        event.kill_error = "the task did not end after its kill signal and was destroyed";
+        event.details["kill_error"] = event.kill_error;
+        add_event(c, std::move(event));
+        die(c, kill_fails_);
+    }
+}
+
+Result<void> TaskRunner::restart(RunnerContext& c, std::string reason, RestartKind kind) {
+    if (phase_ != Phase::Running || restart_wanted_) {
+        return fail(ErrorCode::FailedPrecondition, "Task not running");
+    }
+    add_event(c, events::restart_signaled(std::move(reason)));
+    end_instance(c, kind);
+    return {};
+}
+
+Result<void> TaskRunner::restart_on_request(RunnerContext& c, std::string reason) {
+    if (start_now(c, reason)) {
+        return {};
+    }
+    const bool comes_up = restart_wanted_ || phase_ == Phase::Waiting || phase_ == Phase::Setup ||
+                          phase_ == Phase::Starting || phase_ == Phase::Recovering;
+    if (!comes_up || kill_wanted_) {
+        return restart(c, std::move(reason));
+    }
+    if (!state_.started_at.is_zero()) {
+        next_restart_ = std::move(reason);
+    }
+    return {};
+}
+
+void TaskRunner::restart_as_requested(RunnerContext& c) {
+    if (!next_restart_.empty()) {
+        static_cast<void>(restart(c, std::exchange(next_restart_, {})));
+    }
+}
+
+bool TaskRunner::start_now(RunnerContext& c, std::string reason) {
+    if (phase_ != Phase::Restarting) {
+        return false;
+    }
+    add_event(c, events::restart_signaled(std::move(reason)));
+    deadline_ = c.now.instant;
+    tick(c);
+    return true;
+}
+
+void TaskRunner::start_over(RunnerContext& c, std::string reason) {
+    if (phase_ == Phase::Running && !restart_wanted_) {
+        add_event(c, events::restart_signaled(std::move(reason)));
+        end_instance(c, RestartKind::Anew);
+    } else if (phase_ == Phase::Dead) {
+        add_event(c, events::restart_signaled(std::move(reason)));
+        // Those that ended with it follow nothing any more.
+        make_followers(nullptr);
+        kill_wanted_ = false;
+        kill_fails_ = false;
+        state_.failed = false;
+        state_.finished_at = {};
+        wait_again(c);
+    }
+}
+
+void TaskRunner::wait_again(RunnerContext& c) {
+    state_.state = "pending";
+    ++state_.restarts;
+    state_.last_restart = c.now.wall;
+    restart_again_ = true;
+    add_event(c, events::restarting("", {}));
+    phase_ = Phase::Waiting;
+}
+
+void TaskRunner::end_instance(RunnerContext& c, RestartKind kind) {
+    restart_wanted_ = true;
+    restart_kind_ = kind;
+    const Duration timeout = kill_timeout(c);
+    call(c, CallStop{stop_signal(), timeout});
+}
+
+Result<void> TaskRunner::signal(RunnerContext& c, int number) {
+    // One that is being restarted takes no signal any more: it is on its way out.
+    if (!running() || restart_wanted_) {
+        return fail(ErrorCode::FailedPrecondition, "Task not running");
+    }
+    add_event(c, events::signaling(signal_name(number), "User sent signal"));
+    call(c, CallSignal{number});
+    return {};
+}
+
+void TaskRunner::abandon(RunnerContext& c, model::TaskEvent event) {
+    if (phase_ != Phase::Dead) {
+        add_event(c, std::move(event));
+        die(c, true);
+    }
+}
+
+void TaskRunner::die(RunnerContext& c, bool failed) {
+    phase_ = Phase::Dead;
+    next_restart_.clear();
+    deadline_ = Instant::max();
+    if (templates_) {
+        templates_->end(c);
+    }
+    if (identities_) {
+        identities_->end(c);
+    }
+    if (secrets_) {
+        secrets_->end(c);
+    }
+    if (vault_) {
+        vault_->end(c);
+    }
+    state_.state = "dead";
+    state_.failed = failed;
+    state_.finished_at = c.now.wall;
+    changed_ = true;
+}
+
+}  // namespace nl::client

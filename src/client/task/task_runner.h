@@ -1,0 +1,261 @@
+#pragma once
+// One task of an allocation, from its hooks to its end: a state machine on events. Owned by its
+// AllocRunner, which decides when it may begin (life-cycle order) and when it must end. Effects go
+// to the context; what changed is asked for afterwards.
+//
+//   Waiting -> Setup (hooks) -> Starting -> Running -> (Restarting -> Setup ...) -> Dead
+//                  Running -> ShutdownDelay -> Stopping -> Dead           Recovering -> Running |
+//                  Setup                                  Waiting | Running -> Paused -> Waiting
+// Invariant: the driver holds at most one instance of a task (attempt), and only in Starting,
+// Running, ShutdownDelay, Stopping, Recovering.
+
+#include "client/hooks/task_hook.h"
+#include "client/local_state.h"
+#include "client/runner_context.h"
+#include "client/task/identity_runner.h"
+#include "client/task/restart_tracker.h"
+#include "client/task/task_env.h"
+#include "client/templates/secret_runner.h"
+#include "client/templates/template_runner.h"
+#include "client/vault/vault_token.h"
+#include "model/allocation/allocation.h"
+#include "model/job/restart_modes.h"
+#include "protocol/node_watches.h"
+
+#include <cstdint>
+#include <map>
+#include <memory>
+#include <optional>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace nl::client {
+
+/// After signal, timeout and this long without an end, the driver is told to destroy what is left.
+inline constexpr Duration kStopGrace = seconds(10);
+
+class TaskRunner {
+public:
+    enum class Phase : unsigned char {
+        Waiting,
+        Setup,
+        Starting,
+        Running,
+        Restarting,
+        ShutdownDelay,
+        Stopping,
+        Recovering,
+        Paused,
+        Dead
+    };
+
+    /// `record` is what the local state held, if anything.
+    TaskRunner(
+        std::shared_ptr<const model::Allocation> alloc,
+        const model::TaskGroup& group,
+        const model::Task& task,
+        const TaskRecord* record
+    );
+
+    /// The allocation changed in place; takes effect at the next start.
+    void update(
+        std::shared_ptr<const model::Allocation> alloc,
+        const model::TaskGroup& group,
+        const model::Task& task
+    );
+    /// Finds the task again after a restart of the agent. Only once, before anything else.
+    void recover(RunnerContext& c);
+    /// Out of Waiting.
+    void begin(RunnerContext& c);
+    /// Ends it for good; `reason` comes first in its events. Again: no effect.
+    void kill(
+        RunnerContext& c, std::optional<model::TaskEvent> reason, bool skip_shutdown_delay = false
+    );
+    /// The same; the reason is told with its killing.
+    void kill_because(RunnerContext& c, std::string reason);
+    /// Ends it for good, as failed.
+    void kill_as_failed(RunnerContext& c, model::TaskEvent reason, std::string kill_reason);
+    /// What a restart counts as.
+    enum class RestartKind : unsigned char { Wanted, Failure, Pause, Anew };
+    /// Ends the instance and starts the next one, at once or as the restart policy says. Errors:
+    /// FailedPrecondition if it is not running.
+    Result<void> restart(
+        RunnerContext& c, std::string reason, RestartKind kind = RestartKind::Wanted
+    );
+    /// Somebody asks for a restart: it comes at once, without the delay that a failure has, and
+    /// once the task is up where it is just being restarted. One that has yet to begin only begins.
+    /// Errors: FailedPrecondition if it has ended, or is about to.
+    Result<void> restart_on_request(RunnerContext& c, std::string reason);
+    /// Ends the delay before its next start. False if it does not wait for one.
+    bool start_now(RunnerContext& c, std::string reason);
+    /// Back to Waiting, from where its life-cycle lets it begin: also if it has ended.
+    void start_over(RunnerContext& c, std::string reason);
+    Result<void> signal(RunnerContext& c, int number);
+    /// Somebody wants it to rest ("pause"), to run whatever its schedule says ("run"), or to follow
+    /// its schedule again ("scheduled"; without one it runs). Stays so when the agent starts again.
+    /// Errors: InvalidArgument (another word), FailedPrecondition (it has ended).
+    Result<void> pause(RunnerContext& c, std::string_view state);
+    /// It never ran and never will: the allocation failed before.
+    void abandon(RunnerContext& c, model::TaskEvent event);
+
+    /// Something for its list of events, from outside.
+    void say(RunnerContext& c, model::TaskEvent event) { add_event(c, std::move(event)); }
+
+    /// The allocation's namespace, as it is now. `made`: another than before, which a running task
+    /// moves to.
+    void use_network(RunnerContext& c, std::shared_ptr<const NetworkState> network, bool made);
+    /// Something ended, perhaps with the namespace: it is looked at before the task's next start.
+    void doubt_network() { network_known_ = !needs_namespace(*group_); }
+    /// Restarts a task that runs in a network which is no more.
+    void leave_lost_network(RunnerContext& c);
+    bool waits_for_network() const { return phase_ == Phase::Setup && waits_for_network_; }
+    /// It cannot be looked at; the restart policy decides.
+    void network_failed(RunnerContext& c, const std::string& why);
+
+    void on_files(RunnerContext& c, const env::FileDone& done);
+    void on_driver(RunnerContext& c, const DriverEvent& event);
+    void on_watch(RunnerContext& c, const protocol::WatchUpdate& update);
+    void on_script(RunnerContext& c, const ScriptDone& done);
+    void on_vault(RunnerContext& c, const VaultDone& done);
+    void tick(RunnerContext& c);
+    Instant deadline() const;
+
+    const model::Task& task() const { return *task_; }
+    const model::TaskState& state() const { return state_; }
+    Phase phase() const { return phase_; }
+    bool dead() const { return phase_ == Phase::Dead; }
+    bool failed() const { return state_.failed; }
+    bool running() const { return phase_ == Phase::Running || phase_ == Phase::ShutdownDelay; }
+    /// It did what it was for, though its group serves.
+    bool succeeded() const {
+        return dead() && !failed() && !state_.started_at.is_zero() &&
+               restarts_.policy().mode == model::kUntilSuccess;
+    }
+    /// Its schedule keeps it from running.
+    bool rests() const { return phase_ == Phase::Paused; }
+    /// Its services are to be offered.
+    bool serving() const { return phase_ == Phase::Running && !kill_wanted_ && !restart_wanted_; }
+    std::uint64_t attempt() const { return attempt_; }
+
+    /// When files or tokens changed that wait for the allocation's turn; zero: none wait.
+    WallTime waits_since() const;
+    /// Their destinations.
+    std::vector<std::string> waiting_files() const;
+    /// Writes them. The task needs a restart, once has_files() holds.
+    void take_files(RunnerContext& c);
+    /// All of its templates are rendered and written.
+    bool has_files() const { return !templates_ || templates_->ready(); }
+    /// The address that its driver gave it, if any.
+    DriverNetwork driver_network() const {
+        return handle_ && handle_->network ? *handle_->network : DriverNetwork{};
+    }
+    /// What its services are interpolated with: what the task itself sees.
+    TaskEnv environment(const RunnerContext& c) const;
+    bool waits_for(Ticket ticket) const {
+        return files_.contains(ticket) || driver_ticket_ == ticket;
+    }
+    /// True once after each change of what is stored and reported.
+    bool take_changed() { return std::exchange(changed_, false); }
+    TaskRecord record() const;
+
+private:
+    /// What follows the servers for it: templates, secrets, identities.
+    void make_followers(const TaskRecord* record);
+    void wait_again(RunnerContext& c);
+    /// The task is up: whoever asked for a restart meanwhile has it now.
+    void restart_as_requested(RunnerContext& c);
+    void run_hooks(RunnerContext& c);
+    void start(RunnerContext& c);
+    void hook_failed(RunnerContext& c, std::string_view hook, const HookError& error);
+    void on_exit(RunnerContext& c, const ExitResult& result);
+    /// Nobody ended it: it went with the machine, or with what held it. It begins anew if the
+    /// servers want it still.
+    void lose_instance(RunnerContext& c, std::string why);
+    /// What was in the task's directory before is gone (env::MakeTaskDir's answer).
+    void note_lost_files(std::string_view made);
+    void decide(RunnerContext& c, const RestartDecision& decision);
+    TaskEnv make_env(const RunnerContext& c) const;
+    /// After anything that may have moved the templates on.
+    void follow_templates(RunnerContext& c);
+    void apply_change(RunnerContext& c, const TemplateRunner::Change& change);
+    void run_scripts(RunnerContext& c, const std::vector<TemplateRunner::Script>& scripts) const;
+    void template_failed(RunnerContext& c);
+    void follow_secrets(RunnerContext& c);
+    /// After anything that may have moved the identities on.
+    void follow_identities(RunnerContext& c);
+    /// After anything that may have moved its Vault token on.
+    void follow_vault(RunnerContext& c);
+    /// Whether its schedule wants it to rest; tells changes, and sets when to look again. Errors:
+    /// InvalidArgument.
+    Result<bool> is_to_rest(RunnerContext& c);
+    void follow_schedule(RunnerContext& c);
+    bool has_schedule() const { return task_->schedule || !state_.paused.empty(); }
+    /// Ends the instance; what comes after is told by `kind`.
+    void end_instance(RunnerContext& c, RestartKind kind);
+    /// The job's kill_signal, else what tasks of the driver are used to.
+    int stop_signal() const;
+    void stop_now(RunnerContext& c);
+    void die(RunnerContext& c, bool failed);
+    void add_event(RunnerContext& c, model::TaskEvent event);
+    void call(RunnerContext& c, decltype(DriverCall::what) what);
+    Duration kill_timeout(const RunnerContext& c) const;
+    TaskId id() const;
+
+    std::shared_ptr<const model::Allocation> alloc_;
+    const model::TaskGroup* group_;
+    const model::Task* task_;
+    Phase phase_ = Phase::Waiting;
+    model::TaskState state_;
+    std::uint64_t attempt_ = 0;
+    std::optional<TaskHandle> handle_;
+    RestartTracker restarts_;
+    std::vector<std::unique_ptr<TaskHook>> hooks_;
+    std::size_t next_hook_ = 0;
+    TaskSpec spec_;
+    std::shared_ptr<const NetworkState> network_;
+    bool network_known_;
+    bool waits_for_network_ = false;
+    /// It was started in the one before.
+    bool leaves_network_ = false;
+    /// A look at the directory of a task that was found again.
+    Ticket directory_ticket_;
+    /// Files in secrets/ that a hook puts there once have to be put there again.
+    bool lost_secrets_ = false;
+    /// The instance was started by an earlier run of the agent.
+    bool found_again_ = false;
+    /// File work of the hook that is running.
+    std::map<Ticket, std::string> files_;
+    std::string files_error_;
+    Ticket driver_ticket_;
+    Instant deadline_{Instant::max()};
+    Instant schedule_due_{Instant::max()};
+    /// The agent stopped while the driver was starting the attempt, which may run already.
+    bool starting_ = false;
+    bool kill_wanted_ = false;
+    bool restart_wanted_ = false;
+    RestartKind restart_kind_{};
+    /// Why it is to be restarted once it is up; "" if it is not.
+    std::string next_restart_;
+    bool kill_fails_ = false;
+    std::string kill_reason_;
+    std::vector<std::string> hooks_done_;
+    std::unique_ptr<TemplateRunner> templates_;
+    std::unique_ptr<IdentityRunner> identities_;
+    std::unique_ptr<SecretRunner> secrets_;
+    /// Null without a vault block.
+    std::unique_ptr<VaultToken> vault_;
+    /// Tokens changed that the task takes with the next start, in the allocation's turn.
+    WallTime tokens_changed_;
+    bool waits_for_vault_ = false;
+    bool waits_for_secrets_ = false;
+    bool waits_for_identities_ = false;
+    bool waits_for_templates_ = false;
+    bool restart_again_ = false;
+    bool skip_shutdown_delay_ = false;
+    /// Lost with the machine, perhaps: elsewhere it may run already.
+    bool waits_for_servers_ = false;
+    bool changed_ = false;
+};
+
+}  // namespace nl::client

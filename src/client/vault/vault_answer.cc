@@ -1,0 +1,164 @@
+#include "client/vault/vault_answer.h"
+
+#include "expr/template/template_functions.h"
+#include "request/outside.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+namespace nl::client {
+namespace {
+
+/// How much of a cluster's own words is repeated.
+constexpr std::size_t kMaxVaultWords = 300;
+/// Shorter ones would take ordinary words out of a message.
+constexpr std::size_t kShortestSecret = 6;
+
+/// Source: Vault HTTP API, "HTTP status codes", and for 472, 473 and 501 sys/health.
+VaultVerdict sort_vault(int status) {
+    switch (status) {
+        case 404:
+            return VaultVerdict::Missing;
+        case 412:  // this node has not yet seen what the request builds on
+        case 472:  // a secondary for disaster recovery
+        case 473:  // a standby that only reads
+        case 501:  // not initialised yet
+            return VaultVerdict::Away;
+        default:
+            break;
+    }
+    const request::Answered answered = request::sort_status(status);
+    return answered == request::Answered::Done ? VaultVerdict::Good
+           : request::may_pass(answered)       ? VaultVerdict::Away
+                                               : VaultVerdict::Refused;
+}
+
+std::string hide(std::string text, const std::vector<std::string_view>& secrets) {
+    for (const std::string_view secret : secrets) {
+        if (secret.size() < kShortestSecret) {
+            continue;
+        }
+        for (std::size_t at = text.find(secret); at != std::string::npos; at = text.find(secret)) {
+            text.replace(at, secret.size(), "***");
+        }
+    }
+    return text;
+}
+
+std::string words_of(const expr::Dyn& body) {
+    std::string out;
+    const expr::Dyn errors = dyn_field(body, "errors");
+    if (const expr::DynList* list = errors.as_list()) {
+        for (const expr::Dyn& one : *list) {
+            out += (out.empty() ? "" : "; ") + one.text();
+        }
+    }
+    for (char& c : out) {
+        c = static_cast<unsigned char>(c) < ' ' ? ' ' : c;
+    }
+    return out;
+}
+
+}  // namespace
+
+expr::Dyn dyn_field(const expr::Dyn& object, std::string_view name) {
+    const expr::DynObject* held = object.as_object();
+    if (held == nullptr) {
+        return {};
+    }
+    const auto at = held->fields.find(name);
+    return at == held->fields.end() ? expr::Dyn() : at->second;
+}
+
+Duration dyn_seconds(const expr::Dyn& object, std::string_view name) {
+    constexpr std::int64_t kLongest = std::int64_t{100} * 365 * 24 * 3600;
+    const expr::Dyn value = dyn_field(object, name);
+    return value.is_nil() ? Duration{}
+                          : seconds(std::clamp<std::int64_t>(expr::to_int(value), 0, kLongest));
+}
+
+VaultAnswer read_vault_answer(
+    std::string_view cluster, const VaultDone& done, const std::vector<std::string_view>& secrets
+) {
+    VaultAnswer out;
+    if (done.status == 0) {
+        out.verdict = VaultVerdict::Away;
+        out.why = fmt::format(
+            "Vault \"{}\" cannot be reached: {}; check the vault block of this node's "
+            "configuration",
+            cluster,
+            hide(done.error, secrets)
+        );
+        return out;
+    }
+    if (!done.body.empty()) {
+        if (auto body = expr::parse_json(done.body)) {
+            out.body = std::move(*body);
+        }
+    }
+    out.verdict = sort_vault(done.status);
+    if (out.verdict == VaultVerdict::Good) {
+        return out;
+    }
+    std::string said = words_of(out.body);
+    const bool sealed = done.status == 503 && said.find("sealed") != std::string::npos;
+    // Hidden before it is cut: half a secret is a secret, too.
+    said = hide(std::move(said), secrets).substr(0, kMaxVaultWords);
+    if (sealed) {
+        out.why = fmt::format("Vault \"{}\" is sealed; unseal it", cluster);
+        return out;
+    }
+    out.why = fmt::format(
+        "Vault \"{}\" answered {}{}{}", cluster, done.status, said.empty() ? "" : ": ", said
+    );
+    return out;
+}
+
+VaultAuth read_vault_auth(const expr::Dyn& body) {
+    const expr::Dyn auth = dyn_field(body, "auth");
+    const expr::Dyn token = dyn_field(auth, "client_token");
+    const expr::Dyn renewable = dyn_field(auth, "renewable");
+    return {
+        token.as_string() != nullptr ? *token.as_string() : "",
+        dyn_seconds(auth, "lease_duration"),
+        renewable.truth()
+    };
+}
+
+std::string_view login_advice(std::string_view why) {
+    constexpr std::array<std::pair<std::string_view, std::string_view>, 11> kAdvice{{
+        {"could not be found",
+         "create the role in Vault, or name another one in the job's vault block"},
+        {"audience", "one of the role's bound_audiences must be in the identity's aud"},
+        {"expired", "the clocks of the servers and of Vault differ by more than a minute"},
+        {"not before", "the clocks of the servers and of Vault differ by more than a minute"},
+        {"(nbf)", "the clocks of the servers and of Vault differ by more than a minute"},
+        {"issued at", "the clocks of the servers and of Vault differ by more than a minute"},
+        {"(iat)", "the clocks of the servers and of Vault differ by more than a minute"},
+        {"signature", "the auth method's jwks_url must lead to this cluster's keys"},
+        {"keyset", "the auth method's jwks_url must lead to this cluster's keys"},
+        {"permission denied",
+         "is the JWT auth method mounted where jwt_auth_backend_path says? `setup vault` makes it"},
+        {"not found in token", "the role asks for a claim that the identity does not have"},
+    }};
+    const auto* at = std::ranges::find_if(kAdvice, [&](const auto& one) {
+        return why.find(one.first) != std::string_view::npos;
+    });
+    return at == kAdvice.end() ? std::string_view() : at->second;
+}
+
+std::string encode_vault_path(std::string_view path) {
+    std::string out;
+    for (const char c : path) {
+        const bool plain = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') ||
+                           (c >= '0' && c <= '9') ||
+                           std::string_view("-._~/").find(c) != std::string_view::npos;
+        out += plain ? std::string(1, c) : fmt::format("%{:02X}", static_cast<unsigned char>(c));
+    }
+    return out;
+}
+
+}  // namespace nl::client

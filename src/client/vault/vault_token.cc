@@ -1,0 +1,400 @@
+#include "client/vault/vault_token.h"
+
+#include "base/codec.h"
+#include "expr/template/template_functions.h"
+#include "model/job/change_modes.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::client {
+namespace {
+
+constexpr std::string_view kDefaultCluster = "default";
+constexpr std::string_view kTokenFile = "secrets/vault_token";
+/// After so many answers without an identity the task's events say why.
+constexpr int kQuietTries = 3;
+/// Renewals of many tokens are spread over this, where there is time enough.
+constexpr Duration kRenewalSpread = seconds(20);
+/// A renewal that gives less than this part of the first lease is one of the last.
+constexpr std::int64_t kLastRenewals = 10;
+
+std::string cluster_of(const model::Vault& spec) {
+    return spec.cluster.empty() ? std::string(kDefaultCluster) : spec.cluster;
+}
+
+}  // namespace
+
+VaultToken::VaultToken(
+    std::shared_ptr<const model::Allocation> alloc, const model::Task& task, VaultTokenRecord known
+)
+    : alloc_(std::move(alloc)),
+      task_(task.name),
+      spec_(*task.vault),
+      record_(std::move(known)),
+      first_lease_(record_.lease) {}
+
+void VaultToken::find_namespace(const RunnerContext& c) {
+    const auto cluster = c.settings.vault.clusters.find(cluster_of(spec_));
+    namespace_ = !spec_.namespace_.empty() || cluster == c.settings.vault.clusters.end()
+                     ? std::string(spec_.namespace_)
+                     : cluster->second.namespace_;
+}
+
+void VaultToken::begin(RunnerContext& c) {
+    find_namespace(c);
+    error_.clear();
+    if (has_ended(c)) {
+        record_.token.clear();
+    }
+    if (record_.token.empty()) {
+        if (step_ == Step::None || step_ == Step::Held) {
+            log_in(c);
+        }
+        return;
+    }
+    if (!file_known_ && !writing_) {
+        write(c);
+    }
+    if (step_ == Step::None) {
+        schedule(c);
+    }
+}
+
+void VaultToken::resume(RunnerContext& c) {
+    find_namespace(c);
+    file_known_ = true;
+    if (!record_.token.empty()) {
+        schedule(c);
+    } else if (step_ == Step::None) {
+        log_in(c);
+    }
+}
+
+void VaultToken::log_in(RunnerContext& c) {
+    due_ = Instant::max();
+    const std::string cluster = cluster_of(spec_);
+    if (!c.settings.vault.clusters.contains(cluster)) {
+        refuse(
+            c, fmt::format("this node's configuration has no enabled vault block \"{}\"", cluster)
+        );
+        return;
+    }
+    step_ = Step::Identity;
+    if (watch_ != 0) {
+        return;
+    }
+    // A fresh one for each login: the last may have ended, and Vault takes one without an end for a
+    // few minutes only.
+    protocol::WatchRequest request;
+    request.kind = protocol::WatchKind::Identity;
+    request.namespace_ = alloc_->namespace_;
+    request.name = "vault_" + cluster;
+    request.alloc_id = alloc_->id;
+    request.task = task_;
+    watch_ = c.watches.open(std::move(request));
+}
+
+bool VaultToken::on_watch(RunnerContext& c, const protocol::WatchUpdate& update) {
+    if (watch_ == 0 || update.watch != watch_) {
+        return false;
+    }
+    // Told once: the same request on the next session would make another identity.
+    c.watches.close(std::exchange(watch_, 0));
+    if (update.error != 0) {
+        const auto code = static_cast<ErrorCode>(update.error - 1);
+        if (code == ErrorCode::NotFound) {
+            refuse(
+                c,
+                fmt::format(
+                    "{}; give the servers' vault block a default_identity and submit the job "
+                    "again, "
+                    "or give the task an identity block \"vault_{}\"",
+                    update.message,
+                    cluster_of(spec_)
+                )
+            );
+        } else {
+            // Servers without a leader or with a key of some seconds' age: mostly it passes unseen.
+            pause(
+                c,
+                Step::Identity,
+                tries_ < kQuietTries ? "" : "no identity to log in to Vault with: " + update.message
+            );
+        }
+        return true;
+    }
+    const auto answer = decode<protocol::IdentityAnswer>(update.data);
+    if (!answer) {
+        pause(c, Step::Identity, answer.error().message);
+        return true;
+    }
+    const std::string cluster = cluster_of(spec_);
+    const VaultCluster& how = c.settings.vault.clusters.at(cluster);
+    sent_ = answer->token;
+    step_ = Step::Login;
+    call(
+        c,
+        fmt::format("auth/{}/login", encode_vault_path(how.login_path)),
+        expr::to_json(
+            expr::make_map(
+                {{"jwt", expr::Dyn(sent_)},
+                 {"role", expr::Dyn(spec_.role.empty() ? how.role : spec_.role)}}
+            ),
+            false,
+            false
+        ),
+        ""
+    );
+    return true;
+}
+
+void VaultToken::call(RunnerContext& c, std::string path, std::string body, std::string token) {
+    asked_ = c.tickets.issue(alloc_->id);
+    c.out.vault.push_back(
+        {.ticket = *asked_,
+         .cluster = cluster_of(spec_),
+         .method = "PUT",
+         .path = std::move(path),
+         .namespace_ = spec_.namespace_,
+         .token = std::move(token),
+         .body = std::move(body),
+         .farewell = step_ == Step::Revoking}
+    );
+}
+
+bool VaultToken::on_vault(RunnerContext& c, const VaultDone& done) {
+    if (!asked_ || *asked_ != done.ticket) {
+        return false;
+    }
+    asked_.reset();
+    const VaultAnswer answer = read_vault_answer(cluster_of(spec_), done, {sent_, record_.token});
+    sent_.clear();
+    switch (step_) {
+        case Step::Login:
+            take_login(c, answer);
+            break;
+        case Step::Renewal:
+            take_renewal(c, answer);
+            break;
+        case Step::Revoking:
+            take_revocation(c, answer);
+            break;
+        case Step::None:
+        case Step::Identity:
+        case Step::Held:
+        case Step::Gone:
+            break;
+    }
+    return true;
+}
+
+void VaultToken::take_login(RunnerContext& c, const VaultAnswer& answer) {
+    if (answer.verdict == VaultVerdict::Away) {
+        if (ended_) {
+            step_ = Step::Gone;
+        } else {
+            pause(c, Step::Identity, answer.why);
+        }
+        return;
+    }
+    VaultAuth auth = read_vault_auth(answer.body);
+    if (answer.verdict != VaultVerdict::Good || auth.token.empty()) {
+        const std::string why =
+            answer.why.empty() ? "the answer to the login holds no token" : answer.why;
+        const std::string_view advice = login_advice(why);
+        refuse(c, fmt::format("{}{}{}", why, advice.empty() ? "" : "; ", advice));
+        return;
+    }
+    const bool replaces = !record_.token.empty();
+    // One that could not be renewed is replaced as often as its lease ends: that is no reason to
+    // interrupt the task.
+    const bool may_restart = record_.renewable;
+    record_ = {
+        std::move(auth.token),
+        auth.lease.ns > 0 ? c.now.wall + auth.lease : WallTime{},
+        auth.lease,
+        auth.renewable
+    };
+    first_lease_ = auth.lease;
+    changed_ = true;
+    tries_ = 0;
+    told_.clear();
+    if (ended_) {
+        // The task ended while it was on its way.
+        revoke(c);
+        return;
+    }
+    schedule(c);
+    write(c);
+    if (!replaces) {
+        return;
+    }
+    if (spec_.change_mode == "restart" && may_restart) {
+        change_ = Change{.restart = true};
+    } else if (spec_.change_mode == model::kRollout && may_restart) {
+        change_ = Change{.in_turn = true};
+    } else if (spec_.change_mode == "signal") {
+        change_ = Change{.signal = spec_.change_signal};
+    }
+}
+
+void VaultToken::write(RunnerContext& c) {
+    file_known_ = spec_.disable_file;
+    if (spec_.disable_file) {
+        return;
+    }
+    writing_ = c.tickets.issue(alloc_->id);
+    env::WriteTaskFile file;
+    file.alloc = alloc_->id;
+    file.task = task_;
+    file.path = kTokenFile;
+    file.content = record_.token;
+    // Programs of any user in the task read it, as in Nomad; the directory around it is the task's.
+    file.mode = 0644;
+    file.replace = true;
+    c.out.files.push_back({*writing_, std::move(file)});
+}
+
+bool VaultToken::on_files(const env::FileDone& done) {
+    if (!writing_ || *writing_ != done.ticket) {
+        return false;
+    }
+    writing_.reset();
+    file_known_ = done.result.has_value();
+    if (!done.result) {
+        error_ = fmt::format("{}: {}", kTokenFile, done.result.error().message);
+    }
+    return true;
+}
+
+void VaultToken::schedule(const RunnerContext& c) {
+    step_ = Step::Held;
+    due_ = Instant::max();
+    if (record_.ends.is_zero() || spec_.allow_token_expiration) {
+        return;
+    }
+    const Duration left = record_.ends - c.now.wall;
+    Duration wait = record_.renewable ? left / 2 : left / 3 * 2;
+    if (wait > kRenewalSpread) {
+        wait = wait - Duration{c.rng.between(0, kRenewalSpread.ns / 2)};
+    }
+    due_ = c.now.instant + std::max(wait, kVaultPauseMin);
+}
+
+void VaultToken::take_renewal(RunnerContext& c, const VaultAnswer& answer) {
+    if (answer.verdict == VaultVerdict::Away) {
+        pause(c, Step::Held, answer.why);
+        return;
+    }
+    const VaultAuth auth = read_vault_auth(answer.body);
+    if (answer.verdict != VaultVerdict::Good || auth.lease < first_lease_ / kLastRenewals) {
+        // Revoked, or near the end of what its role allows.
+        log_in(c);
+        return;
+    }
+    record_.ends = auth.lease.ns > 0 ? c.now.wall + auth.lease : WallTime{};
+    changed_ = true;
+    tries_ = 0;
+    told_.clear();
+    schedule(c);
+}
+
+void VaultToken::pause(RunnerContext& c, Step again, std::string why) {
+    step_ = again;
+    Duration wait = kVaultPauseMin;
+    for (int i = 0; i < tries_ && wait < kVaultPauseMax; ++i) {
+        wait = wait * 2;
+    }
+    wait = std::min(wait, kVaultPauseMax);
+    ++tries_;
+    // Those that failed together do not come back together.
+    due_ = c.now.instant + wait + Duration{c.rng.between(0, wait.ns / 5)};
+    if (!why.empty() && told_ != why) {
+        told_ = why;
+        message_ = std::move(why) + "; trying again until it succeeds";
+    }
+}
+
+void VaultToken::refuse(RunnerContext& c, std::string why) {
+    if (ended_) {
+        step_ = Step::Gone;
+    } else if (record_.token.empty()) {
+        step_ = Step::None;
+        due_ = Instant::max();
+        error_ = std::move(why);
+    } else {
+        pause(c, Step::Identity, std::move(why));
+    }
+}
+
+void VaultToken::tick(RunnerContext& c) {
+    if (due_ > c.now.instant) {
+        return;
+    }
+    due_ = Instant::max();
+    if (step_ == Step::Identity) {
+        log_in(c);
+    } else if (step_ == Step::Revoking) {
+        revoke(c);
+    } else if (step_ == Step::Held) {
+        if (!record_.renewable || has_ended(c)) {
+            log_in(c);
+            return;
+        }
+        step_ = Step::Renewal;
+        call(c, "auth/token/renew-self", "{\"increment\":0}", record_.token);
+    }
+}
+
+void VaultToken::end(RunnerContext& c) {
+    if (ended_) {
+        return;
+    }
+    ended_ = true;
+    due_ = Instant::max();
+    if (watch_ != 0) {
+        c.watches.close(std::exchange(watch_, 0));
+    }
+    // A token that is on its way is revoked when it has come; the one before it ends by itself.
+    if (step_ == Step::Login) {
+        return;
+    }
+    tries_ = 0;
+    if (record_.token.empty() || has_ended(c)) {
+        step_ = Step::Gone;
+        changed_ = changed_ || !record_.token.empty();
+        record_ = {};
+        return;
+    }
+    revoke(c);
+}
+
+void VaultToken::revoke(RunnerContext& c) {
+    step_ = Step::Revoking;
+    call(c, "auth/token/revoke-self", "", record_.token);
+}
+
+void VaultToken::take_revocation(RunnerContext& c, const VaultAnswer& answer) {
+    if (answer.verdict == VaultVerdict::Away && tries_ < kRevokeTries && !has_ended(c)) {
+        pause(c, Step::Revoking, "");
+        return;
+    }
+    step_ = Step::Gone;
+    record_ = {};
+    changed_ = true;
+}
+
+StringMap VaultToken::env() const {
+    StringMap out;
+    if (!spec_.env || record_.token.empty()) {
+        return out;
+    }
+    out["VAULT_TOKEN"] = record_.token;
+    if (!namespace_.empty()) {
+        out["VAULT_NAMESPACE"] = namespace_;
+    }
+    return out;
+}
+
+}  // namespace nl::client

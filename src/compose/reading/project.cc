@@ -1,0 +1,348 @@
+#include "compose/reading/project.h"
+
+#include "base/letters.h"
+#include "compose/reading/merge.h"
+#include "compose/reading/yaml_adapter.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <set>
+#include <span>
+
+namespace nl::compose {
+namespace {
+
+/// A project of more files than this includes itself.
+constexpr std::size_t kMaxFiles = 200;
+constexpr std::size_t kMaxExtends = 50;
+
+/// As compose does it: lower case, and only what a container's name may have.
+std::string project_name(std::string_view text) {
+    std::string out;
+    for (const char c : lower_case(text)) {
+        const bool is_word = (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9');
+        if (is_word || (!out.empty() && (c == '_' || c == '-'))) {
+            out += c;
+        }
+    }
+    return out;
+}
+
+class Loader {
+public:
+    Loader(const World& world, Notes& notes, Project& project)
+        : world_(world), notes_(notes), project_(project) {}
+
+    /// A file's documents as they are written.
+    struct Parsed {
+        std::uint32_t file{};
+        std::vector<Node> documents;
+    };
+
+    Result<Parsed> parse(const std::string& path, const std::string& folder) {
+        if (project_.sources.size() >= kMaxFiles) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "{}: the project has more than {} files; does one include itself?",
+                path,
+                kMaxFiles
+            );
+        }
+        const auto number = static_cast<std::uint32_t>(project_.sources.size());
+        project_.sources.push_back({path == "-" ? "stdin" : path, folder});
+        NL_TRY(const std::string text, read_text(world_, path));
+        NL_TRY(std::vector<Node> documents, read_yaml(text, number, project_.sources[number].name));
+        return Parsed{number, std::move(documents)};
+    }
+
+    /// The same as one tree, with what it includes and extends.
+    Result<Node> assemble(Parsed parsed, const Lookup& variables) {  // NOLINT(misc-no-recursion)
+        Node root = map_node("", {parsed.file, 1});
+        for (Node& document : parsed.documents) {
+            if (document.kind == Node::Kind::Null) {
+                continue;
+            }
+            if (document.kind != Node::Kind::Map) {
+                return wrong({parsed.file, 1}, "this is no compose file: it has no \"services\"");
+            }
+            NL_TRY_VOID(prepare(document, variables));
+            root = merged(std::move(root), document);
+        }
+        NL_TRY_VOID(include(root, variables));
+        NL_TRY_VOID(extend_all(root, variables));
+        return root;
+    }
+
+    template <class... Args>
+    std::unexpected<Error> wrong(Place place, fmt::format_string<Args...> format, Args&&... args)
+        const {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "{}{}",
+            shown(project_.sources, place),
+            fmt::format(format, std::forward<Args>(args)...)
+        );
+    }
+
+private:
+    Result<Node> read(  // NOLINT(misc-no-recursion): kMaxFiles
+        const std::string& path,
+        const std::string& folder,
+        const Lookup& variables
+    ) {
+        NL_TRY(Parsed parsed, parse(path, folder));
+        return assemble(std::move(parsed), variables);
+    }
+
+    Result<void> prepare(Node& document, const Lookup& variables) {
+        for (Node& member : document.items) {
+            if (!member.name.starts_with("x-")) {
+                NL_TRY_VOID(fill_in(member, variables));
+            }
+        }
+        if (Node* services = document.find("services")) {
+            for (Node& service : services->items) {
+                normalize_service(service);
+                take_from_caller(service.find("environment"), variables);
+            }
+        }
+        if (Node* configs = document.find("configs")) {
+            for (Node& config : configs->items) {
+                const auto value = variables(config.text_at("environment"));
+                if (value && config.find("content") == nullptr) {
+                    config.items.push_back(text_node("content", *value, config.place));
+                }
+            }
+        }
+        return {};
+    }
+
+    /// A variable that is only named has the caller's value.
+    static void take_from_caller(Node* environment, const Lookup& variables) {
+        for (Node& one :
+             environment == nullptr ? std::span<Node>{} : std::span(environment->items)) {
+            if (const auto value = variables(one.name); value && one.kind == Node::Kind::Null) {
+                one.kind = Node::Kind::Text;
+                one.text = *value;
+            }
+        }
+    }
+
+    Result<void> fill_in(  // NOLINT(misc-no-recursion): bounded by the reader
+        Node& node,
+        const Lookup& variables
+    ) {
+        if (node.text.find('$') != std::string::npos) {
+            auto text = interpolate(node.text, variables, [&](std::string_view name) {
+                if (unset_.emplace(name).second) {
+                    notes_.add(
+                        node.place,
+                        "the variable {} is not set and stands for nothing; set it in .env or in "
+                        "your shell",
+                        name
+                    );
+                }
+            });
+            if (!text) {
+                return wrong(node.place, "{}", text.error().message);
+            }
+            node.text = std::move(*text);
+        }
+        for (Node& item : node.items) {
+            NL_TRY_VOID(fill_in(item, variables));
+        }
+        return {};
+    }
+
+    /// Files of variables of an included project: those it names, else its folder's `.env`.
+    Result<Lookup> variables_of(
+        const Node& item, const std::string& here, const std::string& folder, const Lookup& outside
+    ) {
+        std::vector<std::string> paths;
+        if (const Node* named = item.find("env_file")) {
+            for (const Node& one : one_or_many(*named)) {
+                // The way to say that there is none.
+                if (one.text != "/dev/null") {
+                    paths.push_back(joined_path(world_, here, one.text));
+                }
+            }
+        } else if (std::string usual = joined_path(world_, folder, ".env");
+                   world_.look(usual) == PathKind::File) {
+            paths.push_back(std::move(usual));
+        }
+        return with_env_files(outside, paths, world_, notes_);
+    }
+
+    static std::vector<Node> one_or_many(const Node& node) {
+        return node.kind == Node::Kind::List ? node.items : std::vector<Node>{node};
+    }
+
+    Result<void> include(Node& root, const Lookup& outside) {  // NOLINT(misc-no-recursion)
+        const Node* list = root.find("include");
+        if (list == nullptr) {
+            return {};
+        }
+        const std::string here = project_.sources[list->place.file].folder;
+        Node whole = map_node("", root.place);
+        for (const Node& item : list->items) {
+            const Node* paths = item.kind == Node::Kind::Map ? item.find("path") : &item;
+            const std::vector<Node> files =
+                paths == nullptr ? std::vector<Node>{} : one_or_many(*paths);
+            if (files.empty()) {
+                return wrong(item.place, "include needs a path");
+            }
+            // All of them are one project, in the folder of the first.
+            const std::string written = item.text_at("project_directory");
+            const std::string folder = written.empty()
+                                           ? folder_of(joined_path(world_, here, files[0].text))
+                                           : joined_path(world_, here, written);
+            NL_TRY(const Lookup variables, variables_of(item, here, folder, outside));
+            for (const Node& file : files) {
+                NL_TRY(
+                    const Node one, read(joined_path(world_, here, file.text), folder, variables)
+                );
+                whole = merged(std::move(whole), one);
+            }
+        }
+        root = merged(std::move(whole), root);
+        return {};
+    }
+
+    Result<void> extend_all(Node& root, const Lookup& variables) {  // NOLINT(misc-no-recursion)
+        Node* services = root.find("services");
+        if (services == nullptr || services->kind != Node::Kind::Map) {
+            return {};
+        }
+        for (std::size_t i = 0; i < services->items.size(); ++i) {
+            NL_TRY_VOID(extend(*services, services->items[i].name, variables, 0));
+        }
+        return {};
+    }
+
+    Result<void> extend(  // NOLINT(misc-no-recursion): kMaxFiles, kMaxExtends
+        Node& services,
+        const std::string& name,
+        const Lookup& variables,
+        std::size_t steps
+    ) {
+        Node* service = services.find(name);
+        const Node* extends = service == nullptr ? nullptr : service->find("extends");
+        if (extends == nullptr) {
+            return {};
+        }
+        const Place place = extends->place;
+        const bool is_text = extends->kind == Node::Kind::Text;
+        const std::string other = is_text ? extends->text : extends->text_at("service");
+        const std::string file = extends->text_at("file");
+        if (steps > kMaxExtends || (file.empty() && other == name)) {
+            return wrong(place, "service {} extends itself", name);
+        }
+        Node base;
+        if (file.empty()) {
+            NL_TRY_VOID(extend(services, other, variables, steps + 1));
+            const Node* found = services.find(other);
+            if (found == nullptr) {
+                return wrong(place, "there is no service \"{}\" to extend", other);
+            }
+            base = *found;
+        } else {
+            const std::string path = joined_path(world_, project_.sources[place.file].folder, file);
+            NL_TRY(const Node root, read(path, folder_of(path), variables));
+            const Node* theirs = root.find("services");
+            const Node* found = theirs == nullptr ? nullptr : theirs->find(other);
+            if (found == nullptr) {
+                return wrong(place, "{} has no service \"{}\" to extend", path, other);
+            }
+            base = *found;
+        }
+        Node own = *services.find(name);
+        std::erase_if(own.items, [](const Node& member) { return member.name == "extends"; });
+        base.name = name;
+        *services.find(name) = merged(std::move(base), own);
+        return {};
+    }
+
+    const World& world_;
+    Notes& notes_;
+    Project& project_;
+    std::set<std::string, std::less<>> unset_;
+};
+
+/// The first version of the format had the services at the top.
+bool is_first_version(const Node& root) {
+    return !root.items.empty() && std::ranges::all_of(root.items, [](const Node& member) {
+        return member.find("image") != nullptr || member.find("build") != nullptr;
+    });
+}
+
+/// As compose has it: what the caller says, what the files say, the folder.
+std::string name_of(
+    const Request& request,
+    const std::vector<Loader::Parsed>& files,
+    const Lookup& variables,
+    const std::string& folder
+) {
+    std::string written;
+    for (const Loader::Parsed& file : files) {
+        for (const Node& document : file.documents) {
+            const std::string name = document.text_at("name");
+            written = name.empty() ? written : name;
+        }
+    }
+    // What can't be filled in is told when the whole file is.
+    written = interpolate(written, variables, [](std::string_view) {}).value_or("");
+    for (const std::string& name :
+         {request.name,
+          project_name(variables("COMPOSE_PROJECT_NAME").value_or("")),
+          project_name(written),
+          project_name(std::filesystem::path(folder).filename().generic_string())}) {
+        if (!name.empty()) {
+            return name;
+        }
+    }
+    return "compose";
+}
+
+}  // namespace
+
+std::string path_of(
+    const Project& project, const World& world, Place place, std::string_view path
+) {
+    return joined_path(world, project.sources[place.file].folder, path);
+}
+
+Result<Project> load_project(const Request& request, const World& world, Notes& notes) {
+    Project out;
+    Loader loader(world, notes, out);
+    NL_TRY(Settings settings, find_settings(request, world, notes));
+    const std::string folder = folder_of(settings.files.front());
+    std::vector<Loader::Parsed> files;
+    for (const std::string& file : settings.files) {
+        NL_TRY(files.emplace_back(), loader.parse(file, folder));
+    }
+    out.name = name_of(request, files, settings.variables, absolute(world, folder));
+    out.profiles = std::move(settings.profiles);
+    out.variables = [name = out.name,
+                     all = std::move(settings.variables)](std::string_view wanted) {
+        return wanted == "COMPOSE_PROJECT_NAME" ? std::optional(name) : all(wanted);
+    };
+    out.root = map_node("", {});
+    for (Loader::Parsed& file : files) {
+        NL_TRY(const Node one, loader.assemble(std::move(file), out.variables));
+        out.root = merged(std::move(out.root), one);
+    }
+    const Node* services = out.root.find("services");
+    if (services == nullptr || services->kind != Node::Kind::Map || services->items.empty()) {
+        const bool first = is_first_version(out.root);
+        return loader.wrong(
+            {0, 1},
+            "{}",
+            first ? "this is the first version of the format: write \"services:\" above the "
+                    "services and indent them"
+                  : "there are no services in this file"
+        );
+    }
+    return out;
+}
+
+}  // namespace nl::compose

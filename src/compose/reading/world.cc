@@ -1,0 +1,15 @@
+#include "compose/reading/world.h"
+
+#include "hcl/user_text.h"
+
+namespace nl::compose {
+
+Result<std::string> read_text(const World& world, const std::string& path) {
+    auto bytes = world.read(path);
+    if (!bytes) {
+        return fail(bytes.error().code, "{}: {}", path, bytes.error().message);
+    }
+    return hcl::user_text(std::move(*bytes), path == "-" ? "stdin" : path);
+}
+
+}  // namespace nl::compose

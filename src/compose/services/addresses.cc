@@ -1,0 +1,78 @@
+#include "compose/services/addresses.h"
+
+#include <algorithm>
+#include <array>
+#include <vector>
+
+namespace nl::compose {
+namespace {
+
+struct Address {
+    const Node* owner;
+    std::string text;
+};
+
+std::vector<Address> addresses_of(const Project& project) {
+    std::vector<Address> out;
+    for (const Node& service : project.root.find("services")->items) {
+        const Node* networks = service.find("networks");
+        for (const Node& network : networks == nullptr ? std::vector<Node>{} : networks->items) {
+            for (const char* key : {"ipv4_address", "ipv6_address"}) {
+                if (std::string text = network.text_at(key); !text.empty()) {
+                    out.push_back({&service, std::move(text)});
+                }
+            }
+        }
+    }
+    return out;
+}
+
+/// Whether the address stands in the text, and is no part of a longer one.
+bool names(std::string_view text, std::string_view address) {
+    constexpr std::string_view kInside = "0123456789abcdefABCDEF.";
+    const std::size_t at = text.find(address);
+    if (at == std::string_view::npos) {
+        return false;
+    }
+    const std::size_t end = at + address.size();
+    const bool begins = at == 0 || !kInside.contains(text[at - 1]);
+    return begins && (end == text.size() || !kInside.contains(text[end]));
+}
+
+}  // namespace
+
+const Node* owner_of(const Project& project, std::string_view address) {
+    const std::vector<Address> all = addresses_of(project);
+    const auto at = std::ranges::find(all, address, &Address::text);
+    return at == all.end() ? nullptr : at->owner;
+}
+
+void note_addresses(Draft& draft, const Node& service) {
+    const std::vector<Address> all = addresses_of(draft.project);
+    const auto look = [&](const auto& self, const Node& node) -> void {
+        for (const Address& address : all) {
+            if (names(node.text, address.text)) {
+                draft.note(
+                    node,
+                    "{}: {} is the address of {} in this file, and another one here: write {}",
+                    service.name,
+                    address.text,
+                    address.owner->name,
+                    address.owner->name
+                );
+            }
+        }
+        for (const Node& item : node.items) {
+            self(self, item);
+        }
+    };
+    for (const Node& member : service.items) {
+        // These are taken care of.
+        constexpr std::array<std::string_view, 3> kKnown{"networks", "dns", "extra_hosts"};
+        if (std::ranges::find(kKnown, member.name) == kKnown.end()) {
+            look(look, member);
+        }
+    }
+}
+
+}  // namespace nl::compose

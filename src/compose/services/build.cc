@@ -1,0 +1,136 @@
+#include "compose/services/build.h"
+
+#include "compose/words.h"
+
+#include <array>
+
+namespace nl::compose {
+namespace {
+
+bool is_remote(std::string_view context) {
+    return context.contains("://") || context.starts_with("git@") ||
+           context.starts_with("github.com/");
+}
+
+/// A word below `build` and the flag of `docker build` that it is.
+struct Flag {
+    const char* word;
+    const char* flag;
+};
+
+constexpr std::array<Flag, 6> kTexts{{
+    {"target", "--target"},
+    {"network", "--network"},
+    {"shm_size", "--shm-size"},
+    {"isolation", "--isolation"},
+    {"provenance", "--provenance"},
+    {"sbom", "--sbom"},
+}};
+constexpr std::array<Flag, 2> kSwitches{{{"no_cache", "--no-cache"}, {"pull", "--pull"}}};
+/// One flag for each item, or for each member as "name=value".
+constexpr std::array<Flag, 12> kMany{{
+    {"args", "--build-arg"},
+    {"additional_contexts", "--build-context"},
+    {"cache_from", "--cache-from"},
+    {"cache_to", "--cache-to"},
+    {"entitlements", "--allow"},
+    {"extra_hosts", "--add-host"},
+    {"labels", "--label"},
+    {"no_cache_filter", "--no-cache-filter"},
+    {"platforms", "--platform"},
+    {"ssh", "--ssh"},
+    {"tags", "-t"},
+    {"ulimits", "--ulimit"},
+}};
+
+std::string one_of_many(const Node& one) {
+    std::string value = one.text;
+    if (one.find("soft") != nullptr) {
+        value = fmt::format("{}:{}", one.text_at("soft"), one.text_at("hard"));
+    }
+    return one.name.empty()               ? value
+           : one.kind == Node::Kind::Null ? one.name
+                                          : fmt::format("{}={}", one.name, value);
+}
+
+/// Where a secret comes from that the build may read.
+std::string secret_flag(const Draft& draft, const Node& used) {
+    const std::string source = used.kind == Node::Kind::Text ? used.text : used.text_at("source");
+    const std::string target = used.text_at("target");
+    const Node* all = draft.project.root.find("secrets");
+    const Node* defined = all == nullptr ? nullptr : all->find(source);
+    const std::string variable = defined == nullptr ? "" : defined->text_at("environment");
+    const std::string file = defined == nullptr ? "" : defined->text_at("file");
+    return fmt::format(
+        "id={}{}",
+        target.empty() ? source : target,
+        !variable.empty() ? ",env=" + variable
+        : !file.empty()   ? ",src=" + draft.path(*defined, file)
+                          : ""
+    );
+}
+
+std::string command_for(const Draft& draft, const Node& build, const std::string& image) {
+    std::string line = "docker build -t " + shell_word(image);
+    const auto add = [&](std::string_view flag, std::string_view value) {
+        line += fmt::format(" {} {}", flag, shell_word(value));
+    };
+    const std::string written = build.text_at("context").empty() ? "." : build.text_at("context");
+    std::string context = is_remote(written) ? written : draft.path(build, written);
+    context = context.empty() ? "." : context;
+    if (const std::string file = build.text_at("dockerfile"); !file.empty()) {
+        const bool is_whole = file.starts_with('/') || context == "." || is_remote(written);
+        add("-f", is_whole ? file : context + "/" + file);
+    }
+    for (const Flag& one : kTexts) {
+        if (const std::string text = build.text_at(one.word); !text.empty()) {
+            add(one.flag, text);
+        }
+    }
+    for (const Flag& one : kSwitches) {
+        line += is_true(build.find(one.word)) ? fmt::format(" {}", one.flag) : "";
+    }
+    for (const Flag& one : kMany) {
+        const Node* many = build.find(one.word);
+        if (many != nullptr && many->kind == Node::Kind::Text) {
+            add(one.flag, many->text);
+        }
+        for (const Node& item : many == nullptr ? std::vector<Node>{} : many->items) {
+            add(one.flag, one_of_many(item));
+        }
+    }
+    const Node* secrets = build.find("secrets");
+    for (const Node& secret : secrets == nullptr ? std::vector<Node>{} : secrets->items) {
+        add("--secret", secret_flag(draft, secret));
+    }
+    if (is_true(build.find("privileged"))) {
+        add("--allow", "security.insecure");
+    }
+    return line + " " + shell_word(context);
+}
+
+}  // namespace
+
+std::string image_of(Draft& draft, const Node& service) {
+    const Node* build = service.find("build");
+    std::string image = service.text_at("image");
+    if (build == nullptr) {
+        return image;
+    }
+    if (image.empty()) {
+        // With a tag of its own no registry is asked whether it has a newer one.
+        image = fmt::format("{}-{}:local", draft.project.name, service.name);
+    }
+    if (const Node* text = build->find("dockerfile_inline")) {
+        draft.note(*text, "{}: write dockerfile_inline into a file Dockerfile first", service.name);
+    }
+    draft.note(
+        *build,
+        "{}: make its image first, on the node or with a registry's name and docker push: {}",
+        service.name,
+        command_for(draft, *build, image)
+    );
+    return image;
+}
+
+}  // namespace nl::compose

@@ -1,0 +1,587 @@
+#include "compose/services/mounts.h"
+
+#include "compose/reading/merge.h"
+#include "compose/services/order.h"
+#include "compose/words.h"
+#include "hcl/text.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <optional>
+#include <set>
+
+namespace nl::compose {
+namespace {
+
+/// What travels with a job goes through the servers' log, each time the job changes.
+constexpr std::size_t kMostText = std::size_t{256} << 10;
+constexpr std::size_t kMostFiles = 50;
+
+struct Mount {
+    const Node* node{};
+    /// As in the long form: volume, bind, tmpfs; "" for a kind that there isn't here.
+    std::string type;
+    std::string source;
+    std::string target;
+    std::vector<std::string> options;
+    bool read_only{};
+    /// Where uid, gid and mode of the file may stand.
+    const Node* owner{};
+};
+
+bool is_path(std::string_view source) {
+    const bool is_drive =
+        source.size() > 2 && source[1] == ':' && (source[2] == '\\' || source[2] == '/');
+    return is_drive || source.starts_with('.') || source.starts_with('~') ||
+           source.find_first_of("/\\") != std::string_view::npos;
+}
+
+Mount mount_of_text(const Node& node) {
+    Mount out{
+        .node = &node,
+        .type = "volume",
+        .source = "",
+        .target = target_of_volume(node),
+        .options = {},
+        .read_only = false,
+        .owner = nullptr
+    };
+    const std::string& text = node.text;
+    if (text.size() > out.target.size()) {
+        const std::size_t from =
+            text.find(":" + out.target, is_path(text) && text[1] == ':' ? 2 : 0);
+        out.source = text.substr(0, from);
+        const std::string rest = text.substr(std::min(text.size(), from + 1 + out.target.size()));
+        for (const std::string_view option : split(rest.substr(rest.empty() ? 0 : 1), ',')) {
+            out.options.emplace_back(option);
+        }
+    }
+    out.type = is_path(out.source) ? "bind" : "volume";
+    out.read_only = std::ranges::find(out.options, "ro") != out.options.end();
+    return out;
+}
+
+Mount mount_of(const Node& node) {
+    Mount out{
+        .node = &node,
+        .type = node.text_at("type"),
+        .source = node.text_at("source").empty() ? node.text_at("src") : node.text_at("source"),
+        .target = node.text_at("target"),
+        .options = {},
+        .read_only = is_true(node.find("read_only")),
+        .owner = nullptr
+    };
+    const Node* bind = node.find("bind");
+    for (const char* key : {"propagation", "selinux"}) {
+        if (bind != nullptr && bind->find(key) != nullptr) {
+            out.options.push_back(bind->text_at(key));
+        }
+    }
+    return out;
+}
+
+/// Marks around what a template fills in that the text does not have; nothing if it needs none.
+std::optional<std::pair<std::string_view, std::string_view>> delimiters_for(std::string_view text) {
+    constexpr std::array<std::pair<std::string_view, std::string_view>, 4> kMarks{
+        {{"{{", "}}"}, {"[[", "]]"}, {"<<", ">>"}, {"(((", ")))"}}
+    };
+    const auto at = std::ranges::find_if(kMarks, [&](const auto& marks) {
+        return !text.contains(marks.first);
+    });
+    return at == kMarks.end() ? std::nullopt : std::optional(*at);
+}
+
+/// Whether an engine's socket is there, which gives every right on the node.
+bool shows_engine(std::string_view path, bool read_only) {
+    constexpr std::array<std::string_view, 4> kAbove{"/", "/run", "/var", "/var/run"};
+    return path.ends_with("docker.sock") || path.ends_with("podman.sock") ||
+           (!read_only && std::ranges::find(kAbove, path) != kAbove.end());
+}
+
+class Mounts {
+public:
+    Mounts(Draft& draft, const Node& service, HclBody& task, HclBody& config)
+        : draft_(draft), service_(service), task_(task), config_(config) {}
+
+    void add() {
+        std::vector<Mount> all;
+        collect(service_, all);
+        for (const Mount& mount : all) {
+            add(mount, all);
+        }
+        add_files("configs");
+        add_files("secrets");
+        if (const Node* list = service_.find("tmpfs")) {
+            std::vector<std::string> places;
+            for (const Node& one : list->items) {
+                places.push_back(one.text);
+            }
+            config_.set_list("tmpfs", places);
+        }
+        config_.set_list("volumes", volumes_);
+        config_.append(std::move(mounts_));
+    }
+
+private:
+    void collect(const Node& service, std::vector<Mount>& to) {
+        if (const Node* volumes = service.find("volumes")) {
+            for (const Node& one : volumes->items) {
+                to.push_back(one.kind == Node::Kind::Map ? mount_of(one) : mount_of_text(one));
+            }
+        }
+        const Node* others = &service == &service_ ? service.find("volumes_from") : nullptr;
+        if (others == nullptr) {
+            return;
+        }
+        for (const Node& one : others->items) {
+            // "service", "service:ro" or "container:name"
+            const bool is_container = one.text.starts_with("container:");
+            const std::string name = is_container ? other_service(draft_.project, one.text)
+                                                  : one.text.substr(0, one.text.find(':'));
+            const Node* other = draft_.project.root.find("services")->find(name);
+            if (other == nullptr) {
+                draft_.note(
+                    one,
+                    "{}: the volumes of {} are left out: name them under volumes",
+                    service_.name,
+                    one.text
+                );
+                continue;
+            }
+            const std::size_t own = to.size();
+            collect(*other, to);
+            for (std::size_t i = own; i < to.size() && one.text.ends_with(":ro"); ++i) {
+                to[i].read_only = true;
+            }
+        }
+    }
+
+    void add(const Mount& mount, const std::vector<Mount>& all) {
+        if (mount.type == "tmpfs") {
+            const Node* options = mount.node->find("tmpfs");
+            add_tmpfs(
+                mount,
+                options == nullptr ? "" : options->text_at("size"),
+                options == nullptr ? "" : options->text_at("mode")
+            );
+        } else if (mount.type == "bind") {
+            add_bind(mount);
+        } else if (mount.type != "volume") {
+            draft_.note(
+                *mount.node,
+                "{}: {} is left out: a job has no mounts of type \"{}\"",
+                service_.name,
+                mount.source.empty() ? mount.target : mount.source,
+                mount.type
+            );
+        } else if (!mount.source.empty()) {
+            add_volume(mount);
+        } else if (std::ranges::any_of(all, [&](const Mount& other) {
+                       return other.target != mount.target &&
+                              mount.target.starts_with(other.target + "/");
+                   })) {
+            // It keeps what the image has there from being covered by the folder above.
+            draft_.needs.volumes = true;
+            HclBody& block = mounts_.block("mount");
+            block.set_text("type", "volume");
+            block.set_text("target", mount.target);
+        } else {
+            draft_.note(
+                *mount.node,
+                "{}: what is written to {} goes with the container: give the volume a name to keep "
+                "it",
+                service_.name,
+                mount.target
+            );
+        }
+    }
+
+    void add_volume(const Mount& mount) {
+        const Node* all = draft_.project.root.find("volumes");
+        const Node* known = all == nullptr ? nullptr : all->find(mount.source);
+        std::string name = fmt::format("{}_{}", draft_.project.name, mount.source);
+        if (known != nullptr) {
+            const Node* external = known->find("external");
+            const std::string given = known->text_at("name");
+            const bool is_external =
+                external != nullptr && (is_true(external) || external->kind == Node::Kind::Map);
+            name = !given.empty()                      ? given
+                   : !is_external                      ? name
+                   : external->text_at("name").empty() ? mount.source
+                                                       : external->text_at("name");
+        }
+        draft_.needs.volumes = true;
+        HclBody& block = mounts_.block("mount");
+        block.set_text("type", "volume");
+        block.set_text("source", name);
+        block.set_text("target", mount.target);
+        if (mount.read_only) {
+            block.set("readonly", "true");
+        }
+        const Node* own = mount.node->find("volume");
+        HclBody more;
+        if (std::ranges::find(mount.options, "nocopy") != mount.options.end() ||
+            (own != nullptr && is_true(own->find("nocopy")))) {
+            more.set("no_copy", "true");
+        }
+        if (own != nullptr && !own->text_at("subpath").empty()) {
+            more.set_text("subpath", own->text_at("subpath"));
+        }
+        std::map<std::string, std::string> labels;
+        for (const Node* from : {known, own}) {
+            const Node* list = from == nullptr ? nullptr : from->find("labels");
+            for (const Node& one : list == nullptr ? std::vector<Node>{} : list->items) {
+                const std::size_t sign = std::min(one.text.find('='), one.text.size());
+                const bool is_pair = one.name.empty();
+                labels[is_pair ? one.text.substr(0, sign) : one.name] =
+                    is_pair ? one.text.substr(std::min(sign + 1, one.text.size())) : one.text;
+            }
+        }
+        if (!labels.empty()) {
+            more.set("labels", hcl_map({labels.begin(), labels.end()}));
+        }
+        const Node* options = known == nullptr ? nullptr : known->find("driver_opts");
+        const std::string driver = known == nullptr ? "" : known->text_at("driver");
+        if (options != nullptr || (!driver.empty() && driver != "local")) {
+            add_driver(driver, options, more.block("driver_config"));
+        }
+        if (!more.empty()) {
+            block.block("volume_options").append(std::move(more));
+        }
+    }
+
+    void add_driver(const std::string& driver, const Node* options, HclBody& to) {
+        to.set_text("name", driver.empty() ? "local" : driver);
+        std::vector<std::pair<std::string, std::string>> pairs;
+        for (const Node& one : options == nullptr ? std::vector<Node>{} : options->items) {
+            const bool is_folder = one.name == "device" && is_path(one.text) &&
+                                   !one.text.starts_with(':') && !one.text.starts_with("//");
+            pairs.emplace_back(
+                one.name, is_folder ? absolute(draft_.world, draft_.path(one, one.text)) : one.text
+            );
+        }
+        if (!pairs.empty()) {
+            to.set("options", hcl_map(pairs));
+        }
+    }
+
+    void add_bind(const Mount& mount) {
+        const std::string path = draft_.path(*mount.node, mount.source);
+        // "${PWD}/nginx.conf" is a file of the project, too.
+        const std::string folder = absolute(draft_.world, draft_.path(*mount.node, "."));
+        const bool is_own = !mount.source.starts_with('/') || path.starts_with(folder + "/");
+        const PathKind kind = is_own ? draft_.world.look(path) : PathKind::Other;
+        if ((kind == PathKind::File || kind == PathKind::Program) && take_file(mount, path, kind)) {
+            return;
+        }
+        // What is written into a folder has to stay when the job ends.
+        if (kind == PathKind::Folder && mount.read_only && take_folder(mount, path)) {
+            return;
+        }
+        const std::string there = absolute(draft_.world, path);
+        draft_.needs.volumes = true;
+        if (shows_engine(there, mount.read_only)) {
+            draft_.needs.privileged = true;
+        }
+        if (is_own) {
+            draft_.note(
+                *mount.node, "{}: {} has to be on the node that runs the job", service_.name, there
+            );
+            draft_.notes.add(
+                {},
+                "with several nodes, hold the job to the one that has its files: constraint {{ "
+                "attribute = \"${{node.unique.name}}\" value = \"NAME\" }}"
+            );
+        }
+        for (const char* key : {"uid", "gid", "mode"}) {
+            if (mount.owner != nullptr && mount.owner->find(key) != nullptr) {
+                draft_.note(
+                    *mount.owner->find(key),
+                    "{}: {} is that of the file on the node",
+                    service_.name,
+                    key
+                );
+            }
+        }
+        // The other words are for Docker Desktop.
+        std::string options;
+        constexpr std::array<std::string_view, 9> kKnown{
+            "ro", "z", "Z", "shared", "rshared", "slave", "rslave", "private", "rprivate"
+        };
+        for (const std::string& option : mount.options) {
+            if (std::ranges::find(kKnown, option) != kKnown.end()) {
+                options += (options.empty() ? "" : ",") + option;
+            }
+        }
+        if (mount.read_only && !("," + options + ",").contains(",ro,")) {
+            options = options.empty() ? "ro" : "ro," + options;
+        }
+        volumes_.push_back(
+            fmt::format("{}:{}{}{}", there, mount.target, options.empty() ? "" : ":", options)
+        );
+    }
+
+    /// A name below `local/` that no other file of the task has.
+    std::string place_for(const std::string& path, std::string_view folder) {
+        std::string name = path.substr(path.rfind('/') + 1);
+        if (taken_.contains(name)) {
+            name = path;
+            std::ranges::replace(name, '/', '-');
+        }
+        while (!taken_.insert(name).second) {
+            name += "-2";
+        }
+        return fmt::format("{}/{}", folder, name);
+    }
+
+    HclBody& add_template(std::string_view data, std::string_view destination) {
+        HclBody& block = task_.block("template");
+        block.set("data", data);
+        block.set("destination", destination);
+        return block;
+    }
+
+    static void set_delimiters(HclBody& block, std::string_view text) {
+        const auto marks = delimiters_for(text);
+        if (marks && marks->first != "{{") {
+            block.set_text("left_delimiter", marks->first);
+            block.set_text("right_delimiter", marks->second);
+        }
+    }
+
+    /// Text that may travel with the job.
+    std::optional<std::string> small_text(const std::string& path) {
+        auto text = draft_.world.read(path);
+        const bool fits = text && !text->empty() && text->size() <= kMostText &&
+                          hcl::is_utf8(*text) && !text->contains('\0') && delimiters_for(*text);
+        return fits ? std::optional(std::move(*text)) : std::nullopt;
+    }
+
+    bool take_file(const Mount& mount, const std::string& path, PathKind kind) {
+        const auto text = small_text(path);
+        if (!text) {
+            return false;
+        }
+        const std::string local = place_for(path, "local");
+        HclBody& block = add_template(fmt::format("file({})", hcl_raw_text(path)), hcl_text(local));
+        if (mount.owner != nullptr) {
+            set_owner(block, *mount.owner);
+        }
+        if (kind == PathKind::Program &&
+            (mount.owner == nullptr || mount.owner->text_at("mode").empty())) {
+            block.set_text("perms", "0755");
+        }
+        set_delimiters(block, *text);
+        volumes_.push_back(fmt::format("{}:{}{}", local, mount.target, mount.read_only ? ":ro" : "")
+        );
+        return true;
+    }
+
+    bool take_folder(const Mount& mount, const std::string& path) {
+        const auto files = draft_.world.files_below(path, kMostFiles);
+        if (!files || files->empty()) {
+            return false;
+        }
+        std::string all;
+        bool has_programs = false;
+        for (const std::string& file : *files) {
+            const std::string there = path + "/" + file;
+            const auto text = small_text(there);
+            if (!text) {
+                return false;
+            }
+            has_programs = has_programs || draft_.world.look(there) == PathKind::Program;
+            all += *text;
+        }
+        if (all.size() > kMostText || !delimiters_for(all)) {
+            return false;
+        }
+        const std::string local = place_for(path, "local");
+        HclBody& each = task_.block("dynamic", {"template"});
+        each.set("for_each", fmt::format("fileset({}, \"**\")", hcl_raw_text(path)));
+        HclBody& block = each.block("content");
+        const auto with_name = [](const std::string& folder) {
+            std::string text = hcl_raw_text(folder + "/");
+            return text.insert(text.size() - 1, "${template.value}");
+        };
+        block.set("data", fmt::format("file({})", with_name(path)));
+        block.set("destination", with_name(local));
+        if (has_programs) {
+            block.set_text("perms", "0755");
+        }
+        set_delimiters(block, all);
+        volumes_.push_back(fmt::format("{}:{}:ro", local, mount.target));
+        return true;
+    }
+
+    void add_tmpfs(const Mount& mount, const std::string& size, const std::string& mode) {
+        HclBody& block = mounts_.block("mount");
+        block.set_text("type", "tmpfs");
+        block.set_text("target", mount.target);
+        if (mount.read_only) {
+            block.set("readonly", "true");
+        }
+        const auto bytes = read_size(size);
+        if (!bytes && !size.empty()) {
+            draft_.note(*mount.node, "{}: \"{}\" is no size", service_.name, size);
+        }
+        if (!bytes && mode.empty()) {
+            return;
+        }
+        HclBody& options = block.block("tmpfs_options");
+        if (bytes) {
+            options.set("size", fmt::format("{}", *bytes));
+        }
+        if (!mode.empty()) {
+            // Compose writes it in octal, the engine takes the number.
+            std::int64_t number = 0;
+            for (const char c : mode) {
+                number = c >= '0' && c <= '7' ? number * 8 + (c - '0') : number;
+            }
+            options.set("mode", fmt::format("{}", number));
+        }
+    }
+
+    /// `configs` and `secrets`: files that the service names, defined at the top of the file.
+    void add_files(const char* kind) {
+        const Node* used = service_.find(kind);
+        const Node* all = draft_.project.root.find(kind);
+        const bool is_secret = std::string_view(kind) == "secrets";
+        for (const Node& one : used == nullptr ? std::vector<Node>{} : used->items) {
+            const bool is_short = one.kind == Node::Kind::Text;
+            const std::string name = is_short ? one.text : one.text_at("source");
+            std::string target = is_short ? "" : one.text_at("target");
+            target = target.empty() ? name : target;
+            if (!target.starts_with('/')) {
+                target = (is_secret ? "/run/secrets/" : "/") + target;
+            }
+            const Node* defined = all == nullptr ? nullptr : all->find(name);
+            if (defined == nullptr) {
+                draft_.note(
+                    one,
+                    "{}: \"{}\" stands nowhere under {} and is left out",
+                    service_.name,
+                    name,
+                    kind
+                );
+            } else if (is_secret) {
+                add_secret(name, *defined, target, one);
+            } else {
+                add_config(name, *defined, target, one);
+            }
+        }
+    }
+
+    /// uid, gid and mode, as the service names them.
+    void set_owner(HclBody& block, const Node& from) {
+        for (const char* key : {"uid", "gid"}) {
+            const std::string text = from.text_at(key);
+            if (read_number(text)) {
+                block.set(key, text);
+            } else if (!text.empty()) {
+                draft_.note(
+                    *from.find(key), "{}: {} {} has to be a number", service_.name, key, text
+                );
+            }
+        }
+        std::string mode = from.text_at("mode");
+        std::erase(mode, 'o');
+        if (!mode.empty()) {
+            block.set_text("perms", mode);
+        }
+    }
+
+    void add_config(
+        const std::string& name, const Node& defined, const std::string& target, const Node& used
+    ) {
+        const std::string file = defined.text_at("file");
+        if (!file.empty()) {
+            const Mount mount{
+                .node = &defined,
+                .type = "bind",
+                .source = file.starts_with('/') ? file : "./" + file,
+                .target = target,
+                .options = {},
+                .read_only = true,
+                .owner = &used
+            };
+            add_bind(mount);
+            return;
+        }
+        const std::string text = defined.text_at("content");
+        if (text.empty()) {
+            draft_.note(
+                defined,
+                "the config {} is not in these files: put its text into the template of {}",
+                name,
+                service_.name
+            );
+        }
+        const std::string local = place_for(name, "local");
+        HclBody& block = add_template(hcl_raw_text(text), hcl_text(local));
+        set_delimiters(block, text);
+        set_owner(block, used);
+        volumes_.push_back(fmt::format("{}:{}:ro", local, target));
+    }
+
+    void add_secret(
+        const std::string& name, const Node& defined, const std::string& target, const Node& used
+    ) {
+        std::string item = name;
+        std::ranges::replace_if(
+            item,
+            [](char c) {
+                return !(
+                    (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9')
+                );
+            },
+            '_'
+        );
+        const std::string file = defined.text_at("file");
+        const std::string variable = defined.text_at("environment");
+        const std::string path = file.empty() ? "" : draft_.path(defined, file);
+        const std::string where = fmt::format("nomad/jobs/{}", draft_.project.name);
+        const bool known = std::ranges::any_of(draft_.secrets, [&](const Secret& one) {
+            return one.item == item;
+        });
+        if (!known) {
+            draft_.secrets.push_back(
+                {item, path, variable.empty() ? std::nullopt : draft_.project.variables(variable)}
+            );
+            draft_.note(
+                defined,
+                "the secret {} belongs into the job's variable, not into the job file: nomad-lite "
+                "var put {} {}={}",
+                name,
+                where,
+                item,
+                !path.empty()       ? shell_word("@" + path)
+                : !variable.empty() ? fmt::format("\"${}\"", variable)
+                                    : "VALUE"
+            );
+        }
+        const std::string local = place_for(name, "secrets");
+        const std::string data =
+            fmt::format("{{{{ with nomadVar \"{}\" }}}}{{{{ .{} }}}}{{{{ end }}}}", where, item);
+        HclBody& block = add_template(hcl_raw_text(data), hcl_text(local));
+        set_owner(block, used);
+        volumes_.push_back(fmt::format("{}:{}:ro", local, target));
+    }
+
+    Draft& draft_;
+    const Node& service_;
+    HclBody& task_;
+    HclBody& config_;
+    std::vector<std::string> volumes_;
+    HclBody mounts_;
+    std::set<std::string, std::less<>> taken_;
+};
+
+}  // namespace
+
+void add_mounts(Draft& draft, const Node& service, HclBody& task, HclBody& config) {
+    Mounts(draft, service, task, config).add();
+}
+
+}  // namespace nl::compose

@@ -1,0 +1,633 @@
+#include "compose/services/service.h"
+
+#include "base/letters.h"
+#include "compose/reading/env_file.h"
+#include "compose/services/addresses.h"
+#include "compose/services/build.h"
+#include "compose/services/mounts.h"
+#include "compose/services/ports.h"
+#include "compose/services/resources.h"
+#include "compose/words.h"
+#include "jobspec/capabilities.h"
+
+#include <algorithm>
+#include <array>
+
+namespace nl::compose {
+namespace {
+
+using Pairs = std::vector<std::pair<std::string, std::string>>;
+
+/// A word of compose and the option of the docker driver that it is.
+struct Option {
+    const char* from;
+    const char* to;
+};
+
+constexpr std::array<Option, 6> kTexts{{
+    {"working_dir", "work_dir"},
+    {"hostname", "hostname"},
+    {"mac_address", "mac_address"},
+    {"runtime", "runtime"},
+    {"cpuset", "cpuset_cpus"},
+    {"oom_score_adj", "oom_score_adj"},
+}};
+constexpr std::array<Option, 5> kNamespaces{{
+    {"cgroup", "cgroupns"},
+    {"userns_mode", "userns_mode"},
+    {"uts", "uts_mode"},
+    {"pid", "pid_mode"},
+    {"ipc", "ipc_mode"},
+}};
+constexpr std::array<Option, 5> kSwitches{{
+    {"privileged", "privileged"},
+    {"init", "init"},
+    {"tty", "tty"},
+    {"stdin_open", "interactive"},
+    {"read_only", "readonly_rootfs"},
+}};
+constexpr std::array<Option, 6> kLists{{
+    {"cap_add", "cap_add"},
+    {"cap_drop", "cap_drop"},
+    {"dns_search", "dns_search_domains"},
+    {"dns_opt", "dns_options"},
+    {"group_add", "group_add"},
+    {"security_opt", "security_opt"},
+}};
+constexpr std::array<Option, 3> kMaps{{
+    {"labels", "labels"},
+    {"sysctls", "sysctl"},
+    {"storage_opt", "storage_opt"},
+}};
+
+std::vector<std::string> texts_of(const Node* list) {
+    std::vector<std::string> out;
+    for (const Node& item : list == nullptr ? std::vector<Node>{} : list->items) {
+        out.push_back(item.text);
+    }
+    return out;
+}
+
+/// Names and addresses of extra_hosts: "name:address" or "name=address".
+Pairs hosts_of(const Node& service) {
+    Pairs out;
+    for (const std::string& host : texts_of(service.find("extra_hosts"))) {
+        const std::size_t sign = host.find_first_of(":=");
+        out.emplace_back(
+            host.substr(0, sign), sign == std::string::npos ? "" : host.substr(sign + 1)
+        );
+    }
+    return out;
+}
+
+class Service {
+public:
+    Service(Draft& draft, const Step& step, bool is_alone)
+        : draft_(draft), step_(step), service_(*step.service), is_alone_(is_alone) {}
+
+    Result<void> write(HclBody& group) {
+        HclBody& task = begin(group);
+        task.set_text("driver", "docker");
+        if (!step_.after.empty()) {
+            task.set("after", step_.after);
+        }
+        add_ending(task);
+        if (draft_.restarts && !step_.restarts && !step_.ends) {
+            task.block("restart").set_text("mode", "until_success");
+        }
+        if (!step_.hook.empty()) {
+            HclBody& lifecycle = task.block("lifecycle");
+            lifecycle.set_text("hook", step_.hook);
+            if (step_.sidecar) {
+                lifecycle.set("sidecar", "true");
+            }
+        }
+        HclBody& config = task.block("config");
+        HclBody files;
+        NL_TRY_VOID(add_container(config));
+        add_network(config);
+        add_options(config);
+        add_namespaces(config);
+        add_mounts(draft_, service_, files, config);
+        NL_TRY_VOID(add_environment(task));
+        task.append(std::move(files));
+        NL_TRY_VOID(add_health(task, config));
+        add_resources(draft_, step_, task, config);
+        note_deploy();
+        return {};
+    }
+
+private:
+    HclBody& begin(HclBody& group) {
+        group.blank_line();
+        if (step_.replicas == 1) {
+            return group.block("task", {service_.name});
+        }
+        HclBody& copies = group.block("dynamic", {"task"});
+        copies.set("for_each", fmt::format("range(1, {})", step_.replicas + 1));
+        copies.set("labels", fmt::format("[\"{}-${{task.value}}\"]", service_.name));
+        return copies.block("content");
+    }
+
+    /// Who it runs as, and how it ends.
+    void add_ending(HclBody& task) {
+        if (const std::string user = service_.text_at("user"); !user.empty()) {
+            task.set_text("user", user);
+        }
+        if (const std::string signal = service_.text_at("stop_signal"); !signal.empty()) {
+            task.set_text("kill_signal", signal);
+        }
+        if (has_healthcheck(service_) && !step_.ends) {
+            // Who finds it in the catalogue looks elsewhere before it is gone.
+            task.set_text("shutdown_delay", "1s");
+        }
+        // As long as docker waits.
+        constexpr Duration kUsualGrace = seconds(10);
+        const Duration time = time_of(service_, "stop_grace_period", kUsualGrace);
+        task.set_text("kill_timeout", duration_text(time));
+        if (time > seconds(30)) {
+            draft_.note(
+                *service_.find("stop_grace_period"),
+                "{}: nodes grant at most their client's max_kill_timeout, 30s unless it is set",
+                service_.name
+            );
+        }
+    }
+
+    Result<std::vector<std::string>> words_of(const char* key) {
+        const Node* node = service_.find(key);
+        if (node == nullptr || node->kind != Node::Kind::Text) {
+            return texts_of(node);
+        }
+        auto words = split_words(node->text);
+        if (!words) {
+            return draft_.wrong(*node, "{}: {}: {}", service_.name, key, words.error().message);
+        }
+        return words;
+    }
+
+    Result<void> add_container(HclBody& config) {
+        const std::string image = image_of(draft_, service_);
+        if (image.empty()) {
+            return draft_.wrong(
+                service_,
+                "{} has neither an image nor a build{}",
+                service_.name,
+                service_.find("provider") == nullptr
+                    ? ""
+                    : ", and a job can't ask a provider of compose's"
+            );
+        }
+        config.set_text("image", image);
+        const std::string policy = service_.text_at("pull_policy");
+        constexpr std::array<std::string_view, 5> kWhereMissing{
+            "", "missing", "if_not_present", "build", "never"
+        };
+        if (std::ranges::find(kWhereMissing, policy) == kWhereMissing.end()) {
+            config.set("force_pull", "true");
+        }
+        if (policy == "never") {
+            draft_.note(
+                *service_.find("pull_policy"),
+                "{}: its image is pulled where the node does not have it",
+                service_.name
+            );
+        }
+        NL_TRY(const std::vector<std::string> entrypoint, words_of("entrypoint"));
+        NL_TRY(const std::vector<std::string> command, words_of("command"));
+        const auto is_emptied = [&](const char* key, const std::vector<std::string>& words) {
+            const Node* node = service_.find(key);
+            return node != nullptr && node->kind != Node::Kind::Null && words.empty();
+        };
+        if (is_emptied("entrypoint", entrypoint)) {
+            config.set("entrypoint", "[]");
+        }
+        if (is_emptied("command", command) && entrypoint.empty()) {
+            draft_.note(
+                *service_.find("command"),
+                "{}: the image's command stays, since an engine takes an empty one for none; write "
+                "the image's entrypoint, too, and it runs alone",
+                service_.name
+            );
+        }
+        config.set_list("entrypoint", entrypoint);
+        config.set_list("args", command);
+        return {};
+    }
+
+    void add_network(HclBody& config) {
+        const std::string mode = service_.text_at("network_mode");
+        const std::string other = other_service(draft_.project, mode);
+        const bool is_foreign = mode.starts_with("container:");
+        if (!other.empty() || is_foreign || mode == "host" || mode == "none") {
+            config.set_text("network_mode", mode_of(*service_.find("network_mode")));
+            if (service_.find("ports") != nullptr && mode != "host") {
+                draft_.note(
+                    *service_.find("ports"),
+                    "{} has no network of its own: publish the ports {}",
+                    service_.name,
+                    other.empty() ? "of another service" : "at " + other
+                );
+            }
+            return;
+        }
+        const std::vector<std::string> ports = publish_ports(draft_, service_);
+        const bool only_first = step_.replicas > 1 && !ports.empty();
+        if (only_first) {
+            config.set("ports", fmt::format("task.value == 1 ? {} : []", hcl_list(ports)));
+            draft_.note(
+                *service_.find("ports"),
+                "{}: its ports lead to the first of the {} copies",
+                service_.name,
+                step_.replicas
+            );
+        } else {
+            config.set_list("ports", ports);
+        }
+        if (!is_alone_) {
+            config.set_text("network_mode", "tasks");
+            config.set_list("network_aliases", aliases());
+        }
+    }
+
+    /// Further names by which the others look for it.
+    std::vector<std::string> aliases() const {
+        std::vector<std::string> out;
+        const auto add = [&](const std::string& name) {
+            const bool is_task = step_.replicas == 1 && name == service_.name;
+            if (!name.empty() && !is_task && std::ranges::find(out, name) == out.end()) {
+                out.push_back(name);
+            }
+        };
+        add(service_.name);
+        add(service_.text_at("container_name"));
+        const Node* networks = service_.find("networks");
+        for (const Node& network : networks == nullptr ? std::vector<Node>{} : networks->items) {
+            std::ranges::for_each(texts_of(network.find("aliases")), add);
+        }
+        // "db:database" of another service is a name that this one has for everybody, and so is
+        // one that another gives to its address.
+        for (const Node& other : draft_.project.root.find("services")->items) {
+            for (const auto& [name, address] : hosts_of(other)) {
+                if (owner_of(draft_.project, address) == &service_) {
+                    add(name);
+                }
+            }
+            for (const std::string& link : texts_of(other.find("links"))) {
+                const std::size_t colon = link.find(':');
+                if (colon != std::string::npos && link.substr(0, colon) == service_.name) {
+                    add(link.substr(colon + 1));
+                }
+            }
+        }
+        return out;
+    }
+
+    void add_options(HclBody& config) {
+        for (const Option& option : kTexts) {
+            if (const std::string text = service_.text_at(option.from); !text.empty()) {
+                config.set_text(option.to, text);
+            }
+        }
+        for (const Option& option : kSwitches) {
+            if (is_true(service_.find(option.from))) {
+                config.set(option.to, "true");
+            }
+        }
+        draft_.needs.privileged = draft_.needs.privileged || is_true(service_.find("privileged"));
+        for (const Option& option : kLists) {
+            config.set_list(option.to, texts_of(service_.find(option.from)));
+        }
+        std::vector<std::string> hosts;
+        for (const auto& [name, address] : hosts_of(service_)) {
+            if (owner_of(draft_.project, address) == nullptr) {
+                hosts.push_back(fmt::format("{}:{}", name, address));
+            }
+        }
+        config.set_list("extra_hosts", hosts);
+        add_resolvers(config);
+        for (const std::string& capability : texts_of(service_.find("cap_add"))) {
+            std::string name = lower_case(capability);
+            name = name.starts_with("cap_") ? name.substr(4) : name;
+            const auto& usual = jobspec::kUsualCapabilities;
+            if (std::ranges::find(usual, name) == usual.end()) {
+                draft_.needs.capabilities.insert(name);
+            }
+        }
+        for (const Option& option : kMaps) {
+            Pairs pairs;
+            const Node* map = service_.find(option.from);
+            for (const Node& one : map == nullptr ? std::vector<Node>{} : map->items) {
+                pairs.emplace_back(one.name, one.text);
+            }
+            if (!pairs.empty()) {
+                config.set(option.to, hcl_map(pairs));
+            }
+        }
+        add_devices(config);
+    }
+
+    /// Containers have other addresses here than in the file, and a resolver can't be named.
+    void add_resolvers(HclBody& config) {
+        std::vector<std::string> servers;
+        const Node* written = service_.find("dns");
+        for (const Node& one : written == nullptr ? std::vector<Node>{} : written->items) {
+            const Node* owner = owner_of(draft_.project, one.text);
+            if (owner == nullptr) {
+                servers.push_back(one.text);
+                continue;
+            }
+            draft_.note(
+                one,
+                "{}: the resolver {} is left out: {} has another address here; publish its port "
+                "53, and write the node's address under dns",
+                service_.name,
+                one.text,
+                owner->name
+            );
+        }
+        config.set_list("dns_servers", servers);
+    }
+
+    /// A namespace of another service is that of its task.
+    std::string mode_of(const Node& written) {
+        const std::string other = other_service(draft_.project, written.text);
+        if (!other.empty()) {
+            return "task:" + task_of(draft_.project, other);
+        }
+        if (written.text.starts_with("container:")) {
+            draft_.needs.privileged = true;
+            draft_.note(
+                written,
+                "{}: {} has to run on the node that runs the job",
+                service_.name,
+                written.text
+            );
+        }
+        return written.text;
+    }
+
+    void add_namespaces(HclBody& config) {
+        for (const Option& option : kNamespaces) {
+            const std::string mode = service_.text_at(option.from);
+            if (mode.empty()) {
+                continue;
+            }
+            config.set_text(option.to, mode_of(*service_.find(option.from)));
+            draft_.needs.privileged = draft_.needs.privileged || mode == "host";
+        }
+        // Engines let others in only where it is said.
+        const bool is_shared = std::ranges::any_of(
+            draft_.project.root.find("services")->items,
+            [&](const Node& other) {
+                return other_service(draft_.project, other.text_at("ipc")) == service_.name;
+            }
+        );
+        if (is_shared && service_.text_at("ipc").empty()) {
+            config.set_text("ipc_mode", "shareable");
+        }
+    }
+
+    void add_devices(HclBody& config) {
+        const Node* devices = service_.find("devices");
+        for (const Node& device : devices == nullptr ? std::vector<Node>{} : devices->items) {
+            const std::vector<std::string_view> parts = split(device.text, ':');
+            const bool is_map = device.kind == Node::Kind::Map;
+            const std::string inside = is_map             ? device.text_at("target")
+                                       : parts.size() > 1 ? std::string(parts[1])
+                                                          : "";
+            const std::string rights = is_map             ? device.text_at("permissions")
+                                       : parts.size() > 2 ? std::string(parts[2])
+                                                          : "";
+            HclBody& block = config.block("devices");
+            block.set_text("host_path", is_map ? device.text_at("source") : std::string(parts[0]));
+            if (!inside.empty()) {
+                block.set_text("container_path", inside);
+            }
+            if (!rights.empty()) {
+                block.set_text("cgroup_permissions", rights);
+            }
+        }
+    }
+
+    Result<void> read_env_files(Pairs& to) {
+        const Node* environment = service_.find("environment");
+        const Lookup variables = [&](std::string_view name) {
+            auto value = draft_.project.variables(name);
+            const Node* own = environment == nullptr ? nullptr : environment->find(name);
+            if (!value && own != nullptr && own->kind == Node::Kind::Text) {
+                value = own->text;
+            }
+            const auto before = std::ranges::find(to, name, &Pairs::value_type::first);
+            return value || before == to.end() ? value : std::optional(before->second);
+        };
+        const Node* files = service_.find("env_file");
+        for (const Node& file : files == nullptr ? std::vector<Node>{} : files->items) {
+            const std::string written =
+                file.kind == Node::Kind::Map ? file.text_at("path") : file.text;
+            const std::string path = draft_.path(file, written);
+            const Node* required = file.find("required");
+            if (draft_.world.look(path) == PathKind::Nothing) {
+                if (required != nullptr && !is_true(required)) {
+                    continue;
+                }
+                return draft_.wrong(
+                    file,
+                    "{}: there is no file {}; projects often have an example of it to copy",
+                    service_.name,
+                    path
+                );
+            }
+            const std::string format = file.text_at("format");
+            if (!format.empty() && format != "raw") {
+                return draft_.wrong(
+                    *file.find("format"),
+                    "{}: the format of {} can only be raw",
+                    service_.name,
+                    path
+                );
+            }
+            NL_TRY(const std::string text, read_text(draft_.world, path));
+            const auto on_unset = [&](int line, std::string_view name) {
+                note_unset(draft_.notes, path, line, name);
+            };
+            NL_TRY(
+                const auto entries,
+                format == "raw" ? read_raw_env_file(text, path)
+                                : read_env_file(text, path, variables, on_unset)
+            );
+            for (const EnvEntry& entry : entries) {
+                if (const auto value = entry.value ? entry.value : variables(entry.name)) {
+                    put(to, entry.name, *value);
+                }
+            }
+        }
+        return {};
+    }
+
+    static void put(Pairs& to, const std::string& name, const std::string& value) {
+        const auto same = std::ranges::find(to, name, &Pairs::value_type::first);
+        if (same == to.end()) {
+            to.emplace_back(name, value);
+        } else {
+            same->second = value;
+        }
+    }
+
+    Result<void> add_environment(HclBody& task) {
+        Pairs pairs;
+        NL_TRY_VOID(read_env_files(pairs));
+        const Node* environment = service_.find("environment");
+        for (const Node& one : environment == nullptr ? std::vector<Node>{} : environment->items) {
+            if (one.kind != Node::Kind::Null) {
+                put(pairs, one.name, one.text);
+            }
+        }
+        if (pairs.empty()) {
+            return {};
+        }
+        const bool has_names =
+            std::ranges::all_of(pairs, [](const auto& pair) { return is_hcl_name(pair.first); });
+        if (!has_names) {
+            task.set("env", hcl_map(pairs));
+            return {};
+        }
+        HclBody& env = task.block("env");
+        for (const auto& [name, value] : pairs) {
+            env.set_text(name, value);
+        }
+        return {};
+    }
+
+    Duration time_of(const Node& from, const char* key, Duration usual) {
+        const std::string text = from.text_at(key);
+        const auto time = read_duration(text);
+        if (!time && !text.empty()) {
+            draft_.note(
+                *from.find(key),
+                "{}: {} is no time such as 1m30s, and {} is taken",
+                service_.name,
+                text,
+                duration_text(usual)
+            );
+        }
+        return time.value_or(usual);
+    }
+
+    Result<void> add_health(HclBody& task, HclBody& config) {
+        const Node* check = service_.find("healthcheck");
+        if (check == nullptr) {
+            return {};
+        }
+        const Node* test = check->find("test");
+        const bool is_off =
+            is_true(check->find("disable")) ||
+            (test != nullptr && !test->items.empty() && test->items.front().text == "NONE");
+        if (is_off) {
+            config.block("healthchecks").set("disable", "true");
+            return {};
+        }
+        if (!has_healthcheck(service_) || step_.ends) {
+            return {};
+        }
+        std::vector<std::string> words = texts_of(test);
+        const std::string form = words.empty() ? "CMD-SHELL" : words.front();
+        if (form == "CMD" && words.size() > 1) {
+            words.erase(words.begin());
+        } else if (form == "CMD-SHELL") {
+            words = {"/bin/sh", "-c", words.size() > 1 ? words[1] : test->text};
+        } else {
+            return draft_.wrong(
+                *test, "{}: test begins with CMD, CMD-SHELL or NONE", service_.name
+            );
+        }
+        HclBody& service = task.block("service");
+        service.set_text("name", catalogue_name());
+        service.set_text("provider", "nomad");
+        HclBody& to = service.block("check");
+        to.set_text("type", "script");
+        to.set_text("command", words.front());
+        words.erase(words.begin());
+        to.set_list("args", words);
+        for (const char* key : {"interval", "timeout"}) {
+            // As compose has it, and no shorter than checks may be.
+            const Duration time = std::max(time_of(*check, key, seconds(30)), seconds(1));
+            to.set_text(key, duration_text(time));
+        }
+        return {};
+    }
+
+    /// Letters, digits and "-", at most 63.
+    std::string catalogue_name() const {
+        constexpr std::size_t kLongest = 63;
+        std::string out = fmt::format("{}-{}", draft_.project.name, service_.name);
+        std::ranges::replace_if(out, [](char c) { return c == '_' || c == '.'; }, '-');
+        out = out.substr(0, kLongest);
+        while (out.ends_with('-')) {
+            out.pop_back();
+        }
+        return out;
+    }
+
+    /// A job's tasks are tried again when they fail.
+    void note_restart() {
+        const Node* deploy = service_.find("deploy");
+        const Node* policy = deploy == nullptr ? nullptr : deploy->find("restart_policy");
+        const Node* written =
+            policy == nullptr ? service_.find("restart") : policy->find("condition");
+        const std::string how = written == nullptr ? "" : written->text;
+        if (how == "no" || how == "false" || how == "none") {
+            draft_.note(*written, "{}: should it fail, it is started again", service_.name);
+        }
+        const Node* limit = policy == nullptr ? nullptr : policy->find("max_attempts");
+        limit = how.contains(':') ? written : limit;
+        if (limit != nullptr && !step_.ends) {
+            draft_.note(
+                *limit,
+                "{}: it is started again however often it fails; mode = \"fail\" in its restart "
+                "block sets a limit, behind which the others end, too",
+                service_.name
+            );
+        }
+    }
+
+    void note_deploy() {
+        note_restart();
+        const Node* deploy = service_.find("deploy");
+        if (deploy == nullptr) {
+            return;
+        }
+        if (deploy->text_at("mode").starts_with("global")) {
+            draft_.note(
+                *deploy->find("mode"),
+                "{} runs once, not on each node: for that put its task into a job of type "
+                "\"system\"",
+                service_.name
+            );
+        }
+        const Node* placement = deploy->find("placement");
+        const Node* constraints = placement == nullptr ? nullptr : placement->find("constraints");
+        for (const Node& one : constraints == nullptr ? std::vector<Node>{} : constraints->items) {
+            draft_.note(
+                one,
+                "{}: the constraint {} is left out: a job's are written constraint {{ attribute = "
+                "\"${{node.unique.name}}\" value = \"NAME\" }}",
+                service_.name,
+                one.text
+            );
+        }
+    }
+
+    Draft& draft_;
+    const Step& step_;
+    const Node& service_;
+    bool is_alone_;
+};
+
+}  // namespace
+
+Result<void> add_service(Draft& draft, const Step& step, bool is_alone, HclBody& group) {
+    return Service(draft, step, is_alone).write(group);
+}
+
+}  // namespace nl::compose

@@ -1,0 +1,15 @@
+#pragma once
+// One service as a task: image, command, environment, health, limits.
+
+#include "base/error.h"
+#include "compose/draft.h"
+#include "compose/hcl_text.h"
+#include "compose/services/order.h"
+
+namespace nl::compose {
+
+/// Adds the service's task, or its copies, to the group. `is_alone`: there is no other container
+/// that it could look for. Errors: InvalidArgument, NotFound (a file of variables).
+Result<void> add_service(Draft& draft, const Step& step, bool is_alone, HclBody& group);
+
+}  // namespace nl::compose

@@ -1,0 +1,168 @@
+#include "compose/services/settings.h"
+
+#include "compose/reading/env_file.h"
+#include "compose/reading/paths.h"
+#include "compose/words.h"
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <memory>
+
+namespace nl::compose {
+namespace {
+
+/// What compose looks for, and what it adds to it.
+constexpr std::array<std::string_view, 4> kUsualFiles{
+    "compose.yaml", "compose.yml", "docker-compose.yml", "docker-compose.yaml"
+};
+constexpr std::array<std::string_view, 4> kUsualChanges{
+    "compose.override.yml",
+    "compose.override.yaml",
+    "docker-compose.override.yml",
+    "docker-compose.override.yaml"
+};
+
+std::vector<std::string> listed(const std::optional<std::string>& text, char sign) {
+    std::vector<std::string> out;
+    const std::string all = text.value_or("");
+    for (std::string_view one : split(all, sign)) {
+        one.remove_prefix(std::min(one.find_first_not_of(' '), one.size()));
+        one = one.substr(0, one.find_last_not_of(' ') + 1);
+        if (!one.empty()) {
+            out.emplace_back(one);
+        }
+    }
+    return out;
+}
+
+bool is_file(const World& world, const std::string& path) {
+    const PathKind kind = world.look(path);
+    return kind != PathKind::Nothing && kind != PathKind::Folder;
+}
+
+/// Those of the first folder that has any, from the working directory upwards.
+std::vector<std::string> usual_files(const World& world) {
+    const auto above = std::ranges::count(world.working_directory, '/');
+    std::string folder;
+    for (std::ptrdiff_t i = 0; i <= above; ++i, folder += "../") {
+        std::vector<std::string> out;
+        for (const auto& names : {kUsualFiles, kUsualChanges}) {
+            const auto* at = std::ranges::find_if(names, [&](std::string_view name) {
+                return is_file(world, folder + std::string(name));
+            });
+            if (at == names.end()) {
+                break;
+            }
+            out.push_back(folder + std::string(*at));
+        }
+        if (!out.empty()) {
+            return out;
+        }
+    }
+    return {};
+}
+
+Result<bool> is_switched_on(const World& world, std::string_view name) {
+    constexpr std::array<std::string_view, 6> kOn{"1", "t", "T", "true", "True", "TRUE"};
+    constexpr std::array<std::string_view, 7> kOff{"", "0", "f", "F", "false", "False", "FALSE"};
+    const std::string value = world.variable(name).value_or("");
+    const bool is_on = std::ranges::find(kOn, value) != kOn.end();
+    if (!is_on && std::ranges::find(kOff, value) == kOff.end()) {
+        return fail(
+            ErrorCode::InvalidArgument, "{} has to be true or false, not \"{}\"", name, value
+        );
+    }
+    return is_on;
+}
+
+}  // namespace
+
+void note_unset(Notes& notes, std::string_view path, int line, std::string_view name) {
+    // Which one is not told: it may be a part of a password.
+    notes.add(
+        {},
+        "{}:{}: the value of {} has a variable that is not set and stands for nothing; if the "
+        "dollar sign is part of the text, write the value in single quotes",
+        path,
+        line,
+        name
+    );
+}
+
+Result<Lookup> with_env_files(
+    const Lookup& outside, const std::vector<std::string>& paths, const World& world, Notes& notes
+) {
+    auto known = std::make_shared<std::map<std::string, std::string, std::less<>>>();
+    const Lookup all = [known, outside](std::string_view name) {
+        auto value = outside(name);
+        const auto at = known->find(name);
+        return value || at == known->end() ? value : std::optional(at->second);
+    };
+    for (const std::string& path : paths) {
+        NL_TRY(const std::string text, read_text(world, path));
+        NL_TRY(const auto entries, read_env_file(text, path, all, [&](int line, auto name) {
+                   note_unset(notes, path, line, name);
+               }));
+        for (const EnvEntry& entry : entries) {
+            if (entry.value) {
+                known->insert_or_assign(entry.name, *entry.value);
+            }
+        }
+    }
+    return all;
+}
+
+Result<Settings> find_settings(const Request& request, const World& world, Notes& notes) {
+    Settings out{.files = request.files, .profiles = request.profiles, .variables = {}};
+    out.variables = [&world](std::string_view name) {
+        auto value = world.variable(name);
+        return value || name != "PWD" ? value : std::optional(world.working_directory);
+    };
+    std::vector<std::string> env_files = request.env_files;
+    if (env_files.empty()) {
+        env_files = listed(world.variable("COMPOSE_ENV_FILES"), ',');
+    }
+    NL_TRY(const bool is_disabled, is_switched_on(world, "COMPOSE_DISABLE_ENV_FILE"));
+    const bool takes_usual = env_files.empty() && !is_disabled;
+    const auto add_usual = [&](const std::string& folder) -> Result<void> {
+        const std::string path = joined_path(world, folder, ".env");
+        if (takes_usual && is_file(world, path)) {
+            NL_TRY(out.variables, with_env_files(out.variables, {path}, world, notes));
+        }
+        return {};
+    };
+    NL_TRY(out.variables, with_env_files(out.variables, env_files, world, notes));
+    const std::string first = out.files.empty() ? "" : folder_of(out.files.front());
+    NL_TRY_VOID(add_usual(first));
+    if (out.files.empty()) {
+        const std::string separator = out.variables("COMPOSE_PATH_SEPARATOR").value_or("");
+        std::string names = out.variables("COMPOSE_FILE").value_or("");
+        // It may be several characters long.
+        for (std::size_t at = separator.empty() ? std::string::npos : names.find(separator);
+             at != std::string::npos;
+             at = names.find(separator, at + 1)) {
+            names.replace(at, separator.size(), "\n");
+        }
+        out.files = listed(names, separator.empty() ? ':' : '\n');
+        if (out.files.empty()) {
+            out.files = usual_files(world);
+        }
+        if (out.files.empty()) {
+            return fail(
+                ErrorCode::NotFound,
+                "no compose file is named, and there is none in this folder or above it"
+            );
+        }
+        // The project's own folder may be another.
+        if (const std::string folder = folder_of(out.files.front()); folder != first) {
+            NL_TRY_VOID(add_usual(folder));
+        }
+    }
+    if (out.profiles.empty()) {
+        out.profiles = listed(out.variables("COMPOSE_PROFILES"), ',');
+    }
+    return out;
+}
+
+}  // namespace nl::compose

@@ -1,0 +1,595 @@
+#include "drivers/builtin/qemu.h"
+
+#include "drivers/config.h"
+#include "drivers/describe_options.h"
+#include "drivers/processes/command.h"
+#include "drivers/processes/run_program.h"
+#include "drivers/processes/users.h"
+#include "io/files.h"
+
+#include <fcntl.h>
+#include <sys/socket.h>
+#include <sys/un.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <utility>
+
+namespace nl::drivers {
+namespace {
+
+constexpr const char* kMonitor = "qm.sock";
+/// Of machines that earlier versions started.
+constexpr const char* kOldMonitor = "qemu-monitor.sock";
+constexpr const char* kGuestAgent = "qa.sock";
+constexpr std::string_view kPrefix = "qemu-system-";
+constexpr std::int64_t kSmallestMemoryMb = 128;
+constexpr std::int64_t kLargestMemoryMb = 4000000;
+
+struct QemuConfig {
+    std::string image_path;
+    std::string emulator{"x86_64"};
+    std::string machine_type{"pc"};
+    std::string drive_interface{"ide"};
+    std::string accelerator{"tcg"};
+    bool graceful_shutdown{};
+    bool guest_agent{};
+    std::vector<std::string> args;
+    Map<std::int64_t> port_map;
+    NL_FIELDS(
+        QemuConfig,
+        (1, image_path),
+        (2, emulator),
+        (3, machine_type),
+        (4, drive_interface),
+        (5, accelerator),
+        (6, graceful_shutdown),
+        (7, guest_agent),
+        (8, args),
+        (9, port_map)
+    )
+    static constexpr std::array<std::string_view, 1> kRequired{"image_path"};
+};
+
+/// One word of an option's value: what would end it is no part of a name.
+Result<void> check_word(const char* what, const std::string& text) {
+    const bool ok = !text.empty() && std::ranges::all_of(text, [](char c) {
+        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+               c == '-' || c == '_' || c == '.' || c == '+';
+    });
+    if (!ok) {
+        return fail(
+            ErrorCode::InvalidArgument, "config: {} must be a name, got \"{}\"", what, text
+        );
+    }
+    return {};
+}
+
+bool is_below(const std::string& path, const std::string& folder) {
+    return path == folder || path.starts_with(folder.ends_with('/') ? folder : folder + "/");
+}
+
+/// An image that a job brings may name other files of the node as its backing, its extents or its
+/// parent, and the machine would read them. Raw images and qcow2 without any such name are taken.
+/// "raw" or "qcow2".
+Result<std::string> format_of_own_image(const std::string& path) {
+    constexpr std::size_t kHeadBytes = 4096;
+    constexpr std::size_t kBackingOffset = 8;
+    constexpr std::size_t kVersionOffset = 4;
+    constexpr std::size_t kFeaturesOffset = 72;
+    /// "external data file" among the features that must be understood.
+    constexpr std::uint64_t kDataFileBit = 1U << 2U;
+    const int fd = ::open(path.c_str(), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW);
+    std::string head(kHeadBytes, '\0');
+    const ssize_t n = fd >= 0 ? ::pread(fd, head.data(), head.size(), 0) : -1;
+    if (fd >= 0) {
+        ::close(fd);
+    }
+    if (n < 0) {
+        return fail(ErrorCode::NotFound, "image {}: {}", path, std::strerror(errno));
+    }
+    const auto number = [&](std::size_t at, std::size_t bytes) {
+        std::uint64_t out = 0;
+        for (std::size_t i = 0; i < bytes; ++i) {
+            out = out << 8U | static_cast<unsigned char>(head[at + i]);
+        }
+        return out;
+    };
+    const auto refused = [&](const char* why) {
+        return fail(ErrorCode::PermissionDenied, "image {} {}", path, why);
+    };
+    if (head.starts_with("QFI\xfb")) {
+        if (number(kBackingOffset, 8) != 0) {
+            return refused("has a backing file, which only images below image_paths may have");
+        }
+        if (number(kVersionOffset, 4) > 2 && (number(kFeaturesOffset, 8) & kDataFileBit) != 0) {
+            return refused("has a data file, which only images below image_paths may have");
+        }
+        return std::string("qcow2");
+    }
+    // A descriptor in words: comments and blank lines may come before.
+    std::string_view text = head;
+    while (text.starts_with('#') || text.starts_with(' ') || text.starts_with('\n') ||
+           text.starts_with('\r')) {
+        text.remove_prefix(
+            text.front() == '#' ? std::min(text.find('\n'), text.size() - 1) + 1 : 1
+        );
+    }
+    for (const std::string_view other :
+         {"version=", "KDMV", "COWD", "QED", "conectix", "vhdxfile", "WithoutFree", "WithouFre"}) {
+        if (text.starts_with(other) || std::string_view(head).starts_with(other)) {
+            return refused("is neither raw nor qcow2, as images that a job brings must be");
+        }
+    }
+    return std::string("raw");
+}
+
+/// The file of a -drive. Every other word must be one that names no file.
+Result<std::string> file_of_drive(const std::string& value) {
+    static const std::vector<std::string_view> kWords{
+        "if",
+        "index",
+        "media",
+        "format",
+        "cache",
+        "readonly",
+        "read-only",
+        "id",
+        "snapshot",
+        "discard",
+        "aio",
+        "bus",
+        "unit",
+        "werror",
+        "rerror",
+        "serial",
+        "detect-zeroes"
+    };
+    std::string file;
+    for (std::size_t at = 0; at <= value.size();) {
+        const std::size_t comma = std::min(value.find(',', at), value.size());
+        const std::string word = value.substr(at, comma - at);
+        const std::string name = word.substr(0, word.find('='));
+        at = comma + 1;
+        if (name == "file" && file.empty() && word.size() > 5) {
+            file = word.substr(5);
+        } else if (std::ranges::find(kWords, name) == kWords.end()) {
+            return fail(
+                ErrorCode::PermissionDenied, "-drive {} is not allowed on this node", value
+            );
+        }
+    }
+    return file;
+}
+
+/// Where a path really leads, if that is a place that the task may use.
+Result<std::string> allowed_file(
+    const QemuOptions& options, const client::TaskSpec& task, const std::string& written
+) {
+    std::error_code error;
+    const std::filesystem::path whole =
+        written.starts_with('/') ? written : task.task_dir + "/" + written;
+    const std::string real = std::filesystem::weakly_canonical(whole, error).string();
+    const std::string base = std::filesystem::weakly_canonical(
+                                 std::filesystem::path(task.alloc_dir).parent_path(), error
+    )
+                                 .string();
+    if (!error && is_below(real, base)) {
+        return real;
+    }
+    for (const std::string& folder : options.image_paths) {
+        const std::string allowed = std::filesystem::weakly_canonical(folder, error).string();
+        if (!error && !allowed.empty() && is_below(real, allowed)) {
+            return real;
+        }
+    }
+    return fail(
+        ErrorCode::PermissionDenied,
+        "{} is neither in the allocation's directory nor below one of the node's image_paths",
+        written
+    );
+}
+
+/// Whether a real path lies in the allocation's directory, where jobs may write.
+bool is_own_file(const client::TaskSpec& task, const std::string& real) {
+    std::error_code error;
+    const auto base = std::filesystem::weakly_canonical(
+        std::filesystem::path(task.alloc_dir).parent_path(), error
+    );
+    return !error && is_below(real, base.string());
+}
+
+/// Networks that the emulator makes by itself, with nothing of the node's in them: "user" with its
+/// forwarded ports, and links between the machine's own cards.
+bool is_own_network(const std::string& value) {
+    static const std::vector<std::string_view> kTypes{"user", "hubport", "nic", "none"};
+    static const std::vector<std::string_view> kRefused{
+        "smb", "tftp", "bootfile", "script", "downscript", "helper", "fd", "fds", "path"
+    };
+    bool first = true;
+    for (std::size_t at = 0; at <= value.size();) {
+        const std::size_t comma = std::min(value.find(',', at), value.size());
+        const std::string word = value.substr(at, comma - at);
+        const std::string name = word.substr(0, word.find('='));
+        at = comma + 1;
+        if (std::exchange(first, false) && std::ranges::find(kTypes, name) == kTypes.end()) {
+            return false;
+        }
+        // "guestfwd=tcp:ADDRESS:PORT-cmd:PROGRAM" runs a program of the node.
+        if (std::ranges::find(kRefused, name) != kRefused.end() || name == "guestfwd") {
+            return false;
+        }
+    }
+    return true;
+}
+
+/// Arguments by themselves can name any file, device or command of the node. Without a list of the
+/// node's owner only these pass, and the files they name are looked at.
+Result<void> check_args(
+    const QemuOptions& options, const client::TaskSpec& task, const std::vector<std::string>& args
+) {
+    if (!options.args_allowlist.empty()) {
+        for (const std::string& arg : args) {
+            if (arg.starts_with('-') &&
+                std::ranges::find(options.args_allowlist, arg) == options.args_allowlist.end()) {
+                return fail(
+                    ErrorCode::PermissionDenied,
+                    "argument \"{}\" is not in the node's args_allowlist",
+                    arg
+                );
+            }
+        }
+        return {};
+    }
+    static const std::vector<std::string_view> kHarmless{
+        "-smp",    "-cpu",        "-m",          "-boot",           "-rtc",
+        "-vga",    "-nographic",  "-no-reboot",  "-no-acpi",        "-usb",
+        "-uuid",   "-k",          "-nodefaults", "-no-user-config", "-no-shutdown",
+        "-append", "-global",     "-smbios",     "-machine",        "-M",
+        "-accel",  "-enable-kvm", "-no-hpet",    "-overcommit",     "-mem-prealloc",
+        "-numa",   "-name",       "-snapshot",   "-watchdog",       "-watchdog-action",
+        "-action", "-icount",     "-audiodev",   "-parallel",       "-nodefconfig"
+    };
+    static const std::vector<std::string_view> kFiles{
+        "-drive", "-hda", "-hdb", "-hdc", "-hdd", "-cdrom", "-kernel", "-initrd", "-bios", "-pflash"
+    };
+    for (std::size_t i = 0; i < args.size(); ++i) {
+        const std::string& arg = args[i];
+        const std::string value =
+            i + 1 < args.size() && !args[i + 1].starts_with('-') ? args[i + 1] : "";
+        const auto refuse = [&] {
+            return fail(
+                ErrorCode::PermissionDenied,
+                "argument \"{}{}{}\" is not allowed on this node (args_allowlist)",
+                arg,
+                value.empty() ? "" : " ",
+                value
+            );
+        };
+        if (!arg.starts_with('-')) {
+            return fail(ErrorCode::InvalidArgument, "argument \"{}\" belongs to no option", arg);
+        }
+        if (std::ranges::find(kFiles, arg) != kFiles.end()) {
+            std::string file = value;
+            if (arg == "-drive") {
+                NL_TRY(file, file_of_drive(value));
+            }
+            // "nbd:host", "fat:folder", "json:{...}": not files of the task.
+            if (file.empty() || file.find(':') != std::string::npos) {
+                return refuse();
+            }
+            NL_TRY(const std::string real, allowed_file(options, task, file));
+            if (is_own_file(task, real)) {
+                NL_TRY_VOID(format_of_own_image(real));
+            }
+        } else if (arg == "-device") {
+            if (value.starts_with("vfio") || value.starts_with("ivshmem") ||
+                value.starts_with("usb-host") || value.find('/') != std::string::npos) {
+                return refuse();
+            }
+        } else if (arg == "-netdev" || arg == "-net" || arg == "-nic") {
+            if (!is_own_network(value)) {
+                return refuse();
+            }
+        } else if (arg == "-serial" || arg == "-display" || arg == "-monitor") {
+            if (value != "stdio" && value != "null" && value != "none" && value != "mon:stdio") {
+                return refuse();
+            }
+        } else if (std::ranges::find(kHarmless, arg) == kHarmless.end() ||
+                   (value.find('/') != std::string::npos && arg != "-append") ||
+                   value.find("file=") != std::string::npos) {
+            return refuse();
+        }
+        i += value.empty() ? 0U : 1U;
+    }
+    return {};
+}
+
+Result<void> send_to_monitor(
+    const std::string& folder, const char* socket, const std::string& words
+) {
+    // By way of the folder's descriptor: a socket's path may have 107 bytes only.
+    const int dir = ::open(folder.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
+    const int fd = ::socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    sockaddr_un name{};
+    name.sun_family = AF_UNIX;
+    std::snprintf(name.sun_path, sizeof name.sun_path, "/proc/self/fd/%d/%s", dir, socket);
+    Result<void> result;
+    if (dir < 0 || fd < 0 ||
+        ::connect(fd, reinterpret_cast<const sockaddr*>(&name), sizeof name) != 0 ||
+        ::send(fd, words.data(), words.size(), MSG_NOSIGNAL) < 0) {
+        result = fail(
+            ErrorCode::Unavailable,
+            "the machine's monitor does not answer: {}",
+            std::strerror(errno)
+        );
+    }
+    if (fd >= 0) {
+        ::close(fd);
+    }
+    if (dir >= 0) {
+        ::close(dir);
+    }
+    return result;
+}
+
+/// "x86_64" of "qemu-system-x86_64", as either may be written.
+std::string short_name(const std::string& emulator) {
+    return emulator.starts_with(kPrefix) ? emulator.substr(kPrefix.size()) : emulator;
+}
+
+bool is_allowed(const std::vector<std::string>& allowed, const std::string& emulator) {
+    return allowed.empty() || std::ranges::any_of(allowed, [&](const std::string& one) {
+               return short_name(one) == emulator;
+           });
+}
+
+/// Those that are installed, the node's own processor first: its version is the driver's.
+std::vector<std::string> find_emulators(const std::vector<std::string>& allowed) {
+    std::vector<std::string> out;
+    for (const char* folder : {"/usr/local/bin", "/usr/bin"}) {
+        for (const std::string& name :
+             io::list_directory(folder).value_or(std::vector<std::string>{})) {
+            const std::string emulator = short_name(name);
+            if (name.starts_with(kPrefix) && is_allowed(allowed, emulator) &&
+                std::ranges::find(out, emulator) == out.end()) {
+                out.push_back(emulator);
+            }
+        }
+    }
+    std::ranges::stable_partition(out, [](const std::string& one) { return one == "x86_64"; });
+    return out;
+}
+
+}  // namespace
+
+QemuDriver::QemuDriver(QemuOptions options, Supervised& tasks)
+    : options_(std::move(options)), tasks_(tasks), workers_("qemu", 2) {}
+
+void QemuDriver::fingerprint(Ticket ticket) {
+    {
+        const std::scoped_lock lock(mutex_);
+        emulators_ = find_emulators(options_.emulators);
+        if (!asked_ && !emulators_.empty()) {
+            asked_ = true;
+            workers_.post([this, first = std::string(kPrefix) + emulators_.front()] {
+                const auto said = run_program({find_in_path(first), "--version"}, seconds(20));
+                std::string version;
+                if (said) {
+                    const std::size_t at = said->output.find("version ");
+                    if (at != std::string::npos) {
+                        version = said->output.substr(at + 8);
+                        version = version.substr(0, version.find_first_of(" \n("));
+                    }
+                }
+                {
+                    const std::scoped_lock inner(mutex_);
+                    version_ = version;
+                }
+                tell(Ticket{});
+            });
+        }
+    }
+    tell(ticket);
+}
+
+void QemuDriver::tell(Ticket ticket) {
+    model::DriverInfo info;
+    const std::scoped_lock lock(mutex_);
+    if (emulators_.empty()) {
+        info.health_description = "no qemu-system program is installed";
+    } else {
+        info.detected = true;
+        info.healthy = true;
+        info.health_description = "Healthy";
+        info.attributes["driver.qemu"] = "true";
+        info.attributes["driver.qemu.emulators"] = fmt::format("{}", fmt::join(emulators_, ","));
+        if (!version_.empty()) {
+            info.attributes["driver.qemu.version"] = version_;
+        }
+    }
+    tasks_.sink()({ticket, {}, client::Fingerprinted{"qemu", std::move(info)}});
+}
+
+Result<supervisor::SpawnSpec> QemuDriver::make_spec(const client::TaskSpec& task) const {
+    NL_TRY(const QemuConfig config, read_config<QemuConfig>("driver qemu", task.config));
+    for (const auto& [what, word] :
+         {std::pair{"emulator", &config.emulator},
+          std::pair{"machine_type", &config.machine_type},
+          std::pair{"drive_interface", &config.drive_interface},
+          std::pair{"accelerator", &config.accelerator}}) {
+        NL_TRY_VOID(check_word(what, *word));
+    }
+    const std::string emulator = short_name(config.emulator);
+    if (!is_allowed(options_.emulators, emulator)) {
+        return fail(
+            ErrorCode::PermissionDenied,
+            "emulator \"{}\" is not allowed on this node",
+            config.emulator
+        );
+    }
+    if (!task.user.empty()) {
+        NL_TRY_VOID(check_user(options_.users, "qemu", task.user));
+    }
+    NL_TRY(const std::string image, allowed_file(options_, task, config.image_path));
+    if (::access(image.c_str(), R_OK) != 0) {
+        return fail(
+            ErrorCode::NotFound, "image_path {}: {}", config.image_path, std::strerror(errno)
+        );
+    }
+    if (image.find(',') != std::string::npos) {
+        return fail(ErrorCode::InvalidArgument, "image_path must not have a comma");
+    }
+    std::string format;
+    if (is_own_file(task, image)) {
+        // Said, not guessed: a guest may write another format's head onto its raw disk.
+        NL_TRY(const std::string known, format_of_own_image(image));
+        format = ",format=" + known;
+    }
+    NL_TRY_VOID(check_args(options_, task, config.args));
+    if (task.memory_mb < kSmallestMemoryMb || task.memory_mb > kLargestMemoryMb) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "Qemu memory assignment out of bounds: {} MB is not between {} and {}",
+            task.memory_mb,
+            kSmallestMemoryMb,
+            kLargestMemoryMb
+        );
+    }
+    supervisor::SpawnSpec spec;
+    spec.path = find_in_path(std::string(kPrefix) + emulator);
+    if (spec.path.empty()) {
+        return fail(
+            ErrorCode::NotFound, "emulator {}{} is not installed on this node", kPrefix, emulator
+        );
+    }
+    spec.argv = {
+        spec.path,
+        "-machine",
+        fmt::format("type={},accel={}", config.machine_type, config.accelerator),
+        "-name",
+        std::filesystem::path(image).filename().string(),
+        "-m",
+        fmt::format("{}M", task.memory_mb),
+        "-drive",
+        fmt::format("file={},if={},id=image0{}", image, config.drive_interface, format),
+        "-nographic"
+    };
+    const auto add = [&](std::initializer_list<std::string> words) {
+        spec.argv.insert(spec.argv.end(), words);
+    };
+    if (config.accelerator == "kvm") {
+        if (::access("/dev/kvm", R_OK | W_OK) != 0) {
+            return fail(
+                ErrorCode::NotFound, "accelerator kvm: /dev/kvm is not usable on this node"
+            );
+        }
+        add({"-enable-kvm", "-cpu", "host"});
+    }
+    if (!task.cores.empty() && std::ranges::find(config.args, "-smp") == config.args.end()) {
+        add({"-smp", std::to_string(task.cores.size())});
+    }
+    if (config.graceful_shutdown) {
+        add({"-monitor", fmt::format("unix:{},server,nowait", kMonitor)});
+    }
+    if (config.guest_agent) {
+        add(
+            {"-chardev",
+             fmt::format("socket,path={},server=on,wait=off,id=qga0", kGuestAgent),
+             "-device",
+             "virtio-serial",
+             "-device",
+             "virtserialport,chardev=qga0,name=org.qemu.guest_agent.0"}
+        );
+    }
+    spec.argv.insert(spec.argv.end(), config.args.begin(), config.args.end());
+    std::string forwards;
+    if (task.network.dns) {
+        if (!task.network.dns->servers.empty()) {
+            forwards += ",dns=" + task.network.dns->servers.front();
+        }
+        for (const std::string& search : task.network.dns->searches) {
+            forwards += ",dnssearch=" + search;
+        }
+    }
+    const auto forward = [&](const client::TaskPort& port, std::int64_t guest) {
+        for (const char* protocol : {"tcp", "udp"}) {
+            forwards +=
+                fmt::format(",hostfwd={}:{}:{}-:{}", protocol, port.host_ip, port.value, guest);
+        }
+    };
+    for (const auto& [label, guest] : config.port_map) {
+        const auto at = std::ranges::find(task.network.ports, label, &client::TaskPort::label);
+        if (at == task.network.ports.end()) {
+            return fail(ErrorCode::InvalidArgument, "Unknown port label \"{}\" in port_map", label);
+        }
+        forward(*at, guest);
+    }
+    for (const client::TaskPort& port : task.network.ports) {
+        if (port.to > 0 && !config.port_map.contains(port.label)) {
+            forward(port, port.to);
+        }
+    }
+    if (!forwards.empty()) {
+        add({"-netdev", "user,id=user.0" + forwards, "-device", "virtio-net,netdev=user.0"});
+    }
+    StringMap env = task.env;
+    if (!task.user.empty()) {
+        NL_TRY(const TaskUser user, find_user(task.user));
+        add_login(user, env);
+    }
+    for (const auto& [name, value] : env) {
+        spec.env.push_back(name + "=" + value);
+    }
+    if (!env.contains("PATH")) {
+        spec.env.emplace_back("PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin");
+    }
+    spec.cwd = task.task_dir;
+    spec.own_cwd = true;
+    spec.net_ns = task.network.net_ns;
+    NL_TRY_VOID(set_user(task.user, spec));
+    if (!task.logs_disabled) {
+        spec.stdout_prefix = fmt::format("{}/{}.stdout", task.logs_dir, task.id.task);
+        spec.stderr_prefix = fmt::format("{}/{}.stderr", task.logs_dir, task.id.task);
+        spec.log_max_files = task.log_max_files;
+        spec.log_max_bytes = task.log_max_file_bytes;
+    }
+    return spec;
+}
+
+void QemuDriver::start(const client::TaskSpec& spec, Ticket ticket) {
+    auto process = make_spec(spec);
+    if (!process) {
+        tasks_.sink()({ticket, spec.id, client::StartFailed{std::move(process.error()), false}});
+        return;
+    }
+    tasks_.start("qemu", spec, std::move(*process), ticket);
+}
+
+void QemuDriver::stop(const client::TaskId& id, int signal, Duration timeout, Ticket ticket) {
+    // The machine is asked first, where it can be; the supervisor ends what has not obeyed.
+    workers_.post([this, id, signal, timeout, ticket] {
+        const std::string folder = tasks_.working_directory(id);
+        const bool asked =
+            !folder.empty() && timeout.ns > 0 &&
+            std::ranges::any_of(std::array{kMonitor, kOldMonitor}, [&](const char* socket) {
+                return ::access((folder + "/" + socket).c_str(), F_OK) == 0 &&
+                       send_to_monitor(folder, socket, "system_powerdown\n").has_value();
+            });
+        tasks_.stop(id, asked ? 0 : signal, timeout, ticket);
+    });
+}
+
+void QemuDriver::stats(const client::TaskId& id, Ticket ticket) {
+    tasks_.sink()({ticket, id, client::StatsAnswer{usage(id)}});
+}
+
+TaskOptions qemu_options() {
+    return describe_options<QemuConfig>();
+}
+
+}  // namespace nl::drivers

@@ -1,0 +1,326 @@
+#include "drivers/builtin/wasm.h"
+
+#include "drivers/config.h"
+#include "drivers/describe_options.h"
+#include "drivers/files/task_paths.h"
+#include "drivers/processes/run_program.h"
+#include "io/files.h"
+#include "jobspec/payload_config.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <charconv>
+#include <filesystem>
+#include <sstream>
+#include <utility>
+
+namespace nl::drivers {
+namespace {
+
+/// Where the container has the program; a name that no folder of a job has.
+constexpr const char* kWasmtimeInside = "/wasmtime";
+constexpr std::int64_t kBytesOfMegabyte = 1 << 20;
+/// 128 + SIGABRT: wasmtime's word for a trap. What it cannot even begin ends with 1.
+constexpr std::int64_t kTrapExit = 134;
+constexpr std::int64_t kRefusedExit = 1;
+constexpr std::size_t kStderrTailBytes = 8192;
+
+struct WasmConfig {
+    std::string module;
+    std::vector<std::string> args;
+    StringMap dirs;
+    std::int64_t fuel{};
+    bool network{};
+    NL_FIELDS(WasmConfig, (1, module), (2, args), (3, dirs), (4, fuel), (5, network))
+    static constexpr std::array<std::string_view, 1> kRequired{"module"};
+};
+
+/// "/local/x" of "local/x", "/local/x" or "local//x".
+std::string path_inside(const std::string& text) {
+    std::string out = std::filesystem::path("/" + text).lexically_normal().string();
+    while (out.size() > 1 && out.ends_with('/')) {
+        out.pop_back();
+    }
+    return out;
+}
+
+bool lies_below(const std::string& path, const std::string& folder) {
+    return path == folder || path.starts_with(folder + "/");
+}
+
+/// The container holds the node's programs, too: a module gets what is the task's.
+bool is_of_task(const client::TaskSpec& task, const std::string& path) {
+    return std::ranges::any_of(
+               std::array{"/local", "/alloc", "/secrets", "/tmp"},
+               [&](const char* folder) { return lies_below(path, folder); }
+           ) ||
+           std::ranges::any_of(task.mounts, [&](const client::TaskMount& mount) {
+               return lies_below(path, path_inside(mount.task_path));
+           });
+}
+
+/// Told before the start: wasmtime's own words for it are about bytes and offsets.
+Result<void> check_module(const client::TaskSpec& task, const std::string& module) {
+    const bool shared = lies_below(module, "/alloc");
+    if (!shared && !lies_below(module, "/local") && !lies_below(module, "/secrets")) {
+        return {};
+    }
+    const auto opened = open_beneath(
+        shared ? task.alloc_dir : task.task_dir,
+        module.substr(shared ? std::string_view("/alloc/").size() : 1),
+        O_RDONLY | O_CLOEXEC | O_NONBLOCK,
+        0
+    );
+    if (!opened) {
+        return fail(
+            ErrorCode::NotFound,
+            "config: the module {} is not there: an artifact, a template or an earlier task has to "
+            "bring it",
+            module
+        );
+    }
+    const FileHandle file(*opened);
+    std::string head(4096, '\0');
+    const ssize_t size = ::read(file.get(), head.data(), head.size());
+    head.resize(size > 0 ? static_cast<std::size_t>(size) : 0);
+    const std::size_t first = head.find_first_not_of(" \t\r\n");
+    const bool is_text =
+        first != std::string::npos && (head[first] == '(' || head.substr(first, 2) == ";;");
+    if (head.starts_with(std::string_view("\0asm", 4)) || is_text) {
+        return {};
+    }
+    return fail(
+        ErrorCode::InvalidArgument,
+        "config: {} is no WebAssembly module{}",
+        module,
+        head.empty() ? ": it is empty"
+        : head.starts_with("\x7f"
+                           "ELF")
+            ? ": it is a program for Linux"
+        : head.starts_with("<")        ? ": it is a web page, perhaps an error"
+        : head.starts_with("\x1f\x8b") ? ": it is packed with gzip"
+                                       : ""
+    );
+}
+
+/// The newest end of a task's standard error.
+std::string last_words(const std::string& alloc_dir, const client::TaskId& id) {
+    const std::string folder = fmt::format("{}/{}/alloc/logs", alloc_dir, id.alloc);
+    const std::string prefix = id.task + ".stderr.";
+    std::int64_t newest = -1;
+    for (const std::string& name :
+         io::list_directory(folder).value_or(std::vector<std::string>{})) {
+        std::int64_t number = -1;
+        if (name.starts_with(prefix)) {
+            std::from_chars(name.data() + prefix.size(), name.data() + name.size(), number);
+        }
+        newest = std::max(newest, number);
+    }
+    const auto opened = open_beneath(
+        folder, prefix + std::to_string(newest), O_RDONLY | O_CLOEXEC | O_NONBLOCK | O_NOFOLLOW, 0
+    );
+    struct stat info{};
+    if (newest < 0 || !opened) {
+        return "";
+    }
+    const FileHandle file(*opened);
+    if (::fstat(file.get(), &info) != 0 || !S_ISREG(info.st_mode)) {
+        return "";
+    }
+    std::string out(kStderrTailBytes, '\0');
+    const off_t from = std::max<off_t>(0, info.st_size - static_cast<off_t>(out.size()));
+    const ssize_t size = ::pread(file.get(), out.data(), out.size(), from);
+    out.resize(size > 0 ? static_cast<std::size_t>(size) : 0);
+    return out;
+}
+
+}  // namespace
+
+Result<std::vector<std::string>> wasmtime_arguments(const client::TaskSpec& task) {
+    NL_TRY(const WasmConfig config, read_config<WasmConfig>("driver wasm", task.config));
+    if (const std::string problem = jobspec::wasm_config_problem(task.config); !problem.empty()) {
+        return fail(ErrorCode::InvalidArgument, "config: {}", problem);
+    }
+    const std::string module = path_inside(config.module);
+    if (!is_of_task(task, module)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "config: module must be a file of the task, such as \"local/main.wasm\", got \"{}\"",
+            config.module
+        );
+    }
+    // The user of a container has no home for compiled modules.
+    std::vector<std::string> out{"run", "-C", "cache=n"};
+    if (config.fuel > 0) {
+        out.insert(out.end(), {"-W", fmt::format("fuel={}", config.fuel)});
+    }
+    const std::int64_t memory_mb = task.memory_max_mb > 0 ? task.memory_max_mb : task.memory_mb;
+    if (memory_mb > 0) {
+        out.insert(
+            out.end(), {"-W", fmt::format("max-memory-size={}", memory_mb * kBytesOfMegabyte)}
+        );
+    }
+    if (config.network) {
+        out.insert(out.end(), {"-S", "inherit-network", "-S", "allow-ip-name-lookup"});
+    }
+    for (const auto& [inside, path] : config.dirs) {
+        const std::string folder = path_inside(path);
+        if (!is_of_task(task, folder)) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "config: dirs: \"{}\" must lead to a folder of the task, such as \"local\", got "
+                "\"{}\"",
+                inside,
+                path
+            );
+        }
+        out.insert(out.end(), {"--dir", fmt::format("{}::{}", folder, inside)});
+    }
+    // By their names only: wasmtime takes the values from its own environment, where no list of
+    // processes shows them.
+    for (const auto& [name, value] : task.env) {
+        out.insert(out.end(), {"--env", name});
+    }
+    out.push_back(module);
+    out.insert(out.end(), config.args.begin(), config.args.end());
+    return out;
+}
+
+std::string wasm_failure(std::string_view text) {
+    if (text.find("all fuel consumed by WebAssembly") != std::string_view::npos) {
+        return "out of fuel: the module did more than fuel in its config allows";
+    }
+    constexpr std::string_view kTrap = "wasm trap: ";
+    if (const std::size_t at = text.rfind(kTrap); at != std::string_view::npos) {
+        const std::string_view rest = text.substr(at + kTrap.size());
+        return fmt::format("the module trapped: {}", rest.substr(0, rest.find('\n')));
+    }
+    // "Error: what it did", and in numbered lines why; the last is the cause.
+    const std::size_t begin = text.rfind("Error: ");
+    if (begin == std::string_view::npos) {
+        return "";
+    }
+    std::istringstream lines{std::string(text.substr(begin + 7))};
+    std::string what;
+    std::string cause;
+    for (std::string line; std::getline(lines, line);) {
+        const std::size_t first = line.find_first_not_of(" 0123456789:");
+        if (what.empty()) {
+            what = line;
+        } else if (first != std::string::npos && line.starts_with(' ')) {
+            cause = line.substr(first);
+        }
+    }
+    return cause.empty() ? what : fmt::format("{}: {}", what, cause);
+}
+
+WasmDriver::WasmDriver(WasmOptions options, OciTasks& tasks)
+    : options_(std::move(options)), tasks_(tasks), workers_("wasm", 1) {}
+
+Result<std::string> WasmDriver::program() const {
+    const std::string path = options_.program.empty() ? find_in_path("wasmtime") : options_.program;
+    if (path.empty()) {
+        return fail(ErrorCode::NotFound, "no wasmtime program is installed");
+    }
+    struct stat info{};
+    if (::stat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) {
+        return fail(ErrorCode::NotFound, "there is no program {}", path);
+    }
+    if ((info.st_mode & 0111) == 0) {
+        return fail(ErrorCode::PermissionDenied, "{} may not be executed", path);
+    }
+    return path;
+}
+
+void WasmDriver::fingerprint(Ticket ticket) {
+    {
+        const std::scoped_lock lock(mutex_);
+        if (const auto path = program(); path && !asked_) {
+            asked_ = true;
+            workers_.post([this, path = *path] {
+                const auto said = run_program({path, "--version"}, seconds(30));
+                {
+                    const std::scoped_lock inner(mutex_);
+                    std::istringstream words(said ? said->output : "");
+                    std::string name;
+                    words >> name >> version_;
+                    if (name != "wasmtime" || version_.empty()) {
+                        version_.clear();
+                        trouble_ = fmt::format(
+                            "{} --version does not tell wasmtime's version{}",
+                            path,
+                            said ? "" : ": " + said.error().message
+                        );
+                    }
+                }
+                tell(Ticket{});
+            });
+        }
+    }
+    tell(ticket);
+}
+
+void WasmDriver::tell(Ticket ticket) {
+    model::DriverInfo info;
+    const auto path = program();
+    const auto runtime = tasks_.runtime();
+    const std::scoped_lock lock(mutex_);
+    if (!path || !runtime) {
+        info.health_description = path ? runtime.error().message : path.error().message;
+    } else if (version_.empty()) {
+        info.health_description = trouble_.empty() ? "wasmtime is being asked" : trouble_;
+    } else {
+        info.detected = true;
+        info.healthy = true;
+        info.health_description = "Healthy";
+        info.attributes["driver.wasm"] = "true";
+        info.attributes["driver.wasm.version"] = version_;
+    }
+    tasks_.supervised().sink()({ticket, {}, client::Fingerprinted{"wasm", std::move(info)}});
+}
+
+void WasmDriver::start(const client::TaskSpec& spec, Ticket ticket) {
+    const auto prepare = [&]() -> Result<OciCommand> {
+        NL_TRY(const std::vector<std::string> arguments, wasmtime_arguments(spec));
+        const std::string module = path_inside(*text_of(spec.config.at("module")));
+        NL_TRY_VOID(check_module(spec, module));
+        OciCommand out;
+        out.args = {kWasmtimeInside};
+        out.args.insert(out.args.end(), arguments.begin(), arguments.end());
+        out.own_program = true;
+        return out;
+    };
+    auto command = prepare();
+    const auto path = program();
+    if (!command || !path) {
+        Error why = command ? path.error() : command.error();
+        tasks_.supervised().sink()({ticket, spec.id, client::StartFailed{std::move(why), false}});
+        return;
+    }
+    client::TaskSpec task = spec;
+    task.mounts.push_back(
+        {.host_path = *path, .task_path = kWasmtimeInside, .read_only = true, .propagation = {}}
+    );
+    tasks_.start("wasm", task, std::move(*command), ticket);
+}
+
+void WasmDriver::stats(const client::TaskId& id, Ticket ticket) {
+    tasks_.supervised().sink()({ticket, id, client::StatsAnswer{usage(id)}});
+}
+
+void WasmDriver::note_exit(const client::TaskId& id, client::ExitResult& result) const {
+    const bool by_wasmtime = result.exit_code == kTrapExit || result.exit_code == kRefusedExit;
+    std::error_code error;
+    if (by_wasmtime && result.error.empty() && std::filesystem::exists(tasks_.bundle(id), error)) {
+        result.error = wasm_failure(last_words(options_.alloc_dir, id));
+    }
+}
+
+TaskOptions wasm_options() {
+    return describe_options<WasmConfig>();
+}
+
+}  // namespace nl::drivers

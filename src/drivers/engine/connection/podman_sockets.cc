@@ -1,0 +1,155 @@
+#include "drivers/engine/connection/podman_sockets.h"
+
+#include <algorithm>
+
+namespace nl::drivers {
+namespace {
+
+constexpr std::string_view kAttributes = "driver.podman";
+
+/// A socket's name as a part of an attribute's.
+std::string plain_name(const std::string& name) {
+    std::string out = name;
+    std::ranges::replace_if(
+        out,
+        [](char c) {
+            return !((c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9'));
+        },
+        '_'
+    );
+    return out;
+}
+
+}  // namespace
+
+PodmanSockets::PodmanSockets(
+    const std::vector<EnginePolicy>& policies,
+    const std::string& directory,
+    const std::string& node_id,
+    double core_mhz,
+    CorePool& cores,
+    const EventSink& sink
+)
+    : sink_(sink), sockets_(policies.size()) {
+    for (std::size_t i = 0; i < policies.size(); ++i) {
+        sockets_[i].name = policies[i].socket_name;
+    }
+    for (std::size_t i = 0; i < policies.size(); ++i) {
+        sockets_[i].driver = std::make_unique<EngineDriver>(
+            policies[i],
+            i == 0 ? directory : directory + "/socket-" + plain_name(sockets_[i].name),
+            node_id,
+            core_mhz,
+            cores,
+            [this, i](client::DriverEvent event) {
+                if (auto* found = std::get_if<client::Fingerprinted>(&event.what)) {
+                    take_fingerprint(i, event.ticket, std::move(found->info));
+                } else {
+                    sink_(std::move(event));
+                }
+            }
+        );
+    }
+}
+
+PodmanSockets::~PodmanSockets() {
+    // Each may still tell of itself while another ends.
+    for (Socket& socket : sockets_) {
+        socket.driver.reset();
+    }
+}
+
+void PodmanSockets::take_fingerprint(std::size_t socket, Ticket ticket, model::DriverInfo info) {
+    model::DriverInfo all;
+    {
+        const std::scoped_lock lock(mutex_);
+        sockets_[socket].told = std::move(info);
+        all = together();
+    }
+    sink_({ticket, {}, client::Fingerprinted{std::string(name()), std::move(all)}});
+}
+
+model::DriverInfo PodmanSockets::together() const {
+    model::DriverInfo out = sockets_.front().told;
+    std::string missing;
+    for (const Socket& socket : sockets_) {
+        if (!socket.told.healthy) {
+            missing += (missing.empty() ? "" : ", ") + socket.name;
+        }
+        if (&socket == &sockets_.front()) {
+            continue;
+        }
+        out.detected = out.detected || socket.told.detected;
+        for (const auto& [key, value] : socket.told.attributes) {
+            if (key.size() > kAttributes.size()) {
+                out.attributes[fmt::format(
+                    "{}.{}{}", kAttributes, plain_name(socket.name), key.substr(kAttributes.size())
+                )] = value;
+            }
+        }
+    }
+    if (out.detected && !missing.empty()) {
+        out.attributes[std::string(kAttributes)] = "true";
+        out.healthy = false;
+        out.health_description = "Cannot fingerprint certain podman sockets: " + missing;
+    }
+    return out;
+}
+
+EngineDriver& PodmanSockets::called(const std::string& name) {
+    const auto at = std::ranges::find(sockets_, name, &Socket::name);
+    // The first refuses a name that nobody has.
+    return at == sockets_.end() ? *sockets_.front().driver : *at->driver;
+}
+
+EngineDriver& PodmanSockets::owner(const client::TaskId& id) {
+    const auto at = std::ranges::find_if(sockets_, [&](const Socket& socket) {
+        return socket.driver->knows(id);
+    });
+    return at == sockets_.end() ? *sockets_.front().driver : *at->driver;
+}
+
+void PodmanSockets::fingerprint(Ticket ticket) {
+    for (Socket& socket : sockets_) {
+        // One answer is awaited.
+        socket.driver->fingerprint(std::exchange(ticket, Ticket{}));
+    }
+}
+
+void PodmanSockets::start(const client::TaskSpec& spec, Ticket ticket) {
+    const auto wanted = spec.config.find("socket");
+    const std::string* name = wanted == spec.config.end() ? nullptr : wanted->second.as_string();
+    called(name == nullptr ? "default" : *name).start(spec, ticket);
+}
+
+void PodmanSockets::recover(const client::TaskHandle& handle, Ticket ticket) {
+    called(EngineDriver::socket_of(handle)).recover(handle, ticket);
+}
+
+void PodmanSockets::stop(const client::TaskId& id, int signal, Duration timeout, Ticket ticket) {
+    owner(id).stop(id, signal, timeout, ticket);
+}
+
+void PodmanSockets::signal(const client::TaskId& id, int signal, Ticket ticket) {
+    owner(id).signal(id, signal, ticket);
+}
+
+void PodmanSockets::stats(const client::TaskId& id, Ticket ticket) {
+    owner(id).stats(id, ticket);
+}
+
+void PodmanSockets::destroy(const client::TaskId& id, Ticket ticket) {
+    owner(id).destroy(id, ticket);
+}
+
+Result<model::TaskResourceUsage> PodmanSockets::usage(const client::TaskId& id) {
+    return owner(id).usage(id);
+}
+
+Result<std::unique_ptr<client::ExecProcess>> PodmanSockets::exec(
+    const client::TaskId& id, const client::ExecSpec& spec, client::ExecHandlers handlers
+) {
+    return owner(id).exec(id, spec, std::move(handlers));
+}
+
+}  // namespace nl::drivers

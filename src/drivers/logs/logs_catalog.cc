@@ -1,0 +1,384 @@
+#include "drivers/logs/logs_catalog.h"
+
+#include "base/codec.h"
+#include "drivers/files/task_paths.h"
+#include "drivers/logs/logs_files.h"
+#include "io/files.h"
+#include "io/log.h"
+#include "supervisor/log_hold.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cstdio>
+#include <filesystem>
+
+namespace nl::drivers {
+namespace {
+
+/// In the directory of an allocation that goes, and of logs that are kept.
+constexpr const char* kAboutFile = "/.logs-of";
+/// How often it is looked for what has become too old.
+constexpr Duration kPruneMin = seconds(1);
+constexpr Duration kPruneMax = seconds(20);
+
+void remove_directories(const std::vector<std::string>& paths) {
+    for (const std::string& path : paths) {
+        std::error_code error;
+        std::filesystem::remove_all(path, error);
+        if (error) {
+            io::log_warn("client", "kept logs in {} cannot be removed: {}", path, error.message());
+        }
+    }
+}
+
+void move_logs(
+    const std::string& from,
+    const std::string& folder,
+    const std::string& to,
+    const std::vector<std::string>& tasks
+) {
+    const auto opened = open_beneath(from, folder, O_RDONLY | O_DIRECTORY | O_NOFOLLOW, 0);
+    const FileHandle target(::open((to + "/" + folder).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC)
+    );
+    if (!opened) {
+        return;
+    }
+    const FileHandle source(*opened);
+    for (const LogFile& file : log_files(source.get(), tasks)) {
+        const std::string name = file.stream + "." + std::to_string(file.number);
+        if (target && ::renameat(source.get(), name.c_str(), target.get(), name.c_str()) != 0) {
+            io::log_warn("client", "{}/{}/{} is not kept: it cannot be moved", from, folder, name);
+        }
+    }
+}
+
+std::int64_t bytes_in(const std::string& kept, const std::vector<std::string>& tasks) {
+    std::int64_t bytes = 0;
+    for (const char* folder : {"/alloc/logs", "/.unsent"}) {
+        const FileHandle dir(::open((kept + folder).c_str(), O_RDONLY | O_DIRECTORY | O_CLOEXEC));
+        for (const LogFile& file : dir ? log_files(dir.get(), tasks) : std::vector<LogFile>{}) {
+            bytes += file.size;
+        }
+    }
+    return bytes;
+}
+
+}  // namespace
+
+LogCatalog::LogCatalog(std::string alloc_root, const Rules& rules)
+    : root_(std::move(alloc_root)), rules_(rules) {}
+
+Result<void> LogCatalog::open() {
+    NL_TRY_VOID(io::make_directories(root_ + "/.logs", 0700));
+    const auto names = io::list_directory(root_ + "/.logs");
+    std::vector<std::string> damaged;
+    const std::lock_guard lock(mutex_);
+    for (const std::string& name : names ? *names : std::vector<std::string>{}) {
+        const std::string path = root_ + "/.logs/" + name;
+        const auto id = Uuid::parse(name);
+        const auto text = io::read_file(path + kAboutFile);
+        auto about = text ? decode<protocol::KeptLogs>(*text)
+                          : Result<protocol::KeptLogs>(std::unexpected(text.error()));
+        if (!id || !about || about->alloc_id != *id) {
+            damaged.push_back(path);
+            continue;
+        }
+        if (about->bytes == 0) {
+            // An agent that was killed had begun to move them.
+            about->bytes = bytes_in(path, about->tasks);
+        }
+        if (about->bytes == 0) {
+            damaged.push_back(path);
+            continue;
+        }
+        kept_bytes_ += about->bytes;
+        order_.emplace(about->ended, *id);
+        kept_.emplace(*id, std::move(*about));
+    }
+    remove_directories(damaged);
+    return {};
+}
+
+void LogCatalog::set_rules(const Rules& rules) {
+    const std::lock_guard lock(mutex_);
+    rules_ = rules;
+}
+
+void LogCatalog::set_forwards(bool forwards) {
+    const std::lock_guard lock(mutex_);
+    forwards_ = forwards;
+    std::vector<std::string> needless;
+    for (const auto& [id, about] : live_) {
+        std::string folder = live_path(id) + "/" + supervisor::kUnsentDir;
+        if (forwards) {
+            // A failure is that of an allocation without a directory.
+            static_cast<void>(::mkdir(folder.c_str(), 0700));
+        } else if (io::exists(folder)) {
+            needless.push_back(std::move(folder));
+        }
+    }
+    remove_directories(needless);
+}
+
+void LogCatalog::begin(protocol::KeptLogs about) {
+    const std::lock_guard lock(mutex_);
+    const Uuid id = about.alloc_id;
+    live_.insert_or_assign(id, std::move(about));
+}
+
+void LogCatalog::leave(const Uuid& alloc) const {
+    const std::lock_guard lock(mutex_);
+    const auto found = live_.find(alloc);
+    if (found == live_.end()) {
+        return;
+    }
+    // Not synced: it is for an agent that is killed, not for a machine that loses power.
+    const std::string path = live_path(alloc) + kAboutFile;
+    const Bytes text = encode(found->second);
+    const FileHandle file(
+        ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)
+    );
+    if (file &&
+        ::write(file.get(), text.data(), text.size()) != static_cast<ssize_t>(text.size())) {
+        ::unlink(path.c_str());
+    }
+}
+
+bool LogCatalog::keep(const Uuid& alloc, WallTime now) {
+    const std::lock_guard lock(mutex_);
+    const std::string from = live_path(alloc);
+    const std::string to = kept_path(alloc);
+    protocol::KeptLogs about;
+    if (auto known = live_.extract(alloc); !known.empty()) {
+        about = std::move(known.mapped());
+    } else if (const auto text = io::read_file(from + kAboutFile)) {
+        auto left = decode<protocol::KeptLogs>(*text);
+        about = left ? std::move(*left) : protocol::KeptLogs{};
+    }
+    const bool stays = about.keep_for.value_or(rules_.keep_for).ns > 0 ||
+                       about.keep_runs.value_or(rules_.keep_runs) > 0;
+    if (about.alloc_id != alloc || (!stays && !forwards_) || bytes_in(from, about.tasks) == 0) {
+        // An agent that was killed may have moved all of them.
+        return kept_.contains(alloc);
+    }
+    for (const std::string& folder :
+         {to, to + "/alloc", to + "/alloc/logs", to + "/" + supervisor::kUnsentDir}) {
+        if (::mkdir(folder.c_str(), 0700) != 0 && errno != EEXIST) {
+            io::log_warn("client", "logs of allocation {} are not kept: {}", alloc, folder);
+            return false;
+        }
+    }
+    // The record first: what is moved without it would belong to nobody.
+    about.ended = now;
+    const auto record = [&] {
+        const std::string path = to + kAboutFile;
+        const Bytes text = encode(about);
+        const FileHandle file(
+            ::open((path + ".new").c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_CLOEXEC, 0600)
+        );
+        return file &&
+               ::write(file.get(), text.data(), text.size()) == static_cast<ssize_t>(text.size()) &&
+               ::rename((path + ".new").c_str(), path.c_str()) == 0;
+    };
+    if (!record()) {
+        remove_directories({to});
+        return false;
+    }
+    move_logs(from, "alloc/logs", to, about.tasks);
+    move_logs(from, supervisor::kUnsentDir, to, about.tasks);
+    about.bytes = bytes_in(to, about.tasks);
+    if (about.bytes == 0 || !record()) {
+        remove_directories({to});
+        return false;
+    }
+    rotated_.erase(alloc);
+    if (const auto before = kept_.find(alloc); before != kept_.end()) {
+        // The rest of what an agent that was killed had begun to move.
+        kept_bytes_ -= before->second.bytes;
+        order_.erase({before->second.ended, alloc});
+    }
+    kept_bytes_ += about.bytes;
+    order_.emplace(now, alloc);
+    kept_.insert_or_assign(alloc, std::move(about));
+    return true;
+}
+
+std::vector<Uuid> LogCatalog::unwanted(WallTime now) const {
+    std::map<std::pair<std::string, std::string>, std::int64_t> runs;
+    std::vector<Uuid> out;
+    std::int64_t bytes = 0;
+    std::size_t count = 0;
+    // Newest first.
+    for (auto at = order_.rbegin(); at != order_.rend(); ++at) {
+        const protocol::KeptLogs& about = kept_.at(at->second);
+        const std::string& job = about.parent_id.empty() ? about.job_id : about.parent_id;
+        const std::int64_t run = ++runs[{about.namespace_, job}];
+        const bool by_rule = run <= about.keep_runs.value_or(rules_.keep_runs) ||
+                             now - about.ended < about.keep_for.value_or(rules_.keep_for);
+        if (by_rule && bytes + about.bytes <= rules_.keep_bytes && count < kKeptMax) {
+            bytes += about.bytes;
+            ++count;
+        } else {
+            out.push_back(at->second);
+        }
+    }
+    std::ranges::reverse(out);
+    return out;
+}
+
+std::vector<Uuid> LogCatalog::prune(WallTime now, const Sent& sent) {
+    prune_rotated(sent);
+    std::vector<Uuid> candidates;
+    {
+        const std::lock_guard lock(mutex_);
+        if (now < look_again_ && kept_bytes_ <= rules_.keep_bytes && kept_.size() <= kKeptMax) {
+            return {};
+        }
+        look_again_ = now + std::clamp(rules_.keep_for / 10, kPruneMin, kPruneMax);
+        candidates = unwanted(now);
+    }
+    // Asked without the lock: who answers may be opening a file.
+    std::set<Uuid> waiting;
+    for (const Uuid& id : candidates) {
+        if (!sent.all(id)) {
+            waiting.insert(id);
+        }
+    }
+    std::vector<std::string> paths;
+    std::vector<Uuid> removed;
+    {
+        const std::lock_guard lock(mutex_);
+        std::int64_t unsent = held_bytes_;
+        for (const Uuid& id : waiting) {
+            unsent += kept_.contains(id) ? kept_.at(id).bytes : 0;
+        }
+        for (const Uuid& id : candidates) {
+            const auto found = kept_.find(id);
+            if (found == kept_.end()) {
+                continue;
+            }
+            if (waiting.contains(id)) {
+                if (unsent <= rules_.unsent_bytes && kept_.size() <= 2 * kKeptMax) {
+                    continue;
+                }
+                unsent -= found->second.bytes;
+            }
+            kept_bytes_ -= found->second.bytes;
+            order_.erase({found->second.ended, id});
+            kept_.erase(found);
+            paths.push_back(kept_path(id));
+            removed.push_back(id);
+        }
+    }
+    remove_directories(paths);
+    return removed;
+}
+
+void LogCatalog::note_rotation(const Uuid& alloc) {
+    const std::lock_guard lock(mutex_);
+    if (live_.contains(alloc)) {
+        rotated_.insert(alloc);
+    }
+}
+
+void LogCatalog::prune_rotated(const Sent& sent) {
+    struct Held {
+        std::string path;
+        Uuid alloc;
+        LogFile file;
+    };
+    std::vector<Held> held;
+    std::vector<std::pair<Uuid, std::vector<std::string>>> rotated;
+    {
+        const std::lock_guard lock(mutex_);
+        for (const Uuid& id : rotated_) {
+            if (const auto found = live_.find(id); found != live_.end()) {
+                rotated.emplace_back(id, found->second.tasks);
+            }
+        }
+    }
+    std::int64_t bytes = 0;
+    for (const auto& [id, tasks] : rotated) {
+        const std::string folder = live_path(id) + "/" + supervisor::kUnsentDir;
+        const FileHandle dir(::open(folder.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+        );
+        if (!dir) {
+            continue;
+        }
+        for (LogFile& file : log_files(dir.get(), tasks)) {
+            std::string path = folder + "/" + file.stream + "." + std::to_string(file.number);
+            if (sent.file(id, file.stream, file.number)) {
+                ::unlink(path.c_str());
+                continue;
+            }
+            bytes += file.size;
+            held.push_back({std::move(path), id, std::move(file)});
+        }
+    }
+    std::int64_t bound = 0;
+    {
+        const std::lock_guard lock(mutex_);
+        bound = rules_.unsent_bytes;
+    }
+    if (bytes > bound) {
+        std::ranges::sort(held, {}, [](const Held& one) { return one.file.changed; });
+        for (const Held& one : held) {
+            if (bytes <= bound) {
+                break;
+            }
+            ::unlink(one.path.c_str());
+            bytes -= one.file.size;
+        }
+    }
+    const std::lock_guard lock(mutex_);
+    held_bytes_ = bytes;
+}
+
+std::string LogCatalog::kept_dir(const Uuid& alloc) const {
+    const std::lock_guard lock(mutex_);
+    return kept_.contains(alloc) ? kept_path(alloc) : "";
+}
+
+std::vector<protocol::KeptLogs> LogCatalog::find(const protocol::CallRequest& asked) const {
+    const auto value = [&](const char* key) {
+        const auto found = asked.set.find(key);
+        return found == asked.set.end() ? std::string() : found->second;
+    };
+    const std::string job = value("job");
+    const std::string ns = value("namespace");
+    const auto matches = [&](const protocol::KeptLogs& about) {
+        return job.empty()
+                   ? !asked.path.empty() && about.alloc_id.str().starts_with(asked.path)
+                   : about.namespace_ == ns && (about.job_id == job || about.parent_id == job);
+    };
+    std::vector<protocol::KeptLogs> out;
+    const std::lock_guard lock(mutex_);
+    for (auto at = order_.rbegin(); at != order_.rend() && out.size() < kFoundMax; ++at) {
+        if (const protocol::KeptLogs& about = kept_.at(at->second); matches(about)) {
+            out.push_back(about);
+        }
+    }
+    return out;
+}
+
+std::vector<protocol::KeptLogs> LogCatalog::all() const {
+    std::vector<protocol::KeptLogs> out;
+    const std::lock_guard lock(mutex_);
+    out.reserve(live_.size() + kept_.size());
+    for (const auto* known : {&live_, &kept_}) {
+        for (const auto& [id, about] : *known) {
+            out.push_back(about);
+        }
+    }
+    return out;
+}
+
+LogCatalog::Totals LogCatalog::totals() const {
+    const std::lock_guard lock(mutex_);
+    return {static_cast<std::int64_t>(kept_.size()), kept_bytes_, held_bytes_};
+}
+
+}  // namespace nl::drivers

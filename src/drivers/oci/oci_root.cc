@@ -1,0 +1,334 @@
+#include "drivers/oci/oci_root.h"
+
+#include "drivers/files/scratch_file.h"
+#include "drivers/files/task_paths.h"
+#include "io/files.h"
+
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <filesystem>
+#include <map>
+#include <vector>
+
+namespace nl::drivers {
+namespace {
+
+/// Files and folders of a task's own at the top of its root.
+constexpr std::size_t kOwnFilesMax = 256;
+/// Links on the way to a file, as the kernel follows them.
+constexpr int kLinksMax = 40;
+
+/// What every container has of its own, whatever the node has there.
+constexpr std::array<std::string_view, 7> kMade{
+    "/alloc", "/local", "/secrets", "/tmp", "/dev", "/proc", "/sys"
+};
+
+const StringMap& default_chroot() {
+    static const StringMap kPaths{
+        {"/bin", "/bin"},
+        {"/etc", "/etc"},
+        {"/lib", "/lib"},
+        {"/lib32", "/lib32"},
+        {"/lib64", "/lib64"},
+        {"/run/resolvconf", "/run/resolvconf"},
+        {"/run/systemd/resolve", "/run/systemd/resolve"},
+        {"/sbin", "/sbin"},
+        {"/usr", "/usr"}
+    };
+    return kPaths;
+}
+
+/// "/a/b" of "a//b/": from the root, whatever ".." says.
+std::string whole_path(const std::string& text) {
+    std::string out = std::filesystem::path("/" + text).lexically_normal().string();
+    while (out.size() > 1 && out.ends_with('/')) {
+        out.pop_back();
+    }
+    return out;
+}
+
+bool is_there(const std::string& path) {
+    struct stat info{};
+    return ::stat(path.c_str(), &info) == 0;
+}
+
+bool is_folder(const std::string& path) {
+    struct stat info{};
+    return ::stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
+}
+
+bool is_same_file(const std::string& a, const std::string& b) {
+    struct stat one{};
+    struct stat other{};
+    return ::stat(a.c_str(), &one) == 0 && ::stat(b.c_str(), &other) == 0 &&
+           one.st_dev == other.st_dev && one.st_ino == other.st_ino;
+}
+
+/// Whether `path` lies below `folder`, or is it.
+bool lies_in(const std::string& path, const std::string& folder) {
+    return path == folder || folder == "/" || path.starts_with(folder + "/");
+}
+
+/// Whether the task's directory has this folder of its root. A link that leads out of it is none:
+/// the task may have made what it leads over.
+bool has_own_folder(const std::string& task_dir, const std::string& inside) {
+    const auto opened = open_beneath(task_dir, inside.substr(1), O_PATH | O_DIRECTORY, 0);
+    return opened && FileHandle(*opened).get() >= 0;
+}
+
+/// Whether the path may stand in the options of an overlay.
+bool has_plain_name(const std::string& path) {
+    return path.find_first_of(":,\\") == std::string::npos;
+}
+
+/// chroot_env as inside -> node path, so that a folder comes before what lies in it.
+std::map<std::string, std::string> paths_inside(const StringMap& chroot_env) {
+    std::map<std::string, std::string> out;
+    for (const auto& [from, to] : chroot_env.empty() ? default_chroot() : chroot_env) {
+        const std::string inside = whole_path(to);
+        if (inside != "/") {
+            out.emplace(inside, from);
+            continue;
+        }
+        // The whole root at once: what it holds, each by itself.
+        for (const std::string& name :
+             io::list_directory(from).value_or(std::vector<std::string>{})) {
+            out.emplace("/" + name, (from == "/" ? "" : from) + "/" + name);
+        }
+    }
+    std::erase_if(out, [](const auto& item) {
+        return std::ranges::any_of(kMade, [&](std::string_view made) {
+            return lies_in(item.first, std::string(made));
+        });
+    });
+    return out;
+}
+
+/// What else was put into the task's directory lies at the same place in its root, as if that were
+/// the directory itself.
+void add_own_files(
+    const std::string& task_dir, const std::map<std::string, std::string>& taken, OciInput& in
+) {
+    std::error_code error;
+    std::vector<std::string> names;
+    for (const auto& entry : std::filesystem::directory_iterator(task_dir, error)) {
+        const std::string name = "/" + entry.path().filename().string();
+        if (std::ranges::find(kMade, name) == kMade.end() && !taken.contains(name) &&
+            !entry.is_symlink(error)) {
+            names.push_back(name);
+        }
+    }
+    std::ranges::sort(names);
+    names.resize(std::min(names.size(), kOwnFilesMax));
+    for (const std::string& name : names) {
+        in.mounts.push_back({.source = task_dir + name, .destination = name});
+    }
+}
+
+/// An overlay shows one file system of the node; what is mounted below its source follows by
+/// itself.
+void add_mounts_below(const OciMount& folder, std::vector<OciMount>& out) {
+    std::vector<std::string> points = mounts_below(folder.source);
+    std::ranges::reverse(points);
+    for (const std::string& point : points) {
+        if (point != folder.source) {
+            out.push_back(
+                {.source = point,
+                 .destination = folder.destination + point.substr(folder.source.size()),
+                 .read_only = folder.read_only}
+            );
+        }
+    }
+}
+
+}  // namespace
+
+void add_root_files(const StringMap& chroot_env, const client::TaskSpec& task, OciInput& in) {
+    const std::map<std::string, std::string> inside = paths_inside(chroot_env);
+    std::error_code error;
+    const std::string allocs =
+        std::filesystem::weakly_canonical(
+            std::filesystem::path(task.alloc_dir).parent_path().parent_path(), error
+        )
+            .string();
+    for (const auto& [to, from] : inside) {
+        if (!is_there(from) || lies_in(from, allocs)) {
+            continue;
+        }
+        // "/etc" brings "/etc/ssl" along.
+        const RootView view(in, "/nonexistent");
+        if (view.mount_of(to) != nullptr && is_same_file(view.node_path(to), from)) {
+            continue;
+        }
+        OciMount mount{.source = from, .destination = to, .read_only = true};
+        // What templates and artifacts have put where the machine has files too
+        // ("usr/local/bin/start").
+        const std::string own = task.task_dir + to;
+        if (has_plain_name(own) && has_plain_name(from) && has_own_folder(task.task_dir, to)) {
+            mount.over.push_back(own);
+        }
+        in.mounts.push_back(std::move(mount));
+    }
+    // Other tasks' files come into no task's sight, however much of the node it is shown.
+    std::vector<OciMount> hidden;
+    for (const OciMount& mount : in.mounts) {
+        const std::string real = std::filesystem::weakly_canonical(mount.source, error).string();
+        if (!error && allocs.size() > 1 && lies_in(allocs, real)) {
+            const std::string below = real == "/" ? allocs : allocs.substr(real.size());
+            hidden.push_back(
+                {.source = "", .destination = mount.destination + below, .read_only = true}
+            );
+        }
+    }
+    in.mounts.insert(in.mounts.end(), hidden.begin(), hidden.end());
+    add_own_files(task.task_dir, inside, in);
+}
+
+void add_task_files(const client::TaskSpec& task, OciInput& in) {
+    in.mounts.push_back({.source = task.alloc_dir, .destination = "/alloc"});
+    in.mounts.push_back({.source = task.task_dir + "/local", .destination = "/local"});
+    in.mounts.push_back({.source = task.task_dir + "/secrets", .destination = "/secrets"});
+    in.mounts.push_back({.source = task.task_dir + "/tmp", .destination = "/tmp"});
+    for (const client::TaskMount& mount : task.mounts) {
+        in.mounts.push_back(
+            {.source = mount.host_path,
+             .destination = whole_path(mount.task_path),
+             .read_only = mount.read_only,
+             .propagation = mount.propagation == "host-to-task"    ? "rslave"
+                            : mount.propagation == "bidirectional" ? "rshared"
+                                                                   : "rprivate"}
+        );
+    }
+}
+
+Result<void> add_mount_points(const std::string& folder, OciInput& in) {
+    const std::string empty = folder + "/empty";
+    NL_TRY_VOID(io::make_directories(empty, 0755));
+    for (OciMount& mount : in.mounts) {
+        mount.source = mount.source.empty() ? empty : mount.source;
+    }
+    std::vector<OciMount> out;
+    for (std::size_t i = 0; i < in.mounts.size(); ++i) {
+        const OciMount& mount = in.mounts[i];
+        // The folder that holds the place, as it is when this mount's turn comes.
+        std::size_t holder = i;
+        for (std::size_t j = 0; j < i; ++j) {
+            const std::string& at = in.mounts[j].destination;
+            if (mount.destination != at && lies_in(mount.destination, at) &&
+                (holder == i || at.size() >= in.mounts[holder].destination.size())) {
+                holder = j;
+            }
+        }
+        if (holder == i || !in.mounts[holder].read_only) {
+            continue;
+        }
+        OciMount& parent = in.mounts[holder];
+        const std::string below = mount.destination.substr(parent.destination.size());
+        const bool there = is_there(parent.source + below) ||
+                           std::ranges::any_of(parent.over, [&](const std::string& over) {
+                               return is_there(over + below);
+                           });
+        if (there || !has_plain_name(parent.source) || !is_folder(parent.source)) {
+            continue;
+        }
+        const std::string points = fmt::format("{}/points/{}", folder, holder);
+        const std::string point = points + below;
+        NL_TRY_VOID(io::make_directories(
+            is_folder(mount.source) ? point : point.substr(0, point.rfind('/')), 0755
+        ));
+        if (!is_folder(mount.source)) {
+            NL_TRY_VOID(write_scratch_file(point, "", 0644));
+        }
+        if (std::ranges::find(parent.over, points) == parent.over.end()) {
+            parent.over.push_back(points);
+        }
+    }
+    for (OciMount& mount : in.mounts) {
+        out.push_back(mount);
+        if (!mount.over.empty()) {
+            add_mounts_below(mount, out);
+        }
+    }
+    in.mounts = std::move(out);
+    return {};
+}
+
+const OciMount* RootView::mount_of(const std::string& inside) const {
+    const OciMount* best = nullptr;
+    for (const OciMount& mount : in_.mounts) {
+        // A later one lies over an earlier one.
+        if (lies_in(inside, mount.destination) &&
+            (best == nullptr || mount.destination.size() >= best->destination.size())) {
+            best = &mount;
+        }
+    }
+    return best;
+}
+
+std::string RootView::place_of(const std::string& inside) const {
+    const OciMount* mount = mount_of(inside);
+    if (mount == nullptr) {
+        return root_ + inside;
+    }
+    const std::string below =
+        inside.substr(mount->destination == "/" ? 0 : mount->destination.size());
+    struct stat info{};
+    for (const std::string& over : mount->over) {
+        if (::lstat((over + below).c_str(), &info) == 0 && !S_ISDIR(info.st_mode)) {
+            return over + below;
+        }
+    }
+    const std::string source = mount->source + below;
+    if (::lstat(source.c_str(), &info) != 0) {
+        for (const std::string& over : mount->over) {
+            if (::lstat((over + below).c_str(), &info) == 0) {
+                return over + below;
+            }
+        }
+    }
+    return source;
+}
+
+std::string RootView::node_path(const std::string& inside) const {
+    std::string rest = whole_path(inside);
+    std::string done;
+    for (int links = 0; !rest.empty() && rest != "/";) {
+        const std::size_t slash = std::min(rest.find('/', 1), rest.size());
+        const std::string next = done + rest.substr(0, slash);
+        rest.erase(0, slash);
+        const std::string place = place_of(next);
+        struct stat info{};
+        const OciMount* mount = mount_of(next);
+        // The kernel followed the source's own links when it was mounted.
+        const bool is_point = mount != nullptr && mount->destination == next;
+        if ((is_point ? ::stat(place.c_str(), &info) : ::lstat(place.c_str(), &info)) != 0) {
+            // A folder of the root that only leads to mounts below it.
+            const bool leads_on = std::ranges::any_of(in_.mounts, [&](const OciMount& one) {
+                return one.destination.starts_with(next + "/");
+            });
+            if (!leads_on) {
+                return "";
+            }
+            done = next;
+            continue;
+        }
+        if (!S_ISLNK(info.st_mode)) {
+            done = next;
+            continue;
+        }
+        std::error_code error;
+        const std::string target = std::filesystem::read_symlink(place, error).string();
+        if (error || ++links > kLinksMax) {
+            return "";
+        }
+        rest = whole_path((target.starts_with('/') ? target : done + "/" + target) + rest);
+        done.clear();
+    }
+    return place_of(done.empty() ? "/" : done);
+}
+
+}  // namespace nl::drivers

@@ -1,0 +1,132 @@
+#include "drivers/processes/core_pool.h"
+
+#include "io/files.h"
+#include "io/log.h"
+
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <fstream>
+#include <sstream>
+#include <utility>
+
+namespace nl::drivers {
+namespace {
+
+std::string list_of(const std::vector<std::int64_t>& cores) {
+    return fmt::format("{}", fmt::join(cores, ","));
+}
+
+bool group_is_there(const std::string& path) {
+    struct stat info{};
+    return ::stat(path.c_str(), &info) == 0 && S_ISDIR(info.st_mode);
+}
+
+}  // namespace
+
+CorePool::CorePool(const CgroupRoot& root, std::string file)
+    : folder_(cpuset_folder(root)), file_(std::move(file)) {
+    if (folder_.empty()) {
+        return;
+    }
+    all_ = parse_cores(root.cores);
+    std::istringstream lines(io::read_file(file_).value_or(""));
+    for (std::string line; std::getline(lines, line);) {
+        std::istringstream words(line);
+        std::string name;
+        std::string cores;
+        words >> name >> cores;
+        // What ended while nobody looked has no group any more.
+        if (!name.empty() && group_is_there(folder_ + "/" + name)) {
+            reserved_.emplace(name, parse_cores(cores));
+        }
+    }
+}
+
+std::string CorePool::add(const std::string& name, const std::vector<std::int64_t>& cores) {
+    if (folder_.empty()) {
+        return "";
+    }
+    const std::scoped_lock lock(mutex_);
+    if (cores.empty()) {
+        return shared();
+    }
+    reserved_[name] = cores;
+    save();
+    write_all_shared();
+    return list_of(cores);
+}
+
+void CorePool::settle(const std::string& name) {
+    const std::scoped_lock lock(mutex_);
+    if (!reserved_.empty() && !reserved_.contains(name)) {
+        write_shared(folder_ + "/" + name);
+    }
+}
+
+void CorePool::remove(const std::string& name) {
+    const std::scoped_lock lock(mutex_);
+    if (reserved_.erase(name) > 0) {
+        save();
+        write_all_shared();
+    }
+}
+
+std::string CorePool::shared() const {
+    std::vector<std::int64_t> left = all_;
+    for (const auto& [name, cores] : reserved_) {
+        std::erase_if(left, [&](std::int64_t core) {
+            return std::ranges::find(cores, core) != cores.end();
+        });
+    }
+    // Nobody can run on nothing.
+    return list_of(left.empty() ? all_ : left);
+}
+
+void CorePool::write_shared(const std::string& folder) const {
+    std::ofstream out(folder + "/cpuset.cpus");
+    out << shared() << std::flush;
+    // One that is just ending has nothing to keep anywhere.
+    if (!out && group_is_there(folder)) {
+        io::log_warn("drivers", "{} cannot be kept to cores {}", folder, shared());
+    }
+}
+
+void CorePool::write_all_shared() const {
+    for (const std::string& name :
+         io::list_directory(folder_).value_or(std::vector<std::string>{})) {
+        if (!reserved_.contains(name) && group_is_there(folder_ + "/" + name)) {
+            write_shared(folder_ + "/" + name);
+        }
+    }
+    for (const auto& [owner, on_change] : watchers_) {
+        on_change(shared());
+    }
+}
+
+void CorePool::watch(const void* owner, std::function<void(const std::string& cores)> on_change) {
+    const std::scoped_lock lock(mutex_);
+    watchers_[owner] = std::move(on_change);
+}
+
+void CorePool::unwatch(const void* owner) {
+    const std::scoped_lock lock(mutex_);
+    watchers_.erase(owner);
+}
+
+std::pair<std::string, bool> CorePool::left_over() {
+    const std::scoped_lock lock(mutex_);
+    return {folder_.empty() ? "" : shared(), !reserved_.empty()};
+}
+
+void CorePool::save() const {
+    std::string text;
+    for (const auto& [name, cores] : reserved_) {
+        text += name + " " + list_of(cores) + "\n";
+    }
+    if (const auto saved = io::write_file_atomic(file_, text); !saved) {
+        io::log_warn("drivers", "{}", saved.error().message);
+    }
+}
+
+}  // namespace nl::drivers

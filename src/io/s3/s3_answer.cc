@@ -1,0 +1,115 @@
+#include "io/s3/s3_answer.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::io {
+namespace {
+
+using request::Answered;
+
+constexpr std::pair<std::string_view, Answered> kS3Codes[] = {
+    // The status says "bad request" or "conflict", and another try is what helps.
+    {"RequestTimeout", Answered::Away},
+    {"OperationAborted", Answered::Away},
+    {"ConditionalRequestConflict", Answered::Away},
+    {"BadDigest", Answered::Away},
+    {"IncompleteBody", Answered::Away},
+    {"InternalError", Answered::Away},
+    {"SlowDown", Answered::TooMuch},
+    // It says "bad request", and the key is at fault.
+    {"ExpiredToken", Answered::Refused},
+    {"InvalidToken", Answered::Refused},
+    {"TokenRefreshRequired", Answered::Refused},
+    {"AuthorizationHeaderMalformed", Answered::Refused},
+    {"IllegalLocationConstraintException", Answered::Refused}
+};
+constexpr std::string_view kElsewhere[] = {
+    "PermanentRedirect",
+    "TemporaryRedirect",
+    "AuthorizationHeaderMalformed",
+    "IllegalLocationConstraintException"
+};
+
+std::string first_or_nothing(const std::string& xml, const std::string& name) {
+    auto found = s3_elements(xml, name);
+    return found.empty() ? "" : std::move(found.front());
+}
+
+/// Of "bucket.s3.eu-west-1.amazonaws.com" or "bucket.s3-eu-west-1.amazonaws.com"; "" for others.
+std::string_view region_of_endpoint(std::string_view host) {
+    const std::size_t end = host.find(".amazonaws.com");
+    const std::size_t service = host.rfind("s3", end);
+    if (end == host.npos || service == host.npos || service + 3 >= end) {
+        return "";
+    }
+    return host.substr(service + 3, end - service - 3);
+}
+
+/// It becomes a part of a host's name.
+bool is_region(std::string_view text) {
+    return !text.empty() && std::ranges::all_of(text, [](char c) {
+        return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9') || c == '-';
+    });
+}
+
+}  // namespace
+
+S3Answer read_s3_answer(
+    std::int64_t status, const std::string& body, std::string_view bucket_region
+) {
+    S3Answer out{.answered = request::sort_status(status)};
+    if (out.answered == Answered::Done) {
+        // An upload in parts is completed with 200 and, if that failed, an error in the answer.
+        if (body.find("<Error>") == std::string::npos) {
+            return out;
+        }
+        out.answered = Answered::Away;
+    }
+    out.code = first_or_nothing(body, "Code");
+    out.message = first_or_nothing(body, "Message");
+    const auto* known =
+        std::ranges::find(kS3Codes, out.code, [](const auto& one) { return one.first; });
+    if (known != std::end(kS3Codes)) {
+        out.answered = known->second;
+    }
+    // A store without XML says it with the status alone.
+    if (status == 301 || std::ranges::find(kElsewhere, out.code) != std::end(kElsewhere)) {
+        const std::string named = first_or_nothing(body, "Region");
+        const std::string endpoint = first_or_nothing(body, "Endpoint");
+        for (const std::string_view region :
+             {bucket_region, std::string_view(named), region_of_endpoint(endpoint)}) {
+            if (out.region.empty() && is_region(region)) {
+                out.region = region;
+            }
+        }
+    }
+    return out;
+}
+
+std::vector<std::string> s3_elements(const std::string& xml, const std::string& name) {
+    std::vector<std::string> out;
+    const std::string open = "<" + name + ">";
+    for (std::size_t at = xml.find(open); at != std::string::npos; at = xml.find(open, at)) {
+        at += open.size();
+        const std::size_t end = std::min(xml.find('<', at), xml.size());
+        std::string text = xml.substr(at, end - at);
+        for (const auto& [from, to] :
+             {std::pair{"&lt;", "<"},
+              {"&gt;", ">"},
+              {"&quot;", "\""},
+              {"&#34;", "\""},
+              {"&apos;", "'"},
+              {"&#39;", "'"},
+              {"&amp;", "&"}}) {
+            for (std::size_t i = text.find(from); i != std::string::npos; i = text.find(from, i)) {
+                text.replace(i, std::string_view(from).size(), to);
+                ++i;
+            }
+        }
+        out.push_back(std::move(text));
+    }
+    return out;
+}
+
+}  // namespace nl::io

@@ -1,0 +1,462 @@
+#include "io/s3/s3_objects.h"
+
+#include "io/s3/s3_answer.h"
+
+#include <curl/curl.h>
+#include <fcntl.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <charconv>
+#include <chrono>
+#include <cstring>
+#include <memory>
+#include <thread>
+#include <utility>
+
+namespace nl::io {
+namespace {
+
+constexpr long kS3ConnectMs = 10'000;
+/// A store that moves less than this for this long is given up.
+constexpr long kS3SlowBytes = 64;
+constexpr long kS3SlowSeconds = 30;
+constexpr std::size_t kS3AnswerMax = 16U << 20;
+constexpr std::chrono::milliseconds kS3FirstPause{200};
+
+struct S3HandleDeleter {
+    void operator()(CURL* handle) const { curl_easy_cleanup(handle); }
+    void operator()(curl_slist* list) const { curl_slist_free_all(list); }
+};
+
+struct S3File {
+    int fd;
+    explicit S3File(int number) : fd(number) {}
+    S3File(const S3File&) = delete;
+    S3File& operator=(const S3File&) = delete;
+    ~S3File() {
+        if (fd >= 0) {
+            close(fd);
+        }
+    }
+};
+
+template <class T>
+Result<void> ended(const Result<T>& answer) {
+    return answer ? Result<void>() : std::unexpected(answer.error());
+}
+
+}  // namespace
+
+/// What goes out and comes in with one request; begun anew with every try.
+struct S3Objects::Transfer {
+    /// Sent from memory, or from a part of a file.
+    BytesView body{};
+    int fd = -1;
+    std::int64_t from = 0;
+    std::int64_t size = 0;
+    /// Null: the answer is collected.
+    const std::function<bool(BytesView)>* take = nullptr;
+
+    std::int64_t sent = 0;
+    /// Bytes that `take` has: they cannot be had twice.
+    std::int64_t taken = 0;
+    bool refused = false;
+    int read_error = 0;
+    CURL* handle = nullptr;
+    std::string collected;
+    std::string tag;
+    /// Where the store says that the bucket is.
+    std::string region;
+    const std::function<bool()>* given_up = nullptr;
+
+    static std::size_t on_read(char* to, std::size_t size, std::size_t count, void* self) {
+        auto& t = *static_cast<Transfer*>(self);
+        const std::int64_t left = t.size - t.sent;
+        const std::size_t most =
+            std::min(size * count, static_cast<std::size_t>(std::max<std::int64_t>(0, left)));
+        if (most == 0) {
+            return 0;
+        }
+        if (t.fd < 0) {
+            std::memcpy(to, t.body.data() + t.sent, most);
+            t.sent += static_cast<std::int64_t>(most);
+            return most;
+        }
+        ssize_t n = -1;
+        do {
+            n = pread(t.fd, to, most, t.from + t.sent);
+        } while (n < 0 && errno == EINTR);
+        if (n <= 0) {
+            t.read_error = n < 0 ? errno : EIO;
+            return CURL_READFUNC_ABORT;
+        }
+        t.sent += n;
+        return static_cast<std::size_t>(n);
+    }
+    static std::size_t on_write(char* data, std::size_t size, std::size_t count, void* self) {
+        auto& t = *static_cast<Transfer*>(self);
+        const std::size_t bytes = size * count;
+        long status = 0;
+        curl_easy_getinfo(t.handle, CURLINFO_RESPONSE_CODE, &status);
+        if (t.take != nullptr && status == 200) {
+            t.taken += static_cast<std::int64_t>(bytes);
+            t.refused = !(*t.take)(BytesView(data, bytes));
+            return t.refused ? 0 : bytes;
+        }
+        if (t.collected.size() + bytes > kS3AnswerMax) {
+            return 0;
+        }
+        t.collected.append(data, bytes);
+        return bytes;
+    }
+    static std::size_t on_header(char* data, std::size_t size, std::size_t count, void* self) {
+        const BytesView line(data, size * count);
+        auto& t = *static_cast<Transfer*>(self);
+        for (const auto& [name, to] :
+             {std::pair<BytesView, std::string*>{"etag:", &t.tag},
+              std::pair<BytesView, std::string*>{"x-amz-bucket-region:", &t.region}}) {
+            const bool is_it =
+                line.size() > name.size() &&
+                std::equal(name.begin(), name.end(), line.begin(), [](char a, char b) {
+                    return a == (b >= 'A' && b <= 'Z' ? static_cast<char>(b - 'A' + 'a') : b);
+                });
+            if (is_it) {
+                *to = line.substr(name.size());
+                std::erase_if(*to, [](char c) { return c == ' ' || c == '\r' || c == '\n'; });
+            }
+        }
+        return line.size();
+    }
+    static int on_progress(void* self, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
+        const auto* given_up = static_cast<Transfer*>(self)->given_up;
+        return given_up != nullptr && *given_up && (*given_up)() ? 1 : 0;
+    }
+};
+
+struct S3Objects::Answer {
+    std::string body;
+    std::string tag;
+};
+
+S3Objects::S3Objects(S3Sign sign, S3Options options)
+    : sign_(std::move(sign)), options_(std::move(options)) {
+    static const CURLcode ready = curl_global_init(CURL_GLOBAL_DEFAULT);
+    static_cast<void>(ready);
+}
+
+Result<S3Objects::Answer> S3Objects::send_once(const S3Request& request, Transfer& t) {
+    NL_TRY(const std::string url, sign_(request));
+    const std::unique_ptr<CURL, S3HandleDeleter> handle(curl_easy_init());
+    std::unique_ptr<curl_slist, S3HandleDeleter> headers;
+    const auto add = [&](const std::string& line) {
+        headers.reset(curl_slist_append(headers.release(), line.c_str()));
+    };
+    for (const auto& [name, value] : request.headers) {
+        add(name + ": " + value);
+    }
+    // Else libcurl waits a second for stores that don't answer it.
+    add("Expect:");
+    add("Content-Type:");
+    CURL* c = handle.get();
+    t.handle = c;
+    t.given_up = &options_.given_up;
+    t.sent = 0;
+    t.collected.clear();
+    t.tag.clear();
+    t.region.clear();
+    curl_easy_setopt(c, CURLOPT_URL, url.c_str());
+    curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT_MS, kS3ConnectMs);
+    curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, kS3SlowBytes);
+    curl_easy_setopt(c, CURLOPT_LOW_SPEED_TIME, kS3SlowSeconds);
+    curl_easy_setopt(c, CURLOPT_USERAGENT, "nomad-lite");
+    if (request.method == "PUT") {
+        curl_easy_setopt(c, CURLOPT_UPLOAD, 1L);
+        curl_easy_setopt(c, CURLOPT_INFILESIZE_LARGE, static_cast<curl_off_t>(t.size));
+        curl_easy_setopt(c, CURLOPT_READFUNCTION, Transfer::on_read);
+        curl_easy_setopt(c, CURLOPT_READDATA, &t);
+    } else if (request.method == "POST") {
+        curl_easy_setopt(c, CURLOPT_POST, 1L);
+        // Without any, libcurl would read standard input.
+        curl_easy_setopt(c, CURLOPT_POSTFIELDS, t.body.empty() ? "" : t.body.data());
+        curl_easy_setopt(c, CURLOPT_POSTFIELDSIZE_LARGE, static_cast<curl_off_t>(t.body.size()));
+    } else if (request.method != "GET") {
+        curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, request.method.c_str());
+    }
+    curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers.get());
+    curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, Transfer::on_write);
+    curl_easy_setopt(c, CURLOPT_WRITEDATA, &t);
+    curl_easy_setopt(c, CURLOPT_HEADERFUNCTION, Transfer::on_header);
+    curl_easy_setopt(c, CURLOPT_HEADERDATA, &t);
+    curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, Transfer::on_progress);
+    curl_easy_setopt(c, CURLOPT_XFERINFODATA, &t);
+    const CURLcode code = curl_easy_perform(c);
+    if (t.read_error != 0) {
+        return fail(
+            ErrorCode::InvalidArgument, "the file cannot be read: {}", std::strerror(t.read_error)
+        );
+    }
+    if (t.refused || code == CURLE_ABORTED_BY_CALLBACK) {
+        return fail(ErrorCode::Cancelled, "the transfer was ended");
+    }
+    // Where the store is stands in the URL, which nobody else may see.
+    const std::string host = url.substr(0, url.find('/', url.find("://") + 3));
+    if (code != CURLE_OK) {
+        return fail(ErrorCode::Unavailable, "the store {}: {}", host, curl_easy_strerror(code));
+    }
+    long status = 0;
+    curl_easy_getinfo(c, CURLINFO_RESPONSE_CODE, &status);
+    const S3Answer said = read_s3_answer(status, t.collected, t.region);
+    if (said.answered == request::Answered::Done) {
+        return Answer{std::move(t.collected), std::move(t.tag)};
+    }
+    return fail(
+        request::may_pass(said.answered) ? ErrorCode::Unavailable
+        : status == 404                  ? ErrorCode::NotFound
+        : status == 401 || status == 403 ? ErrorCode::PermissionDenied
+                                         : ErrorCode::FailedPrecondition,
+        "the store {} answers {}{}{}{}",
+        host,
+        status,
+        said.code.empty() ? "" : " " + said.code,
+        said.message.empty() ? "" : ": " + said.message,
+        said.region.empty() ? "" : "; the bucket is in the region \"" + said.region + "\""
+    );
+}
+
+Result<S3Objects::Answer> S3Objects::send(const S3Request& request, Transfer& t) {
+    std::chrono::milliseconds pause = kS3FirstPause;
+    for (int i = 1;; ++i) {
+        auto answer = send_once(request, t);
+        if (answer || answer.error().code != ErrorCode::Unavailable || i >= options_.tries ||
+            t.taken > 0) {
+            return answer;
+        }
+        std::this_thread::sleep_for(pause);
+        pause *= 2;
+    }
+}
+
+Result<void> S3Objects::put_file(
+    const std::string& object,
+    const std::string& file,
+    S3Upload upload,
+    const std::function<void(const S3Upload&)>& on_part
+) {
+    const S3File in(open(file.c_str(), O_RDONLY | O_CLOEXEC));
+    struct stat what{};
+    if (in.fd < 0 || fstat(in.fd, &what) != 0) {
+        return fail(ErrorCode::InvalidArgument, "{}: {}", file, std::strerror(errno));
+    }
+    if (what.st_size > options_.part_bytes) {
+        return put_parts(object, in.fd, what.st_size, std::move(upload), on_part);
+    }
+    Transfer t;
+    t.fd = in.fd;
+    t.size = what.st_size;
+    S3Request request{.method = "PUT", .object = object};
+    if (!options_.encryption.empty()) {
+        request.headers["x-amz-server-side-encryption"] = options_.encryption;
+    }
+    return ended(send(request, t));
+}
+
+Result<void> S3Objects::put_parts(
+    const std::string& object,
+    int fd,
+    std::int64_t size,
+    S3Upload upload,
+    const std::function<void(const S3Upload&)>& on_part
+) {
+    constexpr std::int64_t kPartsMax = 10'000;
+    const std::int64_t part = std::max(options_.part_bytes, (size + kPartsMax - 1) / kPartsMax);
+    const auto begin = [&]() -> Result<void> {
+        S3Request request{.method = "POST", .object = object, .query = {{"uploads", ""}}};
+        if (!options_.encryption.empty()) {
+            request.headers["x-amz-server-side-encryption"] = options_.encryption;
+        }
+        Transfer t;
+        NL_TRY(const Answer answer, send(request, t));
+        const auto ids = s3_elements(answer.body, "UploadId");
+        if (ids.empty()) {
+            return fail(ErrorCode::Unavailable, "the store begins no upload in parts");
+        }
+        upload = {.id = ids.front(), .tags = {}};
+        return {};
+    };
+    bool is_fresh = upload.id.empty();
+    if (is_fresh) {
+        NL_TRY_VOID(begin());
+    }
+    std::string list;
+    for (std::int64_t i = 0; i * part < size; ++i) {
+        if (i >= static_cast<std::int64_t>(upload.tags.size())) {
+            Transfer t;
+            t.fd = fd;
+            t.from = i * part;
+            t.size = std::min(part, size - t.from);
+            const auto sent = send(
+                {.method = "PUT",
+                 .object = object,
+                 .query = {{"partNumber", fmt::format("{}", i + 1)}, {"uploadId", upload.id}}},
+                t
+            );
+            if (!sent && sent.error().code == ErrorCode::NotFound && !is_fresh) {
+                // The store has forgotten what was begun long ago.
+                is_fresh = true;
+                NL_TRY_VOID(begin());
+                list.clear();
+                i = -1;
+                continue;
+            }
+            if (!sent) {
+                return std::unexpected(sent.error());
+            }
+            upload.tags.push_back(sent->tag);
+            if (on_part) {
+                on_part(upload);
+            }
+        }
+        list += fmt::format(
+            "<Part><PartNumber>{}</PartNumber><ETag>{}</ETag></Part>",
+            i + 1,
+            upload.tags[static_cast<std::size_t>(i)]
+        );
+    }
+    const std::string body = "<CompleteMultipartUpload>" + list + "</CompleteMultipartUpload>";
+    Transfer t;
+    t.body = body;
+    return ended(send({.method = "POST", .object = object, .query = {{"uploadId", upload.id}}}, t));
+}
+
+Result<void> S3Objects::put(const std::string& object, BytesView content) {
+    Transfer t;
+    t.body = content;
+    t.size = static_cast<std::int64_t>(content.size());
+    S3Request request{.method = "PUT", .object = object};
+    if (!options_.encryption.empty()) {
+        request.headers["x-amz-server-side-encryption"] = options_.encryption;
+    }
+    return ended(send(request, t));
+}
+
+Result<void> S3Objects::get(const std::string& object, const std::function<bool(BytesView)>& take) {
+    Transfer t;
+    t.take = &take;
+    return ended(send({.method = "GET", .object = object}, t));
+}
+
+Result<Bytes> S3Objects::get_text(const std::string& object, std::size_t max_bytes) {
+    Bytes out;
+    bool too_large = false;
+    const auto got = get(object, [&](BytesView piece) {
+        too_large = out.size() + piece.size() > max_bytes;
+        if (!too_large) {
+            out += piece;
+        }
+        return !too_large;
+    });
+    if (too_large) {
+        return fail(ErrorCode::TooLarge, "\"{}\" is larger than {} bytes", object, max_bytes);
+    }
+    if (!got) {
+        return std::unexpected(got.error());
+    }
+    return out;
+}
+
+Result<std::vector<S3Object>> S3Objects::list(const std::string& prefix) {
+    std::vector<S3Object> out;
+    std::string next;
+    while (true) {
+        S3Request request{
+            .method = "GET", .object = "", .query = {{"list-type", "2"}, {"prefix", prefix}}
+        };
+        if (!next.empty()) {
+            request.query["continuation-token"] = next;
+        }
+        Transfer t;
+        NL_TRY(const Answer answer, send(request, t));
+        for (std::size_t at = answer.body.find("<Contents>"); at != std::string::npos;
+             at = answer.body.find("<Contents>", at + 1)) {
+            const std::string one =
+                answer.body.substr(at, answer.body.find("</Contents>", at) - at);
+            const auto names = s3_elements(one, "Key");
+            const auto sizes = s3_elements(one, "Size");
+            if (names.empty()) {
+                continue;
+            }
+            S3Object& object = out.emplace_back(S3Object{.name = names.front()});
+            if (!sizes.empty()) {
+                std::from_chars(
+                    sizes.front().data(), sizes.front().data() + sizes.front().size(), object.size
+                );
+            }
+        }
+        const auto tokens = s3_elements(answer.body, "NextContinuationToken");
+        if (tokens.empty() || tokens.front() == next) {
+            return out;
+        }
+        if (out.size() >= kListMax) {
+            return fail(
+                ErrorCode::TooLarge, "more than {} objects lie below \"{}\"", kListMax, prefix
+            );
+        }
+        next = tokens.front();
+    }
+}
+
+Result<void> S3Objects::remove(const std::string& object) {
+    return remove({.method = "DELETE", .object = object});
+}
+
+Result<void> S3Objects::abort(const S3OpenUpload& upload) {
+    return remove({.method = "DELETE", .object = upload.object, .query = {{"uploadId", upload.id}}}
+    );
+}
+
+Result<void> S3Objects::remove(const S3Request& request) {
+    Transfer t;
+    const auto gone = send(request, t);
+    if (!gone && gone.error().code != ErrorCode::NotFound) {
+        return std::unexpected(gone.error());
+    }
+    return {};
+}
+
+Result<std::vector<S3OpenUpload>> S3Objects::open_uploads(const std::string& prefix) {
+    std::vector<S3OpenUpload> out;
+    S3Request request{
+        .method = "GET", .object = "", .query = {{"uploads", ""}, {"prefix", prefix}}
+    };
+    while (out.size() < kListMax) {
+        Transfer t;
+        NL_TRY(const Answer answer, send(request, t));
+        for (std::size_t at = answer.body.find("<Upload>"); at != std::string::npos;
+             at = answer.body.find("<Upload>", at + 1)) {
+            const std::string one = answer.body.substr(at, answer.body.find("</Upload>", at) - at);
+            const auto names = s3_elements(one, "Key");
+            const auto ids = s3_elements(one, "UploadId");
+            if (!names.empty() && !ids.empty()) {
+                out.push_back({names.front(), ids.front()});
+            }
+        }
+        const auto keys = s3_elements(answer.body, "NextKeyMarker");
+        const auto ids = s3_elements(answer.body, "NextUploadIdMarker");
+        const auto more = s3_elements(answer.body, "IsTruncated");
+        if (more.empty() || more.front() != "true" || keys.empty() || ids.empty() ||
+            request.query["upload-id-marker"] == ids.front()) {
+            break;
+        }
+        request.query["key-marker"] = keys.front();
+        request.query["upload-id-marker"] = ids.front();
+    }
+    return out;
+}
+
+}  // namespace nl::io

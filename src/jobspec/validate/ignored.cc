@@ -1,0 +1,95 @@
+#include "jobspec/validate/ignored.h"
+
+#include "jobspec/admit.h"
+#include "jobspec/validate/findings.h"
+
+#include <algorithm>
+
+namespace nl::jobspec {
+namespace {
+
+void look_at_logs(const Box<model::LogConfigSpec>& logs, std::string_view where, Mistakes& out) {
+    if (logs && logs->enabled) {
+        out.add("{}: enabled of logs changes nothing; write disabled = true or false", where);
+    }
+}
+
+void look_at_service(const model::ServiceSpec& service, std::string_view where, Mistakes& out) {
+    if (service.check_restart && service.checks.empty()) {
+        out.add("{}: check_restart of a service without checks changes nothing", where);
+    }
+    if (service.connect && service.connect->sidecar_task) {
+        look_at_logs(service.connect->sidecar_task->log_config, where, out);
+    }
+    for (const model::ServiceCheckSpec& check : service.checks) {
+        if (!check.advertise.empty()) {
+            out.add("{}: advertise of a check changes nothing", where);
+        }
+        if (check.success_before_passing < 0 || check.failures_before_critical < 0 ||
+            check.failures_before_warning < 0) {
+            out.add(
+                "{}: success_before_passing, failures_before_critical and failures_before_warning "
+                "of a check count as 0 where they are negative",
+                where
+            );
+        }
+    }
+}
+
+void look_at_task(const model::TaskSpec& task, std::string_view where, Mistakes& out) {
+    if (task.vault && !task.vault->policies.empty()) {
+        out.add(
+            "{}: policies of vault change nothing; the role in Vault decides what the task may "
+            "read",
+            where
+        );
+    }
+    look_at_logs(task.log_config, where, out);
+    if (task.identity && !task.identity->audience.empty() &&
+        task.identity->audience != std::vector<std::string>{std::string(kDefaultAudience)}) {
+        out.add(
+            "{}: aud of the default identity changes nothing, it is always {}; give the identity a "
+            "name of its own",
+            where,
+            kDefaultAudience
+        );
+    }
+    if (task.resources && task.resources->disk_mb.value_or(0) != 0) {
+        out.add(
+            "{}: disk of resources changes nothing; the group's ephemeral_disk has the size", where
+        );
+    }
+    for (const model::ServiceSpec& service : task.services) {
+        look_at_service(service, where, out);
+    }
+}
+
+}  // namespace
+
+std::vector<std::string> ignored_settings(const model::JobSpec& job) {
+    Mistakes out;
+    for (const model::TaskGroupSpec& group : job.task_groups) {
+        const std::string name = group.name.value_or("");
+        const Value::List* items = group.each.as_list();
+        const std::int64_t copies = items != nullptr ? static_cast<std::int64_t>(items->size()) : 1;
+        if (!group.each.is_null() && group.count.value_or(copies) != copies) {
+            out.add(
+                "Group {}: count changes nothing beside each, which has an item for each copy",
+                quoted(name)
+            );
+        }
+        for (const model::ServiceSpec& service : group.services) {
+            look_at_service(
+                service,
+                fmt::format("Group {}, service {}", quoted(name), quoted(service.name)),
+                out
+            );
+        }
+        for (const model::TaskSpec& task : group.tasks) {
+            look_at_task(task, fmt::format("Task {}", quoted(name + "." + task.name)), out);
+        }
+    }
+    return out.list();
+}
+
+}  // namespace nl::jobspec

@@ -1,0 +1,125 @@
+// What makes a job a workflow: which steps wait for which, and where the words may stand.
+#include "expr/filter.h"
+#include "jobspec/step_graph.h"
+#include "jobspec/validate/findings.h"
+#include "jobspec/validate/validate_outputs.h"
+#include "model/runs/steps.h"
+
+namespace nl::jobspec {
+
+namespace {
+
+constexpr std::int64_t kRunAllocationsMax = 10'000;
+
+void check_copies(const model::TaskGroup& group, const model::Job& job, Mistakes& out) {
+    if (!group.when.empty()) {
+        if (const auto filter = expr::Filter::parse(group.when); !filter) {
+            out.add("Task group {} has a wrong When: {}", group.name, filter.error().message);
+        }
+    }
+    if (const auto allowed = allowed_failures(group.max_failed, group.count); !allowed) {
+        out.add("Task group {}: {}", group.name, allowed.error().message);
+    }
+    if (group.max_parallel < 0) {
+        out.add("Task group {}: max_parallel can't be negative", group.name);
+    }
+    const bool has_words =
+        !group.each.is_null() || group.max_parallel != 0 || !group.max_failed.empty();
+    if (has_words && !model::runs_to_end(job, group)) {
+        out.add(
+            "Task group {} serves: each, max_parallel and max_failed are for what runs to its end",
+            group.name
+        );
+    }
+    if (group.each.is_null() || group.each.as_list() != nullptr) {
+        return;
+    }
+    const std::string* text = group.each.as_string();
+    const auto source = text == nullptr ? std::nullopt : step_value(*text);
+    if (!source) {
+        out.add(
+            "Task group {}: each must be a list, a map of lists, or what an earlier step wrote, "
+            "such "
+            "as \"${{from.list.tables}}\"",
+            group.name
+        );
+    } else if (std::ranges::find(job.task_groups, source->step, &model::TaskGroup::name) ==
+               job.task_groups.end()) {
+        out.add("Task group {}: there is no step \"{}\" for each", group.name, source->step);
+    }
+}
+
+/// What the job waits for as a whole, its launches and the tasks of its groups.
+void check_other_places(const model::Job& job, Mistakes& out) {
+    const auto check = [&](std::string_view word, const auto& after, bool allow_services) {
+        for (const model::Dependency& dependency : after) {
+            const std::string text = mistake_outside(dependency, allow_services);
+            if (!text.empty()) {
+                out.add("{}: {}", word, text);
+            }
+        }
+    };
+    check("After", job.after, true);
+    if (job.periodic) {
+        check("After of Periodic", job.periodic->after, false);
+    }
+    for (const model::TaskGroup& group : job.task_groups) {
+        const bool ordered =
+            std::ranges::any_of(group.tasks, [](const auto& task) { return !task.after.empty(); });
+        if (!ordered) {
+            continue;
+        }
+        const auto named = named_tasks(group, model::runs_to_end(job, group));
+        for (const StepMistake& mistake : find_mistakes(named, Among::Tasks)) {
+            out.add("Task {} of group {}: {}", named[mistake.step].name, group.name, mistake.text);
+        }
+    }
+}
+
+}  // namespace
+
+void check_steps(const model::Job& job, Mistakes& out) {
+    check_other_places(job, out);
+    if (!model::is_workflow(job)) {
+        return;
+    }
+    if (!one_of(job.type, {"service", "batch"})) {
+        out.add(
+            "Job type {} can't be a workflow: after, type and on_failure are for service and batch "
+            "jobs",
+            quoted(job.type)
+        );
+        return;
+    }
+    if (!one_of(job.on_failure, {"", "finish", "stop"})) {
+        out.add("on_failure must be finish or stop, not {}", quoted(job.on_failure));
+    }
+    std::vector<NamedStep> steps;
+    std::int64_t allocations = 0;
+    for (const model::TaskGroup& group : job.task_groups) {
+        if (!one_of(group.type, {"", "service", "batch"})) {
+            out.add(
+                "Task group {} has type {}: it must be service or batch",
+                group.name,
+                quoted(group.type)
+            );
+        }
+        if (group.reuse.ns < 0) {
+            out.add("Task group {}: reuse can't be negative", group.name);
+        } else if (group.reuse.ns > 0 && !model::runs_to_end(job, group)) {
+            out.add("Task group {} serves: reuse is for what runs to its end", group.name);
+        }
+        check_copies(group, job, out);
+        allocations += group.count;
+        steps.push_back({group.name, group.after, !model::runs_to_end(job, group)});
+    }
+    if (allocations > kRunAllocationsMax) {
+        out.add("a run has {} allocations, {} are allowed", allocations, kRunAllocationsMax);
+    }
+    check_outputs(job, out);
+    for (const StepMistake& mistake : find_mistakes(steps)) {
+        out.add("Task group {}: {}", steps[mistake.step].name, mistake.text);
+    }
+}
+
+}  // namespace nl::jobspec

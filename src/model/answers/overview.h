@@ -1,0 +1,317 @@
+#pragma once
+// What answers add for overviews, where Nomad's own would make a page read every allocation of the
+// cluster: counts, sums and rights. Ours, beside Nomad's nouns; see base/fields.h for what is made
+// from the lists. Times are nanoseconds since the Unix epoch, 0 for none. Plain values, no
+// behaviour.
+
+#include "base/codec.h"
+#include "model/enums.h"
+#include "model/job/job_records.h"
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace nl::model {
+
+/// What allocations take from nodes, or what nodes have to give.
+struct ResourceTotals {
+    std::int64_t cpu{};
+    std::int64_t memory_mb{};
+    std::int64_t memory_max_mb{};
+    std::int64_t disk_mb{};
+
+    NL_FIELDS(ResourceTotals, (1, cpu), (2, memory_mb), (3, memory_max_mb), (4, disk_mb))
+};
+
+/// How many allocations of a job are alike.
+struct JobAllocCount {
+    AllocClientStatus client_status{};
+    AllocDesiredStatus desired_status{};
+    std::optional<bool> healthy{};
+    bool canary{};
+    /// Another allocation has taken its place.
+    bool replaced{};
+    std::uint64_t job_version{};
+    std::int64_t count{};
+
+    NL_FIELDS(
+        JobAllocCount,
+        (1, client_status),
+        (2, desired_status),
+        (3, healthy),
+        (4, canary),
+        (5, replaced),
+        (6, job_version),
+        (7, count)
+    )
+};
+
+struct JobCounts {
+    std::vector<JobAllocCount> allocs{};
+    /// Allocations that wait for room.
+    std::int64_t queued{};
+    /// Allocations with a paused task.
+    std::int64_t paused{};
+    ResourceTotals reserved{};
+    bool periodic{};
+    bool parameterized{};
+    /// Of a periodic or parameterized job.
+    Box<JobChildrenSummary> children{};
+    std::int64_t next_launch{};
+
+    NL_FIELDS(
+        JobCounts,
+        (1, allocs),
+        (2, queued),
+        (3, paused),
+        (4, reserved),
+        (5, periodic),
+        (6, parameterized),
+        (7, children),
+        (8, next_launch)
+    )
+};
+
+/// One launch of a batch job.
+struct JobRun {
+    std::string id{};
+    std::string namespace_{};
+    std::string parent_id{};
+    std::uint64_t job_version{};
+    /// pending, running, complete, failed, stopped or lost.
+    std::string status{};
+    std::optional<std::int64_t> exit_code{};
+    /// Why it failed, in one line; "" where the exit code says all.
+    std::string reason{};
+    /// schedule, forced, dispatch or submitted.
+    std::string trigger{};
+    std::int64_t submit_time{};
+    std::int64_t start_time{};
+    std::int64_t end_time{};
+    /// The accessor of the token that launched it, and its name; "" without ACLs.
+    std::string submitter{};
+    std::string submitter_name{};
+    StringMap meta{};
+    std::int64_t payload_bytes{};
+    std::int64_t allocs{};
+    std::int64_t failed_allocs{};
+    /// The allocation to look at: of a failed run the one that failed last, else the newest.
+    Uuid alloc_id{};
+
+    NL_FIELDS(
+        JobRun,
+        (1, id),
+        (2, namespace_),
+        (3, parent_id),
+        (4, job_version),
+        (5, status),
+        (6, exit_code),
+        (7, trigger),
+        (8, submit_time),
+        (9, start_time),
+        (10, end_time),
+        (11, submitter),
+        (12, submitter_name),
+        (13, meta),
+        (14, payload_bytes),
+        (15, allocs),
+        (16, failed_allocs),
+        (17, alloc_id),
+        (18, reason)
+    )
+};
+
+struct DeviceTotals {
+    /// "vendor/type/name".
+    std::string name{};
+    std::int64_t total{};
+    std::int64_t reserved{};
+
+    NL_FIELDS(DeviceTotals, (1, name), (2, total), (3, reserved))
+};
+
+/// Of one node, or of several together.
+struct NodeUsage {
+    /// Live allocations.
+    std::int64_t allocs{};
+    /// What may be given to allocations, and what they hold.
+    ResourceTotals total{};
+    ResourceTotals reserved{};
+    std::vector<DeviceTotals> devices{};
+
+    NL_FIELDS(NodeUsage, (1, allocs), (2, total), (3, reserved), (4, devices))
+};
+
+struct NodeUsageGroup {
+    std::string name{};
+    std::int64_t nodes{};
+    /// Nodes that may get allocations.
+    std::int64_t ready{};
+    NodeUsage usage{};
+
+    NL_FIELDS(NodeUsageGroup, (1, name), (2, nodes), (3, ready), (4, usage))
+};
+
+struct NodeUsageSums {
+    NodeUsageGroup all{};
+    std::vector<NodeUsageGroup> groups{};
+
+    NL_FIELDS(NodeUsageSums, (1, all), (2, groups))
+};
+
+struct VariableRights {
+    /// A path, in which `*` stands for any characters.
+    std::string path{};
+    std::vector<std::string> capabilities{};
+
+    NL_FIELDS(VariableRights, (1, path), (2, capabilities))
+};
+
+struct NamespaceRights {
+    std::vector<std::string> capabilities{};
+    std::vector<VariableRights> variables{};
+
+    NL_FIELDS(NamespaceRights, (1, capabilities), (2, variables))
+};
+
+/// What a caller may do, all policies merged. Levels are "", "list", "read" or "write".
+struct ACLRights {
+    /// Without ACLs everybody may do everything.
+    bool acl_enabled{};
+    bool management{};
+    /// No token was given.
+    bool anonymous{};
+    std::string accessor_id{};
+    std::string name{};
+    std::int64_t expiration_time{};
+    Map<NamespaceRights> namespaces{};
+    Map<std::vector<std::string>> node_pools{};
+    std::string node{};
+    std::string agent{};
+    std::string operator_{};
+    std::vector<std::string> operator_capabilities{};
+    std::string quota{};
+    std::string plugin{};
+
+    NL_FIELDS(
+        ACLRights,
+        (1, acl_enabled),
+        (2, management),
+        (3, anonymous),
+        (4, accessor_id),
+        (5, name),
+        (6, expiration_time),
+        (7, namespaces),
+        (8, node_pools),
+        (9, node),
+        (10, agent),
+        (11, operator_),
+        (12, operator_capabilities),
+        (13, quota),
+        (14, plugin)
+    )
+};
+
+/// What an allocation has used: measurements at the same places of the three lists, oldest first,
+/// the last one of now.
+struct AllocUsage {
+    Uuid alloc_id{};
+    Uuid node_id{};
+    std::string namespace_{};
+    std::string job_id{};
+    std::string name{};
+    std::string task_group{};
+    /// MHz and MiB.
+    ResourceTotals reserved{};
+    std::vector<std::int64_t> times{};
+    std::vector<std::int64_t> cpu_mhz{};
+    std::vector<std::int64_t> memory_bytes{};
+
+    NL_FIELDS(
+        AllocUsage,
+        (1, alloc_id),
+        (2, node_id),
+        (3, namespace_),
+        (4, job_id),
+        (5, name),
+        (6, task_group),
+        (7, reserved),
+        (8, times),
+        (9, cpu_mhz),
+        (10, memory_bytes)
+    )
+};
+
+struct UsageHistory {
+    std::vector<AllocUsage> allocs{};
+    /// Nodes that did not answer, and why.
+    StringMap failures{};
+
+    NL_FIELDS(UsageHistory, (1, allocs), (2, failures))
+};
+
+/// Ports at which nodes publish services by their host names, ascending.
+struct PublishedPorts {
+    std::vector<std::int64_t> http{};
+    std::vector<std::int64_t> https{};
+
+    NL_FIELDS(PublishedPorts, (1, http), (2, https))
+};
+
+/// How far the newest restart of a whole job is.
+struct JobRestart {
+    Uuid eval_id{};
+    /// pending, complete or canceled.
+    std::string status{};
+    std::string status_description{};
+    /// Allocations that ran when it began, and those that have not been asked to go yet.
+    std::int64_t total{};
+    std::int64_t left{};
+    std::int64_t begin_time{};
+
+    NL_FIELDS(
+        JobRestart,
+        (1, eval_id),
+        (2, status),
+        (3, status_description),
+        (4, total),
+        (5, left),
+        (6, begin_time)
+    )
+};
+
+/// Why an object is as it is, in plain sentences, the most important first.
+struct Explanation {
+    std::string id{};
+    std::vector<std::string> sentences{};
+
+    NL_FIELDS(Explanation, (1, id), (2, sentences))
+};
+
+/// Something that is wrong with, or remarkable about, a job specification. Lines and columns begin
+/// at 1; 0 where there is no place.
+struct SpecFinding {
+    /// error or warning.
+    std::string severity{};
+    std::string summary{};
+    std::string detail{};
+    std::int64_t line{};
+    std::int64_t column{};
+    std::int64_t end_line{};
+    std::int64_t end_column{};
+
+    NL_FIELDS(
+        SpecFinding,
+        (1, severity),
+        (2, summary),
+        (3, detail),
+        (4, line),
+        (5, column),
+        (6, end_line),
+        (7, end_column)
+    )
+};
+
+}  // namespace nl::model

@@ -1,0 +1,102 @@
+#pragma once
+// How the API answers about runs of workflows (run.h). Times are nanoseconds since the Unix epoch,
+// 0 for none.
+
+#include "base/codec.h"
+#include "base/uuid.h"
+#include "base/value.h"
+#include "model/job/dependency.h"
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace nl::model {
+
+struct AttemptInfo {
+    std::string state{};
+    std::string why{};
+    std::int64_t began{};
+    std::int64_t ended{};
+    std::optional<std::int64_t> exit_code{};
+    std::vector<Uuid> alloc_ids{};
+
+    NL_FIELDS(
+        AttemptInfo, (1, state), (2, why), (3, began), (4, ended), (5, exit_code), (6, alloc_ids)
+    )
+};
+
+struct StepInfo {
+    std::string name{};
+    /// waiting, running, retrying, succeeded, failed, skipped, unreached or stopped.
+    std::string state{};
+    /// The reason of the state, in one line; "" where there is nothing to add.
+    std::string why{};
+    std::vector<Dependency> after{};
+    std::int64_t count{};
+    std::int64_t done{};
+    std::int64_t failed{};
+    std::int64_t running{};
+    /// What it gave to later steps: by name, a list where it had copies.
+    ValueMap values{};
+    /// Oldest first; none before it has begun.
+    std::vector<AttemptInfo> attempts{};
+
+    NL_FIELDS(
+        StepInfo,
+        (1, name),
+        (2, state),
+        (3, why),
+        (4, after),
+        (5, count),
+        (6, done),
+        (7, failed),
+        (8, running),
+        (9, values),
+        (10, attempts)
+    )
+};
+
+struct RunInfo {
+    Uuid id{};
+    std::string namespace_{};
+    std::string job_id{};
+    std::uint64_t job_version{};
+    /// waiting (there is no run yet), running, succeeded, failed or stopped.
+    std::string state{};
+    std::string why{};
+    /// 0, 1 or 3, once it is over.
+    std::optional<std::int64_t> exit_code{};
+    bool paused{};
+    std::int64_t began{};
+    std::int64_t ended{};
+    std::vector<StepInfo> steps{};
+
+    NL_FIELDS(
+        RunInfo,
+        (1, id),
+        (2, namespace_),
+        (3, job_id),
+        (4, job_version),
+        (5, state),
+        (6, why),
+        (7, exit_code),
+        (8, paused),
+        (9, began),
+        (10, ended),
+        (11, steps)
+    )
+};
+
+/// What `again` does, or would do.
+struct RunAgainInfo {
+    std::uint64_t job_version{};
+    /// Steps that run again, in their order, and those that keep their results.
+    std::vector<std::string> steps{};
+    std::vector<std::string> kept{};
+
+    NL_FIELDS(RunAgainInfo, (1, job_version), (2, steps), (3, kept))
+};
+
+}  // namespace nl::model

@@ -1,0 +1,221 @@
+#include "model/runs/output.h"
+
+#include "base/bytes.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <map>
+#include <set>
+#include <tuple>
+#include <utility>
+
+namespace nl::model {
+namespace {
+
+constexpr std::string_view kSucceeded = "succeeded";
+
+bool is_plain(char c) {
+    return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') || c == '-' ||
+           c == '_' || c == '.';
+}
+
+/// A pattern against a whole name, with one place to return to, so that its cost is bounded by the
+/// product of the two lengths.
+bool fits(std::string_view pattern, std::string_view name) {
+    std::size_t p = 0;
+    std::size_t n = 0;
+    std::size_t star = std::string_view::npos;
+    std::size_t star_at = 0;
+    std::size_t deep = std::string_view::npos;
+    std::size_t deep_at = 0;
+    while (n < name.size()) {
+        if (pattern.substr(p).starts_with("**")) {
+            deep = p + 2;
+            deep_at = n;
+            star = std::string_view::npos;
+            p = deep;
+        } else if (p < pattern.size() && pattern[p] == '*') {
+            star = ++p;
+            star_at = n;
+        } else if (p < pattern.size() &&
+                   (pattern[p] == name[n] || (pattern[p] == '?' && name[n] != '/'))) {
+            ++p;
+            ++n;
+        } else if (star != std::string_view::npos && name[star_at] != '/') {
+            p = star;
+            n = ++star_at;
+        } else if (deep != std::string_view::npos) {
+            p = deep;
+            n = ++deep_at;
+            star = std::string_view::npos;
+        } else {
+            return false;
+        }
+    }
+    while (p < pattern.size() && pattern[p] == '*') {
+        ++p;
+    }
+    return p == pattern.size();
+}
+
+}  // namespace
+
+std::string output_part(std::string_view text) {
+    std::string out;
+    for (const char c : text) {
+        if (is_plain(c)) {
+            out += c;
+        } else {
+            out += fmt::format("%{:02X}", static_cast<unsigned char>(c));
+        }
+    }
+    // "." and ".." would lead elsewhere in a folder.
+    if (std::ranges::all_of(out, [](char c) { return c == '.'; })) {
+        std::string dots;
+        for (std::size_t i = 0; i < out.size(); ++i) {
+            dots += "%2E";
+        }
+        return dots;
+    }
+    return out;
+}
+
+std::string output_text(std::string_view part) {
+    std::string out;
+    for (std::size_t i = 0; i < part.size(); ++i) {
+        if (part[i] == '%' && i + 2 < part.size()) {
+            if (const auto byte = hex_decode(part.substr(i + 1, 2))) {
+                out += *byte;
+                i += 2;
+                continue;
+            }
+        }
+        out += part[i];
+    }
+    return out;
+}
+
+std::string output_run_name(std::string_view id, std::string_view parent, std::uint64_t version) {
+    const bool is_child =
+        !parent.empty() && id.starts_with(parent) && id.size() > parent.size() + 1;
+    return is_child ? std::string(id.substr(parent.size() + 1)) : fmt::format("{}", version);
+}
+
+std::string output_run(
+    WallTime submitted, std::string_view id, std::string_view parent, std::uint64_t version
+) {
+    return fmt::format(
+        "{:019}.{}",
+        std::max<std::int64_t>(0, submitted.unix_ns),
+        output_part(output_run_name(id, parent, version))
+    );
+}
+
+bool output_run_is(std::string_view run, std::string_view name) {
+    const std::size_t dot = run.find('.');
+    return dot != std::string_view::npos && run.substr(dot + 1) == output_part(name);
+}
+
+std::string output_attempt(WallTime ended, std::string_view alloc, bool succeeded) {
+    return fmt::format(
+        "{:019}-{}-{}",
+        std::max<std::int64_t>(0, ended.unix_ns),
+        alloc,
+        succeeded ? kSucceeded : "failed"
+    );
+}
+
+bool leads_elsewhere(std::string_view name) {
+    while (!name.empty()) {
+        const std::size_t slash = std::min(name.find('/'), name.size());
+        const std::string_view part = name.substr(0, slash);
+        if (part == "." || part == "..") {
+            return true;
+        }
+        name.remove_prefix(std::min(slash + 1, name.size()));
+    }
+    return false;
+}
+
+std::string output_name(const OutputEntry& entry) {
+    return fmt::format(
+        "{}/{}/{}/{}/{}", entry.run, output_part(entry.step), entry.copy, entry.attempt, entry.name
+    );
+}
+
+bool read_output_name(std::string_view name, OutputEntry& to) {
+    if (leads_elsewhere(name)) {
+        return false;
+    }
+    if (const std::size_t slash = name.find('/');
+        slash != std::string_view::npos && name.substr(slash + 1) == kOutputRemoval) {
+        to.run = name.substr(0, slash);
+        to.name = kOutputRemoval;
+        return true;
+    }
+    std::array<std::string*, 4> parts{&to.run, &to.step, &to.copy, &to.attempt};
+    for (std::string* part : parts) {
+        const std::size_t slash = name.find('/');
+        if (slash == std::string_view::npos || slash == 0) {
+            return false;
+        }
+        *part = name.substr(0, slash);
+        name.remove_prefix(slash + 1);
+    }
+    to.step = output_text(to.step);
+    to.name = name;
+    return !name.empty();
+}
+
+std::vector<OutputEntry> readable_outputs(std::vector<OutputEntry> all, bool only_good) {
+    std::set<std::string> removed;
+    std::map<std::tuple<std::string, std::string, std::string>, std::string> newest;
+    for (const OutputEntry& one : all) {
+        if (one.step.empty()) {
+            removed.insert(one.run);
+        } else if (one.name == kOutputSummary && (one.good() || !only_good)) {
+            std::string& attempt = newest[{one.run, one.step, one.copy}];
+            attempt = std::max(attempt, one.attempt);
+        }
+    }
+    std::erase_if(all, [&](const OutputEntry& one) {
+        const auto found = newest.find({one.run, one.step, one.copy});
+        return removed.contains(one.run) || found == newest.end() || found->second != one.attempt;
+    });
+    std::ranges::sort(all, {}, [](const OutputEntry& one) {
+        return std::tie(one.run, one.step, one.copy, one.name);
+    });
+    return all;
+}
+
+std::string_view output_short_name(std::string_view file) {
+    for (const std::string_view folder : {"alloc/", "local/"}) {
+        if (file.starts_with(folder)) {
+            return file.substr(folder.size());
+        }
+    }
+    // Of one of several tasks: "task/local/a.csv".
+    const std::size_t at = file.find("/local/");
+    return at != std::string_view::npos && file.find('/') == at ? file.substr(at + 7) : file;
+}
+
+bool output_matches(std::string_view pattern, std::string_view file) {
+    while (pattern.ends_with('/')) {
+        pattern.remove_suffix(1);
+    }
+    if (fits(pattern, file)) {
+        return true;
+    }
+    // A folder means all that is in it.
+    for (std::size_t slash = file.find('/'); slash != std::string_view::npos;
+         slash = file.find('/', slash + 1)) {
+        if (fits(pattern, file.substr(0, slash))) {
+            return true;
+        }
+    }
+    return false;
+}
+
+}  // namespace nl::model

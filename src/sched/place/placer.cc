@@ -1,0 +1,677 @@
+#include "sched/place/placer.h"
+
+#include "base/check.h"
+#include "sched/feasible/operators.h"
+#include "sched/place/placer_pass.h"
+#include "sched/reconcile/update_kind.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::sched {
+namespace {
+
+bool is_live(const ExistingAlloc& alloc) {
+    return alloc.desired == model::AllocDesiredStatus::Run && !model::is_terminal(alloc.client);
+}
+
+Algorithm algorithm_for(const state::Snapshot& snapshot, const model::Job& job) {
+    std::string_view name = snapshot.scheduler_config().scheduler_algorithm;
+    if (const model::NodePool* pool = snapshot.node_pool(job.node_pool);
+        pool != nullptr && pool->scheduler_configuration &&
+        !pool->scheduler_configuration->scheduler_algorithm.empty()) {
+        name = pool->scheduler_configuration->scheduler_algorithm;
+    }
+    if (!job.scheduler_algorithm.empty()) {
+        name = job.scheduler_algorithm;
+    }
+    return name == "spread" ? Algorithm::Spread : Algorithm::Binpack;
+}
+
+bool preemption_enabled(const state::Snapshot& snapshot, std::string_view type) {
+    const model::SchedulerConfiguration& config = snapshot.scheduler_config();
+    if (!config.preemption_config) {
+        return false;
+    }
+    const model::PreemptionConfig& allowed = *config.preemption_config;
+    return (type == "system" && allowed.system_scheduler_enabled) ||
+           (type == "sysbatch" && allowed.sys_batch_scheduler_enabled) ||
+           (type == "batch" && allowed.batch_scheduler_enabled) ||
+           (type == "service" && allowed.service_scheduler_enabled);
+}
+
+}  // namespace
+
+Placer::~Placer() = default;
+
+Placer::Placer(const Input& input, const model::Job& job, Rng& rng)
+    : snapshot_(input.snapshot),
+      in_(input),
+      job_(job),
+      rng_(rng),
+      algorithm_(algorithm_for(snapshot_, job)),
+      may_preempt_(preemption_enabled(snapshot_, job.type)),
+      candidates_(snapshot_, job, input.unreachable),
+      packing_(snapshot_, regexes_),
+      quota_(snapshot_, job.namespace_, job.region) {
+    for (const NodeTaken& taken : input.taken) {
+        if (const auto position = candidates_.position_of(taken.node)) {
+            const state::ResourceSum sum{
+                .cpu = taken.cpu, .memory_mb = taken.memory_mb, .disk_mb = taken.disk_mb
+            };
+            candidates_.use(*position, sum, 1, taken.allocs);
+        }
+    }
+    const auto note = [&](const std::vector<model::Constraint>& constraints,
+                          std::string_view group) {
+        for (const auto& c : constraints) {
+            if (c.operand == "distinct_property") {
+                distinct_[{c.l_target, std::string(group)}];
+            } else if (c.operand == "distinct_hosts" && group.empty()) {
+                counts_job_allocs_ = true;
+            }
+        }
+    };
+    note(job.constraints, "");
+    for (const auto& group : job.task_groups) {
+        note(group.constraints, group.name);
+        for (const auto& task : group.tasks) {
+            note(task.constraints, group.name);
+        }
+    }
+    if (counts_job_allocs_) {
+        job_allocs_.assign(candidates_.size(), 0);
+    }
+}
+
+Placer::Group& Placer::group_of(std::string_view name) {
+    for (const auto& group : groups_) {
+        if (group->name == name) {
+            return *group;
+        }
+    }
+    groups_.push_back(std::make_unique<Group>());
+    groups_.back()->name = name;
+    groups_.back()->collisions.assign(candidates_.size(), 0);
+    return *groups_.back();
+}
+
+void Placer::count(
+    const model::Node& node,
+    std::optional<std::uint32_t> position,
+    std::string_view group_name,
+    std::int64_t sign
+) {
+    Group& group = group_of(group_name);
+    if (position) {
+        const auto step = static_cast<std::uint32_t>(sign);
+        group.collisions[*position] += step;
+        if (counts_job_allocs_) {
+            job_allocs_[*position] += step;
+        }
+    }
+    group.moves.emplace_back(&node, sign);
+    if (sign < 0 && !distinct_.empty()) {
+        // A value that was used up may be free again, on other nodes too.
+        for (const auto& pass : passes_) {
+            for (const auto& [refused, why] : pass->refused) {
+                if (!why.exhausted) {
+                    pass->try_again.push_back(refused);
+                }
+            }
+        }
+    }
+    for (auto& [key, counts] : distinct_) {
+        if (key.second.empty() || key.second == group_name) {
+            std::string scratch;
+            if (const auto value = resolve_target(key.first, node, scratch)) {
+                counts[std::string(*value)] += sign;
+            }
+        }
+    }
+    for (const auto& pass : passes_) {
+        if (&pass->counts != &group) {
+            continue;
+        }
+        for (std::size_t a = 0; a < pass->spread_values.size(); ++a) {
+            if (position) {
+                pass->spread->add(a, pass->spread->value(a, *position), sign);
+                continue;
+            }
+            std::string scratch;
+            const auto& [attribute, numbers] = pass->spread_values[a];
+            const auto value = resolve_target(attribute, node, scratch);
+            const auto number = value ? numbers.find(*value) : numbers.end();
+            if (number != numbers.end()) {
+                pass->spread->add(a, number->second, sign);
+            }
+        }
+    }
+}
+
+void Placer::changed(std::uint32_t position) {
+    for (const auto& pass : passes_) {
+        if (!pass->refused.empty()) {
+            pass->refused.erase(position);
+        }
+        if (!pass->evictions.empty()) {
+            pass->evictions.erase(position);
+        }
+        if (pass->ranks_devices && pass->feasible[position] != 0) {
+            score_devices(*pass, position);
+        }
+        if (!pass->fits.empty() && pass->feasible[position] != 0) {
+            score_packing(*pass, position);
+        }
+        pass->ranker->node_changed(position);
+    }
+}
+
+void Placer::add_existing(std::span<const ExistingAlloc> allocs) {
+    NL_ASSERT(passes_.empty());
+    for (const ExistingAlloc& alloc : allocs) {
+        if (!is_live(alloc)) {
+            continue;
+        }
+        if (const model::Node* node = snapshot_.node(alloc.node_id)) {
+            count(*node, position_of(alloc.node_id), alloc.group, 1);
+        }
+    }
+}
+
+void Placer::move(const ExistingAlloc& alloc, std::int64_t sign) {
+    const auto view = snapshot_.alloc(alloc.id);
+    NL_ASSERT(view.has_value());
+    if (!view->holds_resources()) {
+        return;
+    }
+    const bool known = sign < 0 ? released_.insert(alloc.id).second : released_.erase(alloc.id) > 0;
+    const model::Node* node = snapshot_.node(alloc.node_id);
+    if (!known || node == nullptr) {
+        return;
+    }
+    const auto position = position_of(alloc.node_id);
+    // One that was told to stop before counts for the job no more.
+    if (is_live(alloc)) {
+        count(*node, position, alloc.group, sign);
+    }
+    const state::ResourceSum takes = view->takes();
+    if (quota_) {
+        quota_.add(quota_.amounts(*view), sign);
+        // Nodes whose cores or devices were too much for it have another chance.
+        for (const auto& pass : passes_) {
+            for (const auto& [refused, why] : pass->refused) {
+                if (why.by_quota) {
+                    pass->try_again.push_back(refused);
+                }
+            }
+        }
+    }
+    if (position) {
+        candidates_.use(*position, takes, sign);
+        uses_.erase(*position);
+        if (view->own_resources() != nullptr) {
+            touched_.insert(*position);
+        }
+        changed(*position);
+    }
+}
+
+void Placer::release(const ExistingAlloc& alloc) {
+    move(alloc, -1);
+}
+
+void Placer::take_back(const ExistingAlloc& alloc) {
+    move(alloc, 1);
+}
+
+// --- choosing ---
+
+NodeUse Placer::make_use(std::uint32_t position, std::span<const Uuid> without) const {
+    const model::Node& node = candidates_.node(position);
+    NodeUse use(node);
+    for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
+        if (alloc.holds_resources() && alloc.own_resources() != nullptr &&
+            !released_.contains(alloc.id()) &&
+            std::ranges::find(without, alloc.id()) == without.end()) {
+            use.add(*alloc.own_resources());
+        }
+    }
+    if (const auto given = assigned_.find(position); given != assigned_.end()) {
+        for (const auto& resources : given->second) {
+            use.add(resources);
+        }
+    }
+    return use;
+}
+
+NodeUse& Placer::use_of(std::uint32_t position) {
+    auto at = uses_.find(position);
+    if (at == uses_.end()) {
+        at = uses_.emplace(position, make_use(position, {})).first;
+    }
+    return at->second;
+}
+
+bool Placer::breaks_distinct(const Pass& pass, std::uint32_t position, std::string& why) {
+    const Feasibility& rules = pass.feasibility;
+    if ((rules.distinct_hosts_of_job() && job_allocs_[position] > 0) ||
+        (rules.distinct_hosts_of_group() && pass.counts.collisions[position] > 0)) {
+        why = "distinct_hosts";
+        return true;
+    }
+    for (const DistinctProperty& rule : rules.distinct_properties()) {
+        std::string scratch;
+        const auto value = resolve_target(rule.attribute, candidates_.node(position), scratch);
+        if (!value) {
+            why = fmt::format("missing property {}", rule.attribute);
+            return true;
+        }
+        const auto counts = distinct_.find({rule.attribute, rule.group});
+        if (counts == distinct_.end()) {
+            continue;
+        }
+        const auto used = counts->second.find(std::string(*value));
+        if (used != counts->second.end() && used->second >= rule.limit) {
+            why = fmt::format(
+                "distinct_property: {}={} used by {} allocs", rule.attribute, *value, used->second
+            );
+            return true;
+        }
+    }
+    return false;
+}
+
+bool Placer::volume_waits_elsewhere(const Pass& pass, std::uint32_t position) const {
+    bool waits = false;
+    for (const Feasibility::StickyVolume& volume : pass.feasibility.sticky_volumes()) {
+        const auto there = position_of(volume.node_id);
+        const auto last = snapshot_.alloc(volume.alloc_id);
+        const bool in_use = (last && !last->terminal() && !released_.contains(last->id())) ||
+                            (there && pass.counts.collisions[*there] > 0);
+        if (!in_use && there == position) {
+            return false;
+        }
+        waits |= !in_use;
+    }
+    return waits;
+}
+
+bool Placer::accept(Pass& pass, std::uint32_t position, const PlaceRequest& request) {
+    std::string why;
+    if (breaks_distinct(pass, position, why)) {
+        pass.refused[position] = {std::move(why), false};
+        return false;
+    }
+    if (pass.feasibility.looks_at_index()) {
+        if (const std::string* text =
+                pass.feasibility.check_index(candidates_.node(position), request.name_index)) {
+            pass.refused[position] = {*text, false};
+            pass.try_again.push_back(position);
+            return false;
+        }
+    }
+    if (volume_waits_elsewhere(pass, position)) {
+        pass.refused[position] = {"missing compatible host volumes", false};
+        pass.try_again.push_back(position);
+        return false;
+    }
+    pass.assigned.reset();
+    if (pass.assigns) {
+        auto assigned = use_of(position).assign(pass.group, pass.base, regexes_, rng_);
+        if (!assigned) {
+            pass.refused[position] = {std::move(assigned.error()), true};
+            return false;
+        }
+        pass.assigned = std::move(*assigned);
+    }
+    // Cores and devices are known only now, and so is the node with its pool.
+    if (quota_ && (pass.assigned || quota_.looks_at_nodes())) {
+        const state::HeldResources takes =
+            pass.assigned ? state::held_by(*pass.assigned) : state::HeldResources{.sum = pass.ask};
+        if (over_quota(pass, takes, &candidates_.node(position))) {
+            pass.assigned.reset();
+            pass.refused[position] = {"quota: " + quota_why_, true, true};
+            return false;
+        }
+    }
+    return true;
+}
+
+/// What one name index was refused another may be given, and what was refused before something
+/// went may be given now.
+void Placer::try_again_for(Pass& pass) {
+    for (const std::uint32_t position : std::exchange(pass.try_again, {})) {
+        pass.refused.erase(position);
+        pass.ranker->node_changed(position);
+    }
+}
+
+Placed Placer::commit(Pass& pass, std::uint32_t position, double score) {
+    state::ResourceSum takes = pass.ask;
+    if (!pass.extra_cpu.empty()) {
+        takes.cpu += pass.extra_cpu[position];
+    }
+    if (quota_) {
+        const state::HeldResources held =
+            pass.assigned ? state::held_by(*pass.assigned) : state::HeldResources{.sum = takes};
+        quota_.add(quota_.amounts(held, secrets_of(pass.group), &candidates_.node(position)), 1);
+    }
+    if (pass.assigned) {
+        touched_.insert(position);
+        // Made from what was given before, if it is made only now.
+        use_of(position).add(*pass.assigned);
+        assigned_[position].push_back(*pass.assigned);
+    }
+    candidates_.use(position, takes, 1);
+    const model::Node& node = candidates_.node(position);
+    count(node, position, pass.group.name, 1);
+    changed(position);
+    return {position, score, std::exchange(pass.assigned, {}), {}};
+}
+
+std::vector<std::uint32_t> Placer::penalized(const PlaceRequest& request) const {
+    std::vector<std::uint32_t> out;
+    if (!request.is_reschedule) {
+        return out;
+    }
+    const auto add = [&](const Uuid& node) {
+        if (const auto position = position_of(node)) {
+            out.push_back(*position);
+        }
+    };
+    if (request.previous != nullptr) {
+        add(request.previous->node_id);
+    }
+    if (request.tracker) {
+        for (const auto& event : request.tracker->events) {
+            add(event.prev_node_id);
+        }
+    }
+    return out;
+}
+
+bool Placer::over_quota(Pass& pass, const state::HeldResources& more, const model::Node* node) {
+    pass.over_quota = false;
+    if (quota_) {
+        if (auto why = quota_.exceeded(quota_.amounts(more, secrets_of(pass.group), node))) {
+            quota_why_ = std::move(*why);
+            pass.over_quota = true;
+        }
+    }
+    return pass.over_quota;
+}
+
+std::optional<Placed> Placer::place(const PlaceRequest& request) {
+    NL_ASSERT(request.job != nullptr);
+    Pass& p = pass(*request.job, request.group);
+    const bool tells = p.scores_told < kOwnScoresMax;
+    if (tells) {
+        p.first_scores = p.ranker->top(kScoresShown);
+        if (!p.at_first) {
+            p.at_first = metric(p);
+        } else {
+            p.at_first->score_meta_data = shown_scores(p);
+        }
+    }
+    auto placed = find_place(p, request);
+    if (placed && tells) {
+        ++p.scores_told;
+        placed->metrics = *p.at_first;
+    }
+    if (!placed && p.over_quota) {
+        quota_reached_ = quota_.name();
+    }
+    return placed;
+}
+
+std::optional<Placed> Placer::find_place(Pass& p, const PlaceRequest& request) {
+    if (over_quota(p, {.sum = p.ask, .cores = p.cores})) {
+        return std::nullopt;
+    }
+    try_again_for(p);
+    if (!request.only_node.is_nil()) {
+        const auto position = position_of(request.only_node);
+        const auto score = position ? p.ranker->score_of(*position) : std::nullopt;
+        return score && accept(p, *position, request) ? std::optional(commit(p, *position, *score))
+                                                      : std::nullopt;
+    }
+    // A sticky disk stays where it is if the node will have it.
+    if (request.previous != nullptr && !request.is_reschedule && p.group.ephemeral_disk &&
+        p.group.ephemeral_disk->sticky) {
+        if (const auto position = position_of(request.previous->node_id)) {
+            const auto score = p.ranker->score_of(*position);
+            if (score && accept(p, *position, request)) {
+                return commit(p, *position, *score);
+            }
+        }
+    }
+    const auto again = penalized(request);
+    const auto choice = p.ranker->best(
+        [&](std::uint32_t position) {
+            return accept(p, position, request) ? Verdict::Take : Verdict::Never;
+        },
+        again
+    );
+    if (!choice) {
+        p.over_quota =
+            std::ranges::any_of(p.refused, [](const auto& r) { return r.second.by_quota; });
+        return preempt(p, request, std::nullopt);
+    }
+    return commit(p, choice->node, choice->score);
+}
+
+std::optional<Placed> Placer::place_on(std::uint32_t position, const PlaceRequest& request) {
+    Pass& p = pass(*request.job, request.group);
+    if (over_quota(p, {.sum = p.ask, .cores = p.cores})) {
+        quota_reached_ = quota_.name();
+        return std::nullopt;
+    }
+    try_again_for(p);
+    const auto score = p.ranker->score_of(position);
+    if (!score || !accept(p, position, request)) {
+        return preempt(p, request, position);
+    }
+    return commit(p, position, *score);
+}
+
+// --- making room ---
+
+std::optional<Placer::Eviction> Placer::eviction(Pass& pass, std::uint32_t position) {
+    const NodeColumns& c = candidates_.columns;
+    std::vector<Victim> victims;
+    // What stops anyway.
+    std::vector<Uuid> ending;
+    Room soon;
+    for (const state::AllocView alloc : snapshot_.allocs_of_node(candidates_.node(position).id)) {
+        if (alloc.server_terminal() && alloc.holds_resources()) {
+            const state::ResourceSum takes = alloc.takes();
+            ending.push_back(alloc.id());
+            soon.cpu += takes.cpu;
+            soon.memory += takes.memory_mb;
+            soon.disk += takes.disk_mb;
+            ++soon.allocs;
+        }
+        if (alloc.terminal() || released_.contains(alloc.id()) ||
+            alloc.job().priority + kPriorityDistance > job_.priority ||
+            (alloc.job_id() == job_.id && alloc.namespace_() == job_.namespace_)) {
+            continue;
+        }
+        Victim v{alloc.id(), alloc.job().priority, alloc.takes()};
+        const model::TaskGroup& group = alloc.group();
+        v.max_parallel = group.migrate ? group.migrate->max_parallel : 0;
+        victims.push_back(v);
+    }
+    if (victims.empty()) {
+        return std::nullopt;
+    }
+    const std::int64_t extra = pass.extra_cpu.empty() ? 0 : pass.extra_cpu[position];
+    const Room needed{
+        pass.ask.cpu + extra,
+        pass.ask.memory_mb,
+        pass.ask.disk_mb,
+        c.max_allocs[position] > 0 ? 1 : 0
+    };
+    const Room free{
+        c.cpu[position] - c.cpu_used[position],
+        c.memory[position] - c.memory_used[position],
+        c.disk[position] - c.disk_used[position],
+        c.max_allocs[position] > 0 ? c.max_allocs[position] - c.live_allocs[position] : 0
+    };
+    const auto ids = [&](std::span<const std::size_t> chosen) {
+        std::vector<Uuid> out;
+        for (const std::size_t i : chosen) {
+            out.push_back(victims[i].id);
+        }
+        return out;
+    };
+    Eviction out;
+    /// Whom to send away; `gone` is out of the way already, `room` is what there is then.
+    const auto choose = [&](const Room& room, std::span<const Uuid> gone) {
+        return choose_victims(victims, needed, room, [&](std::span<const std::size_t> more) {
+            if (!pass.assigns) {
+                return true;
+            }
+            std::vector<Uuid> without = ids(more);
+            without.insert(without.end(), gone.begin(), gone.end());
+            const NodeUse use = make_use(position, without);
+            return use.assign(pass.group, pass.base, regexes_, rng_).has_value();
+        });
+    };
+    const auto chosen = choose(free, {});
+    if (chosen.empty()) {
+        return std::nullopt;
+    }
+    if (!ending.empty()) {
+        // Nobody has to go for what will be free in a moment.
+        const Room later{
+            free.cpu + soon.cpu,
+            free.memory + soon.memory,
+            free.disk + soon.disk,
+            free.allocs + soon.allocs
+        };
+        if (choose(later, ending).size() < chosen.size()) {
+            return std::nullopt;
+        }
+    }
+    out.victims = ids(chosen);
+    std::vector<std::int64_t> priorities;
+    state::ResourceSum freed;
+    for (const std::size_t i : chosen) {
+        priorities.push_back(victims[i].priority);
+        freed += victims[i].takes;
+    }
+    if (pass.assigns) {
+        const NodeUse use = make_use(position, out.victims);
+        auto assigned = use.assign(pass.group, pass.base, regexes_, rng_);
+        NL_ASSERT(assigned.has_value());
+        out.assigned = std::move(*assigned);
+    }
+    out.parts = pass.ranker->parts_of(position, false);
+    out.parts.binpack = fit_score(
+                            algorithm_,
+                            c.cpu[position],
+                            c.memory[position],
+                            c.cpu_used[position] - freed.cpu + needed.cpu,
+                            c.memory_used[position] - freed.memory_mb + needed.memory
+                        ) /
+                        kMaxFit;
+    out.parts.has_preemption = true;
+    out.parts.preemption = preemption_score(priorities);
+    out.score = out.parts.normalized();
+    return out;
+}
+
+std::optional<Placed> Placer::preempt(
+    Pass& pass, const PlaceRequest& request, std::optional<std::uint32_t> only
+) {
+    if (!may_preempt_) {
+        return std::nullopt;
+    }
+    std::optional<std::uint32_t> best;
+    const auto consider = [&](std::uint32_t position) {
+        // What depends on the other placements may have changed since the eviction was worked out.
+        std::string why;
+        if (pass.feasible[position] == 0 || breaks_distinct(pass, position, why) ||
+            volume_waits_elsewhere(pass, position) ||
+            (pass.feasibility.looks_at_index() &&
+             pass.feasibility.check_index(candidates_.node(position), request.name_index) != nullptr
+            )) {
+            return;
+        }
+        auto at = pass.evictions.find(position);
+        if (at == pass.evictions.end()) {
+            at = pass.evictions.emplace(position, eviction(pass, position)).first;
+        }
+        if (!at->second) {
+            return;
+        }
+        // Spread and anti-affinity move while the plan grows; the rest of the score stands.
+        const ScoreParts now = pass.ranker->parts_of(position, false);
+        at->second->parts.spread = now.spread;
+        at->second->score = at->second->parts.normalized();
+        if (!best || pass.ranker->better(
+                         at->second->score, position, pass.evictions.at(*best)->score, *best
+                     )) {
+            best = position;
+        }
+    };
+    if (only) {
+        consider(*only);
+    } else {
+        for (std::uint32_t position = 0; position < candidates_.size(); ++position) {
+            consider(position);
+        }
+    }
+    if (!best) {
+        return std::nullopt;
+    }
+    const Eviction chosen = std::move(*pass.evictions.at(*best));
+    for (const Uuid& id : chosen.victims) {
+        const auto view = snapshot_.alloc(id);
+        NL_ASSERT(view.has_value());
+        released_.insert(id);
+        if (quota_ && quota_.covers(view->namespace_())) {
+            quota_.add(quota_.amounts(*view), -1);
+        }
+        candidates_.use(*best, view->takes(), -1);
+    }
+    uses_.erase(*best);
+    touched_.insert(*best);
+    pass.assigned = chosen.assigned;
+    Placed placed = commit(pass, *best, chosen.score);
+    placed.preempted = chosen.victims;
+    return placed;
+}
+
+// --- in place ---
+
+bool Placer::allows_in_place(const ExistingAlloc& alloc, const model::TaskGroup& group) {
+    const state::Slot slot = snapshot_.node_slot(alloc.node_id);
+    if (slot == state::kNoSlot) {
+        return false;
+    }
+    const model::Node& node = *snapshot_.node_at(slot);
+    if (!in_datacenters(job_, node.datacenter) || !in_pool(job_, node.node_pool)) {
+        return false;
+    }
+    auto at = in_place_.find(group.name);
+    if (at == in_place_.end()) {
+        at = in_place_
+                 .emplace(
+                     group.name, std::make_unique<Feasibility>(job_, group, snapshot_, regexes_)
+                 )
+                 .first;
+    }
+    const state::NodeChunk& chunk = snapshot_.columns().chunk_of(slot);
+    const std::pair key{group.name, chunk.computed_class[state::Columns::place_of(slot)]};
+    auto known = in_place_class_.find(key);
+    if (known == in_place_class_.end()) {
+        known = in_place_class_.emplace(key, at->second->check_class(node) == nullptr).first;
+    }
+    return known->second && at->second->check_node(node) == nullptr;
+}
+
+}  // namespace nl::sched

@@ -1,0 +1,219 @@
+#pragma once
+// Chooses nodes for a job's placements: the candidate nodes of a snapshot, what the plan has
+// already given and freed on them, and one pass (feasibility, ranking) for each group. Remembers
+// why nodes were left out, so that every outcome explains itself in AllocMetric. Where nothing has
+// room it may evict what matters less (sched/preempt). Lives for one scheduling pass.
+
+#include "base/rng.h"
+#include "model/allocation/alloc_metric.h"
+#include "model/job/job.h"
+#include "sched/assign/assign.h"
+#include "sched/assign/pack.h"
+#include "sched/feasible/candidates.h"
+#include "sched/feasible/feasible.h"
+#include "sched/feasible/quota_use.h"
+#include "sched/place/rank.h"
+#include "sched/reconcile/reconcile.h"
+#include "sched/scheduler.h"
+#include "sched/worth.h"
+#include "state/snapshot.h"
+
+#include <cstdint>
+#include <functional>
+#include <map>
+#include <memory>
+#include <optional>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace nl::sched {
+
+/// Placements of a group in one pass that tell the scores as each of them found the nodes; further
+/// ones share the last. Each takes a kilobyte of the log.
+inline constexpr std::uint32_t kOwnScoresMax = 4;
+/// An allocation that runs is moved only if the new node's score is higher by more than this.
+inline constexpr double kBetterMin = 0.001;
+/// Nodes whose scores an AllocMetric shows.
+inline constexpr std::size_t kScoresShown = 5;
+
+struct Placed {
+    /// The candidate: its node's row is not read here, where each would be waited for.
+    std::uint32_t position{0};
+    double score{0};
+    /// Set if ports, cores or devices were assigned.
+    Box<model::AllocatedResources> resources;
+    /// Live allocations that must go for it.
+    std::vector<Uuid> preempted;
+    /// Why it went there, if it is one of the first of its group.
+    Box<model::AllocMetric> metrics;
+};
+
+class Placer {
+public:
+    Placer(const Input& input, const model::Job& job, Rng& rng);
+    Placer(const Placer&) = delete;
+    Placer& operator=(const Placer&) = delete;
+    ~Placer();
+
+    /// Tells what of the job lives; before anything is placed.
+    void add_existing(std::span<const ExistingAlloc> allocs);
+    /// The plan stops a live allocation: what it took is free again.
+    void release(const ExistingAlloc& alloc);
+    void take_back(const ExistingAlloc& alloc);
+
+    /// The best node for the request, which is then taken; nullopt if there is none: `explain`
+    /// tells why.
+    std::optional<Placed> place(const PlaceRequest& request);
+    /// Places on this node only.
+    std::optional<Placed> place_on(std::uint32_t position, const PlaceRequest& request);
+    /// Why the group's next placement would go where it goes, or nowhere.
+    model::AllocMetric explain(const model::Job& job, std::string_view group);
+    /// Why those of this pass went where they went: as the first one found the nodes.
+    model::AllocMetric explain_placed(const model::Job& job, std::string_view group);
+
+    // placer_move.cc
+
+    struct Moved {
+        const model::Node* node{nullptr};
+        double score_before{0};
+        double score_after{0};
+        /// For people.
+        std::string reason;
+    };
+    /// Moves a live allocation to the best node, if that is another one, `may_take` agrees to it,
+    /// and the move is worth a restart (sched/worth.h).
+    std::optional<Moved> move_if_better(
+        const ExistingAlloc& alloc,
+        const ClusterSize& cluster,
+        const std::function<bool(const Uuid&)>& may_take
+    );
+    /// To this node, as was decided before; false if it cannot take it.
+    bool move_to(const ExistingAlloc& alloc, const Uuid& node);
+
+    /// Whether the node the allocation is on may still run the group as the job has it now.
+    bool allows_in_place(const ExistingAlloc& alloc, const model::TaskGroup& group);
+
+    std::uint32_t candidate_count() const { return candidates_.size(); }
+    const model::Node& candidate(std::uint32_t position) const {
+        return candidates_.node(position);
+    }
+    std::optional<std::uint32_t> position_of(const Uuid& node) const {
+        return candidates_.position_of(node);
+    }
+    /// Null if constraints allow the group on the candidate, else why not.
+    const std::string* refusal(std::uint32_t position, const model::TaskGroup& group);
+
+    /// By computed class, whether any group could run there; for blocked evaluations.
+    Map<bool> class_eligibility() const;
+    bool escaped() const;
+    /// The quota that held a placement back; "" for none.
+    const std::string& quota_reached() const { return quota_reached_; }
+
+private:
+    struct Pass;
+    /// What is counted for one group, whatever version of it.
+    struct Group {
+        std::string name;
+        /// By candidate: live allocations, kept and planned.
+        std::vector<std::uint32_t> collisions;
+        /// Where its allocations came (1) and went (-1); for spreads that are looked at later.
+        std::vector<std::pair<const model::Node*, std::int64_t>> moves;
+    };
+
+    Group& group_of(std::string_view name);
+    Pass& pass(const model::Job& job, std::string_view group);
+    std::unique_ptr<Pass> make_pass(const model::Job& job, const model::TaskGroup& group);
+    Spread make_spread(const model::Job& job, const model::TaskGroup& group, Pass& pass);
+    void find_feasible(Pass& pass);
+    std::vector<double> affinities(const Pass& pass);
+    void score_devices(Pass& pass, std::uint32_t position);
+    /// How well the node's devices, cpu and memory fit together after the placement.
+    void score_packing(Pass& pass, std::uint32_t position);
+    const std::string* why_not(const Pass& pass, std::uint32_t position) const;
+    /// One allocation of the group more (1) or less (-1) on the node.
+    void count(
+        const model::Node& node,
+        std::optional<std::uint32_t> position,
+        std::string_view group,
+        std::int64_t sign
+    );
+    void changed(std::uint32_t position);
+    void move(const ExistingAlloc& alloc, std::int64_t sign);
+    /// Whether a sticky volume waits for an allocation of the group, and not on this node.
+    bool volume_waits_elsewhere(const Pass& pass, std::uint32_t position) const;
+    bool accept(Pass& pass, std::uint32_t position, const PlaceRequest& request);
+    bool breaks_distinct(const Pass& pass, std::uint32_t position, std::string& why);
+    bool breaks_volumes(const Pass& pass, std::uint32_t position, const PlaceRequest& request)
+        const;
+    NodeUse& use_of(std::uint32_t position);
+    NodeUse make_use(std::uint32_t position, std::span<const Uuid> without) const;
+    Placed commit(Pass& pass, std::uint32_t position, double score);
+    std::optional<Placed> preempt(
+        Pass& pass, const PlaceRequest& request, std::optional<std::uint32_t> only
+    );
+    struct Eviction;
+    std::optional<Eviction> eviction(Pass& pass, std::uint32_t position);
+    /// Notes why if so much more is not allowed.
+    /// `node`: null while none has been chosen.
+    bool over_quota(
+        Pass& pass, const state::HeldResources& more, const model::Node* node = nullptr
+    );
+    std::optional<Placed> find_place(Pass& pass, const PlaceRequest& request);
+    void try_again_for(Pass& pass);
+    model::AllocMetric metric(Pass& pass);
+    std::vector<model::NodeScoreMeta> shown_scores(const Pass& pass) const;
+    void count_refusals(Pass& pass, model::AllocMetric& metric);
+    std::vector<std::uint32_t> penalized(const PlaceRequest& request) const;
+    Algorithm algorithm_of(std::uint32_t position) const;
+    double worth(
+        const Pass& pass, std::uint32_t here, std::uint32_t there, const ClusterSize& cluster
+    ) const;
+    /// Both as they are without the allocation.
+    std::string why_better(const Pass& pass, std::uint32_t here, std::uint32_t there) const;
+
+    const state::Snapshot& snapshot_;
+    const Input& in_;
+    const model::Job& job_;
+    Rng& rng_;
+    RegexCache regexes_;
+    Algorithm algorithm_{Algorithm::Binpack};
+    bool may_preempt_{false};
+
+    Candidates candidates_;
+    std::vector<std::unique_ptr<Group>> groups_;
+    /// By candidate, of all groups; empty unless a constraint asks.
+    std::vector<std::uint32_t> job_allocs_;
+    bool counts_job_allocs_{false};
+    /// By attribute and group ("" for the whole job): allocations with each value.
+    std::map<std::pair<std::string, std::string>, std::map<std::string, std::int64_t>> distinct_;
+    /// Live allocations the plan stops or evicts.
+    std::set<Uuid> released_;
+    /// What the plan has given by name, by candidate.
+    std::map<std::uint32_t, std::vector<model::AllocatedResources>> assigned_;
+    std::map<std::uint32_t, NodeUse> uses_;
+    DevicePacking packing_;
+    /// Candidates whose devices the plan may have touched.
+    std::set<std::uint32_t> touched_;
+    /// By job version and group.
+    std::vector<std::unique_ptr<Pass>> passes_;
+    /// Over the job's namespace, if there is one.
+    QuotaUse quota_;
+    std::string quota_reached_;
+    std::string quota_why_;
+    /// In-place checks, by group; they outlive no pass.
+    std::map<std::string, std::unique_ptr<Feasibility>, std::less<>> in_place_;
+    std::map<std::pair<std::string, std::uint32_t>, bool> in_place_class_;
+};
+
+/// Allocations of the job as the reconciler sees them; all if `matters` is empty. Valid while the
+/// snapshot lives.
+std::vector<ExistingAlloc> existing_allocs(
+    const state::Snapshot& snapshot,
+    std::string_view ns,
+    std::string_view job_id,
+    WallTime now,
+    const std::function<bool(const state::AllocView&)>& matters = {}
+);
+
+}  // namespace nl::sched

@@ -1,0 +1,132 @@
+// Reading a job's allocations out of a snapshot, as the reconciler sees them.
+
+#include "base/check.h"
+#include "model/job/change_modes.h"
+#include "sched/place/placer.h"
+#include "sched/reconcile/runs_well.h"
+
+#include <algorithm>
+
+namespace nl::sched {
+namespace {
+
+WallTime unknown_since(const state::AllocDetails& details) {
+    WallTime since;
+    for (const auto& s : details.alloc_states) {
+        if (s.value == model::to_string(model::AllocClientStatus::Unknown)) {
+            since = s.time;
+        }
+    }
+    return since;
+}
+
+NodeCondition condition(const model::Node* node) {
+    if (node == nullptr) {
+        return NodeCondition::Down;
+    }
+    switch (node->status) {
+        case model::NodeStatus::Down:
+            return NodeCondition::Down;
+        case model::NodeStatus::Disconnected:
+            return NodeCondition::Disconnected;
+        case model::NodeStatus::Initializing:
+        case model::NodeStatus::Ready:
+            return node->drain_strategy ? NodeCondition::Draining : NodeCondition::Ready;
+    }
+    NL_UNREACHABLE();
+}
+
+/// A service's allocation that came beside a deployment, as after a drain, or that was started
+/// again since its deployment looked, and that nobody has found healthy yet.
+bool is_unproven(const state::Snapshot& snapshot, const state::AllocView& alloc, WallTime now) {
+    if (alloc.job().type != "service" ||
+        alloc.client_status() != model::AllocClientStatus::Running) {
+        return false;
+    }
+    const bool is_judged = alloc.healthy().has_value() || !alloc.deployment_id().is_nil();
+    return (!is_judged || std::ranges::any_of(alloc.group().tasks, model::changes_in_turn)) &&
+           !runs_well(snapshot, alloc, alloc.group(), now);
+}
+
+}  // namespace
+
+std::vector<ExistingAlloc> existing_allocs(
+    const state::Snapshot& snapshot,
+    std::string_view ns,
+    std::string_view job_id,
+    WallTime now,
+    const std::function<bool(const state::AllocView&)>& matters
+) {
+    std::vector<ExistingAlloc> out;
+    bool some_came_back = false;
+    for (const state::AllocView view : snapshot.allocs_of_job(ns, job_id)) {
+        if (matters && !matters(view)) {
+            continue;
+        }
+        const state::AllocDetails& details = view.details();
+        ExistingAlloc a;
+        a.id = view.id();
+        a.node_id = view.node_id();
+        a.group = view.task_group();
+        a.name_index = view.name_index();
+        a.desired = view.desired_status();
+        a.client = view.client_status();
+        a.job = &view.job();
+        a.deployment_id = view.deployment_id();
+        a.create_index = view.create_index();
+        a.healthy = view.healthy();
+        a.away = details.rollout &&
+                 (model::is_tried(*details.rollout) || model::has_failed(*details.rollout));
+        a.recovered = details.rollout && details.rollout->healthy.value_or(false) &&
+                      !details.rollout->taken.is_zero() && !model::has_turn(*details.rollout);
+        a.unproven = is_unproven(snapshot, view, now);
+        a.updated_in_place = view.create_index() < a.job->job_modify_index;
+        a.canary = view.canary();
+        a.next_allocation = details.next_allocation;
+        a.followup_eval_id = details.followup_eval_id;
+        const model::DesiredTransition& wish = details.desired_transition;
+        a.migrate = wish.migrate.value_or(false);
+        a.reschedule = wish.force_reschedule.value_or(false);
+        // A deployment's wish is about what becomes of it when it fails: only `alloc stop`, which
+        // says of `migrate` that it is not meant, wants to be rid of one that runs.
+        a.may_reschedule =
+            wish.reschedule.value_or(false) && (view.client_terminal() || wish.migrate.has_value());
+        a.no_replacement = wish.migrate_disable_placement.value_or(false);
+        if (!a.followup_eval_id.is_nil()) {
+            const model::Evaluation* next = snapshot.eval(a.followup_eval_id);
+            a.followup_over = next == nullptr || model::is_terminal(next->status);
+            a.followup_at = next == nullptr ? WallTime{} : next->wait_until;
+        }
+        a.tracker = details.reschedule_tracker.get();
+        a.unknown_since = unknown_since(details);
+        a.reconnected = !a.unknown_since.is_zero();
+        a.score = static_cast<double>(view.row().score);
+        const model::Node* node = snapshot.node(view.node_id());
+        a.node = condition(node);
+        a.node_since.unix_ns = node == nullptr ? 0 : node->status_updated_at * 1'000'000'000;
+        a.ended_at = WallTime{view.modify_time()};
+        a.started_at = WallTime{view.create_time()};
+        if (a.client == model::AllocClientStatus::Failed) {
+            WallTime last;
+            for (const auto& [name, task] : view.task_states()) {
+                last = std::max(last, task.finished_at);
+            }
+            a.ended_at = last.is_zero() ? a.ended_at : last;
+        }
+        some_came_back |= a.reconnected;
+        out.push_back(a);
+    }
+    if (some_came_back) {
+        // Who has run longest may have to be known of each.
+        for (ExistingAlloc& a : out) {
+            if (const auto view = snapshot.alloc(a.id); view && !view->client_terminal()) {
+                for (const auto& [name, task] : view->task_states()) {
+                    a.started_at = std::max(a.started_at, task.started_at);
+                }
+            }
+        }
+    }
+    return out;
+}
+
+}  // namespace nl::sched

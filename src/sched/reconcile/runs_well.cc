@@ -1,0 +1,94 @@
+#include "sched/reconcile/runs_well.h"
+
+#include "model/job/change_modes.h"
+#include "model/job/service_provider.h"
+#include "model/runs/steps.h"
+#include "state/features.h"
+#include "state/queries/rebalancing.h"
+
+#include <algorithm>
+
+namespace nl::sched {
+namespace {
+
+/// How much longer than others an allocation must run whose services nobody can find. Some never
+/// will be (a port that does not exist): nothing must wait for them for ever.
+constexpr Duration kFoundWithin = seconds(10);
+/// A service of which its node has not said that it is healthy is counted on after this long: it
+/// may have said so to servers that did not keep it, or be too old to say it.
+constexpr Duration kUntoldMax = hours(1);
+
+bool offers_services(const model::TaskGroup& group, const model::Node* node) {
+    const auto any = [&](const std::vector<model::Service>& services) {
+        return node != nullptr && std::ranges::any_of(services, [&](const auto& s) {
+                   return model::in_own_catalogue(s, *node);
+               });
+    };
+    return any(group.services) ||
+           std::ranges::any_of(group.tasks, [&](const auto& task) { return any(task.services); });
+}
+
+/// Its deployment goes on and has not judged it yet.
+bool awaits_verdict(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    const model::Deployment* d = snapshot.deployment(alloc.deployment_id());
+    return d != nullptr && model::is_active(d->status) && alloc.group().update &&
+           alloc.group().update->health_check != "manual";
+}
+
+}  // namespace
+
+bool runs_well(
+    const state::Snapshot& snapshot,
+    const state::AllocView& alloc,
+    const model::TaskGroup& group,
+    WallTime wall
+) {
+    if (alloc.client_status() != model::AllocClientStatus::Running) {
+        return false;
+    }
+    const auto& rollout = alloc.details().rollout;
+    if (rollout) {
+        // No time stands in for this: reports may be late, and clocks may jump.
+        return rollout->healthy.value_or(false) && !model::has_turn(*rollout);
+    }
+    const bool takes_turns = std::ranges::any_of(group.tasks, model::changes_in_turn);
+    // What its deployment found may be older than the tasks that run.
+    if (alloc.healthy().has_value() && !takes_turns) {
+        return *alloc.healthy();
+    }
+    if (awaits_verdict(snapshot, alloc)) {
+        return false;
+    }
+    Duration ripe = group.migrate ? group.migrate->min_healthy_time : Duration{};
+    if (takes_turns || (group.migrate && model::type_of(alloc.job(), group) == "service" &&
+                        state::cluster_tends_itself(snapshot))) {
+        ripe = kUntoldMax;
+    } else if (offers_services(group, snapshot.node(alloc.node_id())) &&
+               snapshot.services_of_alloc(alloc.id()).empty()) {
+        ripe = ripe + kFoundWithin;
+    }
+    if (ripe.ns <= 0) {
+        return true;
+    }
+    WallTime since;
+    for (const auto& [name, task] : alloc.task_states()) {
+        if (task.state == "running") {
+            since = std::max(since, task.started_at);
+        }
+    }
+    return since + ripe <= wall;
+}
+
+bool is_leaving(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    return alloc.details().desired_transition.migrate.value_or(false) ||
+           std::ranges::any_of(
+               state::rebalancing(snapshot).progress.moves,
+               [&](const model::RebalanceStep& step) {
+                   // Where the new one starts first, the old one goes when that runs well.
+                   return step.move.alloc_id == alloc.id() &&
+                          (!step.move.start_first || step.is_ending);
+               }
+           );
+}
+
+}  // namespace nl::sched

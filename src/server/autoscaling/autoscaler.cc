@@ -1,0 +1,153 @@
+#include "server/autoscaling/autoscaler.h"
+
+#include "base/check.h"
+
+#include <algorithm>
+
+namespace nl::server {
+namespace {
+
+/// Policies of one moment are looked at one after another within their interval: the same place for
+/// the same policy, whoever leads.
+Duration place_in(Duration interval, std::string_view id) {
+    std::uint64_t hash = 1469598103934665603ULL;
+    for (const char c : id) {
+        hash = (hash ^ static_cast<unsigned char>(c)) * 1099511628211ULL;
+    }
+    return {static_cast<std::int64_t>(hash % static_cast<std::uint64_t>(interval.ns))};
+}
+
+}  // namespace
+
+void Autoscaler::wait(const std::string& id, Known& known, Instant due) {
+    due_.erase({known.due, id});
+    known.due = due;
+    due_.emplace(due, id);
+}
+
+void Autoscaler::lead(const state::Snapshot& snapshot, Instant now) {
+    retire();
+    leads_ = true;
+    changed(snapshot, now);
+}
+
+void Autoscaler::retire() {
+    leads_ = false;
+    policies_.clear();
+    due_.clear();
+    looks_ = 0;
+}
+
+void Autoscaler::changed(const state::Snapshot& snapshot, Instant now) {
+    if (!leads_ || !options_.enabled) {
+        return;
+    }
+    std::set<std::string, std::less<>> present;
+    for (const model::ScalingPolicy& policy : snapshot.scaling_policies()) {
+        if (!policy.enabled || !jobspec::has_scaling_checks(policy)) {
+            continue;
+        }
+        present.insert(policy.id);
+        Known& known = policies_[policy.id];
+        if (known.rules && known.modify_index == policy.modify_index) {
+            continue;
+        }
+        // Each registration of the job changes its policies: the turn of a look stays.
+        const bool is_new = !known.rules;
+        const Duration before = known.interval;
+        known.modify_index = policy.modify_index;
+        known.rules = rules_for(policy, options_);
+        known.interval = std::max(
+            known.rules->evaluation_interval.value_or(options_.interval), kScalingIntervalMin
+        );
+        if (is_new || (!known.is_looked_at && known.interval != before)) {
+            wait(policy.id, known, now + place_in(known.interval, policy.id));
+        }
+    }
+    std::erase_if(policies_, [&](const auto& one) {
+        const auto& [id, known] = one;
+        if (present.contains(id)) {
+            return false;
+        }
+        due_.erase({known.due, id});
+        looks_ -= known.is_looked_at ? 1U : 0U;
+        return true;
+    });
+}
+
+std::vector<ScalingLook> Autoscaler::take_due(const state::Snapshot& snapshot, Instant now) {
+    std::vector<ScalingLook> out;
+    while (!due_.empty() && due_.begin()->first <= now && looks_ < kScalingLooksMax) {
+        const std::string id = due_.begin()->second;
+        due_.erase(due_.begin());
+        Known& known = policies_.at(id);
+        NL_ASSERT(!known.is_looked_at);
+        const model::ScalingPolicy* policy = snapshot.scaling_policy(id);
+        if (policy == nullptr || known.is_scaling) {
+            // Gone, which changed() will tell, or not done with the last order.
+            wait(id, known, now + known.interval);
+            continue;
+        }
+        known.is_looked_at = true;
+        ++looks_;
+        out.push_back(look_at(snapshot, *policy, known.rules));
+        out.back().begun = now;
+    }
+    return out;
+}
+
+ScalingReport Autoscaler::decide(
+    const ScalingLook& look, const state::Snapshot& snapshot, Instant now, WallTime wall
+) {
+    const auto found = policies_.find(look.policy.id);
+    if (found == policies_.end() || !found->second.is_looked_at) {
+        // Looked at in an earlier term, or the policy is gone.
+        return {};
+    }
+    Known& known = found->second;
+    known.is_looked_at = false;
+    --looks_;
+    // An interval is from look to look, however long the measuring took.
+    wait(look.policy.id, known, std::max(now, known.due + known.interval));
+    if (known.rules != look.rules) {
+        return {};
+    }
+    ScalingReport report = conclude(look, snapshot, options_, wall);
+    const auto hold = [&](std::string why) {
+        report.held = std::move(why);
+        report.order.reset();
+    };
+    if (report.order && now - look.begun > kScalingLookAgeMax) {
+        hold(fmt::format("measuring took {}", to_string(now - look.begun)));
+    } else if (report.order && known.scaled &&
+               now < *known.scaled + cooldown_after(known.was_up, *known.rules, options_)) {
+        hold("the cooldown after the last change, and the clock was set since");
+    }
+    known.is_scaling = report.order.has_value();
+    return report;
+}
+
+void Autoscaler::ended(const ScalingOrder& order, const Result<void>& result, Instant now) {
+    const auto found = policies_.find(order.policy_id);
+    if (found == policies_.end()) {
+        return;
+    }
+    Known& known = found->second;
+    known.is_scaling = false;
+    known.problem = result ? "" : result.error().message;
+    if (result) {
+        known.scaled = now;
+        known.was_up = order.count > order.before;
+    }
+}
+
+Instant Autoscaler::next_deadline() const {
+    return due_.empty() || looks_ >= kScalingLooksMax ? Instant::max() : due_.begin()->first;
+}
+
+std::string Autoscaler::problem(const std::string& policy_id) const {
+    const auto found = policies_.find(policy_id);
+    return found == policies_.end() ? std::string() : found->second.problem;
+}
+
+}  // namespace nl::server

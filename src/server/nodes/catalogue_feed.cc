@@ -1,0 +1,124 @@
+#include "server/nodes/catalogue_feed.h"
+
+#include "base/check.h"
+
+#include <algorithm>
+
+namespace nl::server {
+
+void CatalogueFeed::read_all(const state::Snapshot& snapshot) {
+    parts_ = {};
+    for (const model::ServiceRegistration& row : snapshot.services()) {
+        look_at(row.namespace_, row.id, snapshot);
+    }
+    known_ = true;
+}
+
+void CatalogueFeed::look_at(
+    const std::string& ns, const std::string& id, const state::Snapshot& snapshot
+) {
+    const std::string key = protocol::catalogue_key(ns, id);
+    Part& part = parts_[protocol::catalogue_part(key)];
+    part.encoded.clear();
+    if (const auto old = part.entries.find(key); old != part.entries.end()) {
+        part.digest -= old->second.digest;
+        part.entries.erase(old);
+    }
+    if (const model::ServiceRegistration* row = snapshot.service(ns, id)) {
+        const std::uint64_t digest = protocol::catalogue_digest(key, *row);
+        part.digest += digest;
+        part.entries.emplace(key, Part::Entry{.namespace_ = ns, .id = id, .digest = digest});
+    }
+}
+
+const Bytes& CatalogueFeed::encoded(std::size_t part, const state::Snapshot& snapshot) {
+    Part& of = parts_[part];
+    if (of.encoded.empty()) {
+        protocol::CataloguePart out;
+        out.part = part;
+        for (const auto& [key, entry] : of.entries) {
+            // The snapshot may be newer than the last effects; what is gone by now is left out.
+            if (const auto* row = snapshot.service(entry.namespace_, entry.id)) {
+                out.services.push_back(*row);
+            }
+        }
+        of.encoded = encode(out);
+    }
+    return of.encoded;
+}
+
+protocol::CatalogueUpdate CatalogueFeed::answer(
+    SessionId session, const protocol::CatalogueRequest& request, const state::Snapshot& snapshot
+) {
+    if (!known_) {
+        read_all(snapshot);
+    }
+    followers_.insert(session);
+    protocol::CatalogueUpdate out;
+    std::size_t size = 0;
+    for (std::size_t part = 0; part < parts_.size(); ++part) {
+        const std::uint64_t theirs = part < request.digests.size() ? request.digests[part] : 0;
+        if (theirs == parts_[part].digest) {
+            continue;
+        }
+        if (size >= protocol::kCatalogueAnswerBytes) {
+            out.more = true;
+            break;
+        }
+        out.parts.push_back(encoded(part, snapshot));
+        size += out.parts.back().size();
+    }
+    out.complete = !out.more;
+    return out;
+}
+
+void CatalogueFeed::changed(
+    const std::vector<state::Effects>& effects, const state::Snapshot& snapshot
+) {
+    if (!known_) {
+        return;
+    }
+    if (followers_.empty()) {
+        // Nobody is told: the next one that asks pays for a fresh look.
+        parts_ = {};
+        news_.clear();
+        known_ = false;
+        return;
+    }
+    for (const state::Effects& e : effects) {
+        for (const state::Change& change : e.changes) {
+            if (change.table == state::TableId::Services) {
+                look_at(change.namespace_, change.key, snapshot);
+                news_.emplace(change.namespace_, change.key);
+            }
+        }
+    }
+}
+
+Instant CatalogueFeed::next_deadline() const {
+    return news_.empty()
+               ? Instant::max()
+               : last_news_ + kCatalogueNewsPerNode * static_cast<std::int64_t>(followers_.size());
+}
+
+std::optional<protocol::CatalogueUpdate> CatalogueFeed::take_news(
+    const state::Snapshot& snapshot, Instant now
+) {
+    if (news_.empty() || now < next_deadline()) {
+        return std::nullopt;
+    }
+    last_news_ = now;
+    protocol::CatalogueNews news;
+    for (const auto& [ns, id] : std::exchange(news_, {})) {
+        if (const auto* row = snapshot.service(ns, id)) {
+            news.changed.push_back(*row);
+        } else {
+            news.gone.push_back(protocol::catalogue_key(ns, id));
+        }
+    }
+    protocol::CatalogueUpdate out;
+    out.news = encode(news);
+    return out;
+}
+
+}  // namespace nl::server

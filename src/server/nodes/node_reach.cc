@@ -1,0 +1,66 @@
+#include "server/nodes/node_reach.h"
+
+namespace nl::server {
+
+NodeReach::NodeReach(Duration grace, const state::Snapshot& snapshot, Instant now)
+    : matters_(grace > Duration{}), grace_ends_(now + grace) {
+    if (!matters_) {
+        grace_ends_ = Instant{};
+        return;
+    }
+    for (const model::Node& node : snapshot.nodes()) {
+        if (node.status == model::NodeStatus::Ready) {
+            missing_.insert(node.id);
+        }
+    }
+    note_arrivals();
+}
+
+void NodeReach::note_arrivals() {
+    if (missing_.empty()) {
+        grace_ends_ = Instant{};
+    }
+}
+
+void NodeReach::changed(const state::NodeChange& change) {
+    if (!matters_) {
+        return;
+    }
+    const bool counts = !change.deleted && change.after == model::NodeStatus::Ready &&
+                        !connected_.contains(change.id);
+    const bool differs = counts ? missing_.insert(change.id).second : missing_.erase(change.id) > 0;
+    if (differs) {
+        told_.reset();
+        note_arrivals();
+    }
+    if (change.deleted) {
+        connected_.erase(change.id);
+        passed_over_.erase(change.id);
+    }
+}
+
+bool NodeReach::connected(const Uuid& node) {
+    connected_.insert(node);
+    if (missing_.erase(node) == 0) {
+        return false;
+    }
+    told_.reset();
+    note_arrivals();
+    return true;
+}
+
+void NodeReach::lost(const Uuid& node) {
+    if (connected_.erase(node) > 0 && matters_) {
+        missing_.insert(node);
+        told_.reset();
+    }
+}
+
+std::shared_ptr<const std::vector<Uuid>> NodeReach::list() {
+    if (told_ == nullptr) {
+        told_ = std::make_shared<const std::vector<Uuid>>(missing_.begin(), missing_.end());
+    }
+    return told_;
+}
+
+}  // namespace nl::server

@@ -1,0 +1,439 @@
+// What a node says of its services and asks of the state for its tasks: the part of NodeStreams
+// that templates, service discovery and migration stand on.
+
+#include "base/check.h"
+#include "server/nodes/node_streams.h"
+#include "state/commands/records.h"
+
+#include <algorithm>
+
+namespace nl::server {
+namespace {
+
+/// The block of that name in the allocation's job; "default" is the one without a name.
+const model::WorkloadIdentity* find_identity(
+    const state::AllocView& alloc, const std::string& task_name, const std::string& name
+) {
+    for (const model::Task& task : alloc.group().tasks) {
+        if (task.name != task_name) {
+            continue;
+        }
+        if (task.identity && (name.empty() || name == "default")) {
+            return &*task.identity;
+        }
+        for (const model::WorkloadIdentity& one : task.identities) {
+            if (one.name == name) {
+                return &one;
+            }
+        }
+    }
+    return nullptr;
+}
+
+bool same_instance(
+    const model::ServiceRegistration& known, const model::ServiceRegistration& said
+) {
+    model::ServiceRegistration copy = said;
+    copy.create_index = known.create_index;
+    copy.modify_index = known.modify_index;
+    return copy == known;
+}
+
+}  // namespace
+
+void NodeStreams::more(SessionId id, protocol::NodeMore frame, const Now& at) {
+    const auto found = sessions_.find(id);
+    if (found == sessions_.end()) {
+        return;
+    }
+    if (found->second.stage == Stage::New) {
+        refuse(id, {ErrorCode::FailedPrecondition, "a node session begins with a hello"});
+    } else if (frame.services) {
+        services(id, std::move(*frame.services), at);
+    } else if (frame.watch) {
+        watch(id, std::move(*frame.watch), at);
+    } else if (frame.catalogue) {
+        protocol::ServerMore answer;
+        answer.catalogue = catalogue_.answer(id, *frame.catalogue, at.snapshot);
+        send_more(id, std::move(answer));
+    }
+}
+
+void NodeStreams::tick(const Now& at) {
+    end_awaiting_calls(at.now);
+    const auto news = catalogue_.take_news(at.snapshot, at.now);
+    if (!news) {
+        return;
+    }
+    for (const SessionId follower : catalogue_.followers()) {
+        protocol::ServerMore frame;
+        frame.catalogue = *news;
+        send_more(follower, std::move(frame));
+    }
+}
+
+void NodeStreams::services(SessionId id, protocol::ServiceBatch batch, const Now& at) {
+    const Uuid node = sessions_.at(id).node;
+    state::commands::ServiceUpsert upsert;
+    state::commands::ServiceDelete remove;
+    std::map<std::string, const model::ServiceRegistration*> known;
+    for (const model::ServiceRegistration& row : at.snapshot.services_of_node(node)) {
+        known.emplace(row.id, &row);
+    }
+    std::set<std::string> kept;
+    for (model::ServiceRegistration& row : batch.upsert) {
+        const auto alloc = at.snapshot.alloc(row.alloc_id);
+        // A node speaks for its own allocations only, in their namespace and for their job.
+        if (!alloc || alloc->node_id() != node || row.node_id != node ||
+            row.namespace_ != alloc->namespace_() || row.job_id != alloc->job_id()) {
+            continue;
+        }
+        kept.insert(row.id);
+        const auto before = known.find(row.id);
+        if (before == known.end() || !same_instance(*before->second, row)) {
+            upsert.rows.push_back(std::move(row));
+        }
+    }
+    if (batch.full) {
+        for (const auto& [service, row] : known) {
+            if (!kept.contains(service)) {
+                remove.names.push_back({row->namespace_, service});
+            }
+        }
+    }
+    for (const std::string& gone : batch.remove) {
+        if (const auto row = known.find(gone); row != known.end()) {
+            remove.names.push_back({row->second->namespace_, gone});
+        }
+    }
+    std::size_t commands = 0;
+    const auto propose = [&](const auto& command) {
+        const std::uint64_t tag = next_tag_++;
+        service_commands_[tag] = {id, batch.sequence};
+        out_.commands.emplace_back(tag, state::make_command(command, at.wall, at.rng.next()));
+        ++commands;
+    };
+    if (!remove.names.empty()) {
+        propose(remove);
+    }
+    if (!upsert.rows.empty()) {
+        propose(upsert);
+    }
+    if (commands == 0) {
+        protocol::ServerMore ack;
+        ack.service_ack = protocol::ServiceAck{.sequence = batch.sequence};
+        send_more(id, std::move(ack));
+        return;
+    }
+    service_batches_[{id, batch.sequence}] = commands;
+}
+
+void NodeStreams::service_written(std::uint64_t tag, const Result<Index>& result) {
+    const auto [id, sequence] = service_commands_.at(tag);
+    service_commands_.erase(tag);
+    const auto left = service_batches_.find({id, sequence});
+    if (left == service_batches_.end()) {
+        return;
+    }
+    if (!result) {
+        service_batches_.erase(left);
+        if (sessions_.contains(id)) {
+            // What became of it is unknown: the node comes again and says all of it.
+            refuse(id, result.error());
+        }
+        return;
+    }
+    if (--left->second > 0) {
+        return;
+    }
+    service_batches_.erase(left);
+    if (sessions_.contains(id)) {
+        protocol::ServerMore ack;
+        ack.service_ack = protocol::ServiceAck{.sequence = sequence};
+        send_more(id, std::move(ack));
+    }
+}
+
+// --- watches
+
+NodeStreams::WatchName NodeStreams::name_of(const protocol::WatchRequest& request) {
+    switch (request.kind) {
+        case protocol::WatchKind::Variable:
+        case protocol::WatchKind::Service:
+        case protocol::WatchKind::Alloc:
+        case protocol::WatchKind::Identity:
+            return {request.kind, request.namespace_, request.name};
+        case protocol::WatchKind::VariableList:
+        case protocol::WatchKind::Services:
+            return {request.kind, request.namespace_, ""};
+    }
+    return {};
+}
+
+void NodeStreams::watch(SessionId id, protocol::WatchRequest request, const Now& at) {
+    Session& session = sessions_.at(id);
+    const std::uint64_t number = request.watch;
+    if (const auto old = session.watches.find(number); old != session.watches.end()) {
+        const auto group = watchers_.find(name_of(old->second.request));
+        if (group != watchers_.end()) {
+            group->second.erase({id, number});
+            if (group->second.empty()) {
+                watchers_.erase(group);
+            }
+        }
+        session.watches.erase(old);
+    }
+    if (request.stop) {
+        return;
+    }
+    if (session.watches.size() >= protocol::kMaxWatches) {
+        protocol::ServerMore answer;
+        answer.watch.ensure().watch = number;
+        answer.watch->error = static_cast<std::uint64_t>(ErrorCode::ResourceExhausted) + 1;
+        answer.watch->message =
+            fmt::format("a node may watch {} things at once", protocol::kMaxWatches);
+        send_more(id, std::move(answer));
+        return;
+    }
+    watchers_[name_of(request)].insert({id, number});
+    Watch& fresh = session.watches[number];
+    fresh.request = std::move(request);
+    tell(id, fresh, at);
+}
+
+void NodeStreams::tell(SessionId id, Watch& watch, const Now& at) {
+    const auto found = look(sessions_.at(id).node, watch.request, at);
+    protocol::WatchUpdate update;
+    update.watch = watch.request.watch;
+    if (found) {
+        update.data = *found;
+    } else {
+        update.error = static_cast<std::uint64_t>(found.error().code) + 1;
+        update.message = found.error().message;
+    }
+    Bytes said = encode(update);
+    if (watch.told == said) {
+        return;
+    }
+    watch.told = std::move(said);
+    protocol::ServerMore answer;
+    answer.watch = std::move(update);
+    send_more(id, std::move(answer));
+}
+
+/// What a task's template or secret asks for: every row is shown by the task's own rights.
+Result<Bytes> NodeStreams::look_for_task(
+    const state::AllocView& alloc, const protocol::WatchRequest& request, const Now& at
+) const {
+    const auto sees = [&](policy::ObjectKind kind, const std::string& name) {
+        return !options_.may_see ||
+               options_.may_see(at.snapshot, alloc, request.task, {kind, request.namespace_, name});
+    };
+    const auto refuse = [&](std::string_view noun) {
+        return fail(
+            ErrorCode::PermissionDenied,
+            "Permission denied. The identity of task \"{}\" may not read {} in namespace \"{}\"",
+            request.task,
+            noun,
+            request.namespace_
+        );
+    };
+    if (request.kind == protocol::WatchKind::Variable) {
+        if (!sees(policy::ObjectKind::VariableItems, request.name)) {
+            return refuse(fmt::format("variable \"{}\"", request.name));
+        }
+        protocol::VariableAnswer answer;
+        const state::VariableRow* row = at.snapshot.variable(request.namespace_, request.name);
+        if (row != nullptr) {
+            if (!options_.open_variable) {
+                return fail(ErrorCode::Unimplemented, "this server keeps no variables");
+            }
+            NL_TRY(answer.variable, options_.open_variable(at.snapshot, *row));
+            answer.found = true;
+        }
+        return encode(answer);
+    }
+    if (request.kind == protocol::WatchKind::VariableList) {
+        protocol::VariableListAnswer answer;
+        for (const state::VariableRow& row :
+             at.snapshot.variables(request.namespace_, request.name)) {
+            // As in every list, what may not be seen is left out.
+            if (sees(policy::ObjectKind::Variable, row.meta.path)) {
+                answer.variables.push_back(row.meta);
+            }
+        }
+        return encode(answer);
+    }
+    // All services of a namespace are seen, or none.
+    if (!sees(policy::ObjectKind::Service, request.name)) {
+        return refuse("services");
+    }
+    if (request.kind == protocol::WatchKind::Service) {
+        protocol::ServiceAnswer answer;
+        for (const auto& row : at.snapshot.services_named(request.namespace_, request.name)) {
+            answer.services.push_back(row);
+        }
+        return encode(answer);
+    }
+    std::map<std::string, std::set<std::string>> tags;
+    for (const auto& row : at.snapshot.services(request.namespace_)) {
+        tags[row.service_name].insert(row.tags.begin(), row.tags.end());
+    }
+    protocol::ServiceNamesAnswer answer;
+    for (const auto& [name, all] : tags) {
+        answer.services.push_back({name, {all.begin(), all.end()}});
+    }
+    return encode(answer);
+}
+
+Result<Bytes> NodeStreams::look(
+    const Uuid& node, const protocol::WatchRequest& request, const Now& at
+) const {
+    switch (request.kind) {
+        case protocol::WatchKind::Variable:
+        case protocol::WatchKind::VariableList:
+        case protocol::WatchKind::Service:
+        case protocol::WatchKind::Services: {
+            const auto alloc = at.snapshot.alloc(request.alloc_id);
+            if (!alloc || alloc->node_id() != node || alloc->client_terminal()) {
+                return fail(ErrorCode::PermissionDenied, "Permission denied");
+            }
+            return look_for_task(*alloc, request, at);
+        }
+        case protocol::WatchKind::Alloc: {
+            protocol::AllocAnswer answer;
+            const auto own = at.snapshot.alloc(request.alloc_id);
+            if (!own || own->node_id() != node) {
+                return fail(ErrorCode::PermissionDenied, "Permission denied");
+            }
+            NL_TRY(const Uuid id, Uuid::parse(request.name));
+            if (const auto other = at.snapshot.alloc(id)) {
+                if (other->namespace_() == own->namespace_() && other->job_id() == own->job_id()) {
+                    answer.found = true;
+                    // Nobody waits for one that runs on until its successor is healthy.
+                    answer.gone = other->client_terminal() || !other->server_terminal() ||
+                                  other->client_status() == model::AllocClientStatus::Unknown;
+                    answer.node_id = other->node_id();
+                }
+            }
+            return encode(answer);
+        }
+        case protocol::WatchKind::Identity: {
+            const auto own = at.snapshot.alloc(request.alloc_id);
+            if (!own || own->node_id() != node) {
+                return fail(ErrorCode::PermissionDenied, "Permission denied");
+            }
+            const model::WorkloadIdentity* identity =
+                find_identity(*own, request.task, request.name);
+            if (identity == nullptr) {
+                return fail(
+                    ErrorCode::NotFound,
+                    "task \"{}\" has no identity \"{}\"",
+                    request.task,
+                    request.name
+                );
+            }
+            if (!options_.sign_identity) {
+                return fail(ErrorCode::Unimplemented, "this server signs no identities");
+            }
+            NL_TRY(
+                const protocol::IdentityAnswer answer,
+                options_.sign_identity(at.snapshot, *own, request.task, *identity)
+            );
+            return encode(answer);
+        }
+    }
+    return fail(ErrorCode::InvalidArgument, "unknown kind of watch");
+}
+
+void NodeStreams::watch_changes(const std::vector<state::Effects>& effects, const Now& at) {
+    if (watchers_.empty()) {
+        return;
+    }
+    std::set<std::pair<SessionId, std::uint64_t>> due;
+    const auto add = [&](const WatchName& name) {
+        if (const auto group = watchers_.find(name); group != watchers_.end()) {
+            due.insert(group->second.begin(), group->second.end());
+        }
+    };
+    const auto add_all_by_rights = [&] {
+        for (const auto& [name, group] : watchers_) {
+            const protocol::WatchKind kind = std::get<0>(name);
+            if (kind != protocol::WatchKind::Alloc && kind != protocol::WatchKind::Identity) {
+                due.insert(group.begin(), group.end());
+            }
+        }
+    };
+    const auto add_kind = [&](protocol::WatchKind kind, const std::string& ns) {
+        for (auto group = watchers_.lower_bound({kind, ns, ""});
+             group != watchers_.end() && std::get<0>(group->first) == kind &&
+             std::get<1>(group->first) == ns;
+             ++group) {
+            due.insert(group->second.begin(), group->second.end());
+        }
+    };
+    const auto add_all_of = [&](const Uuid& node, const Uuid& alloc) {
+        for (const auto& [id, session] : sessions_) {
+            if (session.node != node) {
+                continue;
+            }
+            for (const auto& [number, watch] : session.watches) {
+                if (watch.request.alloc_id == alloc) {
+                    due.insert({id, number});
+                }
+            }
+        }
+    };
+    for (const state::Effects& e : effects) {
+        for (const state::Change& change : e.changes) {
+            if (change.table == state::TableId::Variables) {
+                add({protocol::WatchKind::Variable, change.namespace_, change.key});
+                add({protocol::WatchKind::VariableList, change.namespace_, ""});
+            } else if (change.table == state::TableId::Services) {
+                // The key is the instance's id: which name it had is not told.
+                add_kind(protocol::WatchKind::Service, change.namespace_);
+                add({protocol::WatchKind::Services, change.namespace_, ""});
+            } else if (change.table == state::TableId::AclPolicies) {
+                // What a task saw may be denied to it, or the other way round.
+                add_all_by_rights();
+            }
+        }
+        for (const state::AllocChange& change : e.allocs) {
+            if (change.deleted || change.is_terminal ||
+                change.after == model::AllocClientStatus::Unknown) {
+                const auto alloc = at.snapshot.alloc(change.id);
+                add({protocol::WatchKind::Alloc, alloc ? alloc->namespace_() : "", change.id.str()}
+                );
+            }
+            if (model::is_terminal(change.before) && !model::is_terminal(change.after)) {
+                // Its node is back and goes on with it: what was refused to its tasks is theirs.
+                add_all_of(change.node_id, change.id);
+            }
+        }
+    }
+    for (const auto& [id, number] : due) {
+        const auto session = sessions_.find(id);
+        if (session == sessions_.end() || session->second.stage != Stage::Live) {
+            continue;
+        }
+        if (const auto watch = session->second.watches.find(number);
+            watch != session->second.watches.end()) {
+            tell(id, watch->second, at);
+        }
+    }
+}
+
+void NodeStreams::forget_watches(SessionId id, const Session& session) {
+    for (const auto& [number, watch] : session.watches) {
+        const auto group = watchers_.find(name_of(watch.request));
+        if (group != watchers_.end()) {
+            group->second.erase({id, number});
+            if (group->second.empty()) {
+                watchers_.erase(group);
+            }
+        }
+    }
+    std::erase_if(service_batches_, [&](const auto& entry) { return entry.first.first == id; });
+}
+
+}  // namespace nl::server

@@ -1,0 +1,211 @@
+#include "server/notifications/notices.h"
+
+#include "model/allocation/end_reason.h"
+#include "model/runs/steps.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::server {
+namespace {
+
+using state::Change;
+using state::TableId;
+
+std::string quoted_job(std::string_view ns, std::string_view id) {
+    return ns == "default" ? fmt::format("job \"{}\"", id)
+                           : fmt::format("job \"{}\" of namespace \"{}\"", id, ns);
+}
+
+std::string because(std::string_view why) {
+    return why.empty() ? std::string() : fmt::format(": {}", why);
+}
+
+bool goes_on(const model::Deployment& deployment) {
+    return deployment.status != model::DeploymentStatus::Failed &&
+           deployment.status != model::DeploymentStatus::Successful &&
+           deployment.status != model::DeploymentStatus::Cancelled;
+}
+
+Notice of_alloc(const state::AllocView& alloc) {
+    const std::string reason = model::end_reason(alloc.task_states());
+    return {
+        .kind = NoticeKind::JobFailed,
+        .namespace_ = alloc.namespace_(),
+        .job_id = alloc.job_id(),
+        .object = alloc.id().str(),
+        .text = fmt::format(
+            "{} failed on node \"{}\", group \"{}\"{}",
+            quoted_job(alloc.namespace_(), alloc.job_id()),
+            alloc.node_name(),
+            alloc.task_group(),
+            because(reason.empty() ? alloc.client_description() : std::string_view(reason))
+        ),
+        .index = {},
+        .time = {}
+    };
+}
+
+Notice of_rollout(const state::AllocView& alloc) {
+    const auto& rollout = alloc.details().rollout;
+    return {
+        .kind = NoticeKind::RolloutFailed,
+        .namespace_ = alloc.namespace_(),
+        .job_id = alloc.job_id(),
+        .object = alloc.id().str(),
+        .text = fmt::format(
+            "{} is not healthy with its changed files on node \"{}\", group \"{}\", so no other "
+            "allocation takes them{}",
+            quoted_job(alloc.namespace_(), alloc.job_id()),
+            alloc.node_name(),
+            alloc.task_group(),
+            because(rollout ? std::string_view(rollout->why) : std::string_view())
+        ),
+        .index = {},
+        .time = {}
+    };
+}
+
+Notice of_node(const model::Node& node) {
+    const bool is_down = node.status == model::NodeStatus::Down;
+    return {
+        .kind = is_down ? NoticeKind::NodeDown : NoticeKind::NodeDisconnected,
+        .namespace_ = {},
+        .job_id = {},
+        .object = node.id.str(),
+        .text = fmt::format(
+            "node \"{}\" ({}) is {}",
+            node.name,
+            node.id.str().substr(0, 8),
+            is_down ? "down" : "disconnected; its allocations are waited for"
+        ),
+        .index = {},
+        .time = {}
+    };
+}
+
+Notice of_deployment(const model::Deployment& deployment) {
+    return {
+        .kind = NoticeKind::DeploymentFailed,
+        .namespace_ = deployment.namespace_,
+        .job_id = deployment.job_id,
+        .object = deployment.id.str(),
+        .text = fmt::format(
+            "the deployment of {}, version {}, failed{}",
+            quoted_job(deployment.namespace_, deployment.job_id),
+            deployment.job_version,
+            because(deployment.status_description)
+        ),
+        .index = {},
+        .time = {}
+    };
+}
+
+Notice of_run(const model::Run& run) {
+    return {
+        .kind = NoticeKind::RunFinished,
+        .namespace_ = run.namespace_,
+        .job_id = run.job_id,
+        .object = run.id.str(),
+        .text = fmt::format(
+            "the run of workflow {} {}{}",
+            quoted_job(run.namespace_, run.job_id),
+            run.state == model::RunState::Stopped ? "was stopped" : model::to_string(run.state),
+            because(run.why)
+        ),
+        .index = {},
+        .time = {}
+    };
+}
+
+}  // namespace
+
+std::string_view to_string(NoticeKind kind) {
+    return std::ranges::find(kNoticeKinds, kind, &NoticeKindName::kind)->name;
+}
+
+std::optional<NoticeKind> parse_notice_kind(std::string_view name) {
+    const auto* const found = std::ranges::find(kNoticeKinds, name, &NoticeKindName::name);
+    return found == kNoticeKinds.end() ? std::nullopt : std::optional(found->kind);
+}
+
+void NoticeFinder::begin(const state::Snapshot& snapshot) {
+    deployments_.clear();
+    runs_.clear();
+    for (const model::Deployment& deployment : snapshot.deployments()) {
+        if (goes_on(deployment)) {
+            deployments_.insert(deployment.id);
+        }
+    }
+    for (const model::Run& run : snapshot.runs()) {
+        if (run.state == model::RunState::Running) {
+            runs_.insert(run.id);
+        }
+    }
+}
+
+std::vector<Notice> NoticeFinder::find(
+    const std::vector<state::Effects>& effects, const state::Snapshot& snapshot
+) {
+    std::vector<Notice> out;
+    for (const state::Effects& one : effects) {
+        const std::size_t before = out.size();
+        find_in(one, snapshot, out);
+        for (std::size_t i = before; i < out.size(); ++i) {
+            out[i].index = one.index;
+            out[i].time = one.time;
+        }
+    }
+    return out;
+}
+
+void NoticeFinder::find_in(
+    const state::Effects& effects, const state::Snapshot& snapshot, std::vector<Notice>& out
+) {
+    for (const state::AllocChange& change : effects.allocs) {
+        if (const auto alloc = change.rollout_failed ? snapshot.alloc(change.id) : std::nullopt) {
+            out.push_back(of_rollout(*alloc));
+        }
+        if (change.after != model::AllocClientStatus::Failed || change.before == change.after) {
+            continue;
+        }
+        // A workflow's steps may fail and go on; how its run ends is told.
+        const auto alloc = snapshot.alloc(change.id);
+        if (alloc && !model::is_workflow(alloc->job())) {
+            out.push_back(of_alloc(*alloc));
+        }
+    }
+    for (const state::NodeChange& change : effects.nodes) {
+        const model::Node* node = snapshot.node(change.id);
+        const bool is_gone = change.after == model::NodeStatus::Down ||
+                             change.after == model::NodeStatus::Disconnected;
+        if (node != nullptr && !change.deleted && !change.created && is_gone &&
+            change.before != change.after && node->status == change.after) {
+            out.push_back(of_node(*node));
+        }
+    }
+    for (const Change& change : effects.changes) {
+        if (change.table == TableId::Deployments) {
+            const model::Deployment* deployment = snapshot.deployment(change.id);
+            if (deployment != nullptr && goes_on(*deployment)) {
+                deployments_.insert(change.id);
+            } else if (deployments_.erase(change.id) + (change.kind == Change::Kind::Create) > 0 &&
+                       deployment != nullptr &&
+                       deployment->status == model::DeploymentStatus::Failed) {
+                out.push_back(of_deployment(*deployment));
+            }
+        } else if (change.table == TableId::Runs) {
+            const model::Run* run = snapshot.run(change.id);
+            if (run != nullptr && run->state == model::RunState::Running) {
+                runs_.insert(change.id);
+            } else if (runs_.erase(change.id) + (change.kind == Change::Kind::Create) > 0 &&
+                       run != nullptr) {
+                out.push_back(of_run(*run));
+            }
+        }
+    }
+}
+
+}  // namespace nl::server

@@ -1,0 +1,179 @@
+#include "server/notifications/notification_text.h"
+
+#include "hcl/eval.h"
+#include "hcl/syntax/parser.h"
+#include "wire/value_json.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::server {
+namespace {
+
+/// Bytes of what one notice, a title and a whole text may take; the rest is cut off.
+constexpr std::size_t kNoticeBytesMax = 1000;
+constexpr std::size_t kTitleBytesMax = 250;
+constexpr std::size_t kTextBytesMax = 64U << 10;
+constexpr std::size_t kStepsMax = 100'000;
+
+/// Never in the middle of a character.
+std::string clipped(std::string text, std::size_t bytes_max) {
+    if (text.size() <= bytes_max) {
+        return text;
+    }
+    std::size_t end = bytes_max;
+    while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U) {
+        --end;
+    }
+    text.resize(end);
+    return text + "...";
+}
+
+/// A title is a line of a mail's header and of a log.
+std::string one_line(std::string text) {
+    std::ranges::replace_if(
+        text, [](char c) { return static_cast<unsigned char>(c) < ' ' || c == '\x7f'; }, ' '
+    );
+    return text;
+}
+
+std::string default_title(const Notification& n) {
+    const std::string& first = n.notices.front().text;
+    if (n.count == 1) {
+        return first;
+    }
+    const auto* const kind = std::ranges::find(kNoticeKinds, n.kind, &NoticeKindName::kind);
+    return n.job_id.empty() ? fmt::format("{} {}", n.count, kind->many)
+                            : fmt::format("{} {} of job \"{}\"", n.count, kind->many, n.job_id);
+}
+
+std::string default_text(const Notification& n) {
+    std::string out;
+    for (const Notice& notice : n.notices) {
+        out +=
+            fmt::format("{}  {}\n", to_rfc3339(notice.time), clipped(notice.text, kNoticeBytesMax));
+    }
+    if (n.count > n.notices.size()) {
+        out +=
+            fmt::format("and {} more, until {}\n", n.count - n.notices.size(), to_rfc3339(n.last));
+    }
+    return out;
+}
+
+Result<std::string> fill(
+    std::string_view name, const std::string& written, const hcl::Scope& scope
+) {
+    static const hcl::FunctionTable functions = hcl::standard_functions();
+    hcl::FunctionEnvironment environment;
+    hcl::SourceNames names;
+    hcl::Diagnostics problems;
+    std::size_t steps = hcl::kMaxEvaluationSteps - kStepsMax;
+    const hcl::ExprPtr parsed =
+        hcl::parse_template(written, names.add(std::string(name)), problems);
+    hcl::Value value;
+    if (parsed != nullptr && !problems.has_errors()) {
+        value = hcl::evaluate(
+            *parsed,
+            {.scope = &scope, .functions = &functions, .environment = &environment, .steps = &steps
+            },
+            problems
+        );
+    }
+    if (problems.has_errors()) {
+        return fail(ErrorCode::InvalidArgument, "{}", hcl::first_error(problems, names));
+    }
+    const auto text = hcl::convert(value, hcl::Kind::String);
+    if (!text || !text->is_usable()) {
+        return fail(ErrorCode::InvalidArgument, "{}: the template makes no text", name);
+    }
+    return text->as_string();
+}
+
+Value::Map values_of(const Notification& n, const std::string& region) {
+    Value::List notices;
+    for (const Notice& notice : n.notices) {
+        notices.emplace_back(Value::Map{
+            {"text", clipped(notice.text, kNoticeBytesMax)},
+            {"time", to_rfc3339(notice.time)},
+            {"namespace", notice.namespace_},
+            {"job", notice.job_id},
+            {"object", notice.object}
+        });
+    }
+    return {
+        {"kind", std::string(to_string(n.kind))},
+        {"namespace", n.namespace_},
+        {"job", n.job_id},
+        {"region", region},
+        {"count", static_cast<std::int64_t>(n.count)},
+        {"first_time", to_rfc3339(n.first)},
+        {"last_time", to_rfc3339(n.last)},
+        {"notices", std::move(notices)}
+    };
+}
+
+}  // namespace
+
+Result<NotificationText> render(
+    const Notification& notification,
+    const NotificationTemplates& templates,
+    const std::string& region
+) {
+    NotificationText out;
+    Value::Map values = values_of(notification, region);
+    const auto filled = [&](std::string_view name, const std::string& written) {
+        const hcl::Scope scope{
+            .parent = nullptr, .variables = hcl::from_plain(Value(values)).attributes()
+        };
+        return fill(name, written, scope);
+    };
+    out.title = default_title(notification);
+    values["title"] = out.title;
+    if (!templates.title.empty()) {
+        NL_TRY(out.title, filled("title", templates.title));
+    }
+    out.title = clipped(one_line(std::move(out.title)), kTitleBytesMax);
+    values["title"] = out.title;
+    out.text = default_text(notification);
+    values["text"] = out.text;
+    if (!templates.text.empty()) {
+        NL_TRY(out.text, filled("text", templates.text));
+    }
+    out.text = clipped(std::move(out.text), kTextBytesMax);
+    values["text"] = out.text;
+    if (templates.body.empty()) {
+        out.body = wire::write_json(Value(values));
+        return out;
+    }
+    NL_TRY(out.body, filled("body", templates.body));
+    if (out.body.size() > kTextBytesMax * 4) {
+        return fail(ErrorCode::TooLarge, "body: the template makes {} bytes", out.body.size());
+    }
+    return out;
+}
+
+Notification example_notification(NoticeKind kind, WallTime now) {
+    Notice notice{
+        .kind = kind,
+        .namespace_ = {},
+        .job_id = {},
+        .object = {},
+        .text = "this is a test: notifications of this cluster arrive here",
+        .index = {},
+        .time = now
+    };
+    return {
+        .receiver = {},
+        .kind = kind,
+        .namespace_ = {},
+        .job_id = {},
+        .count = 1,
+        .notices = {notice},
+        .first = now,
+        .last = now
+    };
+}
+
+}  // namespace nl::server

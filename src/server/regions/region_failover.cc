@@ -1,0 +1,115 @@
+#include "server/regions/region_failover.h"
+
+#include "jobspec/region_copy.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::server {
+namespace {
+
+constexpr Duration kNever{INT64_MAX};
+/// A region that was heard of within this time has a say in whether another one is lost.
+constexpr Duration kHasSay = seconds(15);
+
+bool misses(const OtherRegion& other, std::string_view region, Duration span) {
+    const auto found = std::ranges::find(other.misses, region, [](const auto& one) {
+        return std::string_view(one.first);
+    });
+    return found != other.misses.end() && found->second >= span;
+}
+
+/// Whether more than half of all regions, with this one, keep the term and miss `lost`.
+bool are_sure(const FailoverView& view, std::string_view lost, Duration span, bool same_term) {
+    std::size_t sure = 1;
+    for (const OtherRegion& other : view.others) {
+        const bool counts = jobspec::find_region(*view.row.job, other.name) != nullptr;
+        sure += counts && other.name != lost && other.silent < kHasSay &&
+                        (other.agrees || !same_term) && misses(other, lost, span)
+                    ? 1U
+                    : 0U;
+    }
+    return sure > view.regions / 2;
+}
+
+FailoverStep begin(const FailoverView& view, const model::MultiregionFailover& failover) {
+    const bool is_strict = failover.stop_after.ns > 0;
+    for (const std::string& region : view.row.may_run_in) {
+        const auto other = std::ranges::find(view.others, region, &OtherRegion::name);
+        if (other == view.others.end() || other->idle) {
+            continue;
+        }
+        const bool is_lost = other->silent >= failover.lost_after;
+        if (!is_lost || (is_strict && !are_sure(view, region, failover.lost_after, true))) {
+            return FailoverStep::None;
+        }
+    }
+    if (is_strict && since_agreed(view) >= jobspec::patience(failover)) {
+        return FailoverStep::None;
+    }
+    return FailoverStep::Begin;
+}
+
+FailoverStep take_over(const FailoverView& view, const model::MultiregionFailover& failover) {
+    const std::string& lost = view.row.runs_in;
+    bool comes_before = true;
+    for (const OtherRegion& other : view.others) {
+        if (other.name == lost) {
+            if (other.silent < failover.lost_after) {
+                return FailoverStep::None;
+            }
+            continue;
+        }
+        const auto& regions = view.row.job->multiregion->regions;
+        const auto place = [&](std::string_view name) {
+            return std::ranges::find(regions, name, &model::MultiregionRegion::name);
+        };
+        comes_before = place(other.name) < place(view.region);
+        if (comes_before && other.silent < failover.lost_after) {
+            return FailoverStep::None;  // It is that one's turn.
+        }
+        if (other.silent < kHasSay && !misses(other, lost, failover.lost_after)) {
+            return FailoverStep::None;  // Only the way from here is lost.
+        }
+    }
+    if (failover.stop_after.ns > 0 && !are_sure(view, lost, failover.lost_after, false)) {
+        return FailoverStep::None;
+    }
+    return FailoverStep::TakeOver;
+}
+
+}  // namespace
+
+Duration since_agreed(const FailoverView& view) {
+    std::vector<Duration> answers;
+    for (const OtherRegion& other : view.others) {
+        if (other.agrees && jobspec::find_region(*view.row.job, other.name) != nullptr) {
+            answers.push_back(other.acked);
+        }
+    }
+    const std::size_t needed = view.regions / 2;  // Beside this one.
+    if (answers.size() < needed) {
+        return kNever;
+    }
+    std::ranges::sort(answers);
+    return needed == 0 ? Duration{} : answers[needed - 1];
+}
+
+FailoverStep failover_step(const FailoverView& view) {
+    const model::MultiregionFailover& failover = *view.row.job->multiregion->failover;
+    if (view.row.stop || jobspec::find_region(*view.row.job, view.region) == nullptr) {
+        return FailoverStep::None;
+    }
+    if (view.row.runs_in != view.region) {
+        return take_over(view, failover);
+    }
+    if (!view.row.confirmed) {
+        return begin(view, failover);
+    }
+    const bool is_cut_off =
+        failover.stop_after.ns > 0 &&
+        std::min(since_agreed(view), view.since_reached) >= jobspec::patience(failover);
+    return is_cut_off ? FailoverStep::Rest : FailoverStep::None;
+}
+
+}  // namespace nl::server

@@ -1,0 +1,627 @@
+#include "server/regions/region_jobs.h"
+
+#include "base/bytes.h"
+#include "jobspec/region_copy.h"
+#include "sched/reconcile/reconcile.h"
+#include "server/nodes/node_evals.h"
+#include "server/regions/region_failover.h"
+#include "server/updates/rollback.h"
+#include "state/commands/deployment.h"
+#include "state/queries/region_jobs.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+
+namespace nl::server {
+namespace {
+
+using model::RegionPhase;
+
+constexpr std::string_view kFailedElsewhere = "Failed because of an error in peer region";
+constexpr std::string_view kTellsOthers = "Deployment is complete and unblocking peer regions";
+
+bool is_for(const model::RegionJob& row, const std::string& region) {
+    return std::ranges::find(row.audience, region) != row.audience.end();
+}
+
+/// Whether the job must never run in two regions.
+bool is_strict(const model::RegionJob& row) {
+    return has_failover(row) && row.job->multiregion->failover->stop_after.ns > 0;
+}
+
+/// What the job has launched here, and what that has.
+void add_runs(
+    const state::Snapshot& snapshot,
+    std::string_view ns,
+    std::string_view parent,
+    std::vector<const model::Job*>& out
+) {
+    for (const state::JobRow& run : snapshot.jobs_of_parent(ns, parent)) {
+        out.push_back(run.job.get());
+        if (run.job->periodic) {
+            add_runs(snapshot, ns, run.job->id, out);
+        }
+    }
+}
+std::vector<const model::Job*> runs_of(
+    const state::Snapshot& snapshot, const model::RegionJob& row
+) {
+    std::vector<const model::Job*> out;
+    add_runs(snapshot, row.namespace_, row.job_id, out);
+    return out;
+}
+
+bool has_ended(const model::Job& run) {
+    return run.stop || run.status == "dead";
+}
+
+bool is_idle(const state::Snapshot& snapshot, const model::RegionJob& row) {
+    const auto has_allocs = [&](std::string_view id) {
+        return std::ranges::any_of(
+            snapshot.allocs_of_job(row.namespace_, id),
+            [](const state::AllocView& alloc) { return !alloc.client_terminal(); }
+        );
+    };
+    return !has_allocs(row.job_id) &&
+           (!is_strict(row) ||
+            std::ranges::all_of(runs_of(snapshot, row), [&](const model::Job* run) {
+                return has_ended(*run) && !has_allocs(run->id);
+            }));
+}
+
+/// Of a list that is never empty in this form.
+std::uint64_t digest_of(const std::vector<RegionJobNews>& list) {
+    const RegionReport form{.jobs = list};
+    const Bytes bytes = encode(form);
+    return (static_cast<std::uint64_t>(bytes.size()) << 32) + crc32c(bytes) + 1;
+}
+
+std::tuple<std::uint64_t, const Uuid&, std::uint64_t> age_of(const RegionJobNews& news) {
+    return {news.generation, news.submission, news.term};
+}
+std::tuple<std::uint64_t, const Uuid&, std::uint64_t> age_of(const model::RegionJob& row) {
+    return {row.generation, row.submission, row.term};
+}
+
+const model::Deployment* open_deployment_of(
+    const state::Snapshot& snapshot, const model::RegionJob& row
+) {
+    for (const model::Deployment& d : snapshot.deployments_of_job(row.namespace_, row.job_id)) {
+        if (d.job_version == row.version && d.job_create_index == row.job_create_index &&
+            model::is_active(d.status)) {
+            return &d;
+        }
+    }
+    return nullptr;
+}
+
+}  // namespace
+
+void RegionJobs::lead(Instant now) {
+    retire();
+    began_ = now;
+    reap_due_ = now + minutes(1);
+}
+
+void RegionJobs::retire() {
+    began_.reset();
+    peers_.clear();
+    offered_.clear();
+    asked_.clear();
+    unblocking_.clear();
+}
+
+// ---- what regions tell each other
+
+std::vector<RegionJobNews> RegionJobs::list_for(const std::string& region, const state::Snapshot& s)
+    const {
+    std::vector<RegionJobNews> out;
+    for (const model::RegionJob& row : state::region_jobs(s)) {
+        if (!is_for(row, region)) {
+            continue;
+        }
+        out.push_back(
+            {.namespace_ = row.namespace_,
+             .job_id = row.job_id,
+             .generation = row.generation,
+             .submission = row.submission,
+             .phase = phase_of(s, row),
+             .delivered = row.delivered,
+             .term = row.term,
+             .runs_in = row.runs_in,
+             .idle = has_failover(row) && row.runs_in != options_.region && is_idle(s, row)}
+        );
+    }
+    return out;
+}
+
+bool RegionJobs::lacks(const std::string& region, const model::RegionJob& row) const {
+    const auto peer = peers_.find(region);
+    if (peer == peers_.end() || !peer->second.has_list) {
+        return false;  // It has to say first what it has.
+    }
+    const auto known = peer->second.jobs.find({row.namespace_, row.job_id});
+    if (known == peer->second.jobs.end()) {
+        // One that is stopped need not be told to whom never had it, and one that everybody had is
+        // not brought back.
+        return !row.stop && !row.delivered;
+    }
+    return age_of(known->second) < age_of(row);
+}
+
+std::vector<std::string> RegionJobs::lacking(const model::RegionJob& row) const {
+    std::vector<std::string> out;
+    for (const std::string& region : row.audience) {
+        if (region == options_.region) {
+            continue;
+        }
+        const RegionJobNews* news = news_of(region, {row.namespace_, row.job_id});
+        const auto peer = peers_.find(region);
+        const bool never_had =
+            news == nullptr && row.stop && peer != peers_.end() && peer->second.has_list;
+        const bool has = news != nullptr && std::tie(news->generation, news->submission) >=
+                                                std::tie(row.generation, row.submission);
+        if (!has && !never_had) {
+            out.push_back(region);
+        }
+    }
+    return out;
+}
+
+const RegionJobNews* RegionJobs::news_of(const std::string& region, const Key& job) const {
+    const auto peer = peers_.find(region);
+    if (peer == peers_.end()) {
+        return nullptr;
+    }
+    const auto news = peer->second.jobs.find(job);
+    return news == peer->second.jobs.end() ? nullptr : &news->second;
+}
+
+std::vector<std::string> RegionJobs::to_tell(const state::Snapshot& snapshot, Instant now) {
+    std::set<std::string> regions;
+    for (const model::RegionJob& row : state::region_jobs(snapshot)) {
+        regions.insert(row.audience.begin(), row.audience.end());
+    }
+    regions.erase(options_.region);
+    std::vector<std::string> out;
+    for (const std::string& region : regions) {
+        Peer& peer = peers_[region];
+        if (peer.told != Instant{} && now < peer.told + kPause) {
+            continue;
+        }
+        const auto is_missing = [&] {
+            return std::ranges::any_of(
+                state::region_jobs(snapshot),
+                [&](const model::RegionJob& row) {
+                    return is_for(row, region) && lacks(region, row);
+                }
+            );
+        };
+        const bool is_news = peer.has_list && now < peer.heard + kInterval * 2 &&
+                             (peer.knows != digest_of(list_for(region, snapshot)) || is_missing());
+        if (is_news || peer.asked == Instant{} || now >= peer.asked + kInterval) {
+            peer.asked = now;
+            out.push_back(region);
+        }
+    }
+    return out;
+}
+
+RegionReport RegionJobs::report(
+    const std::string& to, const state::Snapshot& snapshot, Instant now
+) {
+    Peer& peer = peers_[to];
+    peer.told = now;
+    RegionReport out;
+    out.region = options_.region;
+    out.leads = true;
+    out.jobs = list_for(to, snapshot);
+    out.digest = digest_of(out.jobs);
+    out.tells = peer.knows != out.digest;
+    if (!out.tells) {
+        out.jobs.clear();
+    }
+    out.knows = peer.digest;
+    for (const model::RegionJob& row : state::region_jobs(snapshot)) {
+        if (out.records.size() < kRecordsMax && is_for(row, to) && lacks(to, row)) {
+            model::RegionJob record = row;
+            record.earlier.clear();
+            out.records.push_back(std::move(record));
+        }
+    }
+    for (const auto& [name, other] : peers_) {
+        out.silent.push_back({name, now - std::max(other.heard, *began_)});
+    }
+    return out;
+}
+
+void RegionJobs::hear(RegionReport theirs, Instant now, std::optional<Instant> asked) {
+    if (!began_ || !theirs.leads || theirs.region.empty() || theirs.region == options_.region) {
+        return;
+    }
+    Peer& peer = peers_[theirs.region];
+    if (theirs.tells) {
+        peer.jobs.clear();
+        for (RegionJobNews& news : theirs.jobs) {
+            const Key key{news.namespace_, news.job_id};
+            peer.jobs[key] = std::move(news);
+        }
+        peer.digest = theirs.digest;
+        peer.has_list = true;
+    }
+    peer.heard = now;
+    peer.knows = theirs.knows;
+    // An answer says how the region is only if its list is known as it is now.
+    if (asked && peer.has_list && peer.digest == theirs.digest) {
+        peer.acked = std::max(peer.acked, *asked);
+    }
+    peer.silent.clear();
+    for (const RegionSilence& one : theirs.silent) {
+        peer.silent[one.region] = one.span;
+    }
+    for (model::RegionJob& record : theirs.records) {
+        if (record.job == nullptr || !is_for(record, options_.region)) {
+            continue;
+        }
+        const Key key{record.namespace_, record.job_id};
+        const auto known = offered_.find(key);
+        if (known == offered_.end() || is_newer(record, known->second)) {
+            offered_[key] = std::move(record);
+        }
+    }
+}
+
+// ---- what this region does
+
+bool RegionJobs::waits(const Key& key, Index version, Instant now) const {
+    const auto asked = asked_.find(key);
+    return asked != asked_.end() && asked->second.index == version && now < asked->second.until;
+}
+
+void RegionJobs::put(model::RegionJob row, const state::Snapshot& snapshot) {
+    const RegionView view{
+        .snapshot = snapshot,
+        .region = options_.region,
+        .keep_versions = options_.keep_versions,
+        .wall = wall_
+    };
+    out_.push_back(
+        state::make_command(put_region_job(std::move(row), view, *rng_), wall_, rng_->next())
+    );
+}
+
+void RegionJobs::note(const model::RegionJob& row, Box<model::Evaluation> eval) {
+    const state::commands::RegionJobNote command{
+        .namespace_ = row.namespace_,
+        .job_id = row.job_id,
+        .seen = row.modify_index,
+        .open = row.open,
+        .phase = row.phase,
+        .delivered = row.delivered,
+        .reached = row.reached,
+        .may_run_in = row.may_run_in,
+        .eval = std::move(eval)
+    };
+    out_.push_back(state::make_command(command, wall_, rng_->next()));
+}
+
+void RegionJobs::take_offered(const state::Snapshot& snapshot) {
+    for (auto at = offered_.begin(); at != offered_.end();) {
+        const model::RegionJob* held =
+            state::region_job(snapshot, at->first.first, at->first.second);
+        if (held != nullptr && !is_newer(at->second, *held)) {
+            at = offered_.erase(at);
+            continue;
+        }
+        const Index version = held == nullptr ? Index(0) : held->modify_index;
+        if (!waits(at->first, version, now_)) {
+            model::RegionJob row = at->second;
+            // What the region that sent it says of itself means nothing here.
+            row.reached = held == nullptr ? WallTime{} : held->reached;
+            row.confirmed = held != nullptr && held->confirmed && held->runs_in == row.runs_in &&
+                            row.runs_in == options_.region;
+            row.delivered = false;
+            put(std::move(row), snapshot);
+            asked_[at->first] = {version, now_ + kAskedWait};
+        }
+        ++at;
+    }
+}
+
+void RegionJobs::take_turns(const model::RegionJob& row, const state::Snapshot& snapshot) {
+    const Key key{row.namespace_, row.job_id};
+    const auto& regions = row.job->multiregion->regions;
+    std::vector<std::optional<RegionPhase>> phases;
+    std::size_t own = regions.size();
+    for (const model::MultiregionRegion& region : regions) {
+        if (region.name == options_.region) {
+            own = phases.size();
+            phases.emplace_back(phase_of(snapshot, row));
+            continue;
+        }
+        const RegionJobNews* news = news_of(region.name, key);
+        const bool same = news != nullptr && news->generation == row.generation &&
+                          news->submission == row.submission;
+        phases.push_back(same ? std::optional(news->phase) : std::nullopt);
+    }
+    if (own == regions.size()) {
+        return;
+    }
+    const model::Deployment* deployment = open_deployment_of(snapshot, row);
+    if (*phases[own] > RegionPhase::Unblocking) {
+        // It is over. What the scheduler held back without a deployment is placed now.
+        model::RegionJob closed = row;
+        closed.open = false;
+        closed.phase = *phases[own];
+        Box<model::Evaluation> eval;
+        const auto job = snapshot.job(row.namespace_, row.job_id);
+        if (closed.phase == RegionPhase::Successful && job != nullptr && !job->stop) {
+            eval = job_evaluation(*job, "deployment-watcher", wall_, *rng_);
+        }
+        if (!waits(key, row.modify_index, now_)) {
+            note(closed, std::move(eval));
+            asked_[key] = {row.modify_index, now_ + kAskedWait};
+        }
+        return;
+    }
+    if (deployment == nullptr || waits(key, deployment->modify_index, now_)) {
+        return;
+    }
+    const model::MultiregionStrategy none;
+    const auto& strategy = row.job->multiregion->strategy;
+    RegionStep step = next_step(strategy ? *strategy : none, phases, own);
+    if (phases[own] == RegionPhase::Unblocking) {
+        const Instant since = unblocking_.emplace(key, now_).first->second;
+        step = now_ >= since + kUnblockWait ? RegionStep::Succeed : step;
+    } else {
+        unblocking_.erase(key);
+    }
+    state::commands::DeploymentStatusSet command;
+    command.update.deployment_id = deployment->id;
+    switch (step) {
+        case RegionStep::None:
+            return;
+        case RegionStep::Start:
+            command.update.status = model::DeploymentStatus::Running;
+            command.update.status_description = sched::running_description(*deployment);
+            break;
+        case RegionStep::Unblock:
+            command.update.status = model::DeploymentStatus::Unblocking;
+            command.update.status_description = kTellsOthers;
+            break;
+        case RegionStep::Succeed:
+            command.update.status = model::DeploymentStatus::Successful;
+            command.update.status_description = "Deployment completed successfully";
+            break;
+        case RegionStep::Fail: {
+            const bool reverts = std::ranges::any_of(deployment->task_groups, [](const auto& g) {
+                return g.second.auto_revert;
+            });
+            Rollback rollback =
+                plan_rollback(snapshot, *deployment, std::string(kFailedElsewhere), reverts);
+            command.update.status = model::DeploymentStatus::Failed;
+            command.update.status_description = std::move(rollback.description);
+            if (rollback.job != nullptr) {
+                command.rollback = state::commands::JobRegister{
+                    .job = std::move(rollback.job),
+                    .enforce_index = true,
+                    .check_index = rollback.check_index,
+                    .keep_versions = options_.keep_versions
+                };
+            }
+            break;
+        }
+    }
+    if (const auto job = snapshot.job(row.namespace_, row.job_id); job != nullptr) {
+        command.eval = job_evaluation(*job, "deployment-watcher", wall_, *rng_);
+        command.eval->deployment_id = deployment->id;
+        command.eval->job_modify_index = Index(0);
+    }
+    out_.push_back(state::make_command(command, wall_, rng_->next()));
+    asked_[key] = {deployment->modify_index, now_ + kAskedWait};
+}
+
+void RegionJobs::fail_over(const model::RegionJob& row, const state::Snapshot& snapshot) {
+    const Key key{row.namespace_, row.job_id};
+    if (row.stop || waits(key, row.modify_index, now_)) {
+        return;
+    }
+    FailoverView view{
+        .row = row,
+        .region = options_.region,
+        .others = {},
+        .regions = row.job->multiregion->regions.size(),
+        .since_reached =
+            row.reached.is_zero() ? Duration{INT64_MAX} : std::max(wall_ - row.reached, Duration{})
+    };
+    const auto change = [&](model::RegionJob changed) {
+        put(std::move(changed), snapshot);
+        asked_[key] = {row.modify_index, now_ + kAskedWait};
+    };
+    std::vector<std::string> names;
+    for (const model::MultiregionRegion& region : row.job->multiregion->regions) {
+        names.push_back(region.name);
+    }
+    const std::size_t listed = names.size();
+    for (const std::string& region : row.audience) {
+        if (std::ranges::find(names, region) == names.end()) {
+            names.push_back(region);
+        }
+    }
+    bool is_own_before = false;
+    for (std::size_t i = 0; i < names.size(); ++i) {
+        if (names[i] == options_.region) {
+            is_own_before = true;
+            continue;
+        }
+        const RegionJobNews* news = news_of(names[i], key);
+        const bool same = news != nullptr && age_of(*news) == age_of(row);
+        if (same && row.runs_in == options_.region && news->runs_in == names[i] && i < listed &&
+            !is_own_before) {
+            // Both began without the other: the one that is named first goes on.
+            model::RegionJob yields = row;
+            ++yields.term;
+            yields.may_run_in.push_back(options_.region);
+            yields.runs_in = names[i];
+            yields.confirmed = false;
+            change(std::move(yields));
+            return;
+        }
+        const Peer& peer = peers_[names[i]];
+        const bool agrees = same && news->runs_in == row.runs_in;
+        view.others.push_back(
+            {.name = names[i],
+             .silent = now_ - std::max(peer.heard, *began_),
+             .acked = peer.acked == Instant{} ? Duration{INT64_MAX} : now_ - peer.acked,
+             .agrees = agrees,
+             .idle = agrees && news->idle,
+             .misses = {peer.silent.begin(), peer.silent.end()}}
+        );
+    }
+    const Duration agreed = since_agreed(view);
+    model::RegionJob changed = row;
+    if (agreed.ns != INT64_MAX) {
+        changed.reached = wall_ - agreed;
+    }
+    switch (failover_step(view)) {
+        case FailoverStep::TakeOver:
+            news_.push_back(fmt::format(
+                "region {} is lost: this region takes over job \"{}\"", row.runs_in, row.job_id
+            ));
+            ++changed.term;
+            if (std::ranges::find(changed.may_run_in, row.runs_in) == changed.may_run_in.end()) {
+                changed.may_run_in.push_back(row.runs_in);
+            }
+            std::erase(changed.may_run_in, options_.region);
+            changed.runs_in = options_.region;
+            changed.confirmed = false;
+            change(std::move(changed));
+            return;
+        case FailoverStep::Begin:
+            changed.confirmed = true;
+            change(std::move(changed));
+            return;
+        case FailoverStep::Rest:
+            news_.push_back(fmt::format(
+                "job \"{}\" is stopped here: too few of its regions can be reached, and another "
+                "one "
+                "may start it",
+                row.job_id
+            ));
+            changed.confirmed = false;
+            change(std::move(changed));
+            return;
+        case FailoverStep::None:
+            break;
+    }
+    if (row.runs_in != options_.region || !row.confirmed) {
+        return;
+    }
+    // Who has said since that nothing is left there is no longer a second place.
+    std::erase_if(changed.may_run_in, [&](const std::string& region) {
+        const auto other = std::ranges::find(view.others, region, &OtherRegion::name);
+        return other == view.others.end() || other->idle;
+    });
+    const Duration patience = jobspec::patience(*row.job->multiregion->failover);
+    const bool is_due =
+        patience.ns > 0 && agreed < patience / 3 && changed.reached - row.reached >= patience / 3;
+    if (is_due || changed.may_run_in != row.may_run_in) {
+        note(changed);
+        asked_[key] = {row.modify_index, now_ + kAskedWait};
+    }
+}
+
+void RegionJobs::end_runs(const model::RegionJob& row, const state::Snapshot& snapshot) {
+    if (!is_strict(row) || row.stop || (row.runs_in == options_.region && row.confirmed)) {
+        return;
+    }
+    std::size_t ended = 0;
+    for (const model::Job* run : runs_of(snapshot, row)) {
+        const Key key{run->namespace_, run->id};
+        if (has_ended(*run) || waits(key, run->modify_index, now_)) {
+            continue;
+        }
+        if (++ended > kRunsEndedMax) {
+            return;
+        }
+        const state::commands::JobDeregister command{
+            .namespace_ = run->namespace_,
+            .job_id = run->id,
+            .eval = job_evaluation(*run, "job-deregister", wall_, *rng_),
+            .keep_versions = options_.keep_versions
+        };
+        out_.push_back(state::make_command(command, wall_, rng_->next()));
+        asked_[key] = {run->modify_index, now_ + kAskedWait};
+    }
+}
+
+void RegionJobs::look_at(const model::RegionJob& row, const state::Snapshot& snapshot) {
+    const Key key{row.namespace_, row.job_id};
+    if (offered_.contains(key)) {
+        return;
+    }
+    if (row.open) {
+        take_turns(row, snapshot);
+        return;
+    }
+    if (has_failover(row)) {
+        end_runs(row, snapshot);
+        fail_over(row, snapshot);
+    }
+    if (!row.delivered && !waits(key, row.modify_index, now_)) {
+        const bool somebody_knows = std::ranges::any_of(row.audience, [&](const auto& region) {
+            const RegionJobNews* news = news_of(region, key);
+            return news != nullptr && news->delivered && news->generation == row.generation &&
+                   news->submission == row.submission;
+        });
+        if (somebody_knows || lacking(row).empty()) {
+            model::RegionJob told = row;
+            told.delivered = true;
+            note(told);
+            asked_[key] = {row.modify_index, now_ + kAskedWait};
+        }
+    }
+}
+
+void RegionJobs::reap(const state::Snapshot& snapshot) {
+    if (now_ < reap_due_) {
+        return;
+    }
+    reap_due_ = now_ + minutes(1);
+    state::commands::RegionJobsReap command;
+    for (const model::RegionJob& row : state::region_jobs(snapshot)) {
+        const bool is_over = row.stop || !has_failover(row);
+        const auto age = wall_.unix_ns - static_cast<std::int64_t>(row.generation);
+        if (is_over && row.delivered && !row.open && age > kForgetAfter.ns &&
+            snapshot.job(row.namespace_, row.job_id) == nullptr) {
+            command.jobs.push_back({row.namespace_, row.job_id, row.modify_index});
+        }
+    }
+    if (!command.jobs.empty()) {
+        out_.push_back(state::make_command(command, wall_, rng_->next()));
+    }
+}
+
+std::vector<state::Command> RegionJobs::tick(
+    const state::Snapshot& snapshot, Instant now, WallTime wall, Rng& rng
+) {
+    if (!began_) {
+        return {};
+    }
+    now_ = now;
+    wall_ = wall;
+    rng_ = &rng;
+    out_.clear();
+    take_offered(snapshot);
+    for (const model::RegionJob& row : state::region_jobs(snapshot)) {
+        look_at(row, snapshot);
+    }
+    std::erase_if(asked_, [&](const auto& one) { return one.second.until <= now; });
+    reap(snapshot);
+    return std::exchange(out_, {});
+}
+
+}  // namespace nl::server

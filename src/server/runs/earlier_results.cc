@@ -1,0 +1,215 @@
+#include "server/runs/earlier_results.h"
+
+#include "model/runs/output.h"
+#include "state/queries/run_values.h"
+
+#include <algorithm>
+#include <memory>
+#include <set>
+#include <string>
+#include <string_view>
+#include <utility>
+#include <vector>
+
+namespace nl::server {
+
+using model::StepState;
+
+namespace {
+
+bool may_be_same(const model::TaskGroup& before, const model::TaskGroup& after) {
+    model::TaskGroup a = before;
+    // Where it stands in the run and how many there are changes nothing about what it does.
+    a.count = after.count;
+    a.after = after.after;
+    a.when = after.when;
+    a.max_parallel = after.max_parallel;
+    a.max_failed = after.max_failed;
+    a.output = after.output;
+    a.reuse = after.reuse;
+    return a == after;
+}
+
+}  // namespace
+
+const model::RunStep* earlier_result(
+    const state::Snapshot& snapshot, const model::Job& job, const model::TaskGroup& group
+) {
+    const model::Run* newest = nullptr;
+    const model::RunStep* result = nullptr;
+    // One that was skipped tells less than one that ran before it.
+    const auto ran = [](const model::RunStep& step) { return step.state != StepState::Skipped; };
+    for (const model::Run& run : snapshot.runs_of_job(job.namespace_, job.id)) {
+        if (run.job_create_index != job.create_index || run.job_version >= job.version) {
+            continue;
+        }
+        const model::RunStep* step = snapshot.run_step(run.id, group.name);
+        if (step == nullptr || (step->state != StepState::Succeeded &&
+                                step->state != StepState::Failed && ran(*step))) {
+            continue;
+        }
+        if (result == nullptr ||
+            std::pair(ran(*result), newest->job_version) < std::pair(ran(*step), run.job_version)) {
+            newest = &run;
+            result = step;
+        }
+    }
+    if (result == nullptr || result->state == StepState::Failed) {
+        return nullptr;
+    }
+    const auto before = snapshot.job_version(job.namespace_, job.id, newest->job_version);
+    if (before == nullptr) {
+        return nullptr;
+    }
+    const auto same = std::ranges::find(before->task_groups, group.name, &model::TaskGroup::name);
+    return same != before->task_groups.end() && may_be_same(*same, group) ? result : nullptr;
+}
+
+namespace {
+
+/// A run of the job, or of another child of its parent.
+struct OtherRun {
+    const model::Run* run;
+    std::shared_ptr<const model::Job> job;
+};
+
+std::vector<OtherRun> runs_beside(const state::Snapshot& snapshot, const model::Job& job) {
+    std::vector<OtherRun> out;
+    const auto add = [&](std::string_view id) {
+        for (const model::Run& run : snapshot.runs_of_job(job.namespace_, id)) {
+            out.push_back({&run, snapshot.job_version(job.namespace_, id, run.job_version)});
+        }
+    };
+    if (job.parent_id.empty()) {
+        add(job.id);
+    } else {
+        for (const state::JobRow& child : snapshot.jobs_of_parent(job.namespace_, job.parent_id)) {
+            add(child.job->id);
+        }
+    }
+    return out;
+}
+
+/// The run whose files of the step count.
+Uuid origin_of(const model::RunStep& step) {
+    return step.taken_from.is_nil() ? step.run_id : step.taken_from;
+}
+
+/// Whether a step of another job has succeeded since then, so that its newest files are others.
+bool has_newer(
+    const state::Snapshot& snapshot, std::string_view ns, std::string_view source, WallTime then
+) {
+    const std::size_t slash = std::min(source.find('/'), source.size());
+    const std::string id = model::output_text(source.substr(0, slash));
+    source.remove_prefix(std::min(slash + 1, source.size()));
+    const std::string step(source.substr(0, source.find('/')));
+    const auto in_runs_of = [&](std::string_view job) {
+        return std::ranges::any_of(snapshot.runs_of_job(ns, job), [&](const model::Run& run) {
+            const model::RunStep* known = snapshot.run_step(run.id, step);
+            return known != nullptr && known->state == StepState::Succeeded && known->ended >= then;
+        });
+    };
+    return in_runs_of(id) ||
+           std::ranges::any_of(snapshot.jobs_of_parent(ns, id), [&](const state::JobRow& child) {
+               return in_runs_of(child.job->id);
+           });
+}
+
+bool gets_the_same(const StepBeginning& of, const model::Run& then, WallTime began) {
+    std::vector<std::uint32_t> open{of.step};
+    std::set<std::uint32_t> before;
+    while (!open.empty()) {
+        const jobspec::StepGraph::Step& step = of.graph[open.back()];
+        open.pop_back();
+        const auto add = [&](std::uint32_t other) {
+            if (before.insert(other).second) {
+                open.push_back(other);
+            }
+        };
+        for (const jobspec::StepGraph::Edge& edge : step.after) {
+            add(edge.step);
+        }
+        for (std::uint32_t i = 0; step.after_all && i < of.graph.steps().size(); ++i) {
+            if (!of.graph[i].cleans_up) {
+                add(i);
+            }
+        }
+    }
+    for (const std::uint32_t other : before) {
+        const model::RunStep* earlier = of.snapshot.run_step(then.id, of.graph[other].name);
+        if (earlier == nullptr || state::values_of_step(of.snapshot, of.row_of(other)) !=
+                                      state::values_of_step(of.snapshot, *earlier)) {
+            return false;
+        }
+    }
+    constexpr std::string_view kOfJob = "job.";
+    for (const model::Task& task : of.job.task_groups[of.step].tasks) {
+        for (const model::TaskArtifact& artifact : task.artifacts) {
+            std::string_view source = artifact.getter_source;
+            if (!source.starts_with(model::kOutputSource)) {
+                continue;
+            }
+            source.remove_prefix(model::kOutputSource.size());
+            if (source.starts_with(kOfJob)) {
+                source.remove_prefix(kOfJob.size());
+                if (has_newer(of.snapshot, of.job.namespace_, source, began)) {
+                    return false;
+                }
+                continue;
+            }
+            const std::string name(source.substr(0, source.find('/')));
+            const auto own = of.graph.find(name);
+            const model::RunStep* earlier = of.snapshot.run_step(then.id, name);
+            if (!own || earlier == nullptr || origin_of(of.row_of(*own)) != origin_of(*earlier)) {
+                return false;
+            }
+        }
+    }
+    return true;
+}
+
+/// Whether the files that the step kept in that run are still there (drivers/outputs removes them).
+bool are_kept(
+    const model::Job& job, const std::vector<OtherRun>& all, const model::Run& run, WallTime now
+) {
+    const model::Retain retain = job.retain ? *job.retain : model::Retain{};
+    if (!retain.size.empty()) {
+        // Only the store knows how large they are.
+        return false;
+    }
+    const std::int64_t most =
+        retain.runs > 0 || retain.age.ns > 0 ? retain.runs : model::kOutputRunsDefault;
+    const auto newer =
+        std::ranges::count_if(all, [&](const OtherRun& one) { return one.run->began > run.began; });
+    return (most == 0 || newer < most) && (retain.age.ns == 0 || now - run.began < retain.age);
+}
+
+}  // namespace
+
+const model::RunStep* reusable_result(const StepBeginning& of, WallTime now) {
+    const model::TaskGroup& group = of.job.task_groups[of.step];
+    const std::vector<OtherRun> all = runs_beside(of.snapshot, of.job);
+    const model::RunStep* newest = nullptr;
+    for (const OtherRun& other : all) {
+        const model::RunStep* step =
+            other.run->id == of.run.id ? nullptr : of.snapshot.run_step(other.run->id, group.name);
+        // What was taken over itself counts where it was made.
+        if (step == nullptr || step->state != StepState::Succeeded || !step->taken_from.is_nil() ||
+            now - step->ended > group.reuse || (newest != nullptr && newest->ended > step->ended) ||
+            other.job == nullptr || other.job->create_index != other.run->job_create_index) {
+            continue;
+        }
+        const auto same =
+            std::ranges::find(other.job->task_groups, group.name, &model::TaskGroup::name);
+        if (same != other.job->task_groups.end() && may_be_same(*same, group) &&
+            same->output == group.output && step->items == of.row_of(of.step).items &&
+            other.job->meta == of.job.meta && other.job->payload == of.job.payload &&
+            (group.output.empty() || are_kept(of.job, all, *other.run, now)) &&
+            gets_the_same(of, *other.run, step->began)) {
+            newest = step;
+        }
+    }
+    return newest;
+}
+
+}  // namespace nl::server

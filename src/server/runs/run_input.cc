@@ -1,0 +1,207 @@
+#include "server/runs/run_input.h"
+
+#include "model/runs/output.h"
+#include "model/runs/steps.h"
+#include "server/runs/empty_lists.h"
+#include "state/queries/run_values.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <memory>
+#include <string>
+#include <string_view>
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+namespace nl::server {
+namespace {
+
+/// Where the ports of a step that serves are, by label.
+ValueMap addresses_of(
+    const state::Snapshot& snapshot, const model::Job& job, std::string_view group
+) {
+    ValueMap out;
+    for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+        const model::AllocatedResources* own = alloc.own_resources();
+        if (alloc.terminal() || alloc.task_group() != group || own == nullptr || !own->shared) {
+            continue;
+        }
+        for (const model::AllocatedPortMapping& port : own->shared->ports) {
+            out.insert_or_assign(port.label, fmt::format("{}:{}", port.host_ip, port.value));
+        }
+    }
+    return out;
+}
+
+/// Where the files lie that tasks take from steps whose results are those of an earlier run.
+StringMap results_of(
+    const state::Snapshot& snapshot,
+    const model::Job& job,
+    const model::Run& run,
+    const model::TaskGroup& group
+) {
+    StringMap out;
+    for (const model::Task& task : group.tasks) {
+        for (const model::TaskArtifact& artifact : task.artifacts) {
+            std::string_view source = artifact.getter_source;
+            if (!source.starts_with(model::kOutputSource)) {
+                continue;
+            }
+            source.remove_prefix(model::kOutputSource.size());
+            const std::string name(source.substr(0, source.find('/')));
+            const model::RunStep* step = snapshot.run_step(run.id, name);
+            const model::Run* earlier = step == nullptr || step->taken_from.is_nil()
+                                            ? nullptr
+                                            : snapshot.run(step->taken_from);
+            if (earlier != nullptr) {
+                out.insert_or_assign(
+                    name,
+                    model::output_run_name(earlier->job_id, job.parent_id, earlier->job_version)
+                );
+            }
+        }
+    }
+    return out;
+}
+
+/// What the steps of a run gave, as each group of its job sees it.
+class GivenValues {
+public:
+    GivenValues(const state::Snapshot& snapshot, const model::Job& job, const model::Run& run)
+        : all_(state::values_of_run(snapshot, run)) {
+        for (const model::TaskGroup& group : job.task_groups) {
+            const model::RunStep* step = snapshot.run_step(run.id, group.name);
+            if (step != nullptr && has_no_copies(group, step->state, step->count)) {
+                without_copies_.push_back(group.name);
+            }
+        }
+    }
+
+    const ValueMap& of(const model::TaskGroup& group) {
+        if (without_copies_.empty()) {
+            return all_;
+        }
+        const auto [known, fresh] = by_group_.try_emplace(group.name);
+        if (fresh) {
+            known->second = all_;
+            add_empty_lists(known->second, without_copies_, group);
+        }
+        return known->second;
+    }
+
+private:
+    ValueMap all_;
+    std::vector<std::string> without_copies_;
+    std::map<std::string, ValueMap> by_group_;
+};
+
+/// Jobs of so many groups, and items of copies, go to nodes as they are.
+constexpr std::size_t kWholeJobParts = 16;
+
+/// All but its groups. Copying a job whole and dropping them takes tens of milliseconds where there
+/// are thousands.
+std::shared_ptr<model::Job> without_groups(const model::Job& job) {
+    std::vector<const void*> members;
+    visit_fields(job, [&](const FieldInfo&, const auto& member) { members.push_back(&member); });
+    auto out = std::make_shared<model::Job>();
+    auto from = members.begin();
+    visit_fields(*out, [&](const FieldInfo&, auto& member) {
+        using Member = std::remove_reference_t<decltype(member)>;
+        const auto* source = static_cast<const Member*>(*from++);
+        if constexpr (!std::is_same_v<Member, decltype(model::Job::task_groups)>) {
+            member = *source;
+        }
+    });
+    return out;
+}
+
+/// A workflow may have thousands of groups, of which an allocation needs its own.
+std::shared_ptr<const model::Job> with_group(const model::Job& job, std::string_view name) {
+    auto out = without_groups(job);
+    const auto group = std::ranges::find(job.task_groups, name, &model::TaskGroup::name);
+    if (group != job.task_groups.end()) {
+        out->task_groups.push_back(*group);
+        if (Value& each = out->task_groups.back().each; each.as_list() != nullptr) {
+            // A copy has its own item with it.
+            each = Value::List();
+        }
+    }
+    // The words that made it a workflow may stand in another group.
+    if (out->on_failure.empty()) {
+        out->on_failure = "finish";
+    }
+    return out;
+}
+
+void send_groups_only(protocol::AllocChanges& changes) {
+    const auto is_large = [](const auto& job) {
+        const auto has_many_items = [](const model::TaskGroup& group) {
+            const Value::List* items = group.each.as_list();
+            return items != nullptr && items->size() > kWholeJobParts;
+        };
+        return model::is_workflow(*job) && (job->task_groups.size() > kWholeJobParts ||
+                                            std::ranges::any_of(job->task_groups, has_many_items));
+    };
+    if (std::ranges::none_of(changes.jobs, is_large)) {
+        return;
+    }
+    const auto whole = std::exchange(changes.jobs, {});
+    std::map<std::pair<std::uint64_t, std::string>, std::uint64_t> sent;
+    for (protocol::PushedAlloc& pushed : changes.changed) {
+        if (pushed.job == 0) {
+            continue;
+        }
+        const auto& job = whole[pushed.job - 1];
+        const std::string group = is_large(job) ? pushed.alloc.task_group : "";
+        const auto [at, fresh] = sent.try_emplace({pushed.job, group}, changes.jobs.size() + 1);
+        if (fresh) {
+            changes.jobs.push_back(group.empty() ? job : with_group(*job, group));
+        }
+        pushed.job = at->second;
+    }
+}
+
+}  // namespace
+
+void add_run_input(protocol::AllocChanges& changes, const state::Snapshot& snapshot) {
+    if (std::ranges::none_of(changes.jobs, [](const auto& job) {
+            return model::is_workflow(*job);
+        })) {
+        return;
+    }
+    // Thousands of copies may begin together.
+    std::map<Uuid, GivenValues> values;
+    for (protocol::PushedAlloc& pushed : changes.changed) {
+        const auto view = snapshot.alloc(pushed.alloc.id);
+        if (!view || view->terminal() || !model::is_workflow(view->job())) {
+            continue;
+        }
+        const model::Job& job = view->job();
+        const model::Run* run = snapshot.run_of_version(job);
+        if (run == nullptr) {
+            continue;
+        }
+        auto known = values.find(run->id);
+        if (known == values.end()) {
+            known = values.emplace(run->id, GivenValues(snapshot, job, *run)).first;
+        }
+        pushed.alloc.run_values = known->second.of(view->group());
+        pushed.alloc.run_item = state::item_of(snapshot, *view, *run);
+        pushed.alloc.run_outputs = results_of(snapshot, job, *run, view->group());
+        for (const model::Dependency& dependency : view->group().after) {
+            const auto other =
+                std::ranges::find(job.task_groups, dependency.name, &model::TaskGroup::name);
+            if (other != job.task_groups.end() && !model::runs_to_end(job, *other)) {
+                pushed.alloc.run_values.insert_or_assign(
+                    dependency.name, addresses_of(snapshot, job, dependency.name)
+                );
+            }
+        }
+    }
+    send_groups_only(changes);
+}
+
+}  // namespace nl::server

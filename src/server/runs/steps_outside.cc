@@ -1,0 +1,69 @@
+// What runs wait for outside their jobs: other jobs, and services.
+#include "model/runs/outside_work.h"
+#include "server/runs/steps.h"
+#include "state/queries/outside_work.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace nl::server {
+
+using model::StepState;
+
+void Steps::forget_outside(const Uuid& run) {
+    for (auto at = outside_.begin(); at != outside_.end();) {
+        at->second.erase(run);
+        at = at->second.empty() ? outside_.erase(at) : std::next(at);
+    }
+}
+
+void Steps::ask_outside(Run& run, const state::Snapshot& snapshot) {
+    run.asks_outside = false;
+    forget_outside(run.id);
+    const std::string& ns = run.job->namespace_;
+    const auto is_open = [&](const model::Dependency& dependency) {
+        const auto work = model::outside_work(dependency.name);
+        if (!work || state::open_reason(snapshot, ns, dependency).empty()) {
+            return false;
+        }
+        const std::string_view where = work->namespace_.empty() ? ns : work->namespace_;
+        outside_[{std::string(where), std::string(work->is_service ? "" : work->name)}].insert(
+            run.id
+        );
+        return true;
+    };
+    // The job as a whole is asked about until its first step begins.
+    run.waits_outside = run.fresh && std::ranges::count_if(run.job->after, is_open) > 0;
+    run.walk.hold(run.held || run.waits_outside);
+    for (std::uint32_t i = 0; run.steps_ask && i < run.steps.size(); ++i) {
+        const auto& outside = (*run.graph)[i].outside;
+        if (!outside.empty() && run.walk.state(i) == StepState::Waiting) {
+            run.walk.set_outside_open(i, std::ranges::count_if(outside, is_open) > 0);
+        }
+    }
+}
+
+void Steps::outside_changed(const std::string& ns, std::string_view job) {
+    if (outside_.empty()) {
+        return;
+    }
+    const auto tell = [&](std::string_view name) {
+        const auto waiting = outside_.find({ns, std::string(name)});
+        if (waiting == outside_.end()) {
+            return;
+        }
+        for (const Uuid& id : waiting->second) {
+            runs_.at(id).asks_outside = true;
+            due_.insert(id);
+        }
+    };
+    tell(job);
+    // A child tells of its parent, too.
+    for (const std::string_view mark : {"/periodic-", "/dispatch-"}) {
+        if (const std::size_t at = job.rfind(mark); at != std::string_view::npos) {
+            tell(job.substr(0, at));
+        }
+    }
+}
+
+}  // namespace nl::server

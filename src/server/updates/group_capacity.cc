@@ -1,0 +1,73 @@
+#include "server/updates/group_capacity.h"
+
+#include "sched/reconcile/runs_well.h"
+
+#include <algorithm>
+#include <limits>
+
+namespace nl::server {
+
+GroupCapacity::GroupCapacity(const model::Job& job, const model::TaskGroup& group)
+    : count_(job.type == "service" ? group.count : 0) {}
+
+GroupCapacity::GroupCapacity(const state::Snapshot& snapshot, const state::AllocView& sample)
+    : GroupCapacity(sample.job(), sample.group()) {
+    const auto job = snapshot.job(sample.namespace_(), sample.job_id());
+    if (job == nullptr || job->stop) {
+        return;
+    }
+    for (const model::TaskGroup& group : job->task_groups) {
+        if (group.name == sample.task_group()) {
+            *this = GroupCapacity(*job, group);
+        }
+    }
+}
+
+bool GroupCapacity::add(
+    const state::Snapshot& snapshot, const state::AllocView& alloc, WallTime wall
+) {
+    if (alloc.terminal()) {
+        return false;
+    }
+    const bool is_counted_on = !alloc.canary() && !sched::is_leaving(snapshot, alloc) &&
+                               sched::runs_well(snapshot, alloc, alloc.group(), wall);
+    if (is_counted_on) {
+        counted_on_.insert(alloc.name_index());
+    } else {
+        ++others_;
+    }
+    return is_counted_on;
+}
+
+std::int64_t GroupCapacity::missing() const {
+    return count_ > 0 ? std::max<std::int64_t>(count_ - std::ssize(counted_on_), 0) : others_;
+}
+
+std::int64_t GroupCapacity::room(std::int64_t parallel) const {
+    return std::max<std::int64_t>(parallel - missing(), 0);
+}
+
+GroupCapacity capacity_of(
+    const state::Snapshot& snapshot, const state::AllocView& sample, WallTime wall
+) {
+    GroupCapacity out(snapshot, sample);
+    for (const state::AllocView alloc :
+         snapshot.allocs_of_job(sample.namespace_(), sample.job_id())) {
+        if (alloc.task_group() == sample.task_group()) {
+            out.add(snapshot, alloc, wall);
+        }
+    }
+    return out;
+}
+
+std::int64_t migrate_parallel(const model::TaskGroup& group) {
+    return group.migrate ? std::max<std::int64_t>(group.migrate->max_parallel, 1) : 1;
+}
+
+std::int64_t update_parallel(const model::TaskGroup& group) {
+    // 0 is Nomad's way to say: all at once.
+    const std::int64_t given = group.update ? group.update->max_parallel : 1;
+    return given > 0 ? given : std::numeric_limits<std::int32_t>::max();
+}
+
+}  // namespace nl::server

@@ -1,0 +1,186 @@
+#include "server/updates/restarts.h"
+
+#include "sched/reconcile/runs_well.h"
+#include "server/nodes/node_evals.h"
+#include "server/updates/group_capacity.h"
+#include "state/commands/alloc.h"
+#include "state/commands/eval.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <string>
+#include <utility>
+
+namespace nl::server {
+namespace {
+
+/// Servers that know of no restarts take the evaluation for one of their own, but not before then.
+constexpr Duration kRestartMax = hours(7 * 24);
+
+/// One group of a job that is being restarted.
+struct GroupState {
+    /// To be replaced still: first those that are not counted on, whose end nobody will notice.
+    std::vector<state::AllocView> ill;
+    std::vector<state::AllocView> well;
+    /// Asked to go, or gone with no replacement that runs well yet.
+    std::int64_t on_their_way = 0;
+    GroupCapacity capacity;
+    std::int64_t parallel = 1;
+
+    std::size_t left() const { return ill.size() + well.size(); }
+    /// Who goes now.
+    std::vector<state::AllocView> next() const {
+        // Those that are ill are missing already.
+        const std::int64_t others = std::max<std::int64_t>(capacity.missing() - std::ssize(ill), 0);
+        std::vector<state::AllocView> out;
+        const auto take = [&](const std::vector<state::AllocView>& from, std::int64_t room) {
+            const auto most = std::clamp<std::int64_t>(room, 0, std::ssize(from));
+            out.insert(out.end(), from.begin(), from.begin() + most);
+        };
+        take(ill, parallel - others);
+        take(well, capacity.room(parallel));
+        return out;
+    }
+};
+
+std::map<std::string, GroupState> groups_of(
+    const state::Snapshot& snapshot, const model::Evaluation& restart, WallTime wall
+) {
+    std::map<std::string, GroupState> out;
+    for (const state::AllocView alloc :
+         snapshot.allocs_of_job(restart.namespace_, restart.job_id)) {
+        if (alloc.client_terminal()) {
+            continue;
+        }
+        const auto [at, is_first] = out.try_emplace(std::string(alloc.task_group()));
+        GroupState& state = at->second;
+        if (is_first) {
+            state.capacity = GroupCapacity(snapshot, alloc);
+            state.parallel = migrate_parallel(alloc.group());
+        }
+        const bool is_well = state.capacity.add(snapshot, alloc, wall);
+        if (alloc.server_terminal() || sched::is_leaving(snapshot, alloc)) {
+            ++state.on_their_way;
+        } else if (alloc.create_index() < restart.create_index) {
+            (is_well ? state.well : state.ill).push_back(alloc);
+        } else if (!is_well) {
+            ++state.on_their_way;
+        }
+    }
+    for (auto& [name, state] : out) {
+        // One that runs may serve, although nobody has found it healthy yet.
+        std::ranges::stable_partition(state.ill, [](const state::AllocView& alloc) {
+            return alloc.client_status() != model::AllocClientStatus::Running;
+        });
+    }
+    return out;
+}
+
+}  // namespace
+
+model::Evaluation restart_evaluation(
+    const state::Snapshot& snapshot, const model::Job& job, const Uuid& id, WallTime wall
+) {
+    model::Evaluation eval;
+    eval.id = id;
+    eval.namespace_ = job.namespace_;
+    eval.job_id = job.id;
+    eval.type = job.type;
+    eval.priority = job.priority;
+    eval.triggered_by = kJobRestart;
+    eval.status = model::EvalStatus::Pending;
+    eval.status_description = "The job's allocations are being replaced";
+    eval.job_modify_index = job.modify_index;
+    eval.create_time = wall.unix_ns;
+    eval.modify_time = wall.unix_ns;
+    eval.wait_until = wall + kRestartMax;
+    auto& updates = eval.plan_annotations.ensure().desired_tg_updates;
+    for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+        if (!alloc.terminal()) {
+            ++updates[alloc.task_group()].migrate;
+        }
+    }
+    return eval;
+}
+
+void Restarts::changed(const model::Evaluation& eval, Instant now) {
+    if (eval.status != model::EvalStatus::Pending) {
+        evals_.erase(eval.id);
+        return;
+    }
+    evals_.insert(eval.id);
+    due_ = now;
+}
+
+void Restarts::nudge(Instant now) {
+    if (!evals_.empty()) {
+        due_ = std::min(due_, now);
+    }
+}
+
+std::vector<state::Command> Restarts::tick(
+    const state::Snapshot& snapshot, Disruptions& disruptions, Instant now, WallTime wall, Rng& rng
+) {
+    std::vector<state::Command> commands;
+    if (evals_.empty() || now < due_) {
+        return commands;
+    }
+    due_ = now + interval_;
+    const auto end = [&](const model::Evaluation& restart, auto status, std::string why) {
+        model::Evaluation ended = restart;
+        ended.status = status;
+        ended.status_description = std::move(why);
+        ended.modify_time = wall.unix_ns;
+        commands.push_back(
+            state::make_command(state::commands::EvalUpsert{{std::move(ended)}}, wall, rng.next())
+        );
+    };
+    std::erase_if(evals_, [&](const Uuid& id) { return snapshot.eval(id) == nullptr; });
+    // By age: of two that were asked for at the same time the first is carried out.
+    std::set<std::pair<Index, Uuid>> restarts;
+    for (const Uuid& id : evals_) {
+        restarts.emplace(snapshot.eval(id)->create_index, id);
+    }
+    std::set<Disruptions::JobKey> jobs;
+    for (const auto& [age, id] : restarts) {
+        const model::Evaluation& restart = *snapshot.eval(id);
+        if (!jobs.emplace(restart.namespace_, restart.job_id).second) {
+            end(restart, model::EvalStatus::Canceled, "The job is being restarted already");
+            continue;
+        }
+        const auto job = snapshot.job(restart.namespace_, restart.job_id);
+        if (job == nullptr || job->stop || job->create_index > restart.create_index) {
+            end(restart, model::EvalStatus::Canceled, "The job was stopped");
+            continue;
+        }
+        const Disruptions::JobKey key{restart.namespace_, restart.job_id};
+        if (!disruptions.is_settled(key)) {
+            continue;
+        }
+        state::commands::AllocDesiredTransition moves;
+        std::size_t left = 0;
+        std::int64_t unwell = 0;
+        for (const auto& [name, group] : groups_of(snapshot, restart, wall)) {
+            left += group.left();
+            unwell += group.on_their_way;
+            for (const state::AllocView& alloc : group.next()) {
+                model::DesiredTransition transition;
+                transition.migrate = true;
+                moves.items.push_back({alloc.id(), transition});
+            }
+        }
+        if (!moves.items.empty()) {
+            disruptions.begin(key);
+            moves.evals.push_back(job_evaluation(*job, "alloc-stop", wall, rng));
+            commands.push_back(state::make_command(moves, wall, rng.next()));
+        } else if (left == 0 && unwell == 0) {
+            end(restart, model::EvalStatus::Complete, "All allocations were replaced");
+        }
+    }
+    return commands;
+}
+
+}  // namespace nl::server

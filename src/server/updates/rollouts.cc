@@ -1,0 +1,266 @@
+#include "server/updates/rollouts.h"
+
+#include "model/allocation/rollout.h"
+#include "model/job/change_modes.h"
+#include "sched/reconcile/runs_well.h"
+#include "server/updates/group_capacity.h"
+#include "state/commands/rollout.h"
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+namespace nl::server {
+namespace {
+
+/// Changes of allocations that come together are looked at together.
+constexpr Duration kSoon = milliseconds(50);
+/// For each allocation that was looked at, so that thousands take a small part of the leader's
+/// time.
+constexpr Duration kPausePerAlloc = microseconds(10);
+
+/// One group of a job in which something waits.
+struct GroupState {
+    const model::TaskGroup* group = nullptr;
+    GroupCapacity capacity;
+    /// Those that wait: first who is not known to do well.
+    std::vector<state::AllocView> ill;
+    std::vector<state::AllocView> well;
+    std::int64_t live = 0;
+    /// Who is trying what it took or is about to take it.
+    std::int64_t tried = 0;
+    /// Some do badly with what they have taken, or were started with.
+    bool failed = false;
+    /// The newest end of one that failed and has no successor.
+    WallTime failed_at;
+    WallTime last_turn;
+};
+
+bool waits_for_turn(const model::AllocRollout* rollout) {
+    return rollout != nullptr && !rollout->waiting.is_zero() && !model::has_turn(*rollout);
+}
+
+/// It was placed because the one before it failed.
+bool follows_failure(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    const auto before = snapshot.alloc(alloc.details().previous_allocation);
+    return before && before->client_status() == model::AllocClientStatus::Failed;
+}
+
+/// Nobody knows that it does badly: clients may count on it.
+bool may_serve(const state::AllocView& alloc) {
+    const model::AllocClientStatus status = alloc.client_status();
+    const auto& rollout = alloc.details().rollout;
+    return (status == model::AllocClientStatus::Running ||
+            status == model::AllocClientStatus::Unknown) &&
+           !(rollout && model::has_failed(*rollout));
+}
+
+void note(
+    GroupState& state, const state::Snapshot& snapshot, const state::AllocView& alloc, WallTime wall
+) {
+    const model::AllocRollout* rollout = alloc.details().rollout.get();
+    if (rollout != nullptr) {
+        state.last_turn = std::max(state.last_turn, rollout->turned_at);
+    }
+    if (alloc.terminal()) {
+        if (alloc.client_status() == model::AllocClientStatus::Failed && !alloc.server_terminal() &&
+            alloc.details().next_allocation.is_nil()) {
+            state.failed_at = std::max(state.failed_at, WallTime{alloc.modify_time()});
+        }
+        return;
+    }
+    ++state.live;
+    const bool is_counted_on = state.capacity.add(snapshot, alloc, wall);
+    if (sched::is_leaving(snapshot, alloc)) {
+        // Another takes its place, with the new files.
+        return;
+    }
+    if (is_counted_on) {
+        if (waits_for_turn(rollout)) {
+            state.well.push_back(alloc);
+        }
+        return;
+    }
+    state.tried += rollout != nullptr && model::is_tried(*rollout) ? 1 : 0;
+    state.failed |=
+        (rollout != nullptr && model::has_failed(*rollout)) || follows_failure(snapshot, alloc);
+    if (waits_for_turn(rollout)) {
+        state.ill.push_back(alloc);
+    }
+}
+
+std::map<std::string, GroupState> groups_of(
+    const state::Snapshot& snapshot, const model::Job& job, WallTime wall
+) {
+    std::map<std::string, GroupState> out;
+    for (const model::TaskGroup& group : job.task_groups) {
+        GroupState& state = out[group.name];
+        state.group = &group;
+        state.capacity = GroupCapacity(job, group);
+    }
+    for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+        const auto at = out.find(alloc.task_group());
+        if (at != out.end() && alloc.job().create_index == job.create_index) {
+            note(at->second, snapshot, alloc, wall);
+        }
+    }
+    for (auto& [name, state] : out) {
+        for (auto* some : {&state.ill, &state.well}) {
+            std::ranges::sort(*some, {}, [](const state::AllocView& alloc) {
+                // Whose turn was longest ago is next, however often the files change.
+                return std::tuple(alloc.details().rollout->taken, alloc.name_index(), alloc.id());
+            });
+        }
+    }
+    return out;
+}
+
+/// The scheduler replaces allocations step by step; those that come have the new files.
+bool is_being_updated(const state::Snapshot& snapshot, const model::Job& job) {
+    const model::Deployment* d = snapshot.latest_deployment(job.namespace_, job.id);
+    if (d == nullptr || d->job_version < job.version) {
+        // A new version that the scheduler may be looking at just now.
+        for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+            if (!alloc.terminal() && alloc.job().version < job.version) {
+                return true;
+            }
+        }
+        return false;
+    }
+    return d->status == model::DeploymentStatus::Running &&
+           std::ranges::none_of(d->task_groups, [](const auto& group) {
+               return group.second.desired_canaries > 0 && !group.second.promoted;
+           });
+}
+
+/// Who of the group may take what waits now. `later` becomes the time at which more may.
+std::vector<state::AllocView> next_of(
+    const GroupState& state, const model::Job& job, bool is_updated, WallTime wall, WallTime& later
+) {
+    std::vector<state::AllocView> out;
+    const std::int64_t parallel = update_parallel(*state.group);
+    const auto take = [&](const std::vector<state::AllocView>& from, std::int64_t room) {
+        for (const state::AllocView& alloc : from) {
+            if (room-- <= 0) {
+                return;
+            }
+            out.push_back(alloc);
+        }
+    };
+    const std::int64_t missing = state.capacity.missing();
+    // Nobody misses these, and new files may be what they need. One that tries others and is not
+    // healthy by now has its place already.
+    const Duration soon =
+        state.group->update ? state.group->update->min_healthy_time * 2 : Duration{};
+    std::vector<state::AllocView> ill;
+    for (const state::AllocView& alloc : state.ill) {
+        const model::AllocRollout& rollout = *alloc.details().rollout;
+        if (missing > parallel && may_serve(alloc)) {
+            continue;  // It may be one of the few that do.
+        }
+        if (!model::is_tried(rollout)) {
+            ill.push_back(alloc);
+        } else if (rollout.turned_at + soon <= wall) {
+            out.push_back(alloc);
+        }
+    }
+    take(ill, parallel - state.tried);
+    if (state.failed || is_updated || state.well.empty()) {
+        return out;
+    }
+    if (job.type == "system" && state.group->update) {
+        // Of system jobs the update block also says how far apart the steps are.
+        const WallTime next = state.last_turn + state.group->update->stagger;
+        if (state.last_turn <= wall && wall < next) {
+            later = later.is_zero() ? next : std::min(later, next);
+            return out;
+        }
+    }
+    std::vector<state::AllocView> well;
+    std::ranges::copy_if(state.well, std::back_inserter(well), [&](const state::AllocView& alloc) {
+        return alloc.details().rollout->waiting > state.failed_at;
+    });
+    take(well, state.capacity.room(parallel));
+    return out;
+}
+
+}  // namespace
+
+bool uses_rollouts(const model::Job& job) {
+    return std::ranges::any_of(job.task_groups, [](const model::TaskGroup& group) {
+        return std::ranges::any_of(group.tasks, model::changes_in_turn);
+    });
+}
+
+void Rollouts::rebuild(const state::Snapshot& snapshot, Instant now) {
+    for (const state::JobRow& row : snapshot.jobs()) {
+        if (!row.job->stop && uses_rollouts(*row.job)) {
+            waits(row.job->namespace_, row.job->id, now);
+        }
+    }
+}
+
+void Rollouts::waits(const std::string& ns, const std::string& job, Instant now) {
+    jobs_.emplace(ns, job);
+    nudge(now);
+}
+
+void Rollouts::nudge(Instant now) {
+    if (!jobs_.empty()) {
+        due_ = std::min(due_, now + pause_);
+    }
+}
+
+std::vector<state::Command> Rollouts::tick(
+    const state::Snapshot& snapshot, Disruptions& disruptions, Instant now, WallTime wall, Rng& rng
+) {
+    if (jobs_.empty() || now < due_) {
+        return {};
+    }
+    due_ = Instant::max();
+    std::int64_t looked_at = 0;
+    state::commands::RolloutTurns command;
+    for (auto at = jobs_.begin(); at != jobs_.end();) {
+        const Disruptions::JobKey& key = *at;
+        const auto job = snapshot.job(key.first, key.second);
+        if (job == nullptr || job->stop) {
+            at = jobs_.erase(at);
+            continue;
+        }
+        if (!disruptions.is_settled(key)) {
+            ++at;
+            continue;
+        }
+        if (command.turns.size() >= kTurnsTogetherMax) {
+            due_ = now + kSoon;
+            break;
+        }
+        const bool is_updated = is_being_updated(snapshot, *job);
+        const std::size_t given = command.turns.size();
+        bool any_waits = false;
+        WallTime later;
+        for (const auto& [name, group] : groups_of(snapshot, *job, wall)) {
+            any_waits |= !group.ill.empty() || !group.well.empty();
+            looked_at += group.live;
+            for (const state::AllocView& alloc : next_of(group, *job, is_updated, wall, later)) {
+                command.turns.push_back({alloc.id(), alloc.details().rollout->waiting});
+            }
+        }
+        if (!later.is_zero()) {
+            due_ = std::min(due_, now + (later - wall));
+        }
+        if (command.turns.size() > given) {
+            disruptions.begin(key);
+        }
+        at = any_waits ? std::next(at) : jobs_.erase(at);
+    }
+    pause_ = kSoon + kPausePerAlloc * looked_at;
+    due_ = std::max(std::min(due_, now + interval_), now + pause_);
+    std::vector<state::Command> out;
+    if (!command.turns.empty()) {
+        out.push_back(state::make_command(command, wall, rng.next()));
+    }
+    return out;
+}
+
+}  // namespace nl::server

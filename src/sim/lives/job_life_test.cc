@@ -1,0 +1,215 @@
+#include "sim/lives/job_life.h"
+
+#include <gtest/gtest.h>
+
+namespace nl::sim {
+namespace {
+
+constexpr LifeFaults kEverything{
+    .leader_loss = true, .lost_commands = true, .node_loss = true, .clock_jumps = true
+};
+constexpr LifeFaults kFullDisksToo{
+    .leader_loss = true,
+    .lost_commands = true,
+    .node_loss = true,
+    .clock_jumps = true,
+    .full_disks = true
+};
+
+using Run = LifeOutcome (*)(std::uint64_t, const LifeFaults&);
+
+LifeOutcome all(Run run, const LifeFaults& faults, std::uint64_t seeds) {
+    LifeOutcome sum;
+    for (std::uint64_t seed = 1; seed <= seeds && sum.violation.empty(); ++seed) {
+        LifeOutcome one = run(seed, faults);
+        if (!one.violation.empty()) {
+            LifeFaults traced = faults;
+            traced.trace = true;
+            one = run(seed, traced);
+        }
+        sum.violation = one.violation;
+        sum.steps += one.steps;
+        sum.promoted += one.promoted;
+        sum.failed += one.failed;
+        sum.reverted += one.reverted;
+        sum.successful += one.successful;
+    }
+    return sum;
+}
+
+TEST(JobLife, UpdatesKeepTheirPromises) {
+    const LifeOutcome out = all(run_updates, {}, 100);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 200U);
+    EXPECT_GT(out.failed, 30U);
+    EXPECT_GT(out.reverted, 10U);
+    EXPECT_GT(out.promoted, 5U);
+}
+TEST(JobLife, UpdatesWhileLeadersFall) {
+    ASSERT_EQ(all(run_updates, {.leader_loss = true, .lost_commands = true}, 400).violation, "");
+}
+TEST(JobLife, UpdatesWhileCalendarsJump) {
+    ASSERT_EQ(all(run_updates, {.leader_loss = true, .clock_jumps = true}, 400).violation, "");
+}
+TEST(JobLife, UpdatesWhileNodesAreLost) {
+    ASSERT_EQ(all(run_updates, kEverything, 400).violation, "");
+}
+
+TEST(JobLife, GroupsAreDeployedTogether) {
+    const LifeOutcome out = all(run_groups, {}, 100);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 200U);
+    EXPECT_GT(out.failed, 50U);
+    EXPECT_GT(out.reverted, 20U);
+    EXPECT_GT(out.promoted, 20U);
+}
+TEST(JobLife, GroupsUnderFaults) {
+    ASSERT_EQ(all(run_groups, {.leader_loss = true, .lost_commands = true}, 100).violation, "");
+    ASSERT_EQ(all(run_groups, {.leader_loss = true, .clock_jumps = true}, 100).violation, "");
+    ASSERT_EQ(all(run_groups, kEverything, 100).violation, "");
+}
+
+TEST(JobLife, SystemJobsAreUpdatedNodeByNode) {
+    const LifeOutcome out = all(run_system_updates, {}, 100);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 200U);
+    EXPECT_GT(out.reverted, 20U);
+    EXPECT_GT(out.promoted, 20U);
+}
+TEST(JobLife, SystemJobsUnderFaults) {
+    ASSERT_EQ(
+        all(run_system_updates, {.leader_loss = true, .lost_commands = true}, 100).violation, ""
+    );
+    ASSERT_EQ(
+        all(run_system_updates, {.leader_loss = true, .clock_jumps = true}, 100).violation, ""
+    );
+    ASSERT_EQ(all(run_system_updates, kEverything, 150).violation, "");
+}
+
+TEST(JobLife, NothingRunsLongerThanItMay) {
+    const LifeOutcome out = all(run_limits, {}, 100);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.failed, 100U) << "ended for their time";
+    ASSERT_EQ(all(run_limits, {.leader_loss = true, .lost_commands = true}, 50).violation, "");
+    ASSERT_EQ(all(run_limits, {.node_loss = true}, 100).violation, "");
+    ASSERT_EQ(all(run_limits, kEverything, 100).violation, "");
+}
+
+TEST(JobLife, ServicesAreTakenBackBeforeTheyEnd) {
+    const LifeOutcome out = all(run_switches, {}, 100);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 300U) << "ended in order";
+    ASSERT_EQ(all(run_switches, {.leader_loss = true, .lost_commands = true}, 50).violation, "");
+    ASSERT_EQ(all(run_switches, {.leader_loss = true, .clock_jumps = true}, 50).violation, "");
+    ASSERT_EQ(all(run_switches, kEverything, 50).violation, "");
+}
+
+TEST(JobLife, ChangedFilesAreTakenInTurn) {
+    const LifeOutcome out = all(run_rollouts, {}, 100);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_EQ(out.successful, 100U);
+    EXPECT_GT(out.failed, 10U);
+    ASSERT_EQ(all(run_rollouts, {.leader_loss = true, .lost_commands = true}, 100).violation, "");
+    ASSERT_EQ(all(run_rollouts, {.leader_loss = true, .clock_jumps = true}, 100).violation, "");
+    ASSERT_EQ(all(run_rollouts, kEverything, 100).violation, "");
+}
+
+TEST(JobLife, RebalancingKeepsItsPromises) {
+    const LifeOutcome out = all(run_rebalances, {}, 100);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 100U) << "moved";
+}
+TEST(JobLife, RebalancingUnderFaults) {
+    ASSERT_EQ(all(run_rebalances, {.leader_loss = true, .lost_commands = true}, 100).violation, "");
+    ASSERT_EQ(all(run_rebalances, {.leader_loss = true, .clock_jumps = true}, 100).violation, "");
+    ASSERT_EQ(all(run_rebalances, kEverything, 100).violation, "");
+}
+
+TEST(JobLife, WhatTakesInstancesAwayTakesTurns) {
+    const LifeOutcome out = all(run_disruptions, {}, 60);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_EQ(out.successful, 60U);
+    EXPECT_GT(out.promoted, 1000U) << "asked for";
+    const LifeFaults losses{.leader_loss = true, .lost_commands = true, .node_loss = true};
+    ASSERT_EQ(all(run_disruptions, losses, 100).violation, "");
+}
+
+TEST(JobLife, ServicesAreFoundOnEveryNode) {
+    const LifeOutcome out = all(run_names, {}, 60);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 10'000U) << "questions answered";
+    ASSERT_EQ(all(run_names, kEverything, 100).violation, "");
+}
+
+TEST(JobLife, ScalingFollowsTheLoad) {
+    const LifeOutcome out = all(run_scaling, {}, 100);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_EQ(out.successful, 100U);
+    EXPECT_GT(out.promoted, 500U) << "scaled";
+}
+TEST(JobLife, ScalingUnderFaults) {
+    ASSERT_EQ(all(run_scaling, {.leader_loss = true, .lost_commands = true}, 200).violation, "");
+    ASSERT_EQ(all(run_scaling, {.leader_loss = true, .clock_jumps = true}, 200).violation, "");
+    ASSERT_EQ(all(run_scaling, kEverything, 200).violation, "");
+}
+
+TEST(JobLife, DrainsKeepTheirPromises) {
+    const LifeOutcome out = all(run_drains, {}, 100);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.promoted, 100U);
+}
+TEST(JobLife, DrainsUnderFaults) {
+    ASSERT_EQ(all(run_drains, {.leader_loss = true, .lost_commands = true}, 100).violation, "");
+    ASSERT_EQ(all(run_drains, kEverything, 150).violation, "");
+}
+
+TEST(JobLife, BatchesComplete) {
+    ASSERT_EQ(all(run_batches, {}, 100).violation, "");
+}
+TEST(JobLife, BatchesUnderFaults) {
+    ASSERT_EQ(all(run_batches, {.leader_loss = true, .lost_commands = true}, 100).violation, "");
+    ASSERT_EQ(all(run_batches, kEverything, 150).violation, "");
+}
+
+TEST(JobLife, WorkflowsEndAsTheirOutcomesSay) {
+    const LifeOutcome out = all(run_steps, {}, 200);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 1000U) << "allocations";
+    EXPECT_GT(out.failed, 50U) << "cancelled";
+}
+TEST(JobLife, WorkflowsUnderFaults) {
+    ASSERT_EQ(all(run_steps, {.leader_loss = true, .lost_commands = true}, 300).violation, "");
+    ASSERT_EQ(all(run_steps, {.leader_loss = true, .clock_jumps = true}, 100).violation, "");
+    ASSERT_EQ(all(run_steps, {.full_disks = true}, 100).violation, "");
+    ASSERT_EQ(all(run_steps, kFullDisksToo, 300).violation, "");
+}
+
+TEST(JobLife, LostEndsOfEvaluationsAreWrittenAgain) {
+    for (const std::uint64_t seed : {1224U, 1312U}) {
+        EXPECT_EQ(run_steps(seed, {.leader_loss = true, .lost_commands = true}).violation, "");
+    }
+    EXPECT_EQ(run_steps(1593, kEverything).violation, "");
+}
+
+TEST(JobLife, ServicesEndWithTheirCount) {
+    const LifeOutcome out = all(run_services, {}, 200);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.promoted, 500U) << "scaled";
+}
+TEST(JobLife, ServicesUnderFaults) {
+    ASSERT_EQ(all(run_services, {.leader_loss = true, .node_loss = true}, 300).violation, "");
+    ASSERT_EQ(all(run_services, kEverything, 300).violation, "");
+}
+
+TEST(JobLife, SchedulesKeepTheirTimes) {
+    const LifeOutcome out = all(run_schedules, {}, 15);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 15U * 20U) << "launched";
+}
+TEST(JobLife, SchedulesUnderFaults) {
+    ASSERT_EQ(all(run_schedules, {.leader_loss = true, .lost_commands = true}, 15).violation, "");
+    ASSERT_EQ(all(run_schedules, kEverything, 15).violation, "");
+}
+
+}  // namespace
+}  // namespace nl::sim

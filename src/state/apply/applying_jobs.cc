@@ -1,0 +1,320 @@
+// Jobs with their versions and summaries, and the status that follows from everything there is of a
+// job.
+#include "state/apply/applying.h"
+#include "state/containers/row_of.h"
+
+#include <type_traits>
+#include <utility>
+#include <vector>
+
+namespace nl::state {
+namespace {
+
+constexpr std::string_view kPending = "pending";
+constexpr std::string_view kRunning = "running";
+constexpr std::string_view kDead = "dead";
+
+/// Its status says whether it launches or places anything, not how its allocations are.
+bool always_runs(const model::Job& job) {
+    return job.type == "system" || job.periodic || (job.parameterized_job && !job.dispatched);
+}
+
+}  // namespace
+
+Applying::JobMark& Applying::mark_job(std::string_view ns, std::string_view id) {
+    return jobs_[{std::string(ns), std::string(id)}];
+}
+
+std::shared_ptr<const model::Job> Applying::put_job(model::Job job) {
+    const Slot known = tables_.jobs.slot_of<JobByName>({job.namespace_, job.id});
+    const bool created = known == kNoSlot;
+    if (created) {
+        job.create_index = index();
+        // finish() looks at what there is of it.
+        job.status = always_runs(job) ? (job.stop ? kDead : kRunning) : kPending;
+    } else {
+        const model::Job& old = *tables_.jobs.at(known)->job;
+        job.create_index = old.create_index;
+        job.status = old.status;
+    }
+    job.modify_index = index();
+    Change& change = note(TableId::Jobs, created ? Change::Kind::Create : Change::Kind::Update);
+    change.namespace_ = job.namespace_;
+    change.key = job.id;
+    change.job_id = job.id;
+    mark_job(job.namespace_, job.id).noted = true;
+    auto row = row_of(JobRow{std::make_shared<const model::Job>(std::move(job))});
+    std::shared_ptr<const model::Job> stored = row->job;
+    uses_.job(*stored, 1);
+    if (created) {
+        tables_.jobs.insert(heap_, std::move(row));
+        count_child(*stored, {}, stored->status);
+    } else {
+        uses_.job(*tables_.jobs.at(known)->job, -1);
+        tables_.jobs.replace(heap_, known, std::move(row));
+    }
+    return stored;
+}
+
+void Applying::remove_job(std::string_view ns, std::string_view id) {
+    const Slot slot = tables_.jobs.slot_of<JobByName>({ns, id});
+    if (slot == kNoSlot) {
+        return;
+    }
+    const std::shared_ptr<const model::Job> job = tables_.jobs.at(slot)->job;
+    if (job->status != kDead) {
+        count_child(*job, job->status, kDead);
+    }
+    std::vector<Uuid> deployments;
+    for (const model::Deployment& one : tables_.deployments.owned<DeploymentByJob>(
+             JobOwnedKey::of(ns, id, Uuid{}),
+             JobOwnedKey::of(ns, id, kLastUuid),
+             [&](const model::Deployment& row) { return row.namespace_ == ns && row.job_id == id; }
+         )) {
+        deployments.push_back(one.id);
+    }
+    for (const Uuid& deployment : deployments) {
+        remove_deployment(deployment);
+    }
+    Change& change = note(TableId::Jobs, Change::Kind::Delete);
+    change.namespace_ = job->namespace_;
+    change.key = job->id;
+    change.job_id = job->id;
+    uses_.job(*job, -1);
+    tables_.jobs.erase(heap_, slot);
+    alloc_job_ = {};
+    jobs_.erase({job->namespace_, job->id});
+    summaries_.erase({job->namespace_, job->id});
+
+    // Everything kept about the job goes with it; slots first, since erasing moves the indexes.
+    std::vector<Slot> slots;
+    const auto collect = [&slots](const auto& range) {
+        slots.clear();
+        for (auto it = range.begin(); it != range.end(); ++it) {
+            slots.push_back(it.slot());
+        }
+    };
+    collect(tables_.job_versions.range<VersionById>(
+        {job->namespace_, job->id, 0}, {job->namespace_, job->id, UINT64_MAX}
+    ));
+    for (const Slot version : slots) {
+        touch(TableId::JobVersions);
+        tables_.job_versions.erase(heap_, version);
+    }
+    collect(tables_.job_submissions.range<SubmissionById>(
+        {job->namespace_, job->id, 0}, {job->namespace_, job->id, UINT64_MAX}
+    ));
+    for (const Slot submission : slots) {
+        touch(TableId::JobSubmissions);
+        tables_.job_submissions.erase(heap_, submission);
+    }
+    collect(tables_.scaling_policies.range<PolicyByJob>(
+        {job->namespace_, job->id, {}}, {job->namespace_, job->id, kLastText}
+    ));
+    for (const Slot policy : slots) {
+        Change& gone = note(TableId::ScalingPolicies, Change::Kind::Delete);
+        gone.namespace_ = job->namespace_;
+        gone.job_id = job->id;
+        gone.key = tables_.scaling_policies.at(policy)->id;
+        tables_.scaling_policies.erase(heap_, policy);
+    }
+    slots.clear();
+    const auto claims = tables_.host_volume_claims.all<HostVolumeClaimById>();
+    for (auto it = claims.begin(); it != claims.end(); ++it) {
+        if ((*it).namespace_ == job->namespace_ && (*it).job_id == job->id) {
+            slots.push_back(it.slot());
+        }
+    }
+    for (const Slot claim : slots) {
+        note(TableId::HostVolumeClaims, Change::Kind::Delete).key =
+            tables_.host_volume_claims.at(claim)->id;
+        tables_.host_volume_claims.erase(heap_, claim);
+    }
+    const TextKey key{job->namespace_, job->id, {}};
+    using EventsKey =
+        ByTexts<ScalingEventsRow, &ScalingEventsRow::namespace_, &ScalingEventsRow::job_id>;
+    using LaunchKey = ByTexts<PeriodicLaunch, &PeriodicLaunch::namespace_, &PeriodicLaunch::job_id>;
+    if (const Slot s = tables_.job_summaries.slot_of<SummaryById>({job->namespace_, job->id});
+        s != kNoSlot) {
+        touch(TableId::JobSummaries);
+        tables_.job_summaries.erase(heap_, s);
+    }
+    if (const Slot s = tables_.scaling_events.slot_of<EventsKey>(key); s != kNoSlot) {
+        touch(TableId::ScalingEvents);
+        tables_.scaling_events.erase(heap_, s);
+    }
+    if (const Slot s = tables_.periodic_launches.slot_of<LaunchKey>(key); s != kNoSlot) {
+        touch(TableId::PeriodicLaunches);
+        tables_.periodic_launches.erase(heap_, s);
+    }
+}
+
+void Applying::put_job_version(std::shared_ptr<const model::Job> job) {
+    JobVersionRow row{job, {}};
+    for (std::uint32_t group = 0; group < job->task_groups.size(); ++group) {
+        row.groups.push_back(make_group_share(job, group));
+    }
+    const JobKey key{job->namespace_, job->id, job->version};
+    const Slot known = tables_.job_versions.slot_of<VersionById>(key);
+    Change& change =
+        note(TableId::JobVersions, known == kNoSlot ? Change::Kind::Create : Change::Kind::Update);
+    change.namespace_ = job->namespace_;
+    change.key = job->id;
+    change.job_id = job->id;
+    if (known == kNoSlot) {
+        tables_.job_versions.insert(heap_, row_of(std::move(row)));
+    } else {
+        tables_.job_versions.replace(heap_, known, row_of(std::move(row)));
+    }
+}
+
+std::shared_ptr<const GroupShare> Applying::share(
+    std::string_view ns, std::string_view job, std::uint64_t version, std::string_view group
+) const {
+    const JobVersionRow* row = tables_.job_versions.find<VersionById>({ns, job, version});
+    if (row != nullptr) {
+        for (const auto& share : row->groups) {
+            if (share->task_group().name == group) {
+                return share;
+            }
+        }
+    }
+    return nullptr;
+}
+
+std::string Applying::status_of(const model::Job& job, bool eval_deleted) {
+    if (always_runs(job)) {
+        return std::string(job.stop ? kDead : kRunning);
+    }
+    if (!job.stop && has_open_run(job)) {
+        // One that waits for its turn has not even an evaluation.
+        const auto is_own = [&](const model::Evaluation& eval) {
+            return eval.job_id == job.id && eval.namespace_ == job.namespace_;
+        };
+        const bool waits = tables_.evals
+                               .owned<EvalByJob>(
+                                   JobOwnedKey::of(job.namespace_, job.id, Uuid{}),
+                                   JobOwnedKey::of(job.namespace_, job.id, kLastUuid),
+                                   is_own
+                               )
+                               .empty();
+        const bool has_turn = job.dispatched || job.backfill_parallel > 0;
+        return std::string(waits && has_turn ? kPending : kRunning);
+    }
+    // The summary knows most of the time, without going through the allocations.
+    if (const model::JobSummary* sums = summary(job.namespace_, job.id)) {
+        for (const auto& [group, sum] : sums->summary) {
+            if (sum.starting + sum.running + sum.unknown > 0) {
+                return std::string(kRunning);
+            }
+        }
+    }
+    bool any = eval_deleted;
+    const auto owns = [&](const auto& row) {
+        if constexpr (std::is_same_v<std::remove_cvref_t<decltype(row)>, AllocRow>) {
+            const model::Job& other = *row.origin->share->job;
+            return other.id == job.id && other.namespace_ == job.namespace_;
+        } else {
+            return row.job_id == job.id && row.namespace_ == job.namespace_;
+        }
+    };
+    const auto low = JobOwnedKey::of(job.namespace_, job.id, Uuid{});
+    const auto high = JobOwnedKey::of(job.namespace_, job.id, kLastUuid);
+    for (const model::Deployment& one :
+         tables_.deployments.owned<DeploymentByJob>(low, high, owns)) {
+        if (model::is_active(one.status)) {
+            return std::string(kRunning);
+        }
+    }
+    for (const AllocView alloc : tables_.allocs.owned<AllocByJob>(low, high, owns)) {
+        any = true;
+        if (!alloc.client_terminal()) {
+            return std::string(kRunning);
+        }
+    }
+    if (!tables_.evals.owned<UnfinishedEvalByJob>(low, high, owns).empty()) {
+        return std::string(kPending);
+    }
+    any = any || !tables_.evals.owned<EvalByJob>(low, high, owns).empty();
+    return std::string(any ? kDead : kPending);
+}
+
+void Applying::set_status(const JobName& name, const JobMark& mark) {
+    const Slot slot = tables_.jobs.slot_of<JobByName>({name.first, name.second});
+    if (slot == kNoSlot) {
+        return;
+    }
+    const std::shared_ptr<const model::Job> old = tables_.jobs.at(slot)->job;
+    std::string status = status_of(*old, mark.eval_deleted);
+    if (status == old->status) {
+        return;
+    }
+    count_child(*old, old->status, status);
+    auto job = std::make_shared<model::Job>(*old);
+    job->status = std::move(status);
+    job->modify_index = index();
+    uses_.job(*old, -1);
+    uses_.job(*job, 1);
+    tables_.jobs.replace(heap_, slot, row_of(JobRow{std::move(job)}));
+    touch(TableId::Jobs);
+    if (!mark.noted) {
+        Change& change = note(TableId::Jobs, Change::Kind::Update);
+        change.namespace_ = name.first;
+        change.key = name.second;
+        change.job_id = name.second;
+    }
+}
+
+void Applying::count_child(
+    const model::Job& child, std::string_view before, std::string_view after
+) {
+    if (child.parent_id.empty()) {
+        return;
+    }
+    model::JobSummary* sums = summary(child.namespace_, child.parent_id);
+    if (sums == nullptr) {
+        return;
+    }
+    model::JobChildrenSummary& children = sums->children.ensure();
+    const auto count = [&children](std::string_view status) -> std::int64_t& {
+        return status == kPending ? children.pending
+                                  : (status == kRunning ? children.running : children.dead);
+    };
+    if (!before.empty() && count(before) > 0) {
+        --count(before);
+    }
+    ++count(after);
+}
+
+model::JobSummary* Applying::summary(std::string_view ns, std::string_view job) {
+    JobName name{std::string(ns), std::string(job)};
+    const auto working = summaries_.find(name);
+    if (working != summaries_.end()) {
+        return &working->second;
+    }
+    const model::JobSummary* stored = tables_.job_summaries.find<SummaryById>({ns, job});
+    if (stored == nullptr) {
+        return nullptr;
+    }
+    return &summaries_.emplace(std::move(name), *stored).first->second;
+}
+
+model::JobSummary& Applying::make_summary(const model::Job& job) {
+    model::JobSummary* sums = summary(job.namespace_, job.id);
+    if (sums == nullptr) {
+        model::JobSummary fresh;
+        fresh.namespace_ = job.namespace_;
+        fresh.job_id = job.id;
+        fresh.create_index = job.create_index;
+        sums = &summaries_.emplace(JobName{job.namespace_, job.id}, std::move(fresh)).first->second;
+    }
+    for (const model::TaskGroup& group : job.task_groups) {
+        sums->summary.try_emplace(group.name);
+    }
+    if (job.periodic || job.parameterized_job) {
+        sums->children.ensure();
+    }
+    return *sums;
+}
+
+}  // namespace nl::state

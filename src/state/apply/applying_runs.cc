@@ -1,0 +1,147 @@
+// Runs of workflows: their rows, those of their steps, and what the steps gave to later ones.
+#include "model/runs/steps.h"
+#include "state/apply/applied_level.h"
+#include "state/apply/applying.h"
+#include "state/containers/row_of.h"
+
+#include <utility>
+#include <vector>
+
+namespace nl::state {
+namespace {
+
+/// From which level on runs are kept (state/features.h).
+constexpr std::uint64_t kLevelOfRuns = 3;
+
+template <class Range>
+std::vector<Slot> slots_in(const Range& range) {
+    std::vector<Slot> slots;
+    for (auto it = range.begin(); it != range.end(); ++it) {
+        slots.push_back(it.slot());
+    }
+    return slots;
+}
+
+Uuid derived_id(const Applying& a) {
+    Uuid seed;
+    for (unsigned i = 0; i < 8; ++i) {
+        seed.bytes[i] = static_cast<std::uint8_t>(a.seed() >> (8 * i));
+        seed.bytes[8 + i] = static_cast<std::uint8_t>(a.index().value >> (8 * i));
+    }
+    return seed;
+}
+
+}  // namespace
+
+void Applying::begin_run(const model::Job& job, bool resumes) {
+    const bool is_template =
+        job.periodic.has_value() || (job.parameterized_job.has_value() && !job.dispatched);
+    if (job.stop || is_template || !model::is_workflow(job) ||
+        feature_level(tables_) < kLevelOfRuns) {
+        return;
+    }
+    model::Run run;
+    // One command may register many jobs.
+    run.id = Uuid::derived(derived_id(*this), pair_hash(job.namespace_, job.id));
+    run.namespace_ = job.namespace_;
+    run.job_id = job.id;
+    run.job_version = job.version;
+    run.job_create_index = job.create_index;
+    run.began = time();
+    run.resumes = resumes || job.type == "service";
+    run.steps = static_cast<std::int64_t>(job.task_groups.size());
+    std::uint32_t number = 0;
+    for (const model::TaskGroup& group : job.task_groups) {
+        model::RunStep step;
+        step.run_id = run.id;
+        step.name = group.name;
+        step.number = number++;
+        step.count = group.count;
+        put_run_step(std::move(step));
+    }
+    put_run(std::move(run));
+}
+
+void Applying::put_run(model::Run run) {
+    const Slot known = tables_.runs.slot_of<RunById>({run.id});
+    stamp(run, known == kNoSlot ? nullptr : tables_.runs.at(known));
+    Change& change =
+        note(TableId::Runs, known == kNoSlot ? Change::Kind::Create : Change::Kind::Update);
+    change.id = run.id;
+    change.namespace_ = run.namespace_;
+    change.job_id = run.job_id;
+    // A job runs while its run does.
+    mark_job(run.namespace_, run.job_id);
+    if (known == kNoSlot) {
+        tables_.runs.insert(heap_, row_of(std::move(run)));
+    } else {
+        tables_.runs.replace(heap_, known, row_of(std::move(run)));
+    }
+}
+
+void Applying::put_run_step(model::RunStep step) {
+    const Slot known = tables_.run_steps.slot_of<StepByName>({step.run_id, step.name});
+    stamp(step, known == kNoSlot ? nullptr : tables_.run_steps.at(known));
+    touch(TableId::RunSteps);
+    if (known == kNoSlot) {
+        tables_.run_steps.insert(heap_, row_of(std::move(step)));
+    } else {
+        tables_.run_steps.replace(heap_, known, row_of(std::move(step)));
+    }
+}
+
+void Applying::put_step_values(model::StepValues values) {
+    const Slot known =
+        tables_.step_values.slot_of<ValuesByCopy>({values.run_id, values.step, values.copy});
+    stamp(values, known == kNoSlot ? nullptr : tables_.step_values.at(known));
+    touch(TableId::StepValues);
+    if (known == kNoSlot) {
+        tables_.step_values.insert(heap_, row_of(std::move(values)));
+    } else {
+        tables_.step_values.replace(heap_, known, row_of(std::move(values)));
+    }
+}
+
+void Applying::remove_run(const Uuid& id) {
+    const Slot slot = tables_.runs.slot_of<RunById>({id});
+    if (slot == kNoSlot) {
+        return;
+    }
+    const model::Run& run = *tables_.runs.at(slot);
+    Change& change = note(TableId::Runs, Change::Kind::Delete);
+    change.id = id;
+    change.namespace_ = run.namespace_;
+    change.job_id = run.job_id;
+    tables_.runs.erase(heap_, slot);
+    for (const Slot step :
+         slots_in(tables_.run_steps.range<StepByName>({id, {}}, {id, kLastText}))) {
+        touch(TableId::RunSteps);
+        tables_.run_steps.erase(heap_, step);
+    }
+    for (const Slot values :
+         slots_in(tables_.step_values.range<ValuesByCopy>({id, {}, 0}, {id, kLastText, 0}))) {
+        touch(TableId::StepValues);
+        tables_.step_values.erase(heap_, values);
+    }
+}
+
+bool Applying::has_open_run(const model::Job& job) const {
+    if (!model::is_workflow(job)) {
+        return false;
+    }
+    const auto owns = [&](const model::Run& run) {
+        return run.job_id == job.id && run.namespace_ == job.namespace_;
+    };
+    for (const model::Run& run : tables_.runs.owned<RunByJob>(
+             JobOwnedKey::of(job.namespace_, job.id, Uuid{}),
+             JobOwnedKey::of(job.namespace_, job.id, kLastUuid),
+             owns
+         )) {
+        if (run.state == model::RunState::Running && run.job_create_index == job.create_index) {
+            return true;
+        }
+    }
+    return false;
+}
+
+}  // namespace nl::state

@@ -1,0 +1,54 @@
+#include "state/queries/job_allocs.h"
+
+#include "state/tables.h"
+
+#include <cstddef>
+#include <vector>
+
+namespace nl::state {
+namespace {
+
+/// How many rows ahead of the one looked at its memory is asked for; what the row points to is
+/// asked for half as many ahead, once the row itself has come.
+constexpr std::size_t kRowsAhead = 16;
+
+/// A row is longer than a line of the processor's cache: both its ends are asked for.
+void fetch_row(const AllocRow* row) {
+    __builtin_prefetch(row);
+    __builtin_prefetch(&row->client);
+}
+
+}  // namespace
+
+void visit_allocs_of_job(
+    const Snapshot& state, Text ns, Text job_id, const std::function<void(const AllocView&)>& visit
+) {
+    const AllocTable& table = state.tables().allocs;
+    // Its entries and those of jobs with an equal hash; the rows are not looked at yet.
+    const Range<AllocRow> entries = table.range<AllocByJob>(
+        JobOwnedKey::of(ns, job_id, Uuid{}), JobOwnedKey::of(ns, job_id, kLastUuid)
+    );
+    std::vector<const AllocRow*> rows;
+    for (auto it = entries.begin(); it != entries.end(); ++it) {
+        rows.push_back(table.at(it.slot()));
+    }
+    const GroupShare* known = nullptr;
+    for (std::size_t i = 0; i < rows.size(); ++i) {
+        if (i + kRowsAhead < rows.size()) {
+            fetch_row(rows[i + kRowsAhead]);
+        }
+        if (i + kRowsAhead / 2 < rows.size()) {
+            __builtin_prefetch(rows[i + kRowsAhead / 2]->origin.get());
+        }
+        const GroupShare* share = rows[i]->origin->share.get();
+        if (share != known) {
+            if (share->job->id != job_id || share->job->namespace_ != ns) {
+                continue;
+            }
+            known = share;
+        }
+        visit(AllocView(*rows[i]));
+    }
+}
+
+}  // namespace nl::state

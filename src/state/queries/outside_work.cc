@@ -1,0 +1,220 @@
+#include "state/queries/outside_work.h"
+
+#include "model/runs/outside_work.h"
+#include "model/runs/run.h"
+#include "model/runs/steps.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::state {
+namespace {
+
+using model::AllocClientStatus;
+
+bool makes_children(const model::Job& job) {
+    return job.periodic || (job.parameterized_job && !job.dispatched);
+}
+
+JobIs as_job(model::RunState state) {
+    switch (state) {
+        case model::RunState::Running:
+            return JobIs::Running;
+        case model::RunState::Succeeded:
+            return JobIs::Succeeded;
+        case model::RunState::Failed:
+            return JobIs::Failed;
+        case model::RunState::Stopped:
+            return JobIs::Stopped;
+    }
+    return JobIs::Running;
+}
+
+/// Whether some group of the job has failed and never succeeded, as far as its counts tell.
+bool has_only_failed(const Snapshot& snapshot, const model::Job& job) {
+    const model::JobSummary* known = snapshot.job_summary(job.namespace_, job.id);
+    return known != nullptr && std::ranges::any_of(known->summary, [](const auto& group) {
+               return group.second.complete == 0 && group.second.failed + group.second.lost > 0;
+           });
+}
+
+struct PlainWork {
+    JobIs is{};
+    /// When the last of its allocations changed; 0 if they are forgotten. The job's own index also
+    /// moves when somebody tags it.
+    Index changed{};
+};
+
+/// Of a job that runs to its end and has no run of its own: its allocations tell.
+PlainWork plain_work(const Snapshot& snapshot, const model::Job& job) {
+    if (job.status != "dead") {
+        return {job.status == "running" ? JobIs::Running : JobIs::Waiting};
+    }
+    PlainWork out{JobIs::Succeeded};
+    for (const AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+        if (alloc.job().version != job.version || alloc.job().create_index != job.create_index ||
+            !alloc.details().next_allocation.is_nil()) {
+            continue;
+        }
+        out.changed = std::max(out.changed, alloc.modify_index());
+        if (alloc.client_status() != AllocClientStatus::Complete) {
+            out.is = JobIs::Failed;
+        } else if (alloc.server_terminal() && out.is != JobIs::Failed) {
+            out.is = JobIs::Stopped;
+        }
+    }
+    if (out.changed == Index{}) {
+        out.is = job.stop                         ? JobIs::Stopped
+                 : has_only_failed(snapshot, job) ? JobIs::Failed
+                                                  : JobIs::Succeeded;
+    }
+    return out;
+}
+
+JobIs served_is(const Snapshot& snapshot, const model::Job& job) {
+    if (job.stop) {
+        return JobIs::Stopped;
+    }
+    Map<std::int64_t> healthy;
+    bool any = false;
+    for (const AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+        const bool runs =
+            !alloc.server_terminal() && alloc.client_status() == AllocClientStatus::Running;
+        any = any || runs;
+        if (runs && alloc.healthy().value_or(alloc.deployment_id().is_nil())) {
+            ++healthy[alloc.task_group()];
+        }
+    }
+    const bool all = std::ranges::all_of(job.task_groups, [&](const model::TaskGroup& group) {
+        return model::runs_to_end(job, group) || healthy[group.name] >= group.count;
+    });
+    return all && any ? JobIs::Healthy : any ? JobIs::Running : JobIs::Waiting;
+}
+
+JobIs one_is(const Snapshot& snapshot, const model::Job& job) {
+    if (job.type != "batch" && job.type != "sysbatch") {
+        return served_is(snapshot, job);
+    }
+    if (model::is_workflow(job)) {
+        const model::Run* run = snapshot.latest_run(job);
+        return run == nullptr ? JobIs::Waiting : as_job(run->state);
+    }
+    return plain_work(snapshot, job).is;
+}
+
+bool holds(JobIs is, std::string_view until) {
+    const bool succeeded = is == JobIs::Succeeded || is == JobIs::Healthy;
+    if (until == "failed") {
+        return is == JobIs::Failed;
+    }
+    if (until == "completed") {
+        return is == JobIs::Succeeded || is == JobIs::Failed || is == JobIs::Stopped;
+    }
+    if (until == "started") {
+        return is != JobIs::Unknown && is != JobIs::Waiting;
+    }
+    return succeeded;
+}
+
+std::string_view words_of(JobIs is) {
+    switch (is) {
+        case JobIs::Unknown:
+            return "there is none";
+        case JobIs::Waiting:
+            return "it has not begun";
+        case JobIs::Running:
+            return "it runs";
+        case JobIs::Healthy:
+            return "it is healthy";
+        case JobIs::Succeeded:
+            return "it succeeded";
+        case JobIs::Failed:
+            return "it failed";
+        case JobIs::Stopped:
+            return "it was stopped";
+    }
+    return "";
+}
+
+void add_ends(
+    const Snapshot& snapshot,
+    const model::Job& job,
+    std::string_view until,
+    Index since,
+    std::vector<Index>& out
+) {
+    if (model::is_workflow(job)) {
+        for (const model::Run& run : snapshot.runs_of_job(job.namespace_, job.id)) {
+            if (run.modify_index > since && run.job_create_index == job.create_index &&
+                run.state != model::RunState::Running && holds(as_job(run.state), until)) {
+                out.push_back(run.modify_index);
+            }
+        }
+        return;
+    }
+    // Stopping what is over would look like another end.
+    const PlainWork work = plain_work(snapshot, job);
+    if (job.status == "dead" && !job.stop && work.changed > since && holds(work.is, until)) {
+        out.push_back(work.changed);
+    }
+}
+
+}  // namespace
+
+JobIs job_is(const Snapshot& snapshot, Text ns, Text id) {
+    const auto job = snapshot.job(ns, id);
+    if (job == nullptr) {
+        return JobIs::Unknown;
+    }
+    if (!makes_children(*job)) {
+        return one_is(snapshot, *job);
+    }
+    std::shared_ptr<const model::Job> newest;
+    for (const JobRow& child : snapshot.jobs_of_parent(ns, id)) {
+        if (newest == nullptr || child.job->create_index > newest->create_index) {
+            newest = child.job;
+        }
+    }
+    return newest == nullptr ? JobIs::Waiting : one_is(snapshot, *newest);
+}
+
+std::string open_reason(const Snapshot& snapshot, Text ns, const model::Dependency& dependency) {
+    const auto work = model::outside_work(dependency.name);
+    if (!work) {
+        return "";
+    }
+    const std::string_view where = work->namespace_.empty() ? ns : work->namespace_;
+    if (work->is_service) {
+        const auto instances = snapshot.services_named(where, work->name);
+        const bool any =
+            std::ranges::any_of(instances, [](const auto& one) { return !one.unhealthy; });
+        return any ? "" : fmt::format("waits for service {}: no healthy instance", work->name);
+    }
+    const JobIs is = job_is(snapshot, where, work->name);
+    return holds(is, dependency.until)
+               ? ""
+               : fmt::format("waits for job {}: {}", work->name, words_of(is));
+}
+
+std::vector<Index> ends_after(
+    const Snapshot& snapshot, Text ns, const model::Dependency& dependency, Index since
+) {
+    std::vector<Index> out;
+    const auto work = model::outside_work(dependency.name);
+    if (!work || work->is_service) {
+        return out;
+    }
+    const std::string_view where = work->namespace_.empty() ? ns : work->namespace_;
+    const auto job = snapshot.job(where, work->name);
+    if (job != nullptr && !makes_children(*job)) {
+        add_ends(snapshot, *job, dependency.until, since, out);
+    }
+    for (const JobRow& child : snapshot.jobs_of_parent(where, work->name)) {
+        add_ends(snapshot, *child.job, dependency.until, since, out);
+    }
+    std::ranges::sort(out);
+    return out;
+}
+
+}  // namespace nl::state

@@ -1,0 +1,45 @@
+#pragma once
+// Allocations that failed and are tried again, for a minute each, under Nomad's names
+// (nomad.scheduler.allocs.reschedule.*). Source: emitRescheduleInfo in Nomad's scheduler.
+
+#include "api/cluster/metrics.h"
+#include "base/time.h"
+#include "base/uuid.h"
+#include "state/effects.h"
+#include "state/snapshot.h"
+
+#include <cstddef>
+#include <map>
+#include <mutex>
+#include <string>
+#include <vector>
+
+namespace nl::telemetry {
+
+/// Any thread.
+class Reschedules {
+public:
+    static constexpr std::size_t kShownMax = 1024;
+    static constexpr Duration kShownFor = minutes(1);
+
+    void applied(
+        const std::vector<state::Effects>& batch, const state::Snapshot& snapshot, Instant now
+    );
+    void clear();
+    void add_to(api::Metrics& metrics, const std::string& host, Instant now);
+
+private:
+    struct Shown {
+        StringMap labels;
+        double attempted{};
+        double limit{};
+        /// Seconds since 1970; 0 if it is tried again at once.
+        double wait_until{};
+        Instant since;
+    };
+    std::mutex mutex_;
+    /// By the allocation that failed.
+    std::map<Uuid, Shown> shown_;
+};
+
+}  // namespace nl::telemetry
