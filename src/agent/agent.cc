@@ -89,7 +89,7 @@ Result<void> Agent::begin() {
     client_enabled_ = c.client && c.client->enabled.value_or(false);
     name_ = c.name.value_or(host_name());
     data_dir_ = c.data_dir.value_or("");
-    if (data_dir_.empty() && !options_.dev && !options_.seed) {
+    if (data_dir_.empty() && !options_.dev && !options_.batch_queue) {
         return fail(
             ErrorCode::InvalidArgument,
             "data_dir must be set outside of -dev: servers and clients keep what must survive there"
@@ -114,8 +114,8 @@ Result<void> Agent::begin() {
         }
         temporary_dir_ = pattern;
     }
-    if (options_.seed) {
-        addresses_.bind = host_of(options_.seed->listen);
+    if (options_.batch_queue) {
+        addresses_.bind = host_of(options_.batch_queue->listen);
     } else {
         NL_TRY_VOID(find_addresses());
     }
@@ -134,8 +134,8 @@ Result<void> Agent::begin() {
     NL_TRY_VOID(begin_audit());
     begin_replication();
     pump_->start();
-    if (seed_) {
-        seed_->attach_api(*pump_);
+    if (batch_queue_) {
+        batch_queue_->attach_api(*pump_);
     }
     publish();
     NL_TRY_VOID(begin_http());
@@ -296,18 +296,18 @@ Result<void> Agent::begin_server() {
     o.leader.zones = zones_;
     o.raft.timeout_multiplier =
         static_cast<int>(std::clamp<std::int64_t>(c.server->raft_multiplier.value_or(1), 1, 10));
-    if (options_.seed) {
-        o.listen = {options_.seed->listen};
-        o.advertise = options_.seed->advertise;
-        o.fixed_id = options_.seed->id;
-        o.fixed_founding = options_.seed->founding;
+    if (options_.batch_queue) {
+        o.listen = {options_.batch_queue->listen};
+        o.advertise = options_.batch_queue->advertise;
+        o.fixed_id = options_.batch_queue->id;
+        o.fixed_founding = options_.batch_queue->founding;
         // The original keeps a thousand entries, and its users look at the log.
         o.snapshot_log_bytes_min = 1 << 20;
         o.trailing_entries = 1000;
-        seed_ = std::make_unique<SeedHost>();
-        o.seed = seed_.get();
+        batch_queue_ = std::make_unique<BatchQueueHost>();
+        o.batch_queue = batch_queue_.get();
         NL_TRY(server_, ServerHost::create(std::move(o)));
-        seed_->attach(*server_);
+        batch_queue_->attach(*server_);
         return {};
     }
     o.bootstrap_expect =
@@ -343,11 +343,11 @@ Result<void> Agent::begin_server() {
     if (c.server->event_buffer_size.value_or(0) > 0) {
         o.events_kept = static_cast<std::size_t>(*c.server->event_buffer_size);
     }
-    seed_ = std::make_unique<SeedHost>();
+    batch_queue_ = std::make_unique<BatchQueueHost>();
     // The original's calls carry no token, so that they would pass by every policy.
-    o.seed = c.acl && c.acl->enabled.value_or(false) ? nullptr : seed_.get();
+    o.batch_queue = c.acl && c.acl->enabled.value_or(false) ? nullptr : batch_queue_.get();
     NL_TRY(server_, ServerHost::create(std::move(o)));
-    seed_->attach(*server_);
+    batch_queue_->attach(*server_);
     return {};
 }
 
@@ -363,8 +363,8 @@ Result<void> Agent::begin_audit() {
             api::Request request, std::shared_ptr<AnswerSink> sink, ApiPump::Answer answer
         ) { door->serve(std::move(request), std::move(sink), std::move(answer)); }
     );
-    if (seed_) {
-        seed_->attach_audit(*audit_);
+    if (batch_queue_) {
+        batch_queue_->attach_audit(*audit_);
     }
     return {};
 }
@@ -412,17 +412,17 @@ void Agent::reload_replication(const Config& config) {
 Result<void> Agent::begin_http() {
     http_ = std::make_unique<HttpListeners>(*pump_, audit_);
     std::vector<std::string> addresses = addresses_.http;
-    if (options_.seed) {
-        if (options_.seed->dashboard.empty()) {
+    if (options_.batch_queue) {
+        if (options_.batch_queue->dashboard.empty()) {
             return {};
         }
-        addresses = {options_.seed->dashboard};
+        addresses = {options_.batch_queue->dashboard};
     }
     NL_TRY_VOID(
         http_->open(options_.config, std::move(addresses), options_.http_tls, {name_, host_name()})
     );
     http_addresses_ = http_->addresses();
-    http_advertised_ = options_.seed
+    http_advertised_ = options_.batch_queue
                            ? http_addresses_.front()
                            : with_bound_port(addresses_.advertise_http, http_addresses_.front());
     return {};
@@ -449,8 +449,9 @@ Result<void> Agent::begin_client() {
     o.vaults = enabled_vaults(c);
     o.vault = vault_settings(c);
     if (server_) {
-        // The seed's clients name workers by the id of the server they run with.
-        o.config.meta[std::string(api::seed::kMetaServerId)] = fmt::format("{}", server_->self());
+        // The batch queue's clients name workers by the id of the server they run with.
+        o.config.meta[std::string(api::batch_queue::kMetaServerId)] =
+            fmt::format("{}", server_->self());
     }
     o.data_dir = data_dir_.empty() ? temporary_dir_ : data_dir_;
     o.tls = options_.rpc_tls;
@@ -569,8 +570,8 @@ std::shared_ptr<const api::AgentView> Agent::make_view() const {
     view->zones = zones_;
     view->started = started_;
     view->host = host_data_;
-    if (options_.seed) {
-        view->seed_image = options_.seed->image;
+    if (options_.batch_queue) {
+        view->batch_queue_image = options_.batch_queue->image;
     }
     view->stats = collect_stats(server_.get(), client_.get());
     if (replication_) {
@@ -732,8 +733,8 @@ void Agent::stop(Duration grace) {
         server_->stop();
     }
     telemetry::Tracer::stop();
-    if (seed_) {
-        seed_->stop();
+    if (batch_queue_) {
+        batch_queue_->stop();
     }
     if (client_backend_) {
         client_backend_->stop();

@@ -29,9 +29,9 @@ public:
         /// Complete: files, flags and -dev laid over each other, checked.
         Config config;
         bool dev{false};
-        /// The seed's `server`: one gRPC port for all, its ids, its dashboard port instead of the
-        /// HTTP port.
-        struct Seed {
+        /// The batch queue's `server`: one gRPC port for all, its ids, its dashboard port instead
+        /// of the HTTP port.
+        struct BatchQueue {
             ServerId id;
             raft::Membership founding;
             std::string listen;
@@ -40,7 +40,7 @@ public:
             std::string dashboard;
             std::string image;
         };
-        std::optional<Seed> seed;
+        std::optional<BatchQueue> batch_queue;
         std::optional<io::TlsOptions> rpc_tls;
         std::optional<io::http::TlsOptions> http_tls;
         std::function<void(const Error&)> on_fatal;
@@ -126,7 +126,7 @@ private:
 
     /// Null where no audit log is kept.
     std::shared_ptr<AuditDoor> audit_;
-    std::unique_ptr<SeedHost> seed_;
+    std::unique_ptr<BatchQueueHost> batch_queue_;
     std::unique_ptr<ServerHost> server_;
     std::unique_ptr<ClientBackend> client_backend_;
     std::unique_ptr<ClientHost> client_;

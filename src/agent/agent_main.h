@@ -1,7 +1,7 @@
 #pragma once
-// What the command line starts: the agent (Nomad's `agent`) and the seed's `server`. Each runs
-// until SIGTERM or SIGINT and returns the process's exit code; messages go to stderr, progress to
-// stdout. cli parses flags into these structs and knows nothing else.
+// What the command line starts: the agent (Nomad's `agent`) and the batch queue's `server`. Each
+// runs until SIGTERM or SIGINT and returns the process's exit code; messages go to stderr, progress
+// to stdout. cli parses flags into these structs and knows nothing else.
 
 #include "agent/config/config.h"
 
@@ -22,7 +22,7 @@ struct AgentArgs {
 
 int run_agent(const AgentArgs& args);
 
-/// `nomad-lite server`, the seed's flags (docs/seed.md).
+/// `nomad-lite server`, the batch queue's flags.
 struct ServerArgs {
     std::uint64_t node_id{1};
     std::uint16_t port{50051};

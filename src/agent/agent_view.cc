@@ -94,7 +94,7 @@ std::shared_ptr<api::AgentView> agent_view(
         const std::vector<std::string> drivers = client->healthy_drivers();
         for (const char* wanted : {"docker", "exec", "raw_exec"}) {
             if (std::find(drivers.begin(), drivers.end(), wanted) != drivers.end()) {
-                view->seed_driver = wanted;
+                view->batch_queue_driver = wanted;
                 break;
             }
         }

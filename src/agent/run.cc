@@ -20,7 +20,7 @@ namespace nl::agent {
 namespace {
 
 /// How long leadership may take to move and running work to settle before the process ends (the
-/// seed's drain window).
+/// batch queue's drain window).
 constexpr Duration kLeaveGrace = seconds(3);
 
 /// Blocked in every thread, taken by the main one.
@@ -369,7 +369,7 @@ int run_server(const ServerArgs& args) {
         // With TLS the port may face the network, without it stays on loopback unless the
         // advertised address says otherwise.
         const bool loopback = advertise.starts_with("127.") || advertise.starts_with("localhost");
-        options.seed = Agent::Options::Seed{
+        options.batch_queue = Agent::Options::BatchQueue{
             .id = ServerId(args.node_id),
             .founding = *membership,
             .listen = fmt::format("{}:{}", loopback ? "127.0.0.1" : "0.0.0.0", args.port),

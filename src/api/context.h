@@ -146,9 +146,9 @@ struct AgentView {
     ServerLimits limits{};
     /// The largest payload of a dispatched job, in bytes.
     std::size_t dispatch_payload_max = 1'048'576;
-    /// The drivers that may run a seed's job, best first (docker, exec, raw_exec).
-    std::string seed_driver = "raw_exec";
-    std::string seed_image = "alpine:latest";
+    /// The drivers that may run a job of the batch queue, best first (docker, exec, raw_exec).
+    std::string batch_queue_driver = "raw_exec";
+    std::string batch_queue_image = "alpine:latest";
 };
 
 struct Context {

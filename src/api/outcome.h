@@ -116,7 +116,7 @@ struct ReadProfile {
 };
 struct CollectGarbage {};
 struct ReconcileSummaries {};
-/// Entries of the log as they are stored, for the seed's log listing.
+/// Entries of the log as they are stored, for the batch queue's log listing.
 struct ReadLog {
     Index first;
     std::uint64_t count = 0;
@@ -132,7 +132,7 @@ struct RestoreSnapshot {
     /// Also if the variables in it cannot be read afterwards.
     bool force = false;
 };
-/// The seed's drain: finish what runs here, take nothing new, hand over leadership.
+/// The batch queue's drain: finish what runs here, take nothing new, hand over leadership.
 struct DrainServer {};
 /// The content of the file that allows the ACL bootstrap once more.
 struct ReadBootstrapReset {};

@@ -1125,9 +1125,9 @@ TEST(Search, FindsByPrefix) {
     EXPECT_EQ(rig.ask("PUT", "/v1/search", R"({"Context":"cats"})").status, 500);
 }
 
-// ---- the seed's jobs
+// ---- the batch queue's jobs
 
-TEST(Seed, DashboardSubmitListCancel) {
+TEST(BatchQueue, DashboardSubmitListCancel) {
     ClusterRig rig;
     const Uuid node = rig.add_node("n1", "2");
     const Response submitted = rig.ask("POST", "/api/jobs", R"({"command":"echo hello"})");
@@ -1168,7 +1168,7 @@ TEST(Seed, DashboardSubmitListCancel) {
     );
 }
 
-TEST(Seed, AJobIsOverWhenItsOutputCanBeRead) {
+TEST(BatchQueue, AJobIsOverWhenItsOutputCanBeRead) {
     ClusterRig rig;
     const Uuid node = rig.add_node("n1", "2");
     const std::string id = *parsed(rig.ask("POST", "/api/jobs", R"({"command":"exit 4"})"))
@@ -1209,11 +1209,11 @@ TEST(Seed, AJobIsOverWhenItsOutputCanBeRead) {
     EXPECT_TRUE(listed().starts_with("failed 4  what it wrote is on node ")) << listed();
 }
 
-TEST(Seed, StatusFollowsTheAllocation) {
+TEST(BatchQueue, StatusFollowsTheAllocation) {
     ClusterRig rig;
     const Uuid node = rig.add_node("n1", "3");
     const auto status = [&](const std::string& id) {
-        return seed::find_job(rig.store.snapshot(), id)->status;
+        return batch_queue::find_job(rig.store.snapshot(), id)->status;
     };
     const auto submit = [&](const std::string& command) {
         return *parsed(rig.ask("POST", "/api/jobs", fmt::format(R"({{"command":"{}"}})", command)))
@@ -1222,23 +1222,24 @@ TEST(Seed, StatusFollowsTheAllocation) {
                     .as_string();
     };
     const std::string failing = submit("false");
-    EXPECT_EQ(status(failing), seed::Status::Pending);
+    EXPECT_EQ(status(failing), batch_queue::Status::Pending);
     const Uuid alloc = rig.place(failing, node);
-    EXPECT_EQ(status(failing), seed::Status::Running);
+    EXPECT_EQ(status(failing), batch_queue::Status::Running);
     rig.report(alloc, model::AllocClientStatus::Failed, 7);
-    const auto view = seed::find_job(rig.store.snapshot(), failing);
-    EXPECT_EQ(view->status, seed::Status::Failed);
+    const auto view = batch_queue::find_job(rig.store.snapshot(), failing);
+    EXPECT_EQ(view->status, batch_queue::Status::Failed);
     EXPECT_EQ(view->exit_code, std::optional(7));
     EXPECT_EQ(view->executed_by, 3U);
     const std::string cancelled = submit("sleep 100");
     EXPECT_EQ(rig.ask("DELETE", "/api/jobs/" + cancelled).status, 200);
-    EXPECT_EQ(status(cancelled), seed::Status::Cancelled);
+    EXPECT_EQ(status(cancelled), batch_queue::Status::Cancelled);
     EXPECT_EQ(
-        seed::find_job(rig.store.snapshot(), "not-a-uuid").error().code, ErrorCode::InvalidArgument
+        batch_queue::find_job(rig.store.snapshot(), "not-a-uuid").error().code,
+        ErrorCode::InvalidArgument
     );
 }
 
-TEST(Seed, ListsInPagesWithFilters) {
+TEST(BatchQueue, ListsInPagesWithFilters) {
     ClusterRig rig;
     for (int i = 0; i < 7; ++i) {
         rig.ask(
@@ -1247,10 +1248,10 @@ TEST(Seed, ListsInPagesWithFilters) {
     }
     const auto state = rig.store.snapshot();
     std::vector<std::string> seen;
-    seed::ListFilter filter;
+    batch_queue::ListFilter filter;
     filter.page_size = 3;
     do {
-        const auto page = seed::list_jobs(state, filter);
+        const auto page = batch_queue::list_jobs(state, filter);
         ASSERT_TRUE(page.has_value());
         EXPECT_EQ(page->total_count, 7U);
         for (const auto& job : page->jobs) {
@@ -1260,29 +1261,34 @@ TEST(Seed, ListsInPagesWithFilters) {
     } while (!filter.page_token.empty());
     EXPECT_EQ(std::set(seen.begin(), seen.end()).size(), 7U);
     EXPECT_EQ(seen.size(), 7U);
-    seed::ListFilter odd;
+    batch_queue::ListFilter odd;
     odd.command_substring = "oDD";
-    EXPECT_EQ(seed::list_jobs(state, odd)->total_count, 3U);
-    odd.status = seed::Status::Running;
-    EXPECT_EQ(seed::list_jobs(state, odd)->total_count, 0U);
-    seed::ListFilter bad;
+    EXPECT_EQ(batch_queue::list_jobs(state, odd)->total_count, 3U);
+    odd.status = batch_queue::Status::Running;
+    EXPECT_EQ(batch_queue::list_jobs(state, odd)->total_count, 0U);
+    batch_queue::ListFilter bad;
     bad.page_token = "nonsense";
-    EXPECT_EQ(seed::list_jobs(state, bad).error().code, ErrorCode::InvalidArgument);
+    EXPECT_EQ(batch_queue::list_jobs(state, bad).error().code, ErrorCode::InvalidArgument);
 }
 
-TEST(Seed, DescribesTheLog) {
+TEST(BatchQueue, DescribesTheLog) {
     ClusterRig rig;
     const Context context = rig.context();
-    const auto job = seed::make_job("echo hi", "alpine:3", Uuid::derived(Uuid{}, 1), context);
+    const auto job =
+        batch_queue::make_job("echo hi", "alpine:3", Uuid::derived(Uuid{}, 1), context);
     ASSERT_TRUE(job.has_value());
     const auto line =
-        seed::describe(encode(seed::submit_command(*job, context)), context.state).front();
-    EXPECT_EQ(line.kind, seed::LogCommand::Kind::Submit);
+        batch_queue::describe(encode(batch_queue::submit_command(*job, context)), context.state)
+            .front();
+    EXPECT_EQ(line.kind, batch_queue::LogCommand::Kind::Submit);
     EXPECT_EQ(line.command, "echo hi");
     EXPECT_EQ(line.image, std::optional<std::string>("alpine:3"));
-    EXPECT_EQ(seed::describe("", context.state).front().kind, seed::LogCommand::Kind::Other);
     EXPECT_EQ(
-        seed::describe("garbage\xff", context.state).front().kind, seed::LogCommand::Kind::Other
+        batch_queue::describe("", context.state).front().kind, batch_queue::LogCommand::Kind::Other
+    );
+    EXPECT_EQ(
+        batch_queue::describe("garbage\xff", context.state).front().kind,
+        batch_queue::LogCommand::Kind::Other
     );
 }
 

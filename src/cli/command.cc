@@ -30,7 +30,8 @@ constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_v
     {"acl token", "Work with ACL tokens"},
     {"alloc", "Look at allocations and act on them"},
     {"bench", "Put load on a cluster"},
-    {"cluster", "Rebalance nodes; look at the batch queue's servers, hand over leadership, drain one"},
+    {"cluster",
+     "Rebalance nodes; look at the batch queue's servers, hand over leadership, drain one"},
     {"config", "Check configurations"},
     {"completion", "Print shell completion scripts"},
     {"deployment", "Look at deployments and steer them"},
@@ -222,7 +223,7 @@ std::vector<FlagSpec> make_http_flags() {
     };
 }
 
-std::vector<FlagSpec> make_seed_flags() {
+std::vector<FlagSpec> make_batch_queue_flags() {
     return {
         {.name = "addr",
          .kind = FlagKind::Text,
@@ -284,13 +285,13 @@ std::vector<std::string> Registry::next_words(std::string_view path) const {
 
 const std::vector<FlagSpec>& general_flags(Family family) {
     static const std::vector<FlagSpec> http = make_http_flags();
-    static const std::vector<FlagSpec> seed = make_seed_flags();
+    static const std::vector<FlagSpec> batch_queue = make_batch_queue_flags();
     static const std::vector<FlagSpec> none;
     switch (family) {
         case Family::Http:
             return http;
-        case Family::Seed:
-            return seed;
+        case Family::BatchQueue:
+            return batch_queue;
         case Family::Local:
             return none;
     }
@@ -336,9 +337,9 @@ std::string command_help(const Command& command, std::string_view program) {
     if (!general.empty()) {
         out += fmt::format("\nGeneral options:\n{}", flag_help(general));
     }
-    if (command.seed_form != nullptr) {
+    if (command.batch_queue_form != nullptr) {
         out += "\nWith -a or -o the command talks to the batch queue over gRPC:\n";
-        out += flag_help(general_flags(Family::Seed));
+        out += flag_help(general_flags(Family::BatchQueue));
     }
     while (out.ends_with("\n\n")) {
         out.pop_back();

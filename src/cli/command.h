@@ -20,8 +20,8 @@ class Context;
 enum class Family : unsigned char {
     /// Talks to the HTTP API: takes the general flags (-address, -token, …).
     Http,
-    /// One of the seed's commands over gRPC: takes -a/--addr, -o/--output and the TLS flags.
-    Seed,
+    /// One of the batch queue's commands over gRPC: takes -a/--addr, -o/--output and the TLS flags.
+    BatchQueue,
     /// Needs no server, or is one.
     Local,
 };
@@ -60,15 +60,16 @@ struct Command {
     std::vector<std::string> aliases{};
     /// Names the help page in the hint after an argument error where Nomad names another one.
     std::string help_path{};
-    /// The same words in the seed's form: taken when its flags (-a, -o) are given.
-    std::shared_ptr<const Command> seed_form{};
-    /// A local command that came with the seed: its flags stand anywhere, wrong usage exits with 2.
-    bool from_seed{false};
+    /// The same words in the batch queue's form: taken when its flags (-a, -o) are given.
+    std::shared_ptr<const Command> batch_queue_form{};
+    /// A local command that belongs to the batch queue: its flags stand anywhere, wrong usage exits
+    /// with 2.
+    bool from_batch_queue{false};
     /// What wrong usage exits with.
     int misuse{1};
 
-    bool seed_manners() const { return family == Family::Seed || from_seed; }
-    int usage_exit() const { return seed_manners() ? 2 : misuse; }
+    bool is_batch_queue() const { return family == Family::BatchQueue || from_batch_queue; }
+    int usage_exit() const { return is_batch_queue() ? 2 : misuse; }
 };
 
 class Registry {

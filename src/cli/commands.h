@@ -168,7 +168,7 @@ Command operator_snapshot_redact_command();
 Command setup_consul_command();
 Command setup_vault_command();
 Command operator_api_command();
-Command seed_job_status_command();
+Command batch_queue_job_status_command();
 Command server_members_command();
 Command server_join_command();
 Command server_force_leave_command();

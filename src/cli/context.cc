@@ -119,12 +119,12 @@ std::unique_ptr<Api> Context::open_api() const {
     return std::make_unique<Api>(std::move(*http), std::move(settings));
 }
 
-io::SeedClient* Context::seed() {
-    if (seed_ != nullptr) {
-        return seed_.get();
+io::BatchQueueClient* Context::batch_queue() {
+    if (batch_queue_ != nullptr) {
+        return batch_queue_.get();
     }
-    io::SeedClient::Options options;
-    if (command_->family == Family::Seed) {
+    io::BatchQueueClient::Options options;
+    if (command_->family == Family::BatchQueue) {
         options.address = text("addr");
         const bool tls = options.address.starts_with("https://") || !text("ca-cert").empty() ||
                          !text("cert").empty();
@@ -134,17 +134,17 @@ io::SeedClient* Context::seed() {
                 .cert_file = text("cert"),
                 .key_file = text("key"),
                 .require_client_certificate = false,
-                .expected_name = std::string(io::SeedClient::kExpectedName)
+                .expected_name = std::string(io::BatchQueueClient::kExpectedName)
             };
         }
     }
-    auto client = environment_->connect_seed(std::move(options));
+    auto client = environment_->connect_batch_queue(std::move(options));
     if (!client) {
         ui_.error(fmt::format("Error: {}", client.error().message));
         return nullptr;
     }
-    seed_ = std::move(*client);
-    return seed_.get();
+    batch_queue_ = std::move(*client);
+    return batch_queue_.get();
 }
 
 int Context::usage_error(std::string_view sentence) const {

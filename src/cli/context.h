@@ -45,8 +45,8 @@ public:
     Api* api();
     /// A connection of its own, for a second stream at the same time; null as above.
     std::unique_ptr<Api> open_api() const;
-    /// The seed's gRPC API, likewise.
-    io::SeedClient* seed();
+    /// The batch queue's gRPC API, likewise.
+    io::BatchQueueClient* batch_queue();
 
     /// Prints to standard error and returns 1, so that a command can end with
     /// `return context.fail("Error querying job: {}", …)`.
@@ -94,7 +94,7 @@ private:
     std::string program_;
     Ui ui_;
     std::unique_ptr<Api> api_;
-    std::unique_ptr<io::SeedClient> seed_;
+    std::unique_ptr<io::BatchQueueClient> batch_queue_;
 };
 
 /// -json and -t, as most reading commands take them.

@@ -73,8 +73,9 @@ struct Environment {
     std::function<Result<std::unique_ptr<Http>>(const HttpOptions&)> connect_http;
     /// Shows an address in the user's browser.
     std::function<Result<void>(const std::string&)> open_url;
-    /// The seed's SchedulerService; nothing is sent yet.
-    std::function<Result<std::unique_ptr<io::SeedClient>>(io::SeedClient::Options)> connect_seed;
+    /// The batch queue's SchedulerService; nothing is sent yet.
+    std::function<Result<std::unique_ptr<io::BatchQueueClient>>(io::BatchQueueClient::Options)>
+        connect_batch_queue;
 
     /// The commit that the program was built from; empty where that is not known.
     std::string revision{};

@@ -2,7 +2,7 @@
 // Flags as Go's flag package reads them, because scripts written for Nomad rely on it: -x and --x
 // are the same, a value follows "=" or a space, a boolean needs none, the first word that is no
 // flag ends them, and "--" ends them as well. One-letter switches may stand together (-it). The
-// seed's commands take flags between and after their arguments too (FlagOrder::Anywhere) and
+// batch queue's commands take flags between and after their arguments too (FlagOrder::Anywhere) and
 // one-letter names with the value attached.
 
 #include "base/error.h"
@@ -34,7 +34,7 @@ struct FlagSpec {
 enum class FlagOrder : unsigned char {
     /// Flags stand before the arguments, as in Nomad.
     First,
-    /// Flags may stand anywhere, as in the seed's commands.
+    /// Flags may stand anywhere, as in the batch queue's commands.
     Anywhere,
 };
 

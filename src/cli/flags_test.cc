@@ -65,7 +65,7 @@ TEST(Flags, TheFirstArgumentEndsThem) {
     EXPECT_EQ(parse({"-"})->arguments, std::vector<std::string>{"-"});
 }
 
-TEST(Flags, SeedMannersTakeThemAnywhere) {
+TEST(Flags, TheBatchQueuesCommandsTakeThemAnywhere) {
     const auto line = parse({"echo hi", "-ojson", "--n", "4"}, FlagOrder::Anywhere);
     ASSERT_TRUE(line);
     EXPECT_EQ(line->arguments, std::vector<std::string>{"echo hi"});
@@ -78,7 +78,9 @@ TEST(Flags, MistakesAreOneSentence) {
         const auto line = parse(std::move(words));
         return line ? std::string("accepted") : line.error().message;
     };
-    EXPECT_EQ(message({"-detahc"}), "flag provided but not defined: -detahc; did you mean -detach?");
+    EXPECT_EQ(
+        message({"-detahc"}), "flag provided but not defined: -detahc; did you mean -detach?"
+    );
     EXPECT_EQ(message({"-xyzzy"}), "flag provided but not defined: -xyzzy");
     EXPECT_EQ(message({"-n"}), "flag needs an argument: -n");
     EXPECT_EQ(message({"-n=x"}), "flag -n takes a whole number, not \"x\"");

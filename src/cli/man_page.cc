@@ -99,7 +99,7 @@ std::string man_page(const Registry& registry) {
     out += ".SH GENERAL OPTIONS\nOf every command that asks an agent over HTTP:\n";
     out += man_flags(general_flags(Family::Http));
     out += "The commands of the batch queue (cluster, log, job submit, job cancel) take these:\n";
-    out += man_flags(general_flags(Family::Seed));
+    out += man_flags(general_flags(Family::BatchQueue));
     out +=
         ".SH FILES\n.TP\n\\fI/etc/nomad.d\\fR\nThe agent's configuration: every *.hcl and *.json, "
         "later names win.\n"

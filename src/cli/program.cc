@@ -13,17 +13,17 @@ namespace {
 
 constexpr int kUnknownCommand = 127;
 constexpr int kHelpForGroup = 1;
-constexpr int kSeedUsage = 2;
+constexpr int kBatchQueueUsage = 2;
 
-// The groups in which the seed's flags may stand before the subcommand: `job -a URL list`.
-constexpr std::array<std::string_view, 3> kSeedGroups{"job", "cluster", "log"};
+// The groups in which the batch queue's flags may stand before the subcommand: `job -a URL list`.
+constexpr std::array<std::string_view, 3> kBatchQueueGroups{"job", "cluster", "log"};
 
 bool is_help(std::string_view word) {
     return word == "-h" || word == "-help" || word == "--help";
 }
 
-const FlagSpec* seed_flag(std::string_view word) {
-    for (const FlagSpec& spec : general_flags(Family::Seed)) {
+const FlagSpec* batch_queue_flag(std::string_view word) {
+    for (const FlagSpec& spec : general_flags(Family::BatchQueue)) {
         if (is_flag_word(word, spec.name) ||
             (!spec.alias.empty() && is_flag_word(word, spec.alias))) {
             return &spec;
@@ -32,15 +32,15 @@ const FlagSpec* seed_flag(std::string_view word) {
     return nullptr;
 }
 
-bool selects_seed_form(std::string_view word) {
-    const FlagSpec* spec = seed_flag(word);
+bool selects_batch_queue_form(std::string_view word) {
+    const FlagSpec* spec = batch_queue_flag(word);
     return spec != nullptr && (spec->name == "addr" || spec->name == "output");
 }
 
 // -ojson: a one-letter flag with its value attached, as it may stand before the subcommand.
 bool has_attached_value(std::string_view word) {
     return word.size() > 2 && (word.starts_with("-a") || word.starts_with("-o")) &&
-           word.find('=') == std::string_view::npos && seed_flag(word) == nullptr;
+           word.find('=') == std::string_view::npos && batch_queue_flag(word) == nullptr;
 }
 
 struct Found {
@@ -55,13 +55,14 @@ Found find_command(const Registry& registry, const std::vector<std::string>& wor
     std::size_t i = 1;
     while (i < words.size()) {
         const std::string& word = words[i];
-        const bool in_seed_group = std::ranges::find(kSeedGroups, found.path) != kSeedGroups.end();
-        if (in_seed_group && has_attached_value(word)) {
+        const bool in_batch_queue_group =
+            std::ranges::find(kBatchQueueGroups, found.path) != kBatchQueueGroups.end();
+        if (in_batch_queue_group && has_attached_value(word)) {
             found.group_flags.push_back(fmt::format("{}={}", word.substr(0, 2), word.substr(2)));
             ++i;
             continue;
         }
-        if (in_seed_group && seed_flag(word) != nullptr) {
+        if (in_batch_queue_group && batch_queue_flag(word) != nullptr) {
             found.group_flags.push_back(word);
             ++i;
             if (word.find('=') == std::string::npos && i < words.size()) {
@@ -124,7 +125,7 @@ std::string argument_error(const Command& command, const ParsedLine& line) {
 /// What a group without a command of its own ends with, in the manners of whoever it came from.
 int group_misuse(const Found& found) {
     return found.path == "cluster" || found.path == "log" || !found.group_flags.empty()
-               ? kSeedUsage
+               ? kBatchQueueUsage
                : kHelpForGroup;
 }
 
@@ -162,14 +163,15 @@ int run_command(
     const Environment& environment,
     const std::string& program
 ) {
-    const bool seed_words = std::ranges::any_of(words, selects_seed_form);
-    const Command& command = chosen.seed_form != nullptr && seed_words ? *chosen.seed_form : chosen;
+    const bool batch_queue_words = std::ranges::any_of(words, selects_batch_queue_form);
+    const Command& command =
+        chosen.batch_queue_form != nullptr && batch_queue_words ? *chosen.batch_queue_form : chosen;
     if (asks_for_help(command, words)) {
         environment.out(command_help(command, program));
         return 0;
     }
     const std::vector<FlagSpec> specs = command.flags + general_flags(command.family);
-    const FlagOrder order = command.seed_manners() ? FlagOrder::Anywhere : FlagOrder::First;
+    const FlagOrder order = command.is_batch_queue() ? FlagOrder::Anywhere : FlagOrder::First;
     // `version` looks at nothing that follows it.
     const bool ignores_all = specs.empty() && command.arguments.surplus_ignored;
     auto line = parse_flags(specs, ignores_all ? std::vector<std::string>{} : words, order);
@@ -182,7 +184,8 @@ int run_command(
             program
         );
         // As unknown commands: the page for programs, the sentence alone for people.
-        if (command.family != Family::Seed && !command.from_seed && !environment.out_is_terminal) {
+        if (command.family != Family::BatchQueue && !command.from_batch_queue &&
+            !environment.out_is_terminal) {
             environment.out(command_help(command, program));
         }
         return context.usage_error(line.error().message);
@@ -206,7 +209,7 @@ int run_command(
             fmt::format("This command takes {}: {} ignored", command.arguments.words, ignored)
         );
     }
-    if (command.family == Family::Seed && context.text("output") != "table" &&
+    if (command.family == Family::BatchQueue && context.text("output") != "table" &&
         context.text("output") != "json") {
         return context.usage_error(
             fmt::format("flag -output takes table or json, not \"{}\"", context.text("output"))
@@ -262,7 +265,7 @@ int run(
         return unknown_word(registry, found, program, environment);
     }
     // The batch queue's `server` runs one with its flags; the word alone asks what it leads to.
-    const bool both = found.command->from_seed && registry.is_group(found.path);
+    const bool both = found.command->from_batch_queue && registry.is_group(found.path);
     if (both && found.group_flags.empty() && (found.rest.empty() || is_help(found.rest.front()))) {
         environment.out(group_help(registry, found.path, program));
         if (found.rest.empty()) {

@@ -12,7 +12,7 @@
 namespace nl::cli {
 
 /// `words[0]` is the name the program was called by. Returns the exit code: 0, what the command
-/// says, 1 (2 for the seed's commands) for wrong usage, 127 for an unknown command.
+/// says, 1 (2 for the batch queue's commands) for wrong usage, 127 for an unknown command.
 int run(const std::vector<std::string>& words, const Environment& environment);
 
 /// As `run`, over a table of commands of the caller's (the root adds its own to make_registry()).

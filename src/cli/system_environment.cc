@@ -265,8 +265,8 @@ Environment system_environment() {
     };
     out.connect_http = connect_http;
     out.open_url = open_url;
-    out.connect_seed = [](io::SeedClient::Options options) {
-        return io::SeedClient::create(std::move(options));
+    out.connect_batch_queue = [](io::BatchQueueClient::Options options) {
+        return io::BatchQueueClient::create(std::move(options));
     };
     return out;
 }

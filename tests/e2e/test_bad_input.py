@@ -28,7 +28,7 @@ def test_unknown_flag_names_the_nearest():
     assert status == 1 and "detach" in text
 
 
-def test_seed_usage_errors_exit_2():
+def test_batch_queue_usage_errors_exit_2():
     assert run("server", "--prot", "1")[0] == 2
     assert run("cluster", "nonsense")[0] == 2
 

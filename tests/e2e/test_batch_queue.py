@@ -1,4 +1,4 @@
-"""The seed's interfaces: three `nomad-lite server` processes, its commands, its gRPC API from a client generated here from our own copy of
+"""The batch queue's interfaces: three `nomad-lite server` processes, its commands, its gRPC API from a client generated here from our own copy of
 the field numbers, its dashboard routes."""
 import importlib
 import json
@@ -33,9 +33,9 @@ def pb():
         shutil.rmtree(out)
 
 
-class SeedCluster:
+class BatchQueueCluster:
     def __init__(self, count=3):
-        self.folder = tempfile.mkdtemp(prefix="nomad-lite-seed-")
+        self.folder = tempfile.mkdtemp(prefix="nomad-lite-queue-")
         self.ports = [free_port() for _ in range(count)]
         self.dashboards = [free_port() for _ in range(count)]
         self.processes = []
@@ -79,16 +79,16 @@ class SeedCluster:
 
 @pytest.fixture(scope="module")
 def cluster():
-    seed = SeedCluster()
+    batch_queue = BatchQueueCluster()
     try:
-        seed.ready()
-        yield seed
+        batch_queue.ready()
+        yield batch_queue
     except BaseException:
-        for process in seed.processes:
+        for process in batch_queue.processes:
             print(process.log()[-3000:])
         raise
     finally:
-        seed.close()
+        batch_queue.close()
 
 
 def follower_of(leader):
@@ -225,7 +225,7 @@ def test_a_job_is_over_when_its_output_can_be_read(cluster, pb):
 
 def test_thousands_of_jobs_in_one_grpc_call(pb):
     messages, stubs = pb
-    alone = SeedCluster(1)
+    alone = BatchQueueCluster(1)
     try:
         alone.ready()
         with grpc.insecure_channel(f"127.0.0.1:{alone.ports[0]}") as channel:
@@ -300,7 +300,7 @@ def test_killing_all_keeps_the_jobs(cluster):
 
 def test_a_drained_node_ends_its_jobs_and_takes_no_more(pb):
     messages, stubs = pb
-    three = SeedCluster()
+    three = BatchQueueCluster()
     try:
         leader = three.ready()
         jobs = []
@@ -333,7 +333,7 @@ def test_a_drained_node_ends_its_jobs_and_takes_no_more(pb):
 
 
 def test_wrong_addresses_and_no_leader_are_told():
-    alone = SeedCluster(0)
+    alone = BatchQueueCluster(0)
     try:
         done = subprocess.run([BINARY, "server", "--node-id", "1", "--port", str(free_port()), "--advertise-addr", "nowhere"],
                               capture_output=True, text=True, timeout=20, check=False)
@@ -353,7 +353,7 @@ def test_wrong_addresses_and_no_leader_are_told():
 
 
 def test_in_memory_and_alone():
-    alone = SeedCluster(1)
+    alone = BatchQueueCluster(1)
     try:
         alone.ready()
         assert "submitted" in alone.cli("job", "submit", "true").stdout

@@ -1,4 +1,4 @@
-"""The seed's TLS flags: servers and commands with certificates, strangers refused, and what happens when a certificate is missing."""
+"""The batch queue's TLS flags: servers and commands with certificates, strangers refused, and what happens when a certificate is missing."""
 import json
 import os
 import re
@@ -22,7 +22,7 @@ def make_authority(folder, name):
 
 
 def make_certificate(folder, name, authority):
-    """Signed by the authority, for the common name that the seed's commands expect."""
+    """Signed by the authority, for the common name that the batch queue's commands expect."""
     ca_key, ca_cert = authority
     key, cert, request = (os.path.join(folder, name + end) for end in (".key", ".pem", ".csr"))
     extensions = os.path.join(folder, name + ".ext")

@@ -258,7 +258,7 @@ void AuditDoor::serve(api::Request request, std::shared_ptr<AnswerSink> sink, An
     );
 }
 
-void AuditDoor::serve(io::seed::CallInfo call, io::seed::GoOn go_on) {
+void AuditDoor::serve(io::batch_queue::CallInfo call, io::batch_queue::GoOn go_on) {
     audit::Event event = new_event("POST");
     event.endpoint = std::move(call.method);
     event.namespace_ = "default";

@@ -29,7 +29,7 @@ public:
     /// that is refused because it cannot be recorded.
     void serve(api::Request request, std::shared_ptr<AnswerSink> sink, Answer answer);
     /// The same for a call of the batch queue's gRPC API.
-    void serve(io::seed::CallInfo call, io::seed::GoOn go_on);
+    void serve(io::batch_queue::CallInfo call, io::batch_queue::GoOn go_on);
 
     AuditLog& log() { return *log_; }
 

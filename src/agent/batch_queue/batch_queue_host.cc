@@ -14,14 +14,14 @@
 namespace nl::agent {
 namespace {
 
-namespace seed = io::seed;
+namespace batch_queue = io::batch_queue;
 
 constexpr Duration kTransferWait = seconds(3);
 constexpr Duration kTransferPoll = milliseconds(10);
 /// A read whose confirmation has run out each time is given up.
 constexpr int kConfirmationsMax = 5;
 /// A drain waits so long for what runs: the queue's own limit, and a moment for its end to be told.
-constexpr Duration kDrainWait = api::seed::kRunMax + seconds(5);
+constexpr Duration kDrainWait = api::batch_queue::kRunMax + seconds(5);
 constexpr Duration kDrainPoll = milliseconds(100);
 /// By which a node is known that this queue drained, and no operator.
 constexpr std::string_view kDrainedEvent = "Drained by the batch queue";
@@ -35,11 +35,11 @@ constexpr Duration kSettleAgain = milliseconds(500);
 constexpr std::uint32_t kLogLinesDefault = 100;
 constexpr std::uint32_t kLogLinesMax = 1000;
 
-seed::JobStatus status_of(api::seed::Status status) {
-    return static_cast<seed::JobStatus>(status);
+batch_queue::JobStatus status_of(api::batch_queue::Status status) {
+    return static_cast<batch_queue::JobStatus>(status);
 }
 
-seed::JobInfo info_of(const api::seed::JobView& job) {
+batch_queue::JobInfo info_of(const api::batch_queue::JobView& job) {
     return {
         .job_id = job.id,
         .command = job.command,
@@ -50,12 +50,12 @@ seed::JobInfo info_of(const api::seed::JobView& job) {
     };
 }
 
-Box<seed::Command> command_of(const api::seed::LogCommand& what) {
-    seed::Command out;
-    using Kind = api::seed::LogCommand::Kind;
+Box<batch_queue::Command> command_of(const api::batch_queue::LogCommand& what) {
+    batch_queue::Command out;
+    using Kind = api::batch_queue::LogCommand::Kind;
     switch (what.kind) {
         case Kind::Submit:
-            out.submit_job = seed::SubmitJobCommand{
+            out.submit_job = batch_queue::SubmitJobCommand{
                 .job_id = what.job_id,
                 .command = what.command,
                 .created_at_ms = what.created_at_ms,
@@ -63,14 +63,14 @@ Box<seed::Command> command_of(const api::seed::LogCommand& what) {
             };
             break;
         case Kind::Cancel:
-            out.cancel_job = seed::CancelJobCommand{.job_id = what.job_id};
+            out.cancel_job = batch_queue::CancelJobCommand{.job_id = what.job_id};
             break;
         case Kind::Assign:
             out.assign_job =
-                seed::AssignJobCommand{.job_id = what.job_id, .worker_id = what.worker_id};
+                batch_queue::AssignJobCommand{.job_id = what.job_id, .worker_id = what.worker_id};
             break;
         case Kind::Update:
-            out.update_job_status = seed::UpdateJobStatusCommand{
+            out.update_job_status = batch_queue::UpdateJobStatusCommand{
                 .job_id = what.job_id,
                 .status = status_of(what.status),
                 .executed_by = what.worker_id,
@@ -79,7 +79,7 @@ Box<seed::Command> command_of(const api::seed::LogCommand& what) {
             };
             break;
         case Kind::RegisterWorker:
-            out.register_worker = seed::RegisterWorkerCommand{.worker_id = what.worker_id};
+            out.register_worker = batch_queue::RegisterWorkerCommand{.worker_id = what.worker_id};
             break;
         case Kind::Other:
             break;
@@ -88,13 +88,13 @@ Box<seed::Command> command_of(const api::seed::LogCommand& what) {
 }
 
 /// Of the kinds of payload at most one is set: that is protobuf's rule.
-api::seed::Submission submission_of(const seed::SubmitJobRequest& request) {
-    api::seed::Submission out;
+api::batch_queue::Submission submission_of(const batch_queue::SubmitJobRequest& request) {
+    api::batch_queue::Submission out;
     out.command = request.command;
     out.image = request.image;
     if (request.http) {
-        const seed::HttpCallback& http = *request.http;
-        out.payload = api::seed::HttpCallback{
+        const batch_queue::HttpCallback& http = *request.http;
+        out.payload = api::batch_queue::HttpCallback{
             .url = http.url,
             .method = http.method,
             .headers = http.headers,
@@ -102,8 +102,8 @@ api::seed::Submission submission_of(const seed::SubmitJobRequest& request) {
             .expect = http.expect
         };
     } else if (request.wasm) {
-        const seed::WasmModule& wasm = *request.wasm;
-        out.payload = api::seed::WasmModule{
+        const batch_queue::WasmModule& wasm = *request.wasm;
+        out.payload = api::batch_queue::WasmModule{
             .url = wasm.url,
             .module = wasm.module,
             .args = wasm.args,
@@ -112,8 +112,8 @@ api::seed::Submission submission_of(const seed::SubmitJobRequest& request) {
             .fuel = wasm.fuel
         };
     } else if (request.docker) {
-        const seed::DockerImage& docker = *request.docker;
-        out.payload = api::seed::DockerImage{
+        const batch_queue::DockerImage& docker = *request.docker;
+        out.payload = api::batch_queue::DockerImage{
             .image = docker.image,
             .entrypoint = docker.entrypoint,
             .args = docker.args,
@@ -133,18 +133,18 @@ std::unexpected<Error> unavailable() {
 
 }  // namespace
 
-SeedHost::SeedHost() : loop_({.name = "seed"}) {
+BatchQueueHost::BatchQueueHost() : loop_({.name = "batch_queue"}) {
     loop_.start();
 }
-SeedHost::~SeedHost() {
+BatchQueueHost::~BatchQueueHost() {
     stop();
 }
 
-void SeedHost::stop() {
+void BatchQueueHost::stop() {
     loop_.stop();
 }
 
-void SeedHost::attach(ServerHost& server) {
+void BatchQueueHost::attach(ServerHost& server) {
     server_ = &server;
     end_last_drain(kReturnTries);
     static_cast<void>(loop_.run_at(io::now() + kLeadingPoll, [this] { follow_leadership(); }));
@@ -154,7 +154,7 @@ void SeedHost::attach(ServerHost& server) {
 
 // Only the leader lets them go. What it waits for is found in the state whenever another term has
 // begun, which is when everything that was accepted before is applied here.
-void SeedHost::follow_leadership() {
+void BatchQueueHost::follow_leadership() {
     ServerHost& server = *server_.load();
     const bool leads = server.leader().self;
     const api::Context context = server.context();
@@ -164,7 +164,7 @@ void SeedHost::follow_leadership() {
             end_watch();
         }
         if (term != 0) {
-            for (const std::string& id : api::seed::waiting_jobs(context.state)) {
+            for (const std::string& id : api::batch_queue::waiting_jobs(context.state)) {
                 look_at_waiting(id);
             }
         }
@@ -172,11 +172,11 @@ void SeedHost::follow_leadership() {
     static_cast<void>(loop_.run_at(io::now() + kLeadingPoll, [this] { follow_leadership(); }));
 }
 
-void SeedHost::add_waiting(const std::string& id) {
+void BatchQueueHost::add_waiting(const std::string& id) {
     loop_.must_post([this, id] { look_at_waiting(id); });
 }
 
-void SeedHost::look_at_waiting(const std::string& id) {
+void BatchQueueHost::look_at_waiting(const std::string& id) {
     if (const auto known = waiting_.extract(id); !known.empty()) {
         known.mapped()();
     }
@@ -186,7 +186,7 @@ void SeedHost::look_at_waiting(const std::string& id) {
         return;
     }
     const api::Context context = server.context();
-    if (const auto command = api::seed::settle(id, context)) {
+    if (const auto command = api::batch_queue::settle(id, context)) {
         server.propose(*command, [this, id](const Result<api::Applied>& applied) {
             if (!applied || !applied->result) {
                 static_cast<void>(loop_.run_at(io::now() + kSettleAgain, [this, id] {
@@ -194,20 +194,20 @@ void SeedHost::look_at_waiting(const std::string& id) {
                 }));
             }
         });
-    } else if (api::seed::is_waiting(context.state, id)) {
+    } else if (api::batch_queue::is_waiting(context.state, id)) {
         waiting_[id] = server.watch(
-            api::seed::awaited_changes(context.state, id),
+            api::batch_queue::awaited_changes(context.state, id),
             context.state.index(),
             [this, id] { add_waiting(id); }
         );
     }
 }
 
-void SeedHost::announce(seed::CallInfo call, seed::GoOn go_on) {
+void BatchQueueHost::announce(batch_queue::CallInfo call, batch_queue::GoOn go_on) {
     audit_.load()->serve(std::move(call), std::move(go_on));
 }
 
-void SeedHost::with_newest(OnState look, int tries) {
+void BatchQueueHost::with_newest(OnState look, int tries) {
     ServerHost& server = *server_;
     if (server.holds_newest()) {
         look(server.context());
@@ -229,7 +229,7 @@ void SeedHost::with_newest(OnState look, int tries) {
     });
 }
 
-void SeedHost::read_state(std::function<void(const api::Context&)> look) {
+void BatchQueueHost::read_state(std::function<void(const api::Context&)> look) {
     with_newest(
         [this, look = std::move(look)](const Result<api::Context>& context) {
             look(context ? *context : server_.load()->context());
@@ -238,7 +238,7 @@ void SeedHost::read_state(std::function<void(const api::Context&)> look) {
     );
 }
 
-Result<void> SeedHost::check_leader() const {
+Result<void> BatchQueueHost::check_leader() const {
     const ServerHost* server = server_;
     if (server == nullptr) {
         return unavailable();
@@ -254,7 +254,7 @@ Result<void> SeedHost::check_leader() const {
 }
 
 /// Errors: as check_leader; Unavailable on a node that drains, whether it leads or not.
-Result<void> SeedHost::check_submission() const {
+Result<void> BatchQueueHost::check_submission() const {
     const ServerHost* server = server_;
     if (server != nullptr && server->is_draining()) {
         return fail(ErrorCode::Unavailable, "this node is draining and takes no new jobs");
@@ -262,8 +262,8 @@ Result<void> SeedHost::check_submission() const {
     return check_leader();
 }
 
-void SeedHost::submit_job(
-    seed::SubmitJobRequest request, seed::Reply<seed::SubmitJobResponse> reply
+void BatchQueueHost::submit_job(
+    batch_queue::SubmitJobRequest request, batch_queue::Reply<batch_queue::SubmitJobResponse> reply
 ) {
     if (const auto open = check_submission(); !open) {
         reply(std::unexpected(open.error()));
@@ -273,13 +273,13 @@ void SeedHost::submit_job(
     const api::Context context = server.context();
     Rng rng = context.rng();
     const Uuid id = Uuid::random(rng);
-    const auto job = api::seed::make_job(submission_of(request), id, context);
+    const auto job = api::batch_queue::make_job(submission_of(request), id, context);
     if (!job) {
         reply(std::unexpected(job.error()));
         return;
     }
     server.propose_or_refuse(
-        api::seed::submit_command(*job, context),
+        api::batch_queue::submit_command(*job, context),
         [this, reply, id, at = context.wall, waits = !request.after.empty()](
             Result<api::Applied> applied
         ) {
@@ -290,9 +290,9 @@ void SeedHost::submit_job(
             if (waits) {
                 add_waiting(id.str());
             }
-            reply(
-                seed::SubmitJobResponse{.job_id = id.str(), .created_at_ms = at.unix_ns / 1'000'000}
-            );
+            reply(batch_queue::SubmitJobResponse{
+                .job_id = id.str(), .created_at_ms = at.unix_ns / 1'000'000
+            });
         }
     );
 }
@@ -305,8 +305,8 @@ constexpr std::size_t kJobsAtOnce = 256;
 
 /// What is carried from one entry of the log to the next.
 struct Submission {
-    seed::SubmitJobsResponse response;
-    seed::Reply<seed::SubmitJobsResponse> reply;
+    batch_queue::SubmitJobsResponse response;
+    batch_queue::Reply<batch_queue::SubmitJobsResponse> reply;
     std::vector<std::pair<std::size_t, model::Job>> jobs;
     std::size_t next{0};
 };
@@ -321,7 +321,7 @@ void go_on(ServerHost& server, std::shared_ptr<Submission> all) {
     const std::size_t first = all->next;
     for (; all->next < all->jobs.size() && command.jobs.size() < kJobsAtOnce; ++all->next) {
         command.jobs.push_back(
-            api::seed::registration(all->jobs[all->next].second, context, all->next)
+            api::batch_queue::registration(all->jobs[all->next].second, context, all->next)
         );
     }
     server.propose_or_refuse(
@@ -341,8 +341,9 @@ void go_on(ServerHost& server, std::shared_ptr<Submission> all) {
 
 }  // namespace
 
-void SeedHost::submit_jobs(
-    seed::SubmitJobsRequest request, seed::Reply<seed::SubmitJobsResponse> reply
+void BatchQueueHost::submit_jobs(
+    batch_queue::SubmitJobsRequest request,
+    batch_queue::Reply<batch_queue::SubmitJobsResponse> reply
 ) {
     if (const auto open = check_submission(); !open) {
         reply(std::unexpected(open.error()));
@@ -360,9 +361,9 @@ void SeedHost::submit_jobs(
         return;
     }
     auto all = std::make_shared<Submission>();
-    all->reply = [this, reply, request](Result<seed::SubmitJobsResponse> response) {
+    all->reply = [this, reply, request](Result<batch_queue::SubmitJobsResponse> response) {
         for (std::size_t i = 0; response && i < request.jobs.size(); ++i) {
-            const seed::SubmitJobsResult& result = response->results[i];
+            const batch_queue::SubmitJobsResult& result = response->results[i];
             if (result.error.empty() && !request.jobs[i].after.empty()) {
                 add_waiting(result.job_id);
             }
@@ -372,9 +373,9 @@ void SeedHost::submit_jobs(
     all->response.results.resize(request.jobs.size());
     Rng rng = context.rng();
     for (std::size_t i = 0; i < request.jobs.size(); ++i) {
-        seed::SubmitJobsResult& result = all->response.results[i];
+        batch_queue::SubmitJobsResult& result = all->response.results[i];
         const Uuid id = Uuid::random(rng);
-        auto job = api::seed::make_job(submission_of(request.jobs[i]), id, context);
+        auto job = api::batch_queue::make_job(submission_of(request.jobs[i]), id, context);
         if (!job) {
             result.error = job.error().message;
             continue;
@@ -386,8 +387,8 @@ void SeedHost::submit_jobs(
     go_on(server, std::move(all));
 }
 
-void SeedHost::cancel_job(
-    seed::CancelJobRequest request, seed::Reply<seed::CancelJobResponse> reply
+void BatchQueueHost::cancel_job(
+    batch_queue::CancelJobRequest request, batch_queue::Reply<batch_queue::CancelJobResponse> reply
 ) {
     if (const auto leads = check_leader(); !leads) {
         reply(std::unexpected(leads.error()));
@@ -395,7 +396,7 @@ void SeedHost::cancel_job(
     }
     with_newest(
         [this, id = request.job_id, reply](const Result<api::Context>& context) {
-            const auto command = context ? api::seed::cancel_command(id, *context)
+            const auto command = context ? api::batch_queue::cancel_command(id, *context)
                                          : std::unexpected(context.error());
             if (!command) {
                 reply(std::unexpected(command.error()));
@@ -406,34 +407,34 @@ void SeedHost::cancel_job(
                     reply(std::unexpected(applied ? applied->result.error() : applied.error()));
                     return;
                 }
-                reply(
-                    seed::CancelJobResponse{.success = true, .message = "job " + id + " cancelled"}
-                );
+                reply(batch_queue::CancelJobResponse{
+                    .success = true, .message = "job " + id + " cancelled"
+                });
             });
         },
         kConfirmationsMax
     );
 }
 
-void SeedHost::fetch_text(
-    const api::seed::JobView& job,
+void BatchQueueHost::fetch_text(
+    const api::batch_queue::JobView& job,
     std::string_view stream,
     std::function<void(Result<std::string>)> done
 ) {
     api_.load()->serve(
-        api::seed::output_request(job, stream),
+        api::batch_queue::output_request(job, stream),
         std::make_shared<SingleAnswer>(
             [done = std::move(done)](api::Response response) {
-                done(api::seed::output_answer(std::move(response)));
+                done(api::batch_queue::output_answer(std::move(response)));
             },
-            api::seed::kOutputBytesMax
+            api::batch_queue::kOutputBytesMax
         )
     );
 }
 
-void SeedHost::fetch_output(const api::seed::JobView& job, OnOutput done) {
+void BatchQueueHost::fetch_output(const api::batch_queue::JobView& job, OnOutput done) {
     if (job.alloc_id.is_nil()) {
-        done(api::seed::Output{});
+        done(api::batch_queue::Output{});
         return;
     }
     auto take_output = [this, job, done = std::move(done)](Result<std::string> output) {
@@ -443,7 +444,7 @@ void SeedHost::fetch_output(const api::seed::JobView& job, OnOutput done) {
         }
         fetch_text(job, "stderr", [done, out = std::move(*output)](Result<std::string> error) {
             if (error) {
-                done(api::seed::Output{out, std::move(*error)});
+                done(api::batch_queue::Output{out, std::move(*error)});
             } else {
                 done(std::unexpected(error.error()));
             }
@@ -455,8 +456,9 @@ void SeedHost::fetch_output(const api::seed::JobView& job, OnOutput done) {
     });
 }
 
-void SeedHost::get_job_status(
-    seed::GetJobStatusRequest request, seed::Reply<seed::GetJobStatusResponse> reply
+void BatchQueueHost::get_job_status(
+    batch_queue::GetJobStatusRequest request,
+    batch_queue::Reply<batch_queue::GetJobStatusResponse> reply
 ) {
     if (server_ == nullptr || api_ == nullptr) {
         reply(unavailable());
@@ -467,15 +469,15 @@ void SeedHost::get_job_status(
             reply(unavailable());
             return;
         }
-        const auto job = api::seed::find_job(context.state, id);
+        const auto job = api::batch_queue::find_job(context.state, id);
         if (!job) {
             reply(std::unexpected(job.error()));
             return;
         }
-        fetch_output(*job, [this, reply, view = *job](Result<api::seed::Output> written) {
+        fetch_output(*job, [this, reply, view = *job](Result<api::batch_queue::Output> written) {
             const api::Context now = server_.load()->context();
-            api::seed::JobView shown = with_output(view, std::move(written), now.state);
-            reply(seed::GetJobStatusResponse{
+            api::batch_queue::JobView shown = with_output(view, std::move(written), now.state);
+            reply(batch_queue::GetJobStatusResponse{
                 .job_id = std::move(shown.id),
                 .status = status_of(shown.status),
                 .output = std::move(shown.output),
@@ -492,7 +494,9 @@ void SeedHost::get_job_status(
     });
 }
 
-void SeedHost::list_jobs(seed::ListJobsRequest request, seed::Reply<seed::ListJobsResponse> reply) {
+void BatchQueueHost::list_jobs(
+    batch_queue::ListJobsRequest request, batch_queue::Reply<batch_queue::ListJobsResponse> reply
+) {
     if (server_ == nullptr) {
         reply(unavailable());
         return;
@@ -502,11 +506,11 @@ void SeedHost::list_jobs(seed::ListJobsRequest request, seed::Reply<seed::ListJo
             reply(unavailable());
             return;
         }
-        const auto page = api::seed::list_jobs(
+        const auto page = api::batch_queue::list_jobs(
             context.state,
             {.page_size = request.page_size,
              .page_token = request.page_token,
-             .status = static_cast<api::seed::Status>(request.status_filter),
+             .status = static_cast<api::batch_queue::Status>(request.status_filter),
              .worker_id = request.worker_id_filter,
              .command_substring = request.command_filter,
              .created_after_ms = request.created_after_ms,
@@ -516,18 +520,19 @@ void SeedHost::list_jobs(seed::ListJobsRequest request, seed::Reply<seed::ListJo
             reply(std::unexpected(page.error()));
             return;
         }
-        seed::ListJobsResponse response{
+        batch_queue::ListJobsResponse response{
             .jobs = {}, .next_page_token = page->next_page_token, .total_count = page->total_count
         };
-        for (const api::seed::JobView& job : page->jobs) {
+        for (const api::batch_queue::JobView& job : page->jobs) {
             response.jobs.push_back(info_of(job));
         }
         reply(std::move(response));
     });
 }
 
-void SeedHost::stream_jobs(
-    seed::StreamJobsRequest request, seed::Reply<std::vector<seed::JobInfo>> reply
+void BatchQueueHost::stream_jobs(
+    batch_queue::StreamJobsRequest request,
+    batch_queue::Reply<std::vector<batch_queue::JobInfo>> reply
 ) {
     if (server_ == nullptr) {
         reply(unavailable());
@@ -538,25 +543,27 @@ void SeedHost::stream_jobs(
             reply(unavailable());
             return;
         }
-        api::seed::ListFilter filter;
-        filter.status = static_cast<api::seed::Status>(wanted);
-        std::vector<seed::JobInfo> out;
-        for (const api::seed::JobView& job : api::seed::all_jobs(context.state, filter)) {
+        api::batch_queue::ListFilter filter;
+        filter.status = static_cast<api::batch_queue::Status>(wanted);
+        std::vector<batch_queue::JobInfo> out;
+        for (const api::batch_queue::JobView& job :
+             api::batch_queue::all_jobs(context.state, filter)) {
             out.push_back(info_of(job));
         }
         reply(std::move(out));
     });
 }
 
-void SeedHost::get_cluster_status(
-    seed::GetClusterStatusRequest, seed::Reply<seed::GetClusterStatusResponse> reply
+void BatchQueueHost::get_cluster_status(
+    batch_queue::GetClusterStatusRequest,
+    batch_queue::Reply<batch_queue::GetClusterStatusResponse> reply
 ) {
     if (server_ == nullptr) {
         reply(unavailable());
         return;
     }
     const api::ClusterView cluster = server_.load()->context().cluster;
-    seed::GetClusterStatusResponse response{
+    batch_queue::GetClusterStatusResponse response{
         .current_term = cluster.term.value, .leader_id = cluster.leader.value, .nodes = {}
     };
     for (const api::Peer& peer : cluster.peers) {
@@ -567,8 +574,9 @@ void SeedHost::get_cluster_status(
     reply(std::move(response));
 }
 
-void SeedHost::get_raft_log_entries(
-    seed::GetRaftLogEntriesRequest request, seed::Reply<seed::GetRaftLogEntriesResponse> reply
+void BatchQueueHost::get_raft_log_entries(
+    batch_queue::GetRaftLogEntriesRequest request,
+    batch_queue::Reply<batch_queue::GetRaftLogEntriesResponse> reply
 ) {
     if (server_ == nullptr) {
         reply(unavailable());
@@ -585,7 +593,7 @@ void SeedHost::get_raft_log_entries(
     const Index first = std::max(Index(request.start_index), cluster.first_log_index);
     const std::uint32_t limit =
         request.limit == 0 ? kLogLinesDefault : std::min(request.limit, kLogLinesMax);
-    seed::GetRaftLogEntriesResponse head{
+    batch_queue::GetRaftLogEntriesResponse head{
         .entries = {},
         .commit_index = cluster.commit_index.value,
         .last_log_index = cluster.last_log_index.value,
@@ -603,7 +611,7 @@ void SeedHost::get_raft_log_entries(
                 return;
             }
             for (const api::LogLine& line : answer.log) {
-                const seed::RaftLogEntryInfo entry{
+                const batch_queue::RaftLogEntryInfo entry{
                     .index = line.index.value,
                     .term = line.term.value,
                     .command = {},
@@ -614,7 +622,7 @@ void SeedHost::get_raft_log_entries(
                     continue;
                 }
                 // One of our entries may do for many jobs what the original's do one by one.
-                for (const auto& done : api::seed::describe(line.command, state)) {
+                for (const auto& done : api::batch_queue::describe(line.command, state)) {
                     head.entries.push_back(entry);
                     head.entries.back().command = command_of(done);
                 }
@@ -624,17 +632,17 @@ void SeedHost::get_raft_log_entries(
     );
 }
 
-void SeedHost::await_leader(
+void BatchQueueHost::await_leader(
     ServerId former,
     ServerId wanted,
     Instant until,
-    seed::Reply<seed::TransferLeadershipResponse> reply
+    batch_queue::Reply<batch_queue::TransferLeadershipResponse> reply
 ) {
     const ServerId leader = server_.load()->context().cluster.leader;
     const bool arrived =
         leader != raft::kNobody && (wanted == raft::kNobody ? leader != former : leader == wanted);
     if (arrived || io::now() >= until) {
-        reply(seed::TransferLeadershipResponse{
+        reply(batch_queue::TransferLeadershipResponse{
             .success = arrived,
             .message = arrived ? fmt::format("leadership transferred to node {}", leader)
                                : "leadership was not transferred in time",
@@ -650,8 +658,9 @@ void SeedHost::await_leader(
     ));
 }
 
-void SeedHost::transfer_leadership(
-    seed::TransferLeadershipRequest request, seed::Reply<seed::TransferLeadershipResponse> reply
+void BatchQueueHost::transfer_leadership(
+    batch_queue::TransferLeadershipRequest request,
+    batch_queue::Reply<batch_queue::TransferLeadershipResponse> reply
 ) {
     if (server_ == nullptr) {
         reply(unavailable());
@@ -722,7 +731,7 @@ void SeedHost::transfer_leadership(
 
 // ---- draining
 
-void SeedHost::set_eligible(bool eligible, std::function<void(Result<api::Applied>)> done) {
+void BatchQueueHost::set_eligible(bool eligible, std::function<void(Result<api::Applied>)> done) {
     ServerHost& server = *server_;
     const api::Context context = server.context();
     state::commands::NodeEligibilityUpdate command;
@@ -739,13 +748,14 @@ void SeedHost::set_eligible(bool eligible, std::function<void(Result<api::Applie
 }
 
 /// Until none of the queue's jobs runs on this node any more.
-void SeedHost::await_idle(Instant until, const std::function<void()>& done) {
+void BatchQueueHost::await_idle(Instant until, const std::function<void()>& done) {
     const api::Context context = server_.load()->context();
     bool is_busy = false;
     if (context.state) {
         for (const state::AllocView alloc : context.state.allocs_of_node(context.agent->node_id)) {
-            is_busy |= !alloc.client_terminal() &&
-                       alloc.job().meta.find(api::seed::kMetaCommand) != alloc.job().meta.end();
+            is_busy |=
+                !alloc.client_terminal() &&
+                alloc.job().meta.find(api::batch_queue::kMetaCommand) != alloc.job().meta.end();
         }
     }
     if (!is_busy || io::now() >= until) {
@@ -759,7 +769,9 @@ void SeedHost::await_idle(Instant until, const std::function<void()>& done) {
 
 // First nothing new comes, then what runs ends, then somebody else leads; until then this server
 // goes on leading, and refuses new jobs.
-void SeedHost::drain_node(seed::DrainNodeRequest, seed::Reply<seed::DrainNodeResponse> reply) {
+void BatchQueueHost::drain_node(
+    batch_queue::DrainNodeRequest, batch_queue::Reply<batch_queue::DrainNodeResponse> reply
+) {
     if (server_ == nullptr) {
         reply(unavailable());
         return;
@@ -770,9 +782,10 @@ void SeedHost::drain_node(seed::DrainNodeRequest, seed::Reply<seed::DrainNodeRes
             {api::DrainServer{}},
             [reply](const api::ServerAnswered& answer) {
                 if (answer.result) {
-                    reply(seed::DrainNodeResponse{.success = true, .message = "node drained"});
+                    reply(batch_queue::DrainNodeResponse{.success = true, .message = "node drained"}
+                    );
                 } else {
-                    reply(seed::DrainNodeResponse{
+                    reply(batch_queue::DrainNodeResponse{
                         .success = false, .message = answer.result.error().message
                     });
                 }
@@ -786,7 +799,7 @@ void SeedHost::drain_node(seed::DrainNodeRequest, seed::Reply<seed::DrainNodeRes
 }
 
 /// The state remembers that the node takes nothing new; a drain lasts only as long as the process.
-void SeedHost::end_last_drain(int tries) {
+void BatchQueueHost::end_last_drain(int tries) {
     static_cast<void>(loop_.run_at(io::now() + kReturnPoll, [this, tries] {
         const api::Context context = server_.load()->context();
         const model::Node* node = context.state && context.agent != nullptr
@@ -808,8 +821,9 @@ void SeedHost::end_last_drain(int tries) {
     }));
 }
 
-void SeedHost::get_job_output(
-    seed::GetJobOutputRequest request, seed::Reply<seed::GetJobOutputResponse> reply
+void BatchQueueHost::get_job_output(
+    batch_queue::GetJobOutputRequest request,
+    batch_queue::Reply<batch_queue::GetJobOutputResponse> reply
 ) {
     if (server_ == nullptr || api_ == nullptr) {
         reply(unavailable());
@@ -820,23 +834,23 @@ void SeedHost::get_job_output(
             reply(unavailable());
             return;
         }
-        const auto job = api::seed::find_job(context.state, id);
+        const auto job = api::batch_queue::find_job(context.state, id);
         if (!job && job.error().code == ErrorCode::NotFound) {
-            reply(
-                seed::GetJobOutputResponse{.job_id = id, .output = {}, .error = {}, .found = false}
-            );
+            reply(batch_queue::GetJobOutputResponse{
+                .job_id = id, .output = {}, .error = {}, .found = false
+            });
             return;
         }
         if (!job) {
             reply(std::unexpected(job.error()));
             return;
         }
-        fetch_output(*job, [reply, id = job->id](Result<api::seed::Output> written) {
+        fetch_output(*job, [reply, id = job->id](Result<api::batch_queue::Output> written) {
             if (!written) {
                 reply(std::unexpected(written.error()));
                 return;
             }
-            reply(seed::GetJobOutputResponse{
+            reply(batch_queue::GetJobOutputResponse{
                 .job_id = id,
                 .output = std::move(written->output),
                 .error = std::move(written->error),
@@ -846,17 +860,19 @@ void SeedHost::get_job_output(
     });
 }
 
-// Nodes report through their own sessions; the seed's internal reports are answered and change
-// nothing.
-void SeedHost::worker_heartbeat(
-    seed::WorkerHeartbeatRequest, seed::Reply<seed::WorkerHeartbeatResponse> reply
+// Nodes report through their own sessions; the batch queue's internal reports are answered and
+// change nothing.
+void BatchQueueHost::worker_heartbeat(
+    batch_queue::WorkerHeartbeatRequest,
+    batch_queue::Reply<batch_queue::WorkerHeartbeatResponse> reply
 ) {
-    reply(seed::WorkerHeartbeatResponse{});
+    reply(batch_queue::WorkerHeartbeatResponse{});
 }
-void SeedHost::forward_job_status(
-    seed::ForwardJobStatusRequest, seed::Reply<seed::ForwardJobStatusResponse> reply
+void BatchQueueHost::forward_job_status(
+    batch_queue::ForwardJobStatusRequest,
+    batch_queue::Reply<batch_queue::ForwardJobStatusResponse> reply
 ) {
-    reply(seed::ForwardJobStatusResponse{});
+    reply(batch_queue::ForwardJobStatusResponse{});
 }
 
 }  // namespace nl::agent

@@ -1,8 +1,8 @@
 #pragma once
-// Answers the seed's gRPC services on this cluster: reads from this server's state, which is asked
-// to be the newest first, writes on the leader only (the seed's clients follow the redirect
-// themselves), a job's output from the node that ran it. Calls come on gRPC's threads and never
-// block; waits run on a loop of its own.
+// Answers the batch queue's gRPC services on this cluster: reads from this server's state, which is
+// asked to be the newest first, writes on the leader only (the batch queue's clients follow the
+// redirect themselves), a job's output from the node that ran it. Calls come on gRPC's threads and
+// never block; waits run on a loop of its own.
 
 #include "agent/audit/audit_door.h"
 #include "agent/server/server_host.h"
@@ -16,12 +16,12 @@
 
 namespace nl::agent {
 
-class SeedHost final : public io::seed::SeedHandler {
+class BatchQueueHost final : public io::batch_queue::BatchQueueHandler {
 public:
-    SeedHost();
-    ~SeedHost() override;
-    SeedHost(const SeedHost&) = delete;
-    SeedHost& operator=(const SeedHost&) = delete;
+    BatchQueueHost();
+    ~BatchQueueHost() override;
+    BatchQueueHost(const BatchQueueHost&) = delete;
+    BatchQueueHost& operator=(const BatchQueueHost&) = delete;
 
     /// Before it is attached every call is Unavailable.
     void attach(ServerHost& server);
@@ -30,57 +30,65 @@ public:
     /// From then on every call is recorded before it is carried out. The door outlives this.
     void attach_audit(AuditDoor& door) { audit_ = &door; }
     bool keeps_record() const override { return audit_.load() != nullptr; }
-    void announce(io::seed::CallInfo call, io::seed::GoOn go_on) override;
+    void announce(io::batch_queue::CallInfo call, io::batch_queue::GoOn go_on) override;
     /// Ends what it does on its own. The server must still exist, and take no more calls.
     void stop();
 
     void submit_job(
-        io::seed::SubmitJobRequest request, io::seed::Reply<io::seed::SubmitJobResponse> reply
+        io::batch_queue::SubmitJobRequest request,
+        io::batch_queue::Reply<io::batch_queue::SubmitJobResponse> reply
     ) override;
     void submit_jobs(
-        io::seed::SubmitJobsRequest request, io::seed::Reply<io::seed::SubmitJobsResponse> reply
+        io::batch_queue::SubmitJobsRequest request,
+        io::batch_queue::Reply<io::batch_queue::SubmitJobsResponse> reply
     ) override;
     void cancel_job(
-        io::seed::CancelJobRequest request, io::seed::Reply<io::seed::CancelJobResponse> reply
+        io::batch_queue::CancelJobRequest request,
+        io::batch_queue::Reply<io::batch_queue::CancelJobResponse> reply
     ) override;
     void get_job_status(
-        io::seed::GetJobStatusRequest request, io::seed::Reply<io::seed::GetJobStatusResponse> reply
+        io::batch_queue::GetJobStatusRequest request,
+        io::batch_queue::Reply<io::batch_queue::GetJobStatusResponse> reply
     ) override;
     void list_jobs(
-        io::seed::ListJobsRequest request, io::seed::Reply<io::seed::ListJobsResponse> reply
+        io::batch_queue::ListJobsRequest request,
+        io::batch_queue::Reply<io::batch_queue::ListJobsResponse> reply
     ) override;
     void stream_jobs(
-        io::seed::StreamJobsRequest request, io::seed::Reply<std::vector<io::seed::JobInfo>> reply
+        io::batch_queue::StreamJobsRequest request,
+        io::batch_queue::Reply<std::vector<io::batch_queue::JobInfo>> reply
     ) override;
     void get_cluster_status(
-        io::seed::GetClusterStatusRequest request,
-        io::seed::Reply<io::seed::GetClusterStatusResponse> reply
+        io::batch_queue::GetClusterStatusRequest request,
+        io::batch_queue::Reply<io::batch_queue::GetClusterStatusResponse> reply
     ) override;
     void get_raft_log_entries(
-        io::seed::GetRaftLogEntriesRequest request,
-        io::seed::Reply<io::seed::GetRaftLogEntriesResponse> reply
+        io::batch_queue::GetRaftLogEntriesRequest request,
+        io::batch_queue::Reply<io::batch_queue::GetRaftLogEntriesResponse> reply
     ) override;
     void transfer_leadership(
-        io::seed::TransferLeadershipRequest request,
-        io::seed::Reply<io::seed::TransferLeadershipResponse> reply
+        io::batch_queue::TransferLeadershipRequest request,
+        io::batch_queue::Reply<io::batch_queue::TransferLeadershipResponse> reply
     ) override;
     void drain_node(
-        io::seed::DrainNodeRequest request, io::seed::Reply<io::seed::DrainNodeResponse> reply
+        io::batch_queue::DrainNodeRequest request,
+        io::batch_queue::Reply<io::batch_queue::DrainNodeResponse> reply
     ) override;
     void get_job_output(
-        io::seed::GetJobOutputRequest request, io::seed::Reply<io::seed::GetJobOutputResponse> reply
+        io::batch_queue::GetJobOutputRequest request,
+        io::batch_queue::Reply<io::batch_queue::GetJobOutputResponse> reply
     ) override;
     void worker_heartbeat(
-        io::seed::WorkerHeartbeatRequest request,
-        io::seed::Reply<io::seed::WorkerHeartbeatResponse> reply
+        io::batch_queue::WorkerHeartbeatRequest request,
+        io::batch_queue::Reply<io::batch_queue::WorkerHeartbeatResponse> reply
     ) override;
     void forward_job_status(
-        io::seed::ForwardJobStatusRequest request,
-        io::seed::Reply<io::seed::ForwardJobStatusResponse> reply
+        io::batch_queue::ForwardJobStatusRequest request,
+        io::batch_queue::Reply<io::batch_queue::ForwardJobStatusResponse> reply
     ) override;
 
 private:
-    using OnOutput = std::function<void(Result<api::seed::Output>)>;
+    using OnOutput = std::function<void(Result<api::batch_queue::Output>)>;
     Result<void> check_leader() const;
     Result<void> check_submission() const;
     /// Gives `look` a state that holds everything acknowledged before this call. Errors: as
@@ -93,17 +101,17 @@ private:
     void await_idle(Instant until, const std::function<void()>& done);
     void end_last_drain(int tries);
     void fetch_text(
-        const api::seed::JobView& job,
+        const api::batch_queue::JobView& job,
         std::string_view stream,
         std::function<void(Result<std::string>)> done
     );
     /// Errors: Unavailable, while it cannot be read.
-    void fetch_output(const api::seed::JobView& job, OnOutput done);
+    void fetch_output(const api::batch_queue::JobView& job, OnOutput done);
     void await_leader(
         ServerId former,
         ServerId wanted,
         Instant until,
-        io::seed::Reply<io::seed::TransferLeadershipResponse> reply
+        io::batch_queue::Reply<io::batch_queue::TransferLeadershipResponse> reply
     );
 
     void follow_leadership();

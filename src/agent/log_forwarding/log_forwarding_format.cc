@@ -21,7 +21,7 @@ namespace nl::agent {
 namespace {
 
 std::string readable(std::string_view text) {
-    return io::http::is_utf8(text) ? std::string(text) : io::seed::to_utf8(text);
+    return io::http::is_utf8(text) ? std::string(text) : io::batch_queue::to_utf8(text);
 }
 
 using Label = std::pair<std::string_view, std::string_view>;

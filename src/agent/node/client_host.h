@@ -88,7 +88,7 @@ public:
     virtual StringMap figures() const = 0;
     /// Adds this node's measurements.
     virtual void add_metrics(api::Metrics& metrics) const = 0;
-    /// Drivers that are healthy here, for the seed's choice.
+    /// Drivers that are healthy here, for the batch queue's choice.
     virtual std::vector<std::string> healthy_drivers() const = 0;
 };
 

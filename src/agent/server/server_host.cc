@@ -52,7 +52,7 @@ ServerHost::ServerHost(Options options)
       leader_loop_({.name = "leader"}),
       chores_({.name = "chores"}) {
     const std::optional<io::TlsOptions>& tls = options_.tls;
-    peer_policy_ = {// The seed's certificates name no roles.
+    peer_policy_ = {// The batch queue's certificates name no roles.
                     .tls = tls && tls->live,
                     .verify_names = tls && tls->live && !tls->expected_name.empty(),
                     .region = options_.region
@@ -109,7 +109,7 @@ Result<std::unique_ptr<ServerHost>> ServerHost::create(Options options) {
     handlers.admit_messages = [raw](const std::vector<std::string>& names) {
         return check_role(raw->peer_policy_, PeerRole::Server, names);
     };
-    handlers.seed = o.seed;
+    handlers.batch_queue = o.batch_queue;
     handlers.current_term = [raw] {
         const std::lock_guard lock(raw->mutex_);
         return raw->role_.term;

@@ -66,7 +66,7 @@ public:
         /// servers may join, too.
         std::vector<std::string> discoveries;
         Introduction introduction;
-        /// The seed's way: identity and founders by flags.
+        /// The batch queue's way: identity and founders by flags.
         std::optional<ServerId> fixed_id;
         std::optional<raft::Membership> fixed_founding;
         std::optional<io::TlsOptions> tls;
@@ -83,7 +83,7 @@ public:
         std::uint64_t snapshot_log_bytes_min{64 << 20};
         /// Entries of the log that stay when it is compacted.
         std::uint64_t trailing_entries{4096};
-        io::seed::SeedHandler* seed{nullptr};
+        io::batch_queue::BatchQueueHandler* batch_queue{nullptr};
         /// The process must stop: the disk failed.
         std::function<void(const Error&)> on_fatal;
         /// Who is told of failures.
@@ -136,7 +136,8 @@ public:
     LeaderAddress leader() const override;
     void propose(const state::Command& command, std::function<void(Result<api::Applied>)> done)
         override;
-    /// As propose, but refused at once while 256 others wait (ResourceExhausted): the seed's way.
+    /// As propose, but refused at once while 256 others wait (ResourceExhausted): the batch queue's
+    /// way.
     void propose_or_refuse(
         const state::Command& command, std::function<void(Result<api::Applied>)> done
     );

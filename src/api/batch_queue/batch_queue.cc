@@ -16,7 +16,7 @@
 #include <optional>
 #include <type_traits>
 
-namespace nl::api::seed {
+namespace nl::api::batch_queue {
 namespace {
 
 namespace commands = state::commands;
@@ -40,7 +40,7 @@ std::int64_t to_ms(std::int64_t ns) {
     return ns / 1'000'000;
 }
 
-bool is_seed_job(const model::Job& job) {
+bool is_batch_queue_job(const model::Job& job) {
     return job.meta.find(kMetaCommand) != job.meta.end();
 }
 
@@ -181,7 +181,7 @@ std::vector<std::pair<Index, std::shared_ptr<const model::Job>>> by_creation(
 ) {
     std::vector<std::pair<Index, std::shared_ptr<const model::Job>>> out;
     for (const auto& row : state.jobs(kNamespace)) {
-        if (is_seed_job(*row.job)) {
+        if (is_batch_queue_job(*row.job)) {
             out.emplace_back(row.job->create_index, row.job);
         }
     }
@@ -191,7 +191,7 @@ std::vector<std::pair<Index, std::shared_ptr<const model::Job>>> by_creation(
     return out;
 }
 
-Result<std::shared_ptr<const model::Job>> seed_job(
+Result<std::shared_ptr<const model::Job>> batch_queue_job(
     const state::Snapshot& state, std::string_view id
 ) {
     const auto uuid = Uuid::parse(id);
@@ -199,7 +199,7 @@ Result<std::shared_ptr<const model::Job>> seed_job(
         return fail(ErrorCode::InvalidArgument, "Invalid job_id format");
     }
     auto job = state.job(kNamespace, uuid->str());
-    if (job == nullptr || !is_seed_job(*job)) {
+    if (job == nullptr || !is_batch_queue_job(*job)) {
         return fail(ErrorCode::NotFound, "Job not found");
     }
     return job;
@@ -247,12 +247,12 @@ Result<model::JobSpec> command_spec(
         );
     }
     const AgentView& agent = *context.agent;
-    const std::string used_image = image.value_or(agent.seed_image);
+    const std::string used_image = image.value_or(agent.batch_queue_image);
     model::TaskSpec task;
     task.name = std::string(kTask);
-    task.driver = agent.seed_driver;
+    task.driver = agent.batch_queue_driver;
     const Value::List arguments{"-c", std::string(command)};
-    if (agent.seed_driver == "docker") {
+    if (agent.batch_queue_driver == "docker") {
         task.config = Value::Map{
             {"image", used_image},
             {"command", "sh"},
@@ -339,17 +339,17 @@ state::Command submit_command(const model::Job& job, const Context& context) {
 }
 
 Result<JobView> find_job(const state::Snapshot& state, std::string_view id) {
-    NL_TRY(const auto job, seed_job(state, id));
+    NL_TRY(const auto job, batch_queue_job(state, id));
     return view_of(state, *job);
 }
 
 Result<Status> job_status(const state::Snapshot& state, std::string_view id) {
-    NL_TRY(const auto job, seed_job(state, id));
+    NL_TRY(const auto job, batch_queue_job(state, id));
     return status_of(*job, last_alloc(state, *job));
 }
 
 Result<state::Command> cancel_command(std::string_view id, const Context& context) {
-    NL_TRY(const auto job, seed_job(context.state, id));
+    NL_TRY(const auto job, batch_queue_job(context.state, id));
     const JobView view = view_of(context.state, *job);
     if (is_terminal(view.status)) {
         return fail(
@@ -521,7 +521,7 @@ void add_assignments(
     for (const commands::AcceptedPlan& plan : results.plans) {
         const auto job =
             plan.placements.empty() ? nullptr : state.job(plan.namespace_, plan.job_id);
-        if (job == nullptr || !is_seed_job(*job)) {
+        if (job == nullptr || !is_batch_queue_job(*job)) {
             continue;
         }
         for (const commands::AcceptedPlacement& placement : plan.placements) {
@@ -559,7 +559,7 @@ void add_updates(
     for (const model::AllocStatus& report : update.reports) {
         const auto alloc = state.alloc(report.alloc_id);
         // What happens before a job runs is no command of the original's.
-        if (!alloc || !is_seed_job(alloc->job()) ||
+        if (!alloc || !is_batch_queue_job(alloc->job()) ||
             status_of(report.client_status) == Status::Pending) {
             continue;
         }
@@ -595,12 +595,12 @@ std::vector<LogCommand> describe(const Bytes& entry, const state::Snapshot& stat
         return decoded ? std::optional<Body>(std::move(*decoded)) : std::nullopt;
     };
     if (const auto job = given(std::type_identity<commands::JobRegister>{})) {
-        if (job->job != nullptr && is_seed_job(*job->job)) {
+        if (job->job != nullptr && is_batch_queue_job(*job->job)) {
             out.push_back(submitted(*job->job));
         }
     } else if (const auto jobs = given(std::type_identity<commands::JobBatchRegister>{})) {
         for (const commands::JobRegister& one : jobs->jobs) {
-            if (one.job != nullptr && is_seed_job(*one.job)) {
+            if (one.job != nullptr && is_batch_queue_job(*one.job)) {
                 out.push_back(submitted(*one.job));
             }
         }
@@ -625,4 +625,4 @@ std::vector<LogCommand> describe(const Bytes& entry, const state::Snapshot& stat
     return out;
 }
 
-}  // namespace nl::api::seed
+}  // namespace nl::api::batch_queue

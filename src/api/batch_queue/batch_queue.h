@@ -18,7 +18,7 @@
 #include <string_view>
 #include <vector>
 
-namespace nl::api::seed {
+namespace nl::api::batch_queue {
 
 inline constexpr std::size_t kCommandBytesMax = 1024;
 inline constexpr std::uint32_t kPageSizeDefault = 100;
@@ -155,4 +155,4 @@ struct LogCommand {
 /// All that an entry did, at least one: entries that are no business of the queue are `Other`.
 std::vector<LogCommand> describe(const Bytes& entry, const state::Snapshot& state);
 
-}  // namespace nl::api::seed
+}  // namespace nl::api::batch_queue

@@ -10,7 +10,7 @@
 #include <algorithm>
 #include <sstream>
 
-namespace nl::api::seed {
+namespace nl::api::batch_queue {
 namespace {
 
 constexpr std::int64_t kUsualPriority = 50;
@@ -392,4 +392,4 @@ std::string cancelled_because(const state::Snapshot& state, const model::Job& jo
                : "";
 }
 
-}  // namespace nl::api::seed
+}  // namespace nl::api::batch_queue

@@ -18,7 +18,7 @@
 #include <variant>
 #include <vector>
 
-namespace nl::api::seed {
+namespace nl::api::batch_queue {
 
 /// Of a module or a body that travels inside the request.
 inline constexpr std::size_t kPayloadBytesMax = 1 << 20;
@@ -81,4 +81,4 @@ std::vector<state::WatchKey> awaited_changes(const state::Snapshot& state, const
 /// Why a job was cancelled that never ran; "" for others.
 std::string cancelled_because(const state::Snapshot& state, const model::Job& job);
 
-}  // namespace nl::api::seed
+}  // namespace nl::api::batch_queue

@@ -14,54 +14,54 @@ namespace {
 using testing::ClusterRig;
 using ::testing::HasSubstr;
 
-std::string submit_to(ClusterRig& rig, seed::Submission what, std::uint8_t number) {
+std::string submit_to(ClusterRig& rig, batch_queue::Submission what, std::uint8_t number) {
     Uuid id;
     id.bytes.fill(number);
-    const auto job = seed::make_job(what, id, rig.context());
+    const auto job = batch_queue::make_job(what, id, rig.context());
     EXPECT_TRUE(job) << job.error().message;
-    rig.apply(seed::submit_command(*job, rig.context()));
+    rig.apply(batch_queue::submit_command(*job, rig.context()));
     return id.str();
 }
 
-seed::Submission command(std::vector<std::string> after = {}) {
-    seed::Submission out;
+batch_queue::Submission command(std::vector<std::string> after = {}) {
+    batch_queue::Submission out;
     out.command = "true";
     out.after = std::move(after);
     return out;
 }
 
-seed::Status status_in(ClusterRig& rig, const std::string& id) {
-    return seed::find_job(rig.store.snapshot(), id)->status;
+batch_queue::Status status_in(ClusterRig& rig, const std::string& id) {
+    return batch_queue::find_job(rig.store.snapshot(), id)->status;
 }
 
 /// What the duty does for a job; whether there was anything.
 bool settle(ClusterRig& rig, const std::string& id) {
-    const auto next = seed::settle(id, rig.context());
+    const auto next = batch_queue::settle(id, rig.context());
     if (next) {
         rig.apply(*next);
     }
     return next.has_value();
 }
 
-TEST(SeedPayload, AJobWaitsForThoseBeforeIt) {
+TEST(BatchQueuePayload, AJobWaitsForThoseBeforeIt) {
     ClusterRig rig;
     const Uuid node = rig.add_node("n1", "3");
     const std::string first = submit_to(rig, command(), 1);
     const std::string second = submit_to(rig, command({first}), 2);
-    EXPECT_TRUE(seed::waiting_jobs(rig.store.snapshot()).contains(second));
-    EXPECT_FALSE(seed::waiting_jobs(rig.store.snapshot()).contains(first));
-    EXPECT_EQ(seed::find_job(rig.store.snapshot(), second)->waits_for, first);
+    EXPECT_TRUE(batch_queue::waiting_jobs(rig.store.snapshot()).contains(second));
+    EXPECT_FALSE(batch_queue::waiting_jobs(rig.store.snapshot()).contains(first));
+    EXPECT_EQ(batch_queue::find_job(rig.store.snapshot(), second)->waits_for, first);
     EXPECT_FALSE(settle(rig, second));
     rig.report(rig.place(first, node), model::AllocClientStatus::Complete, 0);
     EXPECT_TRUE(settle(rig, second));
     EXPECT_EQ(rig.store.snapshot().evals_of_job("default", second).count(), 1U);
     // Once.
     EXPECT_FALSE(settle(rig, second));
-    EXPECT_EQ(seed::find_job(rig.store.snapshot(), second)->waits_for, "");
-    EXPECT_EQ(status_in(rig, second), seed::Status::Pending);
+    EXPECT_EQ(batch_queue::find_job(rig.store.snapshot(), second)->waits_for, "");
+    EXPECT_EQ(status_in(rig, second), batch_queue::Status::Pending);
 }
 
-TEST(SeedPayload, AFailureCancelsAllThatComesAfter) {
+TEST(BatchQueuePayload, AFailureCancelsAllThatComesAfter) {
     ClusterRig rig;
     const Uuid node = rig.add_node("n1", "3");
     const std::string first = submit_to(rig, command(), 1);
@@ -71,13 +71,15 @@ TEST(SeedPayload, AFailureCancelsAllThatComesAfter) {
     EXPECT_FALSE(settle(rig, third));
     EXPECT_TRUE(settle(rig, second));
     EXPECT_TRUE(settle(rig, third));
-    EXPECT_EQ(status_in(rig, second), seed::Status::Cancelled);
-    EXPECT_EQ(status_in(rig, third), seed::Status::Cancelled);
-    EXPECT_THAT(seed::find_job(rig.store.snapshot(), third)->error, HasSubstr("was cancelled"));
+    EXPECT_EQ(status_in(rig, second), batch_queue::Status::Cancelled);
+    EXPECT_EQ(status_in(rig, third), batch_queue::Status::Cancelled);
+    EXPECT_THAT(
+        batch_queue::find_job(rig.store.snapshot(), third)->error, HasSubstr("was cancelled")
+    );
 }
 
 // Each of sixty layers comes after both jobs of the one before: there are 2^60 ways through them.
-TEST(SeedPayload, ManyWaysToOneJobCostNoMoreThanOne) {
+TEST(BatchQueuePayload, ManyWaysToOneJobCostNoMoreThanOne) {
     ClusterRig rig;
     std::vector<std::string> before;
     for (std::uint8_t layer = 0; layer < 60; ++layer) {
@@ -89,12 +91,12 @@ TEST(SeedPayload, ManyWaysToOneJobCostNoMoreThanOne) {
         }
         before = std::move(own);
     }
-    EXPECT_FALSE(seed::find_job(rig.store.snapshot(), before[0])->waits_for.empty());
+    EXPECT_FALSE(batch_queue::find_job(rig.store.snapshot(), before[0])->waits_for.empty());
     EXPECT_FALSE(settle(rig, before[0]));
-    EXPECT_EQ(seed::all_jobs(rig.store.snapshot(), {}).size(), 120U);
+    EXPECT_EQ(batch_queue::all_jobs(rig.store.snapshot(), {}).size(), 120U);
 }
 
-TEST(SeedPayload, WhatDecidesAboutAJobThatWaitsWakesIt) {
+TEST(BatchQueuePayload, WhatDecidesAboutAJobThatWaitsWakesIt) {
     ClusterRig rig;
     const Uuid node = rig.add_node("n1", "3");
     const std::string first = submit_to(rig, command(), 1);
@@ -104,7 +106,7 @@ TEST(SeedPayload, WhatDecidesAboutAJobThatWaitsWakesIt) {
     const auto wakes = [&](const state::Command& change) {
         state::WatchRegistry watches;
         const state::Snapshot seen = rig.store.snapshot();
-        EXPECT_TRUE(watches.add(1, seed::awaited_changes(seen, last), seen.index()));
+        EXPECT_TRUE(watches.add(1, batch_queue::awaited_changes(seen, last), seen.index()));
         std::vector<state::WatchId> woken;
         watches.notify(rig.apply(change), woken);
         return !woken.empty();
@@ -117,34 +119,34 @@ TEST(SeedPayload, WhatDecidesAboutAJobThatWaitsWakesIt) {
     };
     EXPECT_FALSE(wakes(end_of(stranger)));
     EXPECT_TRUE(wakes(end_of(other)));
-    EXPECT_TRUE(wakes(*seed::cancel_command(last, rig.context()))) << "its own end";
+    EXPECT_TRUE(wakes(*batch_queue::cancel_command(last, rig.context()))) << "its own end";
 }
 
-TEST(SeedPayload, ListsShowNoSecretsOfAnAddress) {
+TEST(BatchQueuePayload, ListsShowNoSecretsOfAnAddress) {
     ClusterRig rig;
-    seed::Submission what;
-    what.payload = seed::HttpCallback{
+    batch_queue::Submission what;
+    what.payload = batch_queue::HttpCallback{
         .url = "https://me:s3cret@host.test/a?token=s3cret", .body = std::string("\0", 1)
     };
     const std::string id = submit_to(rig, what, 1);
-    EXPECT_EQ(seed::find_job(rig.store.snapshot(), id)->command, "POST https://host.test/a");
+    EXPECT_EQ(batch_queue::find_job(rig.store.snapshot(), id)->command, "POST https://host.test/a");
     const auto job = rig.store.snapshot().job("default", id);
     EXPECT_EQ(job->payload.bytes, std::string("\0", 1));
     EXPECT_EQ(job->task_groups[0].tasks[0].dispatch_payload->file, "request_body");
 }
 
-TEST(SeedPayload, WhatIsNoJob) {
+TEST(BatchQueuePayload, WhatIsNoJob) {
     ClusterRig rig;
-    seed::Submission both = command();
-    both.payload = seed::DockerImage{.image = "alpine"};
-    seed::Submission high = command();
+    batch_queue::Submission both = command();
+    both.payload = batch_queue::DockerImage{.image = "alpine"};
+    batch_queue::Submission high = command();
     high.priority = 101;
-    seed::Submission none;
+    batch_queue::Submission none;
     for (const auto& [what, words] :
          {std::pair(both, "either a command or a payload"),
           std::pair(high, "priority must be from 1 to 100"),
           std::pair(none, "command cannot be empty")}) {
-        const auto job = seed::make_job(what, Uuid{}, rig.context());
+        const auto job = batch_queue::make_job(what, Uuid{}, rig.context());
         ASSERT_FALSE(job);
         EXPECT_EQ(job.error().code, ErrorCode::InvalidArgument);
         EXPECT_THAT(job.error().message, HasSubstr(words));

@@ -84,7 +84,7 @@ Outcome submit(const Request& request, const PathValues&, const Context& context
         image = text;
     }
     const auto job =
-        seed::make_job(text_member(*body, "command"), image, new_id(context, 7), context);
+        batch_queue::make_job(text_member(*body, "command"), image, new_id(context, 7), context);
     if (!job) {
         return submit_response(400, false, {}, job.error().message, {});
     }
@@ -96,9 +96,11 @@ Outcome submit(const Request& request, const PathValues&, const Context& context
         return submit_response(500, false, {}, allowed.error().message, {});
     }
     return propose_command(
-        seed::submit_command(*job, context),
+        batch_queue::submit_command(*job, context),
         [id = job->id](const Context&, const Applied&) -> Outcome {
-            return submit_response(200, true, id, {}, seed::status_word(seed::Status::Pending));
+            return submit_response(
+                200, true, id, {}, batch_queue::status_word(batch_queue::Status::Pending)
+            );
         }
     );
 }
@@ -114,7 +116,7 @@ Outcome cancel(const Request& request, const PathValues& path, const Context& co
     if (std::string wrong = other_namespace(request); !wrong.empty()) {
         return cancel_response(400, false, std::move(wrong));
     }
-    const auto command = seed::cancel_command(path[0], context);
+    const auto command = batch_queue::cancel_command(path[0], context);
     if (!command) {
         const bool unknown = command.error().code == ErrorCode::NotFound;
         return cancel_response(unknown ? 404 : 400, false, command.error().message);
@@ -128,13 +130,13 @@ Value time_or_null(std::optional<std::int64_t> ms) {
     return ms ? Value(to_rfc3339(WallTime{*ms * 1'000'000})) : Value();
 }
 
-Value job_value(seed::JobView job) {
+Value job_value(batch_queue::JobView job) {
     const bool went_wrong =
-        job.status == seed::Status::Failed || job.status == seed::Status::Cancelled;
+        job.status == batch_queue::Status::Failed || job.status == batch_queue::Status::Cancelled;
     return Value::Map{
         {"id", std::move(job.id)},
         {"command", std::move(job.command)},
-        {"status", seed::status_word(job.status)},
+        {"status", batch_queue::status_word(job.status)},
         {"executed_by",
          job.executed_by != 0 ? Value(static_cast<std::int64_t>(job.executed_by)) : Value()},
         {"exit_code", job.exit_code ? Value(static_cast<std::int64_t>(*job.exit_code)) : Value()},
@@ -147,7 +149,7 @@ Value job_value(seed::JobView job) {
 
 /// The list with the outputs fetched so far, from the newest on; one call follows another.
 struct Listing {
-    std::vector<seed::JobView> jobs;
+    std::vector<batch_queue::JobView> jobs;
     /// Jobs that are still to be looked at.
     std::size_t left = 0;
     std::size_t fetched = 0;
@@ -157,8 +159,8 @@ struct Listing {
     /// Nodes that did not answer: they are asked, and waited for, once.
     std::set<Uuid> silent;
 
-    void take(Result<seed::Output> written, const Context& context) {
-        seed::JobView& job = jobs[--left];
+    void take(Result<batch_queue::Output> written, const Context& context) {
+        batch_queue::JobView& job = jobs[--left];
         if (written) {
             ++fetched;
             bytes += written->output.size() + written->error.size();
@@ -172,17 +174,19 @@ struct Listing {
 Outcome list_on(std::shared_ptr<Listing> listing, const Context& context);
 
 Outcome fetch(std::shared_ptr<Listing> listing, std::string_view stream) {
-    const WaitNode call = seed::output_call(listing->jobs[listing->left - 1], stream);
+    const WaitNode call = batch_queue::output_call(listing->jobs[listing->left - 1], stream);
     return ask_node(
         call,
         [listing, stream](const Context& context, const NodeAnswered& answered) -> Outcome {
-            auto text = seed::output_text(answered.items);
+            auto text = batch_queue::output_text(answered.items);
             if (text && stream == "stdout") {
                 listing->output = std::move(*text);
                 return fetch(listing, "stderr");
             }
             if (text) {
-                listing->take(seed::Output{std::move(listing->output), std::move(*text)}, context);
+                listing->take(
+                    batch_queue::Output{std::move(listing->output), std::move(*text)}, context
+                );
             } else {
                 listing->take(std::unexpected(text.error()), context);
             }
@@ -194,7 +198,7 @@ Outcome fetch(std::shared_ptr<Listing> listing, std::string_view stream) {
 Outcome list_on(std::shared_ptr<Listing> listing, const Context& context) {
     while (listing->left > 0 && listing->fetched < kOutputsMax && listing->bytes < kListedBytesMax
     ) {
-        const seed::JobView& job = listing->jobs[listing->left - 1];
+        const batch_queue::JobView& job = listing->jobs[listing->left - 1];
         if (job.alloc_id.is_nil() || job.executed_by == 0) {
             --listing->left;
         } else if (listing->silent.contains(job.node_id)) {
@@ -204,7 +208,7 @@ Outcome list_on(std::shared_ptr<Listing> listing, const Context& context) {
         }
     }
     Value::List out;
-    for (seed::JobView& job : listing->jobs) {
+    for (batch_queue::JobView& job : listing->jobs) {
         out.push_back(job_value(std::move(job)));
     }
     return json_response(wire::write_json(out));
@@ -215,7 +219,7 @@ Outcome list_dashboard_jobs(const Request& request, const PathValues&, const Con
         return text_response(400, std::move(wrong));
     }
     auto listing = std::make_shared<Listing>();
-    listing->jobs = seed::all_jobs(context.state, {});
+    listing->jobs = batch_queue::all_jobs(context.state, {});
     // Newest first: their outputs are what someone looks at, who may read logs.
     const bool reads_output =
         may(context, "default", bit(Capability::ReadLogs) | bit(Capability::ReadFs));

@@ -375,7 +375,7 @@ Command server_command() {
         .arguments = {},
         .run = run_server,
         .family = Family::Local,
-        .from_seed = true,
+        .from_batch_queue = true,
     };
 }
 

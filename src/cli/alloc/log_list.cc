@@ -12,12 +12,12 @@ struct Described {
     std::string details;
 };
 
-Described describe(const io::seed::RaftLogEntryInfo& entry) {
-    using io::seed::to_string;
+Described describe(const io::batch_queue::RaftLogEntryInfo& entry) {
+    using io::batch_queue::to_string;
     if (!entry.command.has_value()) {
         return {.type = "Noop", .details = ""};
     }
-    const io::seed::Command& command = *entry.command;
+    const io::batch_queue::Command& command = *entry.command;
     if (command.submit_job) {
         return {
             .type = "SubmitJob",
@@ -67,16 +67,16 @@ int run_log_list(Context& context) {
     if (start < 0 || limit < 0) {
         return context.usage_error("flags -start-index and -limit take 0 or more");
     }
-    io::SeedClient* seed = context.seed();
-    if (seed == nullptr) {
+    io::BatchQueueClient* batch_queue = context.batch_queue();
+    if (batch_queue == nullptr) {
         return 1;
     }
-    const auto log = seed->get_raft_log_entries(
+    const auto log = batch_queue->get_raft_log_entries(
         {.start_index = static_cast<std::uint64_t>(start),
          .limit = static_cast<std::uint32_t>(std::min<std::int64_t>(limit, UINT32_MAX))}
     );
     if (!log) {
-        return seed_failure(context, log.error());
+        return batch_queue_failure(context, log.error());
     }
     if (wants_json(context)) {
         Value::List entries;
@@ -90,7 +90,7 @@ int run_log_list(Context& context) {
                 {"command_details", said.details},
             });
         }
-        print_seed_json(
+        print_batch_queue_json(
             context,
             Value::Map{
                 {"entries", std::move(entries)},
@@ -156,7 +156,7 @@ Command log_list_command() {
             },
         .arguments = {},
         .run = run_log_list,
-        .family = Family::Seed,
+        .family = Family::BatchQueue,
     };
 }
 

@@ -4,7 +4,7 @@
 
 namespace nl::cli {
 
-int seed_failure(const Context& context, const Error& error) {
+int batch_queue_failure(const Context& context, const Error& error) {
     return context.fail("Error: {}", error.message);
 }
 
@@ -12,11 +12,11 @@ bool wants_json(const Context& context) {
     return context.text("output") == "json";
 }
 
-void print_seed_json(const Context& context, const Value& value) {
+void print_batch_queue_json(const Context& context, const Value& value) {
     context.ui().line(indent_json(write_json(value, JsonStyle::Compact), 2));
 }
 
-Value seed_job_value(const io::seed::JobInfo& job) {
+Value batch_queue_job_value(const io::batch_queue::JobInfo& job) {
     return Value::Map{
         {"job_id", job.job_id},
         {"command", job.command},
@@ -33,9 +33,11 @@ std::string worker(std::uint64_t id) {
     return id == 0 ? "-" : fmt::format("{}", id);
 }
 
-void print_job(const Context& context, const io::seed::GetJobStatusResponse& job, bool json) {
+void print_job(
+    const Context& context, const io::batch_queue::GetJobStatusResponse& job, bool json
+) {
     if (json) {
-        print_seed_json(
+        print_batch_queue_json(
             context,
             Value::Map{
                 {"job_id", job.job_id},
@@ -70,14 +72,14 @@ void print_job(const Context& context, const io::seed::GetJobStatusResponse& job
     }
 }
 
-int run_seed_status(Context& context) {
-    io::SeedClient* seed = context.seed();
-    if (seed == nullptr) {
+int run_batch_queue_status(Context& context) {
+    io::BatchQueueClient* batch_queue = context.batch_queue();
+    if (batch_queue == nullptr) {
         return 1;
     }
-    const auto job = seed->get_job_status({.job_id = context.argument(0)});
+    const auto job = batch_queue->get_job_status({.job_id = context.argument(0)});
     if (!job) {
-        return seed_failure(context, job.error());
+        return batch_queue_failure(context, job.error());
     }
     print_job(context, *job, wants_json(context));
     return 0;
@@ -85,18 +87,18 @@ int run_seed_status(Context& context) {
 
 }  // namespace
 
-std::optional<int> try_seed_status(Context& context, const std::string& typed) {
+std::optional<int> try_batch_queue_status(Context& context, const std::string& typed) {
     const auto id = Uuid::parse(typed);
     if (!id || id->is_nil()) {
         return std::nullopt;
     }
-    const auto seed = context.env().connect_seed(
+    const auto batch_queue = context.env().connect_batch_queue(
         {.address = "http://127.0.0.1:50051", .tls = std::nullopt, .timeout = seconds(2)}
     );
-    if (!seed) {
+    if (!batch_queue) {
         return std::nullopt;
     }
-    const auto job = (*seed)->get_job_status({.job_id = typed});
+    const auto job = (*batch_queue)->get_job_status({.job_id = typed});
     if (!job) {
         return std::nullopt;
     }
@@ -104,7 +106,7 @@ std::optional<int> try_seed_status(Context& context, const std::string& typed) {
     return 0;
 }
 
-Command seed_job_status_command() {
+Command batch_queue_job_status_command() {
     return {
         .path = "job status",
         .usage = "[-a URL] [-o table|json] <job id>",
@@ -112,8 +114,8 @@ Command seed_job_status_command() {
         .help = "Shows the status, the exit code and the output of a job that `job submit` made.",
         .flags = {},
         .arguments = {.least = 1, .most = 1, .words = "one argument: <job id>"},
-        .run = run_seed_status,
-        .family = Family::Seed,
+        .run = run_batch_queue_status,
+        .family = Family::BatchQueue,
     };
 }
 

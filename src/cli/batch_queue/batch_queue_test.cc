@@ -13,33 +13,35 @@ using testing::FakeWorld;
 constexpr const char* kId = "0bd24a3c-8f4c-4d9a-b1d5-2f6f4c3b9a10";
 
 // Knows one finished job, counts to three nodes, and remembers what it was asked.
-class FakeSeed final : public io::SeedClient {
+class FakeBatchQueue final : public io::BatchQueueClient {
 public:
-    explicit FakeSeed(std::vector<std::string>& asked) : asked_(asked) {}
+    explicit FakeBatchQueue(std::vector<std::string>& asked) : asked_(asked) {}
 
-    Result<io::seed::SubmitJobResponse> submit_job(const io::seed::SubmitJobRequest& request
+    Result<io::batch_queue::SubmitJobResponse> submit_job(
+        const io::batch_queue::SubmitJobRequest& request
     ) override {
         asked_.push_back("submit " + request.command + " " + request.image.value_or("-"));
         if (request.command.empty()) {
             return fail(ErrorCode::InvalidArgument, "command must not be empty");
         }
-        return io::seed::SubmitJobResponse{.job_id = kId, .created_at_ms = 1000};
+        return io::batch_queue::SubmitJobResponse{.job_id = kId, .created_at_ms = 1000};
     }
-    Result<io::seed::CancelJobResponse> cancel_job(const io::seed::CancelJobRequest& request
+    Result<io::batch_queue::CancelJobResponse> cancel_job(
+        const io::batch_queue::CancelJobRequest& request
     ) override {
         asked_.push_back("cancel " + request.job_id);
         return fail(ErrorCode::FailedPrecondition, "job is already completed");
     }
-    Result<io::seed::GetJobStatusResponse> get_job_status(
-        const io::seed::GetJobStatusRequest& request
+    Result<io::batch_queue::GetJobStatusResponse> get_job_status(
+        const io::batch_queue::GetJobStatusRequest& request
     ) override {
         asked_.push_back("status " + request.job_id);
         if (request.job_id != kId) {
             return fail(ErrorCode::NotFound, "job not found");
         }
-        io::seed::GetJobStatusResponse job;
+        io::batch_queue::GetJobStatusResponse job;
         job.job_id = kId;
-        job.status = io::seed::JobStatus::Completed;
+        job.status = io::batch_queue::JobStatus::Completed;
         job.output = "hello\nworld\n";
         job.assigned_worker = 2;
         job.executed_by = 2;
@@ -47,35 +49,40 @@ public:
         job.created_at_ms = 1000;
         return job;
     }
-    Result<io::seed::ListJobsResponse> list_jobs(const io::seed::ListJobsRequest& request
+    Result<io::batch_queue::ListJobsResponse> list_jobs(
+        const io::batch_queue::ListJobsRequest& request
     ) override {
         asked_.push_back(fmt::format(
             "list {} {} {}", request.page_size, to_string(request.status_filter), request.page_token
         ));
-        io::seed::ListJobsResponse page;
-        io::seed::JobInfo job;
+        io::batch_queue::ListJobsResponse page;
+        io::batch_queue::JobInfo job;
         job.job_id = kId;
         job.command = "echo äöü\nnext " + std::string(80, 'x');
-        job.status = io::seed::JobStatus::Pending;
+        job.status = io::batch_queue::JobStatus::Pending;
         page.jobs.push_back(job);
         page.total_count = 2;
         page.next_page_token = request.page_token.empty() ? "more" : "";
         return page;
     }
     Result<void> stream_jobs(
-        const io::seed::StreamJobsRequest& request,
-        const std::function<void(const io::seed::JobInfo&)>& take
+        const io::batch_queue::StreamJobsRequest& request,
+        const std::function<void(const io::batch_queue::JobInfo&)>& take
     ) override {
         asked_.push_back(fmt::format("stream {}", to_string(request.status_filter)));
         for (const char* command : {"echo one", "echo two"}) {
-            if (request.status_filter != io::seed::JobStatus::Failed) {
-                take({.job_id = kId, .command = command, .status = io::seed::JobStatus::Completed});
+            if (request.status_filter != io::batch_queue::JobStatus::Failed) {
+                take(
+                    {.job_id = kId,
+                     .command = command,
+                     .status = io::batch_queue::JobStatus::Completed}
+                );
             }
         }
         return {};
     }
-    Result<io::seed::GetClusterStatusResponse> get_cluster_status() override {
-        io::seed::GetClusterStatusResponse cluster;
+    Result<io::batch_queue::GetClusterStatusResponse> get_cluster_status() override {
+        io::batch_queue::GetClusterStatusResponse cluster;
         cluster.current_term = 4;
         cluster.leader_id = 2;
         cluster.nodes = {
@@ -85,15 +92,15 @@ public:
         };
         return cluster;
     }
-    Result<io::seed::GetRaftLogEntriesResponse>
-    get_raft_log_entries(const io::seed::GetRaftLogEntriesRequest&) override {
-        io::seed::GetRaftLogEntriesResponse log;
-        io::seed::RaftLogEntryInfo entry;
+    Result<io::batch_queue::GetRaftLogEntriesResponse>
+    get_raft_log_entries(const io::batch_queue::GetRaftLogEntriesRequest&) override {
+        io::batch_queue::GetRaftLogEntriesResponse log;
+        io::batch_queue::RaftLogEntryInfo entry;
         entry.index = 11;
         entry.term = 4;
         entry.is_committed = true;
-        io::seed::Command command;
-        command.submit_job = io::seed::SubmitJobCommand{
+        io::batch_queue::Command command;
+        command.submit_job = io::batch_queue::SubmitJobCommand{
             .job_id = kId, .command = "echo hi", .created_at_ms = 1, .image = std::nullopt
         };
         entry.command = command;
@@ -107,21 +114,21 @@ public:
         log.first_available_index = 11;
         return log;
     }
-    Result<io::seed::TransferLeadershipResponse> transfer_leadership(
-        const io::seed::TransferLeadershipRequest& request
+    Result<io::batch_queue::TransferLeadershipResponse> transfer_leadership(
+        const io::batch_queue::TransferLeadershipRequest& request
     ) override {
-        return io::seed::TransferLeadershipResponse{
+        return io::batch_queue::TransferLeadershipResponse{
             .success = true,
             .message = "Leadership transferred",
             .new_leader_id = request.target_node_id
         };
     }
-    Result<io::seed::DrainNodeResponse> drain_node() override {
-        return io::seed::DrainNodeResponse{.success = true, .message = "node 1 is drained"};
+    Result<io::batch_queue::DrainNodeResponse> drain_node() override {
+        return io::batch_queue::DrainNodeResponse{.success = true, .message = "node 1 is drained"};
     }
-    Result<io::seed::GetJobOutputResponse> get_job_output(const io::seed::GetJobOutputRequest&)
-        override {
-        return io::seed::GetJobOutputResponse{};
+    Result<io::batch_queue::GetJobOutputResponse>
+    get_job_output(const io::batch_queue::GetJobOutputRequest&) override {
+        return io::batch_queue::GetJobOutputResponse{};
     }
     const std::string& address() const override { return address_; }
 
@@ -130,10 +137,10 @@ private:
     std::string address_{"127.0.0.1:50051"};
 };
 
-class Seed : public ::testing::Test {
+class BatchQueue : public ::testing::Test {
 protected:
-    Seed() {
-        world_.seed = [this] { return std::make_unique<FakeSeed>(asked_); };
+    BatchQueue() {
+        world_.batch_queue = [this] { return std::make_unique<FakeBatchQueue>(asked_); };
     }
 
     int call(std::vector<std::string> words) {
@@ -147,7 +154,7 @@ protected:
     std::vector<std::string> asked_;
 };
 
-TEST_F(Seed, SubmitAndStatus) {
+TEST_F(BatchQueue, SubmitAndStatus) {
     EXPECT_EQ(call({"job", "submit", "echo hi", "--image", "alpine:3"}), 0);
     EXPECT_EQ(world_.out, fmt::format("Job submitted successfully!\nJob ID: {}\n", kId));
     EXPECT_EQ(asked_.back(), "submit echo hi alpine:3");
@@ -170,7 +177,7 @@ TEST_F(Seed, SubmitAndStatus) {
     EXPECT_NE(world_.out.find("\"exit_code\": 0"), std::string::npos);
 }
 
-TEST_F(Seed, RefusalsAre1AndWrongUsage2) {
+TEST_F(BatchQueue, RefusalsAre1AndWrongUsage2) {
     EXPECT_EQ(call({"job", "submit", ""}), 1);
     EXPECT_EQ(world_.err, "Error: command must not be empty\n");
     EXPECT_EQ(call({"job", "cancel", kId}), 1);
@@ -195,7 +202,7 @@ TEST_F(Seed, RefusalsAre1AndWrongUsage2) {
     EXPECT_EQ(call({"job", "run"}), 1);
 }
 
-TEST_F(Seed, ListsPagesAndCutsBetweenCharacters) {
+TEST_F(BatchQueue, ListsPagesAndCutsBetweenCharacters) {
     EXPECT_EQ(call({"job", "list", "--status", "pending", "--page-size", "1"}), 0);
     EXPECT_EQ(asked_.back(), "list 1 PENDING ");
     EXPECT_NE(world_.out.find("JOB ID  "), std::string::npos);
@@ -209,7 +216,7 @@ TEST_F(Seed, ListsPagesAndCutsBetweenCharacters) {
     EXPECT_NE(world_.out.find("\"has_more\": true"), std::string::npos);
 }
 
-TEST_F(Seed, AStreamedListLooksAsTheOther) {
+TEST_F(BatchQueue, AStreamedListLooksAsTheOther) {
     EXPECT_EQ(call({"job", "list", "--stream"}), 0);
     EXPECT_TRUE(world_.out.starts_with("JOB ID  ")) << world_.out;
     EXPECT_NE(world_.out.find("echo two\n"), std::string::npos);
@@ -227,7 +234,7 @@ TEST_F(Seed, AStreamedListLooksAsTheOther) {
     EXPECT_EQ(world_.err, "With -stream, flag -worker is ignored\n");
 }
 
-TEST_F(Seed, ClusterAndLog) {
+TEST_F(BatchQueue, ClusterAndLog) {
     EXPECT_EQ(call({"cluster", "-a", "127.0.0.1:50051", "status"}), 0);
     EXPECT_EQ(
         world_.out,
@@ -251,7 +258,7 @@ TEST_F(Seed, ClusterAndLog) {
     );
 }
 
-TEST_F(Seed, AnUnknownUuidIsAskedOfTheHttpApi) {
+TEST_F(BatchQueue, AnUnknownUuidIsAskedOfTheHttpApi) {
     const std::string other = "11111111-2222-3333-4444-555555555555";
     world_.replies["GET /v1/jobs?prefix=" + other + "&per_page=20"] = {
         {.status = 200, .body = "[]", .headers = {}}
@@ -260,7 +267,7 @@ TEST_F(Seed, AnUnknownUuidIsAskedOfTheHttpApi) {
     EXPECT_EQ(world_.err, fmt::format("No job(s) with prefix or ID \"{}\" found\n", other));
 }
 
-TEST_F(Seed, ServerFlags) {
+TEST_F(BatchQueue, ServerFlags) {
     EXPECT_EQ(
         call(
             {"server",
@@ -299,7 +306,7 @@ TEST_F(Seed, ServerFlags) {
     EXPECT_EQ(world_.server_args.node_id, 99U) << "none was started";
 }
 
-TEST_F(Seed, AgentFlags) {
+TEST_F(BatchQueue, AgentFlags) {
     EXPECT_EQ(
         call(
             {"agent",

@@ -32,7 +32,7 @@ void print_title(const Context& context) {
     );
 }
 
-void print_row(const Context& context, const io::seed::JobInfo& job) {
+void print_row(const Context& context, const io::batch_queue::JobInfo& job) {
     context.line(
         "{:<{}}  {:<{}}  {:<{}}  {}",
         job.job_id,
@@ -46,24 +46,28 @@ void print_row(const Context& context, const io::seed::JobInfo& job) {
 }
 
 struct Listed {
-    std::vector<io::seed::JobInfo> jobs;
+    std::vector<io::batch_queue::JobInfo> jobs;
     std::uint32_t total{0};
     std::string next_page{};
 };
 
-Result<Listed> stream(io::SeedClient& seed, const io::seed::ListJobsRequest& request) {
+Result<Listed> stream(
+    io::BatchQueueClient& batch_queue, const io::batch_queue::ListJobsRequest& request
+) {
     Listed out;
-    NL_TRY_VOID(seed.stream_jobs({.status_filter = request.status_filter}, [&](const auto& job) {
-        out.jobs.push_back(job);
-    }));
+    NL_TRY_VOID(batch_queue.stream_jobs(
+        {.status_filter = request.status_filter}, [&](const auto& job) { out.jobs.push_back(job); }
+    ));
     out.total = static_cast<std::uint32_t>(out.jobs.size());
     return out;
 }
 
-Result<Listed> read_pages(io::SeedClient& seed, io::seed::ListJobsRequest request, int most) {
+Result<Listed> read_pages(
+    io::BatchQueueClient& batch_queue, io::batch_queue::ListJobsRequest request, int most
+) {
     Listed out;
     for (int page = 0; page < most; ++page) {
-        NL_TRY(const auto answer, seed.list_jobs(request));
+        NL_TRY(const auto answer, batch_queue.list_jobs(request));
         out.jobs.insert(out.jobs.end(), answer.jobs.begin(), answer.jobs.end());
         out.total = answer.total_count;
         out.next_page = answer.next_page_token;
@@ -76,9 +80,9 @@ Result<Listed> read_pages(io::SeedClient& seed, io::seed::ListJobsRequest reques
 }
 
 int run_job_list(Context& context) {
-    io::seed::ListJobsRequest request;
+    io::batch_queue::ListJobsRequest request;
     if (const std::string word = context.text("status"); !word.empty()) {
-        const auto status = io::seed::parse_job_status(word);
+        const auto status = io::batch_queue::parse_job_status(word);
         if (!status) {
             return context.fail(
                 "Error: flag -status takes pending, running, completed, failed or cancelled, not "
@@ -103,8 +107,8 @@ int run_job_list(Context& context) {
     request.command_filter = context.text("command-substr");
     request.created_after_ms = context.flags().integer("created-after-ms");
     request.created_before_ms = context.flags().integer("created-before-ms");
-    io::SeedClient* seed = context.seed();
-    if (seed == nullptr) {
+    io::BatchQueueClient* batch_queue = context.batch_queue();
+    if (batch_queue == nullptr) {
         return 1;
     }
     const bool streams = context.on("stream");
@@ -113,17 +117,17 @@ int run_job_list(Context& context) {
             context.ui().error(fmt::format("With -stream, flag -{} is ignored", flag));
         }
     }
-    const auto listed =
-        streams ? stream(*seed, request) : read_pages(*seed, request, all ? kMaxPages : 1);
+    const auto listed = streams ? stream(*batch_queue, request)
+                                : read_pages(*batch_queue, request, all ? kMaxPages : 1);
     if (!listed) {
-        return seed_failure(context, listed.error());
+        return batch_queue_failure(context, listed.error());
     }
     if (wants_json(context)) {
         Value::List list;
         for (const auto& job : listed->jobs) {
-            list.push_back(seed_job_value(job));
+            list.push_back(batch_queue_job_value(job));
         }
-        print_seed_json(
+        print_batch_queue_json(
             context,
             Value::Map{
                 {"jobs", std::move(list)},
@@ -185,7 +189,7 @@ Command job_list_command() {
             },
         .arguments = {},
         .run = run_job_list,
-        .family = Family::Seed,
+        .family = Family::BatchQueue,
     };
 }
 

@@ -6,20 +6,22 @@ namespace nl::cli {
 namespace {
 
 int run_job_submit(Context& context) {
-    io::SeedClient* seed = context.seed();
-    if (seed == nullptr) {
+    io::BatchQueueClient* batch_queue = context.batch_queue();
+    if (batch_queue == nullptr) {
         return 1;
     }
-    io::seed::SubmitJobRequest request{.command = context.argument(0), .image = std::nullopt};
+    io::batch_queue::SubmitJobRequest request{
+        .command = context.argument(0), .image = std::nullopt
+    };
     if (context.flags().given("image")) {
         request.image = context.text("image");
     }
-    const auto answer = seed->submit_job(request);
+    const auto answer = batch_queue->submit_job(request);
     if (!answer) {
-        return seed_failure(context, answer.error());
+        return batch_queue_failure(context, answer.error());
     }
     if (wants_json(context)) {
-        print_seed_json(
+        print_batch_queue_json(
             context,
             Value::Map{{"job_id", answer->job_id}, {"created_at_ms", answer->created_at_ms}}
         );
@@ -49,7 +51,7 @@ Command job_submit_command() {
             },
         .arguments = {.least = 1, .most = 1, .words = "one argument: <command> (quote it)"},
         .run = run_job_submit,
-        .family = Family::Seed,
+        .family = Family::BatchQueue,
     };
 }
 

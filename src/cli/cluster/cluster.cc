@@ -6,13 +6,13 @@ namespace nl::cli {
 namespace {
 
 int run_cluster_status(Context& context) {
-    io::SeedClient* seed = context.seed();
-    if (seed == nullptr) {
+    io::BatchQueueClient* batch_queue = context.batch_queue();
+    if (batch_queue == nullptr) {
         return 1;
     }
-    const auto cluster = seed->get_cluster_status();
+    const auto cluster = batch_queue->get_cluster_status();
     if (!cluster) {
-        return seed_failure(context, cluster.error());
+        return batch_queue_failure(context, cluster.error());
     }
     if (wants_json(context)) {
         Value::List nodes;
@@ -23,7 +23,7 @@ int run_cluster_status(Context& context) {
                 {"is_alive", node.is_alive},
             });
         }
-        print_seed_json(
+        print_batch_queue_json(
             context,
             Value::Map{
                 {"current_term", static_cast<std::int64_t>(cluster->current_term)},
@@ -61,17 +61,17 @@ int run_cluster_transfer(Context& context) {
     if (target < 0) {
         return context.usage_error("flag -to takes a node's number");
     }
-    io::SeedClient* seed = context.seed();
-    if (seed == nullptr) {
+    io::BatchQueueClient* batch_queue = context.batch_queue();
+    if (batch_queue == nullptr) {
         return 1;
     }
     const auto answer =
-        seed->transfer_leadership({.target_node_id = static_cast<std::uint64_t>(target)});
+        batch_queue->transfer_leadership({.target_node_id = static_cast<std::uint64_t>(target)});
     if (!answer) {
-        return seed_failure(context, answer.error());
+        return batch_queue_failure(context, answer.error());
     }
     if (wants_json(context)) {
-        print_seed_json(
+        print_batch_queue_json(
             context,
             Value::Map{
                 {"success", answer->success},
@@ -90,16 +90,16 @@ int run_cluster_transfer(Context& context) {
 }
 
 int run_cluster_drain(Context& context) {
-    io::SeedClient* seed = context.seed();
-    if (seed == nullptr) {
+    io::BatchQueueClient* batch_queue = context.batch_queue();
+    if (batch_queue == nullptr) {
         return 1;
     }
-    const auto answer = seed->drain_node();
+    const auto answer = batch_queue->drain_node();
     if (!answer) {
-        return seed_failure(context, answer.error());
+        return batch_queue_failure(context, answer.error());
     }
     if (wants_json(context)) {
-        print_seed_json(
+        print_batch_queue_json(
             context, Value::Map{{"success", answer->success}, {"message", answer->message}}
         );
         return answer->success ? 0 : 1;
@@ -125,7 +125,7 @@ Command cluster_status_command() {
         .flags = {},
         .arguments = {},
         .run = run_cluster_status,
-        .family = Family::Seed,
+        .family = Family::BatchQueue,
     };
 }
 
@@ -143,7 +143,7 @@ Command cluster_transfer_leader_command() {
         .flags = {{.name = "to", .kind = FlagKind::Integer, .help = "The node that shall lead."}},
         .arguments = {},
         .run = run_cluster_transfer,
-        .family = Family::Seed,
+        .family = Family::BatchQueue,
     };
 }
 
@@ -160,7 +160,7 @@ Command cluster_drain_command() {
         .flags = {},
         .arguments = {},
         .run = run_cluster_drain,
-        .family = Family::Seed,
+        .family = Family::BatchQueue,
     };
 }
 

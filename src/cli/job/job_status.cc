@@ -455,7 +455,7 @@ int show_job_status(Context& context) {
         return list_jobs(context, *api);
     }
     const std::string typed = context.argument(0);
-    if (const auto code = try_seed_status(context, typed)) {
+    if (const auto code = try_batch_queue_status(context, typed)) {
         return *code;
     }
     const auto found = find_job(context, *api, typed);
@@ -506,7 +506,7 @@ Command job_status_command() {
         .arguments = {.least = 0, .most = 1, .words = "either no arguments or one: <job>"},
         .run = show_job_status,
         .help_path = "status",
-        .seed_form = std::make_shared<const Command>(seed_job_status_command()),
+        .batch_queue_form = std::make_shared<const Command>(batch_queue_job_status_command()),
     };
 }
 

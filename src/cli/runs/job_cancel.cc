@@ -26,8 +26,8 @@ bool cancel_run(Context& context, const std::string& id, const Query& query) {
 
 int run_job_cancel(Context& context) {
     const std::string id = context.argument(0);
-    const bool for_seed = context.flags().given("addr") || Uuid::parse(id).has_value();
-    if (!for_seed) {
+    const bool for_batch_queue = context.flags().given("addr") || Uuid::parse(id).has_value();
+    if (!for_batch_queue) {
         // A name belongs to a job of the HTTP API.
         const Command* stop = context.registry().find("job stop");
         const auto specs = stop->flags + general_flags(stop->family);
@@ -45,16 +45,16 @@ int run_job_cancel(Context& context) {
                    ? 0
                    : context.fail("Version {} of job \"{}\" has no run that goes on", version, id);
     }
-    io::SeedClient* seed = context.seed();
-    if (seed == nullptr) {
+    io::BatchQueueClient* batch_queue = context.batch_queue();
+    if (batch_queue == nullptr) {
         return 1;
     }
-    const auto answer = seed->cancel_job({.job_id = id});
+    const auto answer = batch_queue->cancel_job({.job_id = id});
     if (!answer) {
-        return seed_failure(context, answer.error());
+        return batch_queue_failure(context, answer.error());
     }
     if (wants_json(context)) {
-        print_seed_json(
+        print_batch_queue_json(
             context, Value::Map{{"success", answer->success}, {"message", answer->message}}
         );
         return answer->success ? 0 : 1;
@@ -91,7 +91,7 @@ Command job_cancel_command() {
                       "it begins."}},
         .arguments = {.least = 1, .most = 1, .words = "one argument: <job id>"},
         .run = run_job_cancel,
-        .family = Family::Seed,
+        .family = Family::BatchQueue,
     };
 }
 

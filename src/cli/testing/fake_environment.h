@@ -1,7 +1,7 @@
 #pragma once
 // An Environment without a machine: output is kept as text, the time is fixed and moves only when a
 // command sleeps, files and variables are maps, HTTP answers are scripted by method and target, and
-// the seed's service is whatever the test hands in.
+// the batch queue's service is whatever the test hands in.
 
 #include "cli/environment.h"
 
@@ -32,7 +32,7 @@ struct FakeWorld {
     /// "PUT /v1/jobs {…}" as sent, in order.
     std::vector<std::string> sent;
     std::vector<HttpOptions> connections;
-    std::function<std::unique_ptr<io::SeedClient>()> seed;
+    std::function<std::unique_ptr<io::BatchQueueClient>()> batch_queue;
     agent::AgentArgs agent_args;
     agent::ServerArgs server_args;
 };

@@ -145,12 +145,12 @@ Environment fake_environment(FakeWorld& world) {
         world.sent.push_back("open " + url);
         return {};
     };
-    out.connect_seed = [&world](io::SeedClient::Options
-                       ) -> Result<std::unique_ptr<io::SeedClient>> {
-        if (!world.seed) {
+    out.connect_batch_queue = [&world](io::BatchQueueClient::Options
+                              ) -> Result<std::unique_ptr<io::BatchQueueClient>> {
+        if (!world.batch_queue) {
             return fail(ErrorCode::Unavailable, "no batch queue in this test");
         }
-        return world.seed();
+        return world.batch_queue();
     };
     out.run_agent = [&world](const agent::AgentArgs& args) {
         world.agent_args = args;

@@ -13,7 +13,7 @@ namespace nl::io {
 
 namespace {
 
-namespace seed_pb = ::scheduler;
+namespace batch_queue_pb = ::scheduler;
 
 /// The address without its scheme. Errors: InvalidArgument.
 Result<std::string> parse_address(const std::string& text, bool& is_https) {
@@ -37,79 +37,92 @@ Result<std::string> parse_address(const std::string& text, bool& is_https) {
     return std::string(rest);
 }
 
-class SeedConnection final : public SeedClient {
+class BatchQueueConnection final : public BatchQueueClient {
 public:
-    SeedConnection(
+    BatchQueueConnection(
         std::shared_ptr<const ChannelSettings> settings, std::string address, Duration timeout
     )
         : settings_(std::move(settings)), timeout_(timeout) {
         go_to(std::move(address));
     }
 
-    Result<seed::SubmitJobResponse> submit_job(const seed::SubmitJobRequest& request) override {
-        return call<seed::SubmitJobResponse>(request, &seed_pb::SchedulerService::Stub::SubmitJob);
-    }
-    Result<seed::CancelJobResponse> cancel_job(const seed::CancelJobRequest& request) override {
-        return call<seed::CancelJobResponse>(request, &seed_pb::SchedulerService::Stub::CancelJob);
-    }
-    Result<seed::GetJobStatusResponse> get_job_status(const seed::GetJobStatusRequest& request
+    Result<batch_queue::SubmitJobResponse> submit_job(const batch_queue::SubmitJobRequest& request
     ) override {
-        return call<seed::GetJobStatusResponse>(
-            request, &seed_pb::SchedulerService::Stub::GetJobStatus
+        return call<batch_queue::SubmitJobResponse>(
+            request, &batch_queue_pb::SchedulerService::Stub::SubmitJob
         );
     }
-    Result<seed::ListJobsResponse> list_jobs(const seed::ListJobsRequest& request) override {
-        return call<seed::ListJobsResponse>(request, &seed_pb::SchedulerService::Stub::ListJobs);
+    Result<batch_queue::CancelJobResponse> cancel_job(const batch_queue::CancelJobRequest& request
+    ) override {
+        return call<batch_queue::CancelJobResponse>(
+            request, &batch_queue_pb::SchedulerService::Stub::CancelJob
+        );
+    }
+    Result<batch_queue::GetJobStatusResponse> get_job_status(
+        const batch_queue::GetJobStatusRequest& request
+    ) override {
+        return call<batch_queue::GetJobStatusResponse>(
+            request, &batch_queue_pb::SchedulerService::Stub::GetJobStatus
+        );
+    }
+    Result<batch_queue::ListJobsResponse> list_jobs(const batch_queue::ListJobsRequest& request
+    ) override {
+        return call<batch_queue::ListJobsResponse>(
+            request, &batch_queue_pb::SchedulerService::Stub::ListJobs
+        );
     }
     Result<void> stream_jobs(
-        const seed::StreamJobsRequest& request,
-        const std::function<void(const seed::JobInfo&)>& on_job
+        const batch_queue::StreamJobsRequest& request,
+        const std::function<void(const batch_queue::JobInfo&)>& on_job
     ) override {
-        seed_pb::StreamJobsRequest in;
-        in.ParseFromString(seed::to_protobuf(request));
+        batch_queue_pb::StreamJobsRequest in;
+        in.ParseFromString(batch_queue::to_protobuf(request));
         return with_redirects<void>([&]() -> ::grpc::Status {
             ::grpc::ClientContext context;
             set_deadline(context);
             const auto reader = scheduler_->StreamJobs(&context, in);
-            seed_pb::JobInfo job;
+            batch_queue_pb::JobInfo job;
             while (reader->Read(&job)) {
-                if (const auto read = seed::from_protobuf<seed::JobInfo>(job.SerializeAsString())) {
+                if (const auto read =
+                        batch_queue::from_protobuf<batch_queue::JobInfo>(job.SerializeAsString())) {
                     on_job(*read);
                 }
             }
             return reader->Finish();
         });
     }
-    Result<seed::GetClusterStatusResponse> get_cluster_status() override {
-        return call<seed::GetClusterStatusResponse>(
-            seed::GetClusterStatusRequest{}, &seed_pb::SchedulerService::Stub::GetClusterStatus
+    Result<batch_queue::GetClusterStatusResponse> get_cluster_status() override {
+        return call<batch_queue::GetClusterStatusResponse>(
+            batch_queue::GetClusterStatusRequest{},
+            &batch_queue_pb::SchedulerService::Stub::GetClusterStatus
         );
     }
-    Result<seed::GetRaftLogEntriesResponse> get_raft_log_entries(
-        const seed::GetRaftLogEntriesRequest& request
+    Result<batch_queue::GetRaftLogEntriesResponse> get_raft_log_entries(
+        const batch_queue::GetRaftLogEntriesRequest& request
     ) override {
-        return call<seed::GetRaftLogEntriesResponse>(
-            request, &seed_pb::SchedulerService::Stub::GetRaftLogEntries
+        return call<batch_queue::GetRaftLogEntriesResponse>(
+            request, &batch_queue_pb::SchedulerService::Stub::GetRaftLogEntries
         );
     }
-    Result<seed::TransferLeadershipResponse> transfer_leadership(
-        const seed::TransferLeadershipRequest& request
+    Result<batch_queue::TransferLeadershipResponse> transfer_leadership(
+        const batch_queue::TransferLeadershipRequest& request
     ) override {
-        return call<seed::TransferLeadershipResponse>(
-            request, &seed_pb::SchedulerService::Stub::TransferLeadership
+        return call<batch_queue::TransferLeadershipResponse>(
+            request, &batch_queue_pb::SchedulerService::Stub::TransferLeadership
         );
     }
-    Result<seed::DrainNodeResponse> drain_node() override {
+    Result<batch_queue::DrainNodeResponse> drain_node() override {
         // The answer comes when what runs there has ended.
         timeout_ = std::max(timeout_, nl::seconds(60));
-        return call<seed::DrainNodeResponse>(
-            seed::DrainNodeRequest{}, &seed_pb::SchedulerService::Stub::DrainNode
+        return call<batch_queue::DrainNodeResponse>(
+            batch_queue::DrainNodeRequest{}, &batch_queue_pb::SchedulerService::Stub::DrainNode
         );
     }
-    Result<seed::GetJobOutputResponse> get_job_output(const seed::GetJobOutputRequest& request
+    Result<batch_queue::GetJobOutputResponse> get_job_output(
+        const batch_queue::GetJobOutputRequest& request
     ) override {
-        return call<seed::GetJobOutputResponse>(
-            request, &seed_pb::InternalService::Stub::GetJobOutput
+        return call<batch_queue::GetJobOutputResponse>(
+            request, &batch_queue_pb::InternalService::Stub::GetJobOutput
         );
     }
     const std::string& address() const override { return address_; }
@@ -118,8 +131,8 @@ private:
     void go_to(std::string address) {
         address_ = std::move(address);
         const auto channel = settings_->connect(address_);
-        scheduler_ = seed_pb::SchedulerService::NewStub(channel);
-        internal_ = seed_pb::InternalService::NewStub(channel);
+        scheduler_ = batch_queue_pb::SchedulerService::NewStub(channel);
+        internal_ = batch_queue_pb::InternalService::NewStub(channel);
     }
     void set_deadline(::grpc::ClientContext& context) const {
         context.set_deadline(
@@ -149,7 +162,7 @@ private:
         ::grpc::Status (Stub::*method)(::grpc::ClientContext*, const In&, Out*)
     ) {
         In in;
-        if (!in.ParseFromString(seed::to_protobuf(request))) {
+        if (!in.ParseFromString(batch_queue::to_protobuf(request))) {
             return fail(ErrorCode::InvalidArgument, "the request holds text that is not UTF-8");
         }
         Out out;
@@ -161,11 +174,11 @@ private:
         if (!done) {
             return std::unexpected(done.error());
         }
-        return seed::from_protobuf<Response>(out.SerializeAsString());
+        return batch_queue::from_protobuf<Response>(out.SerializeAsString());
     }
     template <class Stub>
     Stub& stub() {
-        if constexpr (std::is_same_v<Stub, seed_pb::SchedulerService::Stub>) {
+        if constexpr (std::is_same_v<Stub, batch_queue_pb::SchedulerService::Stub>) {
             return *scheduler_;
         } else {
             return *internal_;
@@ -175,8 +188,8 @@ private:
     std::shared_ptr<const ChannelSettings> settings_;
     Duration timeout_;
     std::string address_;
-    std::unique_ptr<seed_pb::SchedulerService::Stub> scheduler_;
-    std::unique_ptr<seed_pb::InternalService::Stub> internal_;
+    std::unique_ptr<batch_queue_pb::SchedulerService::Stub> scheduler_;
+    std::unique_ptr<batch_queue_pb::InternalService::Stub> internal_;
 };
 
 }  // namespace
@@ -193,7 +206,7 @@ std::string redirect_target(std::string_view message) {
     return parse_address(std::string(rest), is_https).value_or(std::string());
 }
 
-Result<std::unique_ptr<SeedClient>> SeedClient::create(Options options) {
+Result<std::unique_ptr<BatchQueueClient>> BatchQueueClient::create(Options options) {
     bool is_https = false;
     NL_TRY(auto address, parse_address(options.address, is_https));
     if (is_https && !options.tls) {
@@ -203,7 +216,7 @@ Result<std::unique_ptr<SeedClient>> SeedClient::create(Options options) {
         options.tls->expected_name = kExpectedName;
     }
     NL_TRY(auto settings, make_channel_settings(options.tls));
-    return std::make_unique<SeedConnection>(
+    return std::make_unique<BatchQueueConnection>(
         std::move(settings), std::move(address), options.timeout
     );
 }

@@ -5,7 +5,7 @@
 #include <algorithm>
 #include <array>
 
-namespace nl::io::seed {
+namespace nl::io::batch_queue {
 
 namespace {
 
@@ -82,4 +82,4 @@ std::optional<JobStatus> parse_job_status(std::string_view text) {
     return std::nullopt;
 }
 
-}  // namespace nl::io::seed
+}  // namespace nl::io::batch_queue

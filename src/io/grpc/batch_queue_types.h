@@ -1,7 +1,7 @@
 #pragma once
 // The messages of the gRPC package `scheduler` (proto/scheduler.proto) as plain structs, and the
 // interface that answers them. Field numbers are those of the package and are a contract with
-// clients that exist already. Owned by io; the agent implements SeedHandler, the command line
+// clients that exist already. Owned by io; the agent implements BatchQueueHandler, the command line
 // prints the structs. RaftService has no struct here: it is answered inside io and never acts.
 
 #include "base/error.h"
@@ -15,7 +15,7 @@
 #include <string_view>
 #include <vector>
 
-namespace nl::io::seed {
+namespace nl::io::batch_queue {
 
 enum class JobStatus : std::uint8_t {
     Unspecified = 0,
@@ -355,7 +355,7 @@ struct ForwardJobStatusResponse {
 };
 
 /// Call it once, from any thread, now or later. Errors become a gRPC status by their code (see
-/// io/grpc/status.h); NotLeader carries the seed's text "Not the leader. Try <host:port>".
+/// io/grpc/status.h); NotLeader carries the batch queue's text "Not the leader. Try <host:port>".
 template <class Response>
 using Reply = std::function<void(Result<Response>)>;
 
@@ -373,11 +373,11 @@ using CallEnded = std::function<void(const Result<void>&)>;
 /// Carries the call out and tells how it ended, or refuses it.
 using GoOn = std::function<void(Result<CallEnded>)>;
 
-/// Answers the seed's SchedulerService and InternalService. Called on gRPC's threads: it must not
-/// block; it keeps the Reply and answers when it can.
-class SeedHandler {
+/// Answers the batch queue's SchedulerService and InternalService. Called on gRPC's threads: it
+/// must not block; it keeps the Reply and answers when it can.
+class BatchQueueHandler {
 public:
-    virtual ~SeedHandler() = default;
+    virtual ~BatchQueueHandler() = default;
 
     /// Whether calls are announced before they are carried out.
     virtual bool keeps_record() const { return false; }
@@ -416,4 +416,4 @@ public:
     ) = 0;
 };
 
-}  // namespace nl::io::seed
+}  // namespace nl::io::batch_queue

@@ -1,7 +1,8 @@
 #pragma once
 // The protobuf form (proto3) of the structs of batch_queue_types.h, made from their field lists,
 // whose numbers are those of proto/scheduler.proto. Saves a hand-written copy in each direction for
-// every message; seed_wire_test holds it against protobuf's own. Source: protobuf.dev, "Encoding".
+// every message; batch_queue_wire_test holds it against protobuf's own. Source: protobuf.dev,
+// "Encoding".
 
 #include "base/codec.h"
 #include "base/fields.h"
@@ -12,7 +13,7 @@
 #include <type_traits>
 #include <vector>
 
-namespace nl::io::seed {
+namespace nl::io::batch_queue {
 
 namespace wire {
 
@@ -204,4 +205,4 @@ Result<T> from_protobuf(BytesView bytes) {
     return object;
 }
 
-}  // namespace nl::io::seed
+}  // namespace nl::io::batch_queue

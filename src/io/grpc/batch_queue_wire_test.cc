@@ -5,12 +5,12 @@
 
 #include <gtest/gtest.h>
 
-namespace nl::io::seed {
+namespace nl::io::batch_queue {
 namespace {
 
 namespace pb = ::scheduler;
 
-TEST(SeedWire, IsWhatProtobufItselfWrites) {
+TEST(BatchQueueWire, IsWhatProtobufItselfWrites) {
     pb::GetJobStatusResponse theirs;
     theirs.set_job_id("id");
     theirs.set_status(pb::JOB_STATUS_CANCELLED);
@@ -34,7 +34,7 @@ TEST(SeedWire, IsWhatProtobufItselfWrites) {
     EXPECT_EQ(*from_protobuf<GetJobStatusResponse>(theirs.SerializeAsString()), ours);
 }
 
-TEST(SeedWire, NestedMessagesListsAndOneofAgree) {
+TEST(BatchQueueWire, NestedMessagesListsAndOneofAgree) {
     pb::GetRaftLogEntriesResponse theirs;
     auto* entry = theirs.add_entries();
     entry->set_index(5);
@@ -52,7 +52,7 @@ TEST(SeedWire, NestedMessagesListsAndOneofAgree) {
     EXPECT_EQ(to_protobuf(*ours), theirs.SerializeAsString());
 }
 
-TEST(SeedWire, BrokenBytesAreRefusedAndUnknownFieldsSkipped) {
+TEST(BatchQueueWire, BrokenBytesAreRefusedAndUnknownFieldsSkipped) {
     const Bytes good = to_protobuf(SubmitJobRequest{.command = "echo", .image = "alpine"});
     for (std::size_t size = 1; size < good.size(); ++size) {
         const auto read = from_protobuf<SubmitJobRequest>(BytesView(good).substr(0, size));
@@ -68,7 +68,7 @@ TEST(SeedWire, BrokenBytesAreRefusedAndUnknownFieldsSkipped) {
     EXPECT_EQ(from_protobuf<SubmitJobRequest>(unknown)->image, "alpine");
 }
 
-TEST(SeedWire, TextThatIsNotUtf8IsRepaired) {
+TEST(BatchQueueWire, TextThatIsNotUtf8IsRepaired) {
     const std::string bad = "\xef\xbf\xbd";
     EXPECT_EQ(to_utf8("plain grüezi € 🙂"), "plain grüezi € 🙂");
     EXPECT_EQ(to_utf8("a\xff"), "a" + bad);
@@ -87,4 +87,4 @@ TEST(SeedWire, TextThatIsNotUtf8IsRepaired) {
 }
 
 }  // namespace
-}  // namespace nl::io::seed
+}  // namespace nl::io::batch_queue

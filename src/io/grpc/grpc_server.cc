@@ -540,8 +540,8 @@ public:
         );
         builder.RegisterService(&peer_);
         builder.RegisterService(&node_);
-        seed_ = make_seed_services(handlers_.seed, handlers_.current_term);
-        for (const auto& service : seed_) {
+        batch_queue_ = make_batch_queue_services(handlers_.batch_queue, handlers_.current_term);
+        for (const auto& service : batch_queue_) {
             builder.RegisterService(service.get());
         }
         const ShortTurns turns;
@@ -592,7 +592,7 @@ private:
     OpenStreams open_;
     PeerService peer_{handlers_, open_};
     NodeService node_{handlers_, open_};
-    std::vector<std::unique_ptr<::grpc::Service>> seed_;
+    std::vector<std::unique_ptr<::grpc::Service>> batch_queue_;
     std::unique_ptr<peer::SharedPort> port_;
     std::unique_ptr<peer::Inbound> peers_;
     std::unique_ptr<::grpc::experimental::ExternalConnectionAcceptor> acceptor_;

@@ -1,9 +1,9 @@
 #pragma once
-// The RPC listener (4647, or the seed's --port): messages between servers, forwarded calls, node
-// sessions, and the seed's services. Servers send frames (io/peer/), everybody else speaks gRPC. No
-// protobuf here: everything is handed to plain handlers, which are called on gRPC's few threads or
-// a peer::Reactor's and must not block; answers may come later from any thread. On stop() every
-// stream ends and no handler is called afterwards. Services: proto/nomad_lite.proto,
+// The RPC listener (4647, or the batch queue's --port): messages between servers, forwarded calls,
+// node sessions, and the batch queue's services. Servers send frames (io/peer/), everybody else
+// speaks gRPC. No protobuf here: everything is handed to plain handlers, which are called on gRPC's
+// few threads or a peer::Reactor's and must not block; answers may come later from any thread. On
+// stop() every stream ends and no handler is called afterwards. Services: proto/nomad_lite.proto,
 // proto/scheduler.proto; docs/formats/transport.md.
 
 #include "base/bytes.h"
@@ -96,9 +96,9 @@ struct GrpcHandlers {
     std::function<Result<void>(const std::vector<std::string>& names)> admit_messages{};
     std::function<void(InboundCall call, std::shared_ptr<Responder> responder)> on_call;
     std::function<SessionHandlers(std::shared_ptr<ServerSession> session)> on_session;
-    /// Answers the seed's SchedulerService and InternalService; outlives the server.
-    seed::SeedHandler* seed{nullptr};
-    /// The term that the seed's RaftService tells.
+    /// Answers the batch queue's SchedulerService and InternalService; outlives the server.
+    batch_queue::BatchQueueHandler* batch_queue{nullptr};
+    /// The term that the batch queue's RaftService tells.
     std::function<Term()> current_term;
 };
 

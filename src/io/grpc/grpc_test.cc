@@ -327,36 +327,41 @@ TEST(GrpcServer, BrokenCertificatesAreNamed) {
 }
 
 /// Answers some calls at once, others later from another thread, others never.
-class FakeSeed final : public seed::SeedHandler {
+class FakeBatchQueue final : public batch_queue::BatchQueueHandler {
 public:
     std::string redirect;
     std::vector<std::jthread> threads;
 
-    void submit_job(seed::SubmitJobRequest request, seed::Reply<seed::SubmitJobResponse> reply)
-        override {
+    void submit_job(
+        batch_queue::SubmitJobRequest request,
+        batch_queue::Reply<batch_queue::SubmitJobResponse> reply
+    ) override {
         if (!redirect.empty()) {
             reply(fail(ErrorCode::NotLeader, "Not the leader. Try {}", redirect));
             return;
         }
         threads.emplace_back([request = std::move(request), reply = std::move(reply)] {
-            reply(
-                seed::SubmitJobResponse{request.command + "|" + request.image.value_or("none"), -5}
-            );
+            reply(batch_queue::SubmitJobResponse{
+                request.command + "|" + request.image.value_or("none"), -5
+            });
         });
     }
-    void cancel_job(seed::CancelJobRequest, seed::Reply<seed::CancelJobResponse> reply) override {
+    void cancel_job(
+        batch_queue::CancelJobRequest, batch_queue::Reply<batch_queue::CancelJobResponse> reply
+    ) override {
         reply(fail(ErrorCode::NotLeader, "Not the leader. Leader unknown, retry later"));
     }
     void get_job_status(
-        seed::GetJobStatusRequest request, seed::Reply<seed::GetJobStatusResponse> reply
+        batch_queue::GetJobStatusRequest request,
+        batch_queue::Reply<batch_queue::GetJobStatusResponse> reply
     ) override {
         if (request.job_id == "none") {
             reply(fail(ErrorCode::NotFound, "job none not found"));
             return;
         }
-        reply(seed::GetJobStatusResponse{
+        reply(batch_queue::GetJobStatusResponse{
             .job_id = request.job_id,
-            .status = seed::JobStatus::Failed,
+            .status = batch_queue::JobStatus::Failed,
             .output = "out\n",
             .error = "",
             .assigned_worker = 3,
@@ -366,70 +371,81 @@ public:
             .completed_at_ms = 0
         });
     }
-    void list_jobs(seed::ListJobsRequest request, seed::Reply<seed::ListJobsResponse> reply)
-        override {
-        seed::ListJobsResponse response;
+    void list_jobs(
+        batch_queue::ListJobsRequest request,
+        batch_queue::Reply<batch_queue::ListJobsResponse> reply
+    ) override {
+        batch_queue::ListJobsResponse response;
         response.total_count = request.page_size;
         response.next_page_token = request.page_token + request.command_filter;
         response.jobs.push_back({.job_id = "a", .command = "x", .status = request.status_filter});
         response.jobs.push_back({.job_id = "b"});
         reply(std::move(response));
     }
-    void stream_jobs(seed::StreamJobsRequest, seed::Reply<std::vector<seed::JobInfo>> reply)
-        override {
-        std::vector<seed::JobInfo> jobs(1'000);
+    void stream_jobs(
+        batch_queue::StreamJobsRequest, batch_queue::Reply<std::vector<batch_queue::JobInfo>> reply
+    ) override {
+        std::vector<batch_queue::JobInfo> jobs(1'000);
         for (std::size_t i = 0; i < jobs.size(); ++i) {
             jobs[i].job_id = std::to_string(i);
         }
         reply(std::move(jobs));
     }
     void get_cluster_status(
-        seed::GetClusterStatusRequest, seed::Reply<seed::GetClusterStatusResponse> reply
+        batch_queue::GetClusterStatusRequest,
+        batch_queue::Reply<batch_queue::GetClusterStatusResponse> reply
     ) override {
-        reply(seed::GetClusterStatusResponse{7, 1, {{1, "a:1", true}, {2, "b:2", false}}});
+        reply(batch_queue::GetClusterStatusResponse{7, 1, {{1, "a:1", true}, {2, "b:2", false}}});
     }
     void get_raft_log_entries(
-        seed::GetRaftLogEntriesRequest request, seed::Reply<seed::GetRaftLogEntriesResponse> reply
+        batch_queue::GetRaftLogEntriesRequest request,
+        batch_queue::Reply<batch_queue::GetRaftLogEntriesResponse> reply
     ) override {
-        seed::RaftLogEntryInfo entry{.index = request.start_index, .term = 2, .command = {}};
+        batch_queue::RaftLogEntryInfo entry{.index = request.start_index, .term = 2, .command = {}};
         entry.command.ensure().batch_update_job_status.ensure().updates.push_back(
-            {.job_id = "j", .status = seed::JobStatus::Completed, .exit_code = 0}
+            {.job_id = "j", .status = batch_queue::JobStatus::Completed, .exit_code = 0}
         );
         entry.is_committed = true;
-        reply(seed::GetRaftLogEntriesResponse{{entry, {.index = 9}}, 1, 2, 3});
+        reply(batch_queue::GetRaftLogEntriesResponse{{entry, {.index = 9}}, 1, 2, 3});
     }
     void transfer_leadership(
-        seed::TransferLeadershipRequest, seed::Reply<seed::TransferLeadershipResponse> reply
+        batch_queue::TransferLeadershipRequest,
+        batch_queue::Reply<batch_queue::TransferLeadershipResponse> reply
     ) override {
         // Never answered: the client's deadline ends it.
         forgotten = std::move(reply);
     }
-    void drain_node(seed::DrainNodeRequest, seed::Reply<seed::DrainNodeResponse> reply) override {
-        reply(seed::DrainNodeResponse{true, "drained"});
+    void drain_node(
+        batch_queue::DrainNodeRequest, batch_queue::Reply<batch_queue::DrainNodeResponse> reply
+    ) override {
+        reply(batch_queue::DrainNodeResponse{true, "drained"});
     }
     void get_job_output(
-        seed::GetJobOutputRequest request, seed::Reply<seed::GetJobOutputResponse> reply
+        batch_queue::GetJobOutputRequest request,
+        batch_queue::Reply<batch_queue::GetJobOutputResponse> reply
     ) override {
-        reply(seed::GetJobOutputResponse{request.job_id, "o", "e", true});
+        reply(batch_queue::GetJobOutputResponse{request.job_id, "o", "e", true});
     }
     void worker_heartbeat(
-        seed::WorkerHeartbeatRequest, seed::Reply<seed::WorkerHeartbeatResponse> reply
+        batch_queue::WorkerHeartbeatRequest,
+        batch_queue::Reply<batch_queue::WorkerHeartbeatResponse> reply
     ) override {
-        reply(seed::WorkerHeartbeatResponse{});
+        reply(batch_queue::WorkerHeartbeatResponse{});
     }
     void forward_job_status(
-        seed::ForwardJobStatusRequest, seed::Reply<seed::ForwardJobStatusResponse> reply
+        batch_queue::ForwardJobStatusRequest,
+        batch_queue::Reply<batch_queue::ForwardJobStatusResponse> reply
     ) override {
-        reply(seed::ForwardJobStatusResponse{});
+        reply(batch_queue::ForwardJobStatusResponse{});
     }
 
-    seed::Reply<seed::TransferLeadershipResponse> forgotten;
+    batch_queue::Reply<batch_queue::TransferLeadershipResponse> forgotten;
 };
 
-TEST(SeedClient, EveryCallComesThrough) {
-    FakeSeed handler;
-    const auto server = serve({.seed = &handler, .current_term = [] { return Term(7); }});
-    const auto client = *SeedClient::create(
+TEST(BatchQueueClient, EveryCallComesThrough) {
+    FakeBatchQueue handler;
+    const auto server = serve({.batch_queue = &handler, .current_term = [] { return Term(7); }});
+    const auto client = *BatchQueueClient::create(
         {.address = "http://" + local(server->ports()[0]), .tls = {}, .timeout = seconds(30)}
     );
     const auto submitted = client->submit_job({.command = "echo grüezi", .image = std::nullopt});
@@ -444,7 +460,7 @@ TEST(SeedClient, EveryCallComesThrough) {
 
     const auto status = client->get_job_status({.job_id = "id"});
     ASSERT_TRUE(status);
-    EXPECT_EQ(status->status, seed::JobStatus::Failed);
+    EXPECT_EQ(status->status, batch_queue::JobStatus::Failed);
     EXPECT_EQ(status->exit_code, -9);
     EXPECT_EQ(status->created_at_ms, 1'700'000'000'000);
     EXPECT_EQ(status->completed_at_ms, 0);
@@ -456,18 +472,18 @@ TEST(SeedClient, EveryCallComesThrough) {
     const auto list = client->list_jobs(
         {.page_size = 17,
          .page_token = "t",
-         .status_filter = seed::JobStatus::Running,
+         .status_filter = batch_queue::JobStatus::Running,
          .command_filter = "c"}
     );
     ASSERT_TRUE(list);
     EXPECT_EQ(list->total_count, 17U);
     EXPECT_EQ(list->next_page_token, "tc");
     ASSERT_EQ(list->jobs.size(), 2U);
-    EXPECT_EQ(list->jobs[0].status, seed::JobStatus::Running);
+    EXPECT_EQ(list->jobs[0].status, batch_queue::JobStatus::Running);
     EXPECT_EQ(list->jobs[1].completed_at_ms, std::nullopt);
 
     std::vector<std::string> streamed;
-    ASSERT_TRUE(client->stream_jobs({}, [&](const seed::JobInfo& job) {
+    ASSERT_TRUE(client->stream_jobs({}, [&](const batch_queue::JobInfo& job) {
         streamed.push_back(job.job_id);
     }));
     ASSERT_EQ(streamed.size(), 1'000U);
@@ -494,13 +510,13 @@ TEST(SeedClient, EveryCallComesThrough) {
     EXPECT_EQ(client->cancel_job({.job_id = "j"}).error().code, ErrorCode::NotLeader);
 }
 
-TEST(SeedClient, FollowsTheLeaderAndStaysThere) {
-    FakeSeed follower;
-    FakeSeed leader;
-    const auto two = serve({.seed = &leader});
-    const auto one = serve({.seed = &follower});
+TEST(BatchQueueClient, FollowsTheLeaderAndStaysThere) {
+    FakeBatchQueue follower;
+    FakeBatchQueue leader;
+    const auto two = serve({.batch_queue = &leader});
+    const auto one = serve({.batch_queue = &follower});
     follower.redirect = local(two->ports()[0]);
-    const auto client = *SeedClient::create({.address = local(one->ports()[0]), .tls = {}});
+    const auto client = *BatchQueueClient::create({.address = local(one->ports()[0]), .tls = {}});
     EXPECT_TRUE(client->submit_job({.command = "x", .image = {}}));
     EXPECT_EQ(client->address(), follower.redirect);
 
@@ -509,35 +525,37 @@ TEST(SeedClient, FollowsTheLeaderAndStaysThere) {
     EXPECT_EQ(client->submit_job({.command = "x", .image = {}}).error().code, ErrorCode::NotLeader);
 }
 
-TEST(SeedClient, NobodyAnswersAndNobodyIsThere) {
-    FakeSeed handler;
-    const auto server = serve({.seed = &handler});
-    const auto client = *SeedClient::create(
+TEST(BatchQueueClient, NobodyAnswersAndNobodyIsThere) {
+    FakeBatchQueue handler;
+    const auto server = serve({.batch_queue = &handler});
+    const auto client = *BatchQueueClient::create(
         {.address = local(server->ports()[0]), .tls = {}, .timeout = milliseconds(100)}
     );
     EXPECT_EQ(client->transfer_leadership({}).error().code, ErrorCode::Timeout);
-    const auto nobody = *SeedClient::create({.address = local(9), .tls = {}});
+    const auto nobody = *BatchQueueClient::create({.address = local(9), .tls = {}});
     EXPECT_EQ(nobody->get_cluster_status().error().code, ErrorCode::Unavailable);
     EXPECT_EQ(
-        SeedClient::create({.address = "host", .tls = {}}).error().code, ErrorCode::InvalidArgument
+        BatchQueueClient::create({.address = "host", .tls = {}}).error().code,
+        ErrorCode::InvalidArgument
     );
     // The late answer finds nobody and harms nothing.
-    handler.forgotten(seed::TransferLeadershipResponse{true, "", 1});
+    handler.forgotten(batch_queue::TransferLeadershipResponse{true, "", 1});
 }
 
-TEST(SeedClient, RedirectTargetsAreRead) {
+TEST(BatchQueueClient, RedirectTargetsAreRead) {
     EXPECT_EQ(redirect_target("Not the leader. Try 10.0.0.1:50051"), "10.0.0.1:50051");
     EXPECT_EQ(redirect_target("Not the leader. Try http://h:1/"), "h:1");
     EXPECT_EQ(redirect_target("Not the leader. Leader unknown, retry later"), "");
     EXPECT_EQ(redirect_target("Not the leader. Try somewhere"), "");
 }
 
-TEST(SeedClient, SpeaksTlsAndTrustsOnlyItsAuthority) {
+TEST(BatchQueueClient, SpeaksTlsAndTrustsOnlyItsAuthority) {
     const TempDir dir;
-    const auto files = make_certificates(dir.path(), "own", std::string(SeedClient::kExpectedName));
+    const auto files =
+        make_certificates(dir.path(), "own", std::string(BatchQueueClient::kExpectedName));
     const auto strange =
-        make_certificates(dir.path(), "strange", std::string(SeedClient::kExpectedName));
-    FakeSeed handler;
+        make_certificates(dir.path(), "strange", std::string(BatchQueueClient::kExpectedName));
+    FakeBatchQueue handler;
     const TlsOptions server_tls{
         .ca_file = files.ca_file,
         .cert_file = files.cert_file,
@@ -545,7 +563,7 @@ TEST(SeedClient, SpeaksTlsAndTrustsOnlyItsAuthority) {
         .require_client_certificate = true
     };
     std::promise<std::string> name;
-    GrpcHandlers handlers{.seed = &handler};
+    GrpcHandlers handlers{.batch_queue = &handler};
     handlers.on_call = [&](const InboundCall& call, const std::shared_ptr<Responder>& responder) {
         name.set_value(call.common_name);
         responder->write({"", 0, "hello"});
@@ -554,7 +572,7 @@ TEST(SeedClient, SpeaksTlsAndTrustsOnlyItsAuthority) {
     const auto server = serve(handlers, server_tls);
     const std::string address = local(server->ports()[0]);
     const auto get = [&](const std::optional<TlsOptions>& tls, const std::string& scheme) {
-        return (*SeedClient::create(
+        return (*BatchQueueClient::create(
                     {.address = scheme + address, .tls = tls, .timeout = seconds(30)}
                 ))
             ->get_cluster_status();
@@ -576,10 +594,10 @@ TEST(SeedClient, SpeaksTlsAndTrustsOnlyItsAuthority) {
     EXPECT_FALSE(get(std::nullopt, "http://"));
 
     TlsOptions peer = good;
-    peer.expected_name = SeedClient::kExpectedName;
+    peer.expected_name = BatchQueueClient::kExpectedName;
     const auto client = *PeerClient::create(peer);
     EXPECT_EQ(client->call_and_wait({.address = address, .method = "m"}), "hello");
-    EXPECT_EQ(name.get_future().get(), SeedClient::kExpectedName);
+    EXPECT_EQ(name.get_future().get(), BatchQueueClient::kExpectedName);
 }
 
 }  // namespace

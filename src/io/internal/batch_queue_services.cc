@@ -12,7 +12,7 @@ namespace nl::io {
 
 namespace {
 
-namespace seed_pb = ::scheduler;
+namespace batch_queue_pb = ::scheduler;
 using Context = ::grpc::CallbackServerContext;
 
 /// Who ends a call: the answer or the caller's going away, whichever comes first.
@@ -47,14 +47,14 @@ public:
 /// Carries a call out, once whoever keeps a record of calls has it. `go_on` gets what hears of the
 /// call's end, or why it is refused.
 void announced(
-    seed::SeedHandler* handler,
+    batch_queue::BatchQueueHandler* handler,
     const Context& context,
     const char* method,
     std::string job_id,
-    seed::GoOn go_on
+    batch_queue::GoOn go_on
 ) {
     if (!handler->keeps_record()) {
-        go_on(seed::CallEnded{});
+        go_on(batch_queue::CallEnded{});
         return;
     }
     handler->announce(
@@ -73,11 +73,11 @@ template <class Request, class Response, class In, class Out>
     const char* name,
     const In* in,
     Out* out,
-    seed::SeedHandler* handler,
-    void (seed::SeedHandler::*method)(Request, seed::Reply<Response>)
+    batch_queue::BatchQueueHandler* handler,
+    void (batch_queue::BatchQueueHandler::*method)(Request, batch_queue::Reply<Response>)
 ) {
     auto* reactor = new UnaryReactor();
-    auto request = seed::from_protobuf<Request>(in->SerializeAsString());
+    auto request = batch_queue::from_protobuf<Request>(in->SerializeAsString());
     if (!request) {
         if (reactor->claim->take()) {
             reactor->Finish(kMalformed);
@@ -95,7 +95,7 @@ template <class Request, class Response, class In, class Out>
         name,
         std::move(job_id),
         [reactor, out, claim = reactor->claim, handler, method, r = std::move(*request)](
-            Result<seed::CallEnded> ended
+            Result<batch_queue::CallEnded> ended
         ) {
             if (!ended) {
                 if (claim->take()) {
@@ -116,8 +116,8 @@ template <class Request, class Response, class In, class Out>
                         reactor->Finish(to_status(result.error()));
                         return;
                     }
-                    seed::repair_text(*result);
-                    const bool is_read = out->ParseFromString(seed::to_protobuf(*result));
+                    batch_queue::repair_text(*result);
+                    const bool is_read = out->ParseFromString(batch_queue::to_protobuf(*result));
                     reactor->Finish(
                         is_read ? ::grpc::Status::OK
                                 : ::grpc::Status(
@@ -131,10 +131,10 @@ template <class Request, class Response, class In, class Out>
     return reactor;
 }
 
-class JobsReactor final : public ::grpc::ServerWriteReactor<seed_pb::JobInfo> {
+class JobsReactor final : public ::grpc::ServerWriteReactor<batch_queue_pb::JobInfo> {
 public:
     std::shared_ptr<Claim> claim{std::make_shared<Claim>()};
-    void begin(std::vector<seed::JobInfo> jobs) {
+    void begin(std::vector<batch_queue::JobInfo> jobs) {
         jobs_ = std::move(jobs);
         next();
     }
@@ -158,52 +158,54 @@ private:
             Finish(::grpc::Status::OK);
             return;
         }
-        seed::JobInfo& job = jobs_[at_++];
-        seed::repair_text(job);
-        out_.ParseFromString(seed::to_protobuf(job));
+        batch_queue::JobInfo& job = jobs_[at_++];
+        batch_queue::repair_text(job);
+        out_.ParseFromString(batch_queue::to_protobuf(job));
         StartWrite(&out_);
     }
 
-    std::vector<seed::JobInfo> jobs_;
+    std::vector<batch_queue::JobInfo> jobs_;
     std::size_t at_{0};
-    seed_pb::JobInfo out_;
+    batch_queue_pb::JobInfo out_;
 };
 
 // One line for each call of the interface.
-#define NL_SEED_CALL(Service, Method, verb)                                                  \
-    ::grpc::ServerUnaryReactor* Method(                                                      \
-        Context* context, const seed_pb::Method##Request* in, seed_pb::Method##Response* out \
-    ) override {                                                                             \
-        return unary<seed::Method##Request, seed::Method##Response>(                         \
-            *context,                                                                        \
-            "/scheduler." #Service "/" #Method,                                              \
-            in,                                                                              \
-            out,                                                                             \
-            handler_,                                                                        \
-            &seed::SeedHandler::verb                                                         \
-        );                                                                                   \
+#define NL_BATCH_QUEUE_CALL(Service, Method, verb)                                 \
+    ::grpc::ServerUnaryReactor* Method(                                            \
+        Context* context,                                                          \
+        const batch_queue_pb::Method##Request* in,                                 \
+        batch_queue_pb::Method##Response* out                                      \
+    ) override {                                                                   \
+        return unary<batch_queue::Method##Request, batch_queue::Method##Response>( \
+            *context,                                                              \
+            "/scheduler." #Service "/" #Method,                                    \
+            in,                                                                    \
+            out,                                                                   \
+            handler_,                                                              \
+            &batch_queue::BatchQueueHandler::verb                                  \
+        );                                                                         \
     }
 
-class SchedulerService final : public seed_pb::SchedulerService::CallbackService {
+class SchedulerService final : public batch_queue_pb::SchedulerService::CallbackService {
 public:
-    explicit SchedulerService(seed::SeedHandler* handler) : handler_(handler) {}
+    explicit SchedulerService(batch_queue::BatchQueueHandler* handler) : handler_(handler) {}
 
-    NL_SEED_CALL(SchedulerService, SubmitJob, submit_job)
-    NL_SEED_CALL(SchedulerService, SubmitJobs, submit_jobs)
-    NL_SEED_CALL(SchedulerService, CancelJob, cancel_job)
-    NL_SEED_CALL(SchedulerService, GetJobStatus, get_job_status)
-    NL_SEED_CALL(SchedulerService, ListJobs, list_jobs)
-    NL_SEED_CALL(SchedulerService, GetClusterStatus, get_cluster_status)
-    NL_SEED_CALL(SchedulerService, GetRaftLogEntries, get_raft_log_entries)
-    NL_SEED_CALL(SchedulerService, TransferLeadership, transfer_leadership)
-    NL_SEED_CALL(SchedulerService, DrainNode, drain_node)
+    NL_BATCH_QUEUE_CALL(SchedulerService, SubmitJob, submit_job)
+    NL_BATCH_QUEUE_CALL(SchedulerService, SubmitJobs, submit_jobs)
+    NL_BATCH_QUEUE_CALL(SchedulerService, CancelJob, cancel_job)
+    NL_BATCH_QUEUE_CALL(SchedulerService, GetJobStatus, get_job_status)
+    NL_BATCH_QUEUE_CALL(SchedulerService, ListJobs, list_jobs)
+    NL_BATCH_QUEUE_CALL(SchedulerService, GetClusterStatus, get_cluster_status)
+    NL_BATCH_QUEUE_CALL(SchedulerService, GetRaftLogEntries, get_raft_log_entries)
+    NL_BATCH_QUEUE_CALL(SchedulerService, TransferLeadership, transfer_leadership)
+    NL_BATCH_QUEUE_CALL(SchedulerService, DrainNode, drain_node)
 
-    ::grpc::ServerWriteReactor<seed_pb::JobInfo>* StreamJobs(
-        Context* context, const seed_pb::StreamJobsRequest* in
+    ::grpc::ServerWriteReactor<batch_queue_pb::JobInfo>* StreamJobs(
+        Context* context, const batch_queue_pb::StreamJobsRequest* in
     ) override {
         auto* reactor = new JobsReactor();
-        const seed::StreamJobsRequest request{
-            .status_filter = static_cast<seed::JobStatus>(in->status_filter())
+        const batch_queue::StreamJobsRequest request{
+            .status_filter = static_cast<batch_queue::JobStatus>(in->status_filter())
         };
         announced(
             handler_,
@@ -211,7 +213,7 @@ public:
             "/scheduler.SchedulerService/StreamJobs",
             "",
             [reactor, claim = reactor->claim, handler = handler_, request](
-                Result<seed::CallEnded> ended
+                Result<batch_queue::CallEnded> ended
             ) {
                 if (!ended) {
                     if (claim->take()) {
@@ -221,8 +223,9 @@ public:
                 }
                 handler->stream_jobs(
                     request,
-                    [reactor, claim, e = std::move(*ended)](Result<std::vector<seed::JobInfo>> jobs
-                    ) {
+                    [reactor,
+                     claim,
+                     e = std::move(*ended)](Result<std::vector<batch_queue::JobInfo>> jobs) {
                         if (e) {
                             e(jobs ? Result<void>() : std::unexpected(jobs.error()));
                         }
@@ -242,48 +245,52 @@ public:
     }
 
 private:
-    seed::SeedHandler* handler_;
+    batch_queue::BatchQueueHandler* handler_;
 };
 
-class InternalService final : public seed_pb::InternalService::CallbackService {
+class InternalService final : public batch_queue_pb::InternalService::CallbackService {
 public:
-    explicit InternalService(seed::SeedHandler* handler) : handler_(handler) {}
+    explicit InternalService(batch_queue::BatchQueueHandler* handler) : handler_(handler) {}
 
-    NL_SEED_CALL(InternalService, GetJobOutput, get_job_output)
-    NL_SEED_CALL(InternalService, WorkerHeartbeat, worker_heartbeat)
-    NL_SEED_CALL(InternalService, ForwardJobStatus, forward_job_status)
+    NL_BATCH_QUEUE_CALL(InternalService, GetJobOutput, get_job_output)
+    NL_BATCH_QUEUE_CALL(InternalService, WorkerHeartbeat, worker_heartbeat)
+    NL_BATCH_QUEUE_CALL(InternalService, ForwardJobStatus, forward_job_status)
 
 private:
-    seed::SeedHandler* handler_;
+    batch_queue::BatchQueueHandler* handler_;
 };
 
-#undef NL_SEED_CALL
+#undef NL_BATCH_QUEUE_CALL
 
 /// Answers truthfully and never acts: no stranger deposes a leader.
-class RaftService final : public seed_pb::RaftService::CallbackService {
+class RaftService final : public batch_queue_pb::RaftService::CallbackService {
 public:
     explicit RaftService(std::function<Term()> current_term)
         : current_term_(std::move(current_term)) {}
 
     ::grpc::ServerUnaryReactor* RequestVote(
-        Context* context, const seed_pb::VoteRequest*, seed_pb::VoteResponse* out
+        Context* context, const batch_queue_pb::VoteRequest*, batch_queue_pb::VoteResponse* out
     ) override {
         return answer(context, out);
     }
     ::grpc::ServerUnaryReactor* AppendEntries(
-        Context* context, const seed_pb::AppendEntriesRequest*, seed_pb::AppendEntriesResponse* out
+        Context* context,
+        const batch_queue_pb::AppendEntriesRequest*,
+        batch_queue_pb::AppendEntriesResponse* out
     ) override {
         return answer(context, out);
     }
     ::grpc::ServerUnaryReactor* TimeoutNow(
-        Context* context, const seed_pb::TimeoutNowRequest*, seed_pb::TimeoutNowResponse* out
+        Context* context,
+        const batch_queue_pb::TimeoutNowRequest*,
+        batch_queue_pb::TimeoutNowResponse* out
     ) override {
         return answer(context, out);
     }
     ::grpc::ServerUnaryReactor* InstallSnapshot(
         Context* context,
-        const seed_pb::InstallSnapshotRequest*,
-        seed_pb::InstallSnapshotResponse* out
+        const batch_queue_pb::InstallSnapshotRequest*,
+        batch_queue_pb::InstallSnapshotResponse* out
     ) override {
         return answer(context, out);
     }
@@ -303,8 +310,8 @@ private:
 
 }  // namespace
 
-std::vector<std::unique_ptr<::grpc::Service>> make_seed_services(
-    seed::SeedHandler* handler, std::function<Term()> current_term
+std::vector<std::unique_ptr<::grpc::Service>> make_batch_queue_services(
+    batch_queue::BatchQueueHandler* handler, std::function<Term()> current_term
 ) {
     std::vector<std::unique_ptr<::grpc::Service>> services;
     if (handler != nullptr) {

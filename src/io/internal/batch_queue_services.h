@@ -1,5 +1,5 @@
 #pragma once
-// The seed's three gRPC services on a SeedHandler. Only for the .cc files of io/grpc.
+// The batch queue's three gRPC services on a BatchQueueHandler. Only for the .cc files of io/grpc.
 
 #include "base/strong.h"
 #include "io/grpc/batch_queue_types.h"
@@ -13,8 +13,8 @@
 namespace nl::io {
 
 /// `handler` may be null: then only RaftService is there.
-std::vector<std::unique_ptr<::grpc::Service>> make_seed_services(
-    seed::SeedHandler* handler, std::function<Term()> current_term
+std::vector<std::unique_ptr<::grpc::Service>> make_batch_queue_services(
+    batch_queue::BatchQueueHandler* handler, std::function<Term()> current_term
 );
 
 }  // namespace nl::io

@@ -52,7 +52,7 @@ Result<std::shared_ptr<::grpc::ServerCredentials>> make_server_credentials(
     const std::optional<TlsOptions>& tls
 );
 
-/// The one table from our codes to gRPC's; what the seed's clients see.
+/// The one table from our codes to gRPC's; what the batch queue's clients see.
 ::grpc::Status to_status(const Error& error);
 /// As to_status, with our own code beside it, for our own clients.
 ::grpc::Status to_exact_status(const Error& error);
