@@ -2,8 +2,8 @@
 // Reads a driver's block of a task, or a plugin's block of the agent, into a struct with a field
 // list: parsing, validation, wording of errors and documentation come from the one list. Values are
 // taken as HCL and JSON clients send them: a block is a list with one map, a number may stand for a
-// string and back. An unknown option is refused. Field names are the option's names; one that C++
-// keeps for itself ends in '_' (`class_`). A struct lists what must be given in `kRequired`.
+// string and back. An unknown option is refused. The structs of tasks, and how any
+// of them names its options and says what is required: jobspec/driver_configs.h.
 // Include only in the .cc files of drivers: the templates are costly to compile.
 
 #include "base/codec.h"
@@ -11,6 +11,7 @@
 #include "base/fields.h"
 #include "base/time.h"
 #include "base/value.h"
+#include "jobspec/driver_configs.h"
 
 #include <algorithm>
 #include <array>
@@ -172,10 +173,6 @@ Result<void> read_option(
     }
 }
 
-inline std::string_view option_name(std::string_view field) {
-    return field.ends_with('_') ? field.substr(0, field.size() - 1) : field;
-}
-
 template <class T>
 Result<void> read_config_struct(
     const Value::Map& map, T& out, const std::string& prefix, std::string_view owner
@@ -183,7 +180,7 @@ Result<void> read_config_struct(
     std::vector<std::string_view> known;
     Result<void> result;
     visit_fields(out, [&](FieldInfo info, auto& member) {
-        const std::string_view name = option_name(info.name);
+        const std::string_view name = jobspec::option_name(info.name);
         known.push_back(name);
         const auto at = map.find(name);
         if (result && at != map.end() && !at->second.is_null()) {

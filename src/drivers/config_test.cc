@@ -6,7 +6,6 @@
 #include "drivers/oci/oci_spec.h"
 #include "drivers/processes/cgroups.h"
 #include "drivers/processes/users.h"
-#include "drivers/task_options.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
@@ -267,41 +266,6 @@ TEST(Cgroups, NamesAreFileNamesAndGroupsLieWhereTheMountsAre) {
     b.task = "w/b";
     EXPECT_NE(instance_name(a), instance_name(b));
     EXPECT_EQ(instance_name(a).find_first_of(" /"), std::string::npos);
-}
-
-/// "args Texts" and the like, so that a difference says what it is.
-std::vector<std::string> names_of(const TaskOptions& options, const std::string& prefix = "") {
-    std::vector<std::string> out;
-    for (const jobspec::DriverOption& option : options) {
-        const std::string name = prefix + option.name;
-        out.push_back(fmt::format(
-            "{} {}{}", name, static_cast<int>(option.kind), option.required ? " required" : ""
-        ));
-        std::ranges::copy(names_of(option.inside, name + "."), std::back_inserter(out));
-    }
-    return out;
-}
-
-TEST(Config, JobsAreCheckedByWhatDriversRead) {
-    const std::map<std::string, TaskOptions> read{
-        {"raw_exec", raw_exec_options()},
-        {"exec", exec_options()},
-        {"java", java_options()},
-        {"http", http_options()},
-        {"wasm", wasm_options()},
-        {"qemu", qemu_options()},
-        {"mock_driver", mock_options()},
-        {"docker", engine_options()},
-        {"podman", engine_options()},
-        {"containerd-driver", containerd_options()}
-    };
-    const auto& table = jobspec::driver_options().by_driver;
-    EXPECT_EQ(table.size(), read.size());
-    for (const auto& [driver, options] : read) {
-        ASSERT_TRUE(table.contains(driver)) << driver;
-        EXPECT_EQ(names_of(table.find(driver)->second), names_of(options))
-            << "change jobspec/driver_options.cc with the options of " << driver;
-    }
 }
 
 }  // namespace

@@ -1,360 +1,111 @@
-// The options of the drivers of this program, driver by driver. A driver's own struct of its
-// configuration has the same ones: drivers/config_test.cc tells which differ.
-
 #include "jobspec/driver_options.h"
+
+#include "base/check.h"
+#include "jobspec/driver_configs.h"
+#include "jobspec/payload_config.h"
+
+#include <algorithm>
+#include <type_traits>
 
 namespace nl::jobspec {
 namespace {
 
-constexpr bool kNeededOption = true;
+template <class Config>
+std::vector<DriverOption> options_of();
 
-std::vector<DriverOption> raw_exec_options() {
-    using enum OptionKind;
-    return {
-        {"command", Text, kNeededOption},
-        {"args", Texts},
-        {"work_dir", Text},
-        {"oom_score_adj", Whole},
-        {"denied_envvars", Texts},
-        {"cgroup_v2_override", Text},
-        {"cgroup_v1_override", Map},
-    };
+/// Adds the option that is read into a field of type T.
+template <class T>
+void add_option(std::string_view field, std::vector<DriverOption>& out) {
+    DriverOption& option = out.emplace_back();
+    option.name = option_name(field);
+    if constexpr (std::is_same_v<T, bool> || std::is_same_v<T, std::optional<bool>>) {
+        option.kind = OptionKind::Flag;
+    } else if constexpr (std::is_same_v<T, std::string>) {
+        option.kind = OptionKind::Text;
+    } else if constexpr (std::is_same_v<T, Duration>) {
+        option.kind = OptionKind::Time;
+    } else if constexpr (std::is_integral_v<T>) {
+        option.kind = OptionKind::Whole;
+    } else if constexpr (std::is_same_v<T, double>) {
+        option.kind = OptionKind::Number;
+    } else if constexpr (kIsStringMap<T>) {
+        option.kind = OptionKind::Map;
+    } else if constexpr (std::is_same_v<T, std::vector<std::string>>) {
+        option.kind = OptionKind::Texts;
+    } else if constexpr (kIsVector<T>) {
+        option.kind = OptionKind::Blocks;
+        option.inside = options_of<typename T::value_type>();
+    } else {
+        static_assert(kIsBox<T>, "no option of a task has this type");
+        option.kind = OptionKind::Block;
+        option.inside = options_of<std::remove_cvref_t<decltype(*T{})>>();
+    }
 }
 
-std::vector<DriverOption> exec_options() {
-    using enum OptionKind;
-    return {
-        {"command", Text, kNeededOption},
-        {"args", Texts},
-        {"pid_mode", Text},
-        {"ipc_mode", Text},
-        {"cap_add", Texts},
-        {"cap_drop", Texts},
-        {"work_dir", Text},
-        {"image", Text},
-        {"oom_score_adj", Whole},
-    };
+DriverOption& option_called(std::string_view name, std::vector<DriverOption>& options) {
+    const auto at = std::ranges::find(options, name, &DriverOption::name);
+    NL_ASSERT(at != options.end());
+    return *at;
 }
 
-std::vector<DriverOption> java_options() {
-    using enum OptionKind;
-    return {
-        {"class", Text},
-        {"class_path", Text},
-        {"jar_path", Text},
-        {"jvm_options", Texts},
-        {"args", Texts},
-        {"pid_mode", Text},
-        {"ipc_mode", Text},
-        {"cap_add", Texts},
-        {"cap_drop", Texts},
-        {"work_dir", Text},
-    };
+template <class Config>
+std::vector<DriverOption> options_of() {
+    std::vector<DriverOption> out;
+    const Config config{};
+    visit_fields(config, [&]<class T>(FieldInfo field, const T&) {
+        add_option<T>(field.name, out);
+    });
+    if constexpr (requires { Config::kRequired; }) {
+        for (const std::string_view name : Config::kRequired) {
+            option_called(name, out).required = true;
+        }
+    }
+    if constexpr (requires { Config::kManyForms; }) {
+        for (const std::string_view name : Config::kManyForms) {
+            DriverOption& option = option_called(name, out);
+            option.kind = OptionKind::Any;
+            option.inside.clear();
+        }
+    }
+    return out;
 }
 
-std::vector<DriverOption> http_options() {
-    using enum OptionKind;
-    return {
-        {"url", Text, kNeededOption},
-        {"method", Text},
-        {"headers", Map},
-        {"body", Text},
-        {"body_file", Text},
-        {"expect", Texts},
-        {"timeout", Time},
-        {"redirects", Whole},
-        {"retries", Whole},
-        {"repeatable", Flag},
-    };
-}
+struct DriverEntry {
+    std::string_view name;
+    std::vector<DriverOption> (*options)(){};
+    /// Null if names and kinds of options say all.
+    std::string (*problem)(const ValueMap& config){};
+};
 
-std::vector<DriverOption> wasm_options() {
-    using enum OptionKind;
-    return {
-        {"module", Text, kNeededOption},
-        {"args", Texts},
-        {"dirs", Map},
-        {"fuel", Whole},
-        {"network", Flag},
-    };
-}
-
-std::vector<DriverOption> qemu_options() {
-    using enum OptionKind;
-    return {
-        {"image_path", Text, kNeededOption},
-        {"emulator", Text},
-        {"machine_type", Text},
-        {"drive_interface", Text},
-        {"accelerator", Text},
-        {"graceful_shutdown", Flag},
-        {"guest_agent", Flag},
-        {"args", Texts},
-        {"port_map", Map},
-    };
-}
-
-std::vector<DriverOption> mock_exec_options() {
-    using enum OptionKind;
-    return {
-        {"run_for", Time},
-        {"exit_code", Whole},
-        {"exit_signal", Whole},
-        {"exit_err_msg", Text},
-        {"stdout_string", Text},
-        {"stdout_repeat", Whole},
-        {"stdout_repeat_duration", Time},
-        {"stderr_string", Text},
-        {"stderr_repeat", Whole},
-        {"stderr_repeat_duration", Time},
-    };
-}
-
-std::vector<DriverOption> mock_options() {
-    using enum OptionKind;
-    return {
-        {"run_for", Time},
-        {"exit_code", Whole},
-        {"exit_signal", Whole},
-        {"exit_err_msg", Text},
-        {"signal_error", Text},
-        {"start_error", Text},
-        {"start_error_recoverable", Flag},
-        {"start_block_for", Time},
-        {"kill_after", Time},
-        {"plugin_exit_after", Time},
-        {"stdout_string", Text},
-        {"stdout_repeat", Whole},
-        {"stdout_repeat_duration", Time},
-        {"stderr_string", Text},
-        {"stderr_repeat", Whole},
-        {"stderr_repeat_duration", Time},
-        {"driver_ip", Text},
-        {"driver_advertise", Flag},
-        {"driver_port_map", Text},
-        {"exec_command", Block, false, mock_exec_options()},
-    };
-}
-
-std::vector<DriverOption> bind_options() {
-    using enum OptionKind;
-    return {
-        {"propagation", Text},
-    };
-}
-
-std::vector<DriverOption> tmpfs_options() {
-    using enum OptionKind;
-    return {
-        {"size", Whole},
-        {"mode", Whole},
-    };
-}
-
-std::vector<DriverOption> volume_driver_options() {
-    using enum OptionKind;
-    return {
-        {"name", Text},
-        {"options", Map},
-    };
-}
-
-std::vector<DriverOption> volume_options() {
-    using enum OptionKind;
-    return {
-        {"no_copy", Flag},
-        {"labels", Map},
-        {"driver_config", Block, false, volume_driver_options()},
-        {"subpath", Text},
-    };
-}
-
-std::vector<DriverOption> mount_options() {
-    using enum OptionKind;
-    return {
-        {"type", Text},
-        {"target", Text, kNeededOption},
-        {"source", Text},
-        {"readonly", Flag},
-        {"bind_options", Block, false, bind_options()},
-        {"tmpfs_options", Block, false, tmpfs_options()},
-        {"volume_options", Block, false, volume_options()},
-    };
-}
-
-std::vector<DriverOption> auth_options() {
-    using enum OptionKind;
-    return {
-        {"username", Text},
-        {"password", Text},
-        {"email", Text},
-        {"server_address", Text},
-        {"tls_verify", Flag},
-    };
-}
-
-std::vector<DriverOption> healthchecks_options() {
-    using enum OptionKind;
-    return {
-        {"disable", Flag},
-    };
-}
-
-std::vector<DriverOption> logging_options() {
-    using enum OptionKind;
-    return {
-        {"type", Text},
-        {"driver", Text},
-        {"config", Map},
-        {"options", Map},
-    };
-}
-
-std::vector<DriverOption> engine_options() {
-    using enum OptionKind;
-    return {
-        {"image", Text, kNeededOption},
-        {"command", Text},
-        {"args", Texts},
-        {"entrypoint"},
-        {"ports", Texts},
-        {"port_map", Map},
-        {"network_mode", Text},
-        {"volumes", Texts},
-        {"mount", Blocks, false, mount_options()},
-        {"mounts", Blocks, false, mount_options()},
-        {"labels", Map},
-        {"auth", Block, false, auth_options()},
-        {"auth_soft_fail", Flag},
-        {"force_pull", Flag},
-        {"privileged", Flag},
-        {"cap_add", Texts},
-        {"cap_drop", Texts},
-        {"cgroupns", Text},
-        {"cpu_hard_limit", Flag},
-        {"cpu_cfs_period", Whole},
-        {"cpuset_cpus", Text},
-        {"memory_hard_limit", Whole},
-        {"devices"},
-        {"dns_servers", Texts},
-        {"dns_search_domains", Texts},
-        {"dns_options", Texts},
-        {"extra_hosts", Texts},
-        {"group_add", Texts},
-        {"healthchecks", Block, false, healthchecks_options()},
-        {"hostname", Text},
-        {"image_pull_timeout", Time},
-        {"init", Flag},
-        {"interactive", Flag},
-        {"ipc_mode", Text},
-        {"ipv4_address", Text},
-        {"ipv6_address", Text},
-        {"isolation", Text},
-        {"load", Text},
-        {"logging", Block, false, logging_options()},
-        {"mac_address", Text},
-        {"network_aliases", Texts},
-        {"oom_score_adj", Whole},
-        {"pid_mode", Text},
-        {"pids_limit", Whole},
-        {"readonly_rootfs", Flag},
-        {"runtime", Text},
-        {"security_opt", Texts},
-        {"shm_size"},
-        {"storage_opt", Map},
-        {"sysctl", Map},
-        {"tty", Flag},
-        {"ulimit", Map},
-        {"userns_mode", Text},
-        {"uts_mode", Text},
-        {"volume_driver", Text},
-        {"work_dir", Text},
-        {"advertise_ipv6_address", Flag},
-        {"container_exists_attempts", Whole},
-        {"working_dir", Text},
-        {"userns", Text},
-        {"tmpfs", Texts},
-        {"dns", Texts},
-        {"memory_reservation", Text},
-        {"memory_swap", Text},
-        {"memory_swappiness", Whole},
-        {"init_path", Text},
-        {"apparmor_profile", Text},
-        {"selinux_opts", Texts},
-        {"socket", Text},
-        {"arch", Text},
-        {"os", Text},
-        {"variant", Text},
-        {"static_ips", Texts},
-        {"static_mac", Text},
-    };
-}
-
-std::vector<DriverOption> containerd_auth_options() {
-    using enum OptionKind;
-    return {
-        {"username", Text},
-        {"password", Text},
-    };
-}
-
-std::vector<DriverOption> containerd_mount_options() {
-    using enum OptionKind;
-    return {
-        {"type", Text},
-        {"target", Text, kNeededOption},
-        {"source", Text},
-        {"options", Texts},
-    };
-}
-
-std::vector<DriverOption> containerd_options() {
-    using enum OptionKind;
-    return {
-        {"image", Text, kNeededOption},
-        {"command", Text},
-        {"args", Texts},
-        {"entrypoint", Texts},
-        {"cwd", Text},
-        {"privileged", Flag},
-        {"pids_limit", Whole},
-        {"pid_mode", Text},
-        {"file_limit", Whole},
-        {"hostname", Text},
-        {"host_dns", Flag},
-        {"image_pull_timeout", Time},
-        {"extra_hosts", Texts},
-        {"seccomp", Flag},
-        {"seccomp_profile", Text},
-        {"shm_size", Text},
-        {"tmpfs_size", Text},
-        {"sysctl", Map},
-        {"readonly_rootfs", Flag},
-        {"host_network", Flag},
-        {"cap_add", Texts},
-        {"cap_drop", Texts},
-        {"devices", Texts},
-        {"auth", Block, false, containerd_auth_options()},
-        {"mounts", Blocks, false, containerd_mount_options()},
-    };
-}
+constexpr DriverEntry kDriverEntries[] = {
+    {"raw_exec", options_of<RawExecConfig>},
+    {"exec", options_of<ExecConfig>},
+    {"java", options_of<JavaConfig>},
+    {"http", options_of<HttpConfig>, http_config_problem},
+    {"wasm", options_of<WasmConfig>, wasm_config_problem},
+    {"qemu", options_of<QemuConfig>},
+    {"mock_driver", options_of<MockConfig>},
+    {"docker", options_of<ContainerConfig>},
+    {"podman", options_of<ContainerConfig>},
+    {"containerd-driver", options_of<CtrTaskBlock>},
+};
 
 }  // namespace
 
 const DriverOptions& driver_options() {
-    static const DriverOptions kAll{
-        {{"raw_exec", raw_exec_options()},
-         {"exec", exec_options()},
-         {"java", java_options()},
-         {"http", http_options()},
-         {"wasm", wasm_options()},
-         {"qemu", qemu_options()},
-         {"mock_driver", mock_options()},
-         {"docker", engine_options()},
-         {"podman", engine_options()},
-         {"containerd-driver", containerd_options()}}
-    };
+    static const DriverOptions kAll = [] {
+        DriverOptions out;
+        for (const DriverEntry& driver : kDriverEntries) {
+            out.by_driver.emplace(driver.name, driver.options());
+        }
+        return out;
+    }();
     return kAll;
+}
+
+std::string driver_config_problem(std::string_view driver, const ValueMap& config) {
+    const auto* at = std::ranges::find(kDriverEntries, driver, &DriverEntry::name);
+    return at == std::end(kDriverEntries) || at->problem == nullptr ? "" : at->problem(config);
 }
 
 }  // namespace nl::jobspec

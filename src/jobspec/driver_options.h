@@ -1,11 +1,12 @@
 #pragma once
-// What the drivers of this program take in a task's `config` block, so that a job is checked before
-// a node refuses it. drivers/config_test.cc compares the table with what the drivers really read.
+// The drivers of this program and what each takes in a task's
+// `config` block, so that a job is checked before a node refuses it.
 
 #include "model/job/job.h"
 
 #include <map>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace nl::jobspec {
@@ -37,8 +38,12 @@ struct DriverOptions {
     std::map<std::string, std::vector<DriverOption>, std::less<>> by_driver;
 };
 
-/// Of the drivers of this program.
+/// Of the drivers of this program, made from the field lists of driver_configs.h.
 const DriverOptions& driver_options();
+
+/// What the driver refuses beyond options of the wrong name or kind, in one sentence; "" if
+/// nothing.
+std::string driver_config_problem(std::string_view driver, const ValueMap& config);
 
 /// How much of a configuration is judged.
 enum class DriverCheck : unsigned char {

@@ -1,39 +1,15 @@
 #include "drivers/builtin/exec_driver.h"
 
 #include "drivers/config.h"
-#include "drivers/describe_options.h"
 
 #include <utility>
 
 namespace nl::drivers {
 namespace {
 
-constexpr std::int64_t kMaxOomScoreAdj = 1000;
+using jobspec::ExecConfig;
 
-struct ExecConfig {
-    std::string command;
-    std::vector<std::string> args;
-    std::string pid_mode;
-    std::string ipc_mode;
-    std::vector<std::string> cap_add;
-    std::vector<std::string> cap_drop;
-    std::string work_dir;
-    std::string image;
-    std::int64_t oom_score_adj{};
-    NL_FIELDS(
-        ExecConfig,
-        (1, command),
-        (2, args),
-        (3, pid_mode),
-        (4, ipc_mode),
-        (5, cap_add),
-        (6, cap_drop),
-        (7, work_dir),
-        (8, image),
-        (9, oom_score_adj)
-    )
-    static constexpr std::array<std::string_view, 1> kRequired{"command"};
-};
+constexpr std::int64_t kMaxOomScoreAdj = 1000;
 
 Result<OciCommand> command_of(const ValueMap& map) {
     NL_TRY(ExecConfig config, read_config<ExecConfig>("driver exec", map));
@@ -85,10 +61,6 @@ void ExecDriver::start(const client::TaskSpec& spec, Ticket ticket) {
 
 void ExecDriver::stats(const client::TaskId& id, Ticket ticket) {
     tasks_.supervised().sink()({ticket, id, client::StatsAnswer{usage(id)}});
-}
-
-TaskOptions exec_options() {
-    return describe_options<ExecConfig>();
 }
 
 }  // namespace nl::drivers

@@ -5,7 +5,6 @@
 #include "drivers/builtin/http_program.h"
 #include "drivers/builtin/http_request.h"
 #include "drivers/config.h"
-#include "drivers/describe_options.h"
 #include "drivers/files/scratch_file.h"
 #include "drivers/processes/command.h"
 #include "io/files.h"
@@ -21,37 +20,10 @@
 namespace nl::drivers {
 namespace {
 
+using jobspec::HttpConfig;
+
 constexpr std::size_t kResultBytesMax = 64U << 10;
 constexpr const char* kResults = "/results";
-constexpr Duration kHttpTimeout = seconds(30);
-constexpr std::int64_t kHttpRetries = 5;
-
-struct HttpConfig {
-    std::string url;
-    std::string method;
-    StringMap headers;
-    std::string body;
-    std::string body_file;
-    std::vector<std::string> expect;
-    Duration timeout{kHttpTimeout};
-    std::int64_t redirects{};
-    std::int64_t retries{kHttpRetries};
-    bool repeatable{};
-    NL_FIELDS(
-        HttpConfig,
-        (1, url),
-        (2, method),
-        (3, headers),
-        (4, body),
-        (5, body_file),
-        (6, expect),
-        (7, timeout),
-        (8, redirects),
-        (9, retries),
-        (10, repeatable)
-    )
-    static constexpr std::array<std::string_view, 1> kRequired{"url"};
-};
 
 std::string in_capitals(std::string text) {
     std::ranges::transform(text, text.begin(), [](unsigned char c) {
@@ -190,10 +162,6 @@ void HttpDriver::note_exit(const client::TaskId& id, client::ExitResult& result)
     if (!result.succeeded() && result.error.empty()) {
         result.error = told.error;
     }
-}
-
-TaskOptions http_options() {
-    return describe_options<HttpConfig>();
 }
 
 }  // namespace nl::drivers

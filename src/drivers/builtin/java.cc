@@ -1,7 +1,6 @@
 #include "drivers/builtin/java.h"
 
 #include "drivers/config.h"
-#include "drivers/describe_options.h"
 #include "drivers/processes/run_program.h"
 
 #include <sstream>
@@ -10,31 +9,7 @@
 namespace nl::drivers {
 namespace {
 
-struct JavaConfig {
-    std::string class_;
-    std::string class_path;
-    std::string jar_path;
-    std::vector<std::string> jvm_options;
-    std::vector<std::string> args;
-    std::string pid_mode;
-    std::string ipc_mode;
-    std::vector<std::string> cap_add;
-    std::vector<std::string> cap_drop;
-    std::string work_dir;
-    NL_FIELDS(
-        JavaConfig,
-        (1, class_),
-        (2, class_path),
-        (3, jar_path),
-        (4, jvm_options),
-        (5, args),
-        (6, pid_mode),
-        (7, ipc_mode),
-        (8, cap_add),
-        (9, cap_drop),
-        (10, work_dir)
-    )
-};
+using jobspec::JavaConfig;
 
 Result<OciCommand> java_command_of(const ValueMap& map) {
     NL_TRY(JavaConfig config, read_config<JavaConfig>("driver java", map));
@@ -148,10 +123,6 @@ void JavaDriver::start(const client::TaskSpec& spec, Ticket ticket) {
 
 void JavaDriver::stats(const client::TaskId& id, Ticket ticket) {
     tasks_.supervised().sink()({ticket, id, client::StatsAnswer{usage(id)}});
-}
-
-TaskOptions java_options() {
-    return describe_options<JavaConfig>();
 }
 
 }  // namespace nl::drivers

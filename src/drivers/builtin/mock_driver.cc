@@ -1,7 +1,6 @@
 #include "drivers/builtin/mock_driver.h"
 
 #include "drivers/config.h"
-#include "drivers/describe_options.h"
 #include "io/clock.h"
 
 #include <fcntl.h>
@@ -12,78 +11,8 @@
 namespace nl::drivers {
 namespace {
 
-/// What a program run beside the task does.
-struct MockExec {
-    Duration run_for{};
-    std::int64_t exit_code{};
-    std::int64_t exit_signal{};
-    std::string exit_err_msg;
-    std::string stdout_string;
-    std::int64_t stdout_repeat{};
-    Duration stdout_repeat_duration{};
-    std::string stderr_string;
-    std::int64_t stderr_repeat{};
-    Duration stderr_repeat_duration{};
-    NL_FIELDS(
-        MockExec,
-        (1, run_for),
-        (2, exit_code),
-        (3, exit_signal),
-        (4, exit_err_msg),
-        (5, stdout_string),
-        (6, stdout_repeat),
-        (7, stdout_repeat_duration),
-        (8, stderr_string),
-        (9, stderr_repeat),
-        (10, stderr_repeat_duration)
-    )
-};
-
-struct MockConfig {
-    Duration run_for{};
-    std::int64_t exit_code{};
-    std::int64_t exit_signal{};
-    std::string exit_err_msg;
-    std::string signal_error;
-    std::string start_error;
-    bool start_error_recoverable{};
-    Duration start_block_for{};
-    Duration kill_after{};
-    Duration plugin_exit_after{};
-    std::string stdout_string;
-    std::int64_t stdout_repeat{};
-    Duration stdout_repeat_duration{};
-    std::string stderr_string;
-    std::int64_t stderr_repeat{};
-    Duration stderr_repeat_duration{};
-    std::string driver_ip;
-    bool driver_advertise{};
-    std::string driver_port_map;
-    Box<MockExec> exec_command;
-    NL_FIELDS(
-        MockConfig,
-        (1, run_for),
-        (2, exit_code),
-        (3, exit_signal),
-        (4, exit_err_msg),
-        (5, signal_error),
-        (6, start_error),
-        (7, start_error_recoverable),
-        (8, start_block_for),
-        (9, kill_after),
-        (10, plugin_exit_after),
-        (11, stdout_string),
-        (12, stdout_repeat),
-        (13, stdout_repeat_duration),
-        (14, stderr_string),
-        (15, stderr_repeat),
-        (16, stderr_repeat_duration),
-        (17, driver_ip),
-        (18, driver_advertise),
-        (19, driver_port_map),
-        (20, exec_command)
-    )
-};
+using jobspec::MockConfig;
+using jobspec::MockExec;
 
 /// What finds the task again: how it was started, and when.
 struct MockHandle {
@@ -392,10 +321,6 @@ void MockDriver::destroy(const client::TaskId& id, Ticket ticket) {
         }
     }
     sink_({ticket, id, client::CallDone{}});
-}
-
-TaskOptions mock_options() {
-    return describe_options<MockConfig>();
 }
 
 }  // namespace nl::drivers

@@ -1,7 +1,6 @@
 #include "drivers/builtin/qemu.h"
 
 #include "drivers/config.h"
-#include "drivers/describe_options.h"
 #include "drivers/processes/command.h"
 #include "drivers/processes/run_program.h"
 #include "drivers/processes/users.h"
@@ -22,6 +21,8 @@
 namespace nl::drivers {
 namespace {
 
+using jobspec::QemuConfig;
+
 constexpr const char* kMonitor = "qm.sock";
 /// Of machines that earlier versions started.
 constexpr const char* kOldMonitor = "qemu-monitor.sock";
@@ -29,31 +30,6 @@ constexpr const char* kGuestAgent = "qa.sock";
 constexpr std::string_view kPrefix = "qemu-system-";
 constexpr std::int64_t kSmallestMemoryMb = 128;
 constexpr std::int64_t kLargestMemoryMb = 4000000;
-
-struct QemuConfig {
-    std::string image_path;
-    std::string emulator{"x86_64"};
-    std::string machine_type{"pc"};
-    std::string drive_interface{"ide"};
-    std::string accelerator{"tcg"};
-    bool graceful_shutdown{};
-    bool guest_agent{};
-    std::vector<std::string> args;
-    Map<std::int64_t> port_map;
-    NL_FIELDS(
-        QemuConfig,
-        (1, image_path),
-        (2, emulator),
-        (3, machine_type),
-        (4, drive_interface),
-        (5, accelerator),
-        (6, graceful_shutdown),
-        (7, guest_agent),
-        (8, args),
-        (9, port_map)
-    )
-    static constexpr std::array<std::string_view, 1> kRequired{"image_path"};
-};
 
 /// One word of an option's value: what would end it is no part of a name.
 Result<void> check_word(const char* what, const std::string& text) {
@@ -586,10 +562,6 @@ void QemuDriver::stop(const client::TaskId& id, int signal, Duration timeout, Ti
 
 void QemuDriver::stats(const client::TaskId& id, Ticket ticket) {
     tasks_.sink()({ticket, id, client::StatsAnswer{usage(id)}});
-}
-
-TaskOptions qemu_options() {
-    return describe_options<QemuConfig>();
 }
 
 }  // namespace nl::drivers

@@ -1,7 +1,6 @@
 #include "drivers/builtin/raw_exec.h"
 
 #include "drivers/config.h"
-#include "drivers/describe_options.h"
 #include "drivers/processes/command.h"
 
 #include <fnmatch.h>
@@ -13,31 +12,12 @@
 namespace nl::drivers {
 namespace {
 
+using jobspec::RawExecConfig;
+
 constexpr std::int64_t kRawMaxOomScoreAdj = 1000;
 
-struct Config {
-    std::string command;
-    std::vector<std::string> args;
-    std::string work_dir;
-    std::int64_t oom_score_adj{};
-    std::vector<std::string> denied_envvars;
-    std::string cgroup_v2_override;
-    StringMap cgroup_v1_override;
-    NL_FIELDS(
-        Config,
-        (1, command),
-        (2, args),
-        (3, work_dir),
-        (4, oom_score_adj),
-        (5, denied_envvars),
-        (6, cgroup_v2_override),
-        (7, cgroup_v1_override)
-    )
-    static constexpr std::array<std::string_view, 1> kRequired{"command"};
-};
-
-Result<Config> checked_config(const ValueMap& map) {
-    NL_TRY(Config config, read_config<Config>("driver raw_exec", map));
+Result<RawExecConfig> checked_config(const ValueMap& map) {
+    NL_TRY(RawExecConfig config, read_config<RawExecConfig>("driver raw_exec", map));
     if (config.oom_score_adj < 0 || config.oom_score_adj > kRawMaxOomScoreAdj) {
         return fail(
             ErrorCode::InvalidArgument,
@@ -57,7 +37,7 @@ Result<Config> checked_config(const ValueMap& map) {
 /// The groups that the job names instead of one of the agent's. They are somebody else's: entered,
 /// and left as they are.
 Result<void> enter_other_groups(
-    const Config& config, const CgroupRoot& root, supervisor::SpawnSpec& spec
+    const RawExecConfig& config, const CgroupRoot& root, supervisor::SpawnSpec& spec
 ) {
     const auto whole = [](const std::string& below, const std::string& path) {
         return path.starts_with("/sys/fs/cgroup/") ? path
@@ -125,7 +105,7 @@ Result<supervisor::SpawnSpec> RawExec::make_spec(const client::TaskSpec& task) c
     if (!options_.enabled) {
         return fail(ErrorCode::FailedPrecondition, "driver raw_exec is disabled on this node");
     }
-    NL_TRY(const Config config, checked_config(task.config));
+    NL_TRY(const RawExecConfig config, checked_config(task.config));
     const auto task_path = task.env.find("PATH");
     const auto host_path = options_.host_env.find("PATH");
     const std::string path = task_path != task.env.end()            ? task_path->second
@@ -199,10 +179,6 @@ Result<std::unique_ptr<client::ExecProcess>> RawExec::exec(
 
 void RawExec::stats(const client::TaskId& id, Ticket ticket) {
     tasks_.sink()({ticket, id, client::StatsAnswer{tasks_.usage(id)}});
-}
-
-TaskOptions raw_exec_options() {
-    return describe_options<Config>();
 }
 
 }  // namespace nl::drivers

@@ -1,7 +1,6 @@
 #include "drivers/builtin/wasm.h"
 
 #include "drivers/config.h"
-#include "drivers/describe_options.h"
 #include "drivers/files/task_paths.h"
 #include "drivers/processes/run_program.h"
 #include "io/files.h"
@@ -20,6 +19,8 @@
 namespace nl::drivers {
 namespace {
 
+using jobspec::WasmConfig;
+
 /// Where the container has the program; a name that no folder of a job has.
 constexpr const char* kWasmtimeInside = "/wasmtime";
 constexpr std::int64_t kBytesOfMegabyte = 1 << 20;
@@ -27,16 +28,6 @@ constexpr std::int64_t kBytesOfMegabyte = 1 << 20;
 constexpr std::int64_t kTrapExit = 134;
 constexpr std::int64_t kRefusedExit = 1;
 constexpr std::size_t kStderrTailBytes = 8192;
-
-struct WasmConfig {
-    std::string module;
-    std::vector<std::string> args;
-    StringMap dirs;
-    std::int64_t fuel{};
-    bool network{};
-    NL_FIELDS(WasmConfig, (1, module), (2, args), (3, dirs), (4, fuel), (5, network))
-    static constexpr std::array<std::string_view, 1> kRequired{"module"};
-};
 
 /// "/local/x" of "local/x", "/local/x" or "local//x".
 std::string path_inside(const std::string& text) {
@@ -317,10 +308,6 @@ void WasmDriver::note_exit(const client::TaskId& id, client::ExitResult& result)
     if (by_wasmtime && result.error.empty() && std::filesystem::exists(tasks_.bundle(id), error)) {
         result.error = wasm_failure(last_words(options_.alloc_dir, id));
     }
-}
-
-TaskOptions wasm_options() {
-    return describe_options<WasmConfig>();
 }
 
 }  // namespace nl::drivers

@@ -1,7 +1,6 @@
 #include "drivers/containerd/plan.h"
 
 #include "drivers/config.h"
-#include "drivers/describe_options.h"
 #include "drivers/engine/options/mounts.h"
 #include "drivers/engine/options/rights.h"
 #include "drivers/engine/options/task_config.h"
@@ -20,13 +19,12 @@ constexpr const char* kContainerPath =
     "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 constexpr std::size_t kMaxProfileBytes = std::size_t{1} << 20;
 
+using jobspec::CtrAuthBlock;
+using jobspec::CtrMountBlock;
+using jobspec::CtrTaskBlock;
+
 // ---- the plugin's block
 
-struct CtrAuthBlock {
-    std::string username;
-    std::string password;
-    NL_FIELDS(CtrAuthBlock, (1, username), (2, password))
-};
 struct CtrVolumesBlock {
     std::optional<bool> enabled;
     NL_FIELDS(CtrVolumesBlock, (1, enabled))
@@ -80,71 +78,6 @@ struct CtrPluginBlock {
 };
 
 // ---- the task's block
-
-struct CtrMountBlock {
-    std::string type{"volume"};
-    std::string target;
-    std::string source;
-    std::vector<std::string> options;
-    NL_FIELDS(CtrMountBlock, (1, type), (2, target), (3, source), (4, options))
-    static constexpr std::array<std::string_view, 1> kRequired{"target"};
-};
-struct CtrTaskBlock {
-    std::string image;
-    std::string command;
-    std::vector<std::string> args;
-    std::vector<std::string> entrypoint;
-    std::string cwd;
-    bool privileged{};
-    std::int64_t pids_limit{};
-    std::string pid_mode;
-    std::int64_t file_limit{};
-    std::string hostname;
-    bool host_dns{true};
-    Duration image_pull_timeout{minutes(5)};
-    std::vector<std::string> extra_hosts;
-    bool seccomp{true};
-    std::string seccomp_profile;
-    std::string shm_size;
-    std::string tmpfs_size;
-    StringMap sysctl;
-    bool readonly_rootfs{};
-    bool host_network{};
-    std::vector<std::string> cap_add;
-    std::vector<std::string> cap_drop;
-    std::vector<std::string> devices;
-    Box<CtrAuthBlock> auth;
-    std::vector<CtrMountBlock> mounts;
-    NL_FIELDS(
-        CtrTaskBlock,
-        (1, image),
-        (2, command),
-        (3, args),
-        (4, entrypoint),
-        (5, cwd),
-        (6, privileged),
-        (7, pids_limit),
-        (8, pid_mode),
-        (9, file_limit),
-        (10, hostname),
-        (11, host_dns),
-        (12, image_pull_timeout),
-        (13, extra_hosts),
-        (14, seccomp),
-        (15, seccomp_profile),
-        (16, shm_size),
-        (17, tmpfs_size),
-        (18, sysctl),
-        (19, readonly_rootfs),
-        (20, host_network),
-        (21, cap_add),
-        (22, cap_drop),
-        (23, devices),
-        (24, auth),
-        (25, mounts)
-    )
-    static constexpr std::array<std::string_view, 1> kRequired{"image"};
-};
 
 std::unexpected<Error> ctr_refused(std::string_view what, std::string_view option) {
     return fail(
@@ -498,10 +431,6 @@ Result<OciInput> finish_plan(ContainerdPlan& plan, const ImageConfig& image, con
     }
     in.user = user;
     return in;
-}
-
-TaskOptions containerd_options() {
-    return describe_options<CtrTaskBlock>();
 }
 
 }  // namespace nl::drivers

@@ -3,7 +3,6 @@
 #include "drivers/engine/connection/answer.h"
 #include "drivers/engine/connection/http.h"
 #include "drivers/engine/options/create.h"
-#include "drivers/engine/options/task_config.h"
 #include "drivers/engine/task_networks.h"
 
 #include <algorithm>

@@ -7,13 +7,12 @@
 #include "base/value.h"
 #include "client/driver.h"
 #include "drivers/engine/options/policy.h"
+#include "drivers/engine/options/task_config.h"
 
 #include <string>
 #include <string_view>
 
 namespace nl::drivers {
-
-struct ContainerConfig;
 
 /// A mode that begins so names another task of the allocation, whose namespace is shared.
 inline constexpr std::string_view kOtherTask = "task:";

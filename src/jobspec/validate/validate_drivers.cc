@@ -2,7 +2,6 @@
 
 #include "hcl/source.h"
 #include "jobspec/driver_options.h"
-#include "jobspec/payload_config.h"
 
 #include <fmt/format.h>
 
@@ -204,10 +203,7 @@ void check_driver_configs(
             const auto options = known.by_driver.find(task.driver);
             if (options != known.by_driver.end()) {
                 ConfigCheck(where, task.driver, how, out).block(task.config, options->second, "");
-                const std::string problem = task.driver == "http" ? http_config_problem(task.config)
-                                            : task.driver == "wasm"
-                                                ? wasm_config_problem(task.config)
-                                                : "";
+                const std::string problem = driver_config_problem(task.driver, task.config);
                 if (!problem.empty()) {
                     out.errors.push_back(fmt::format("Task {}: {}", where, problem));
                 }

@@ -1,6 +1,5 @@
 #include "drivers/engine/options/create.h"
 
-#include "drivers/describe_options.h"
 #include "drivers/engine/container_network.h"
 #include "drivers/engine/options/limits.h"
 #include "drivers/engine/options/mounts.h"
@@ -425,18 +424,6 @@ Result<ContainerPlan> plan_container(
     body["HostConfig"] = std::move(host);
     plan.create = std::move(body);
     return plan;
-}
-
-TaskOptions engine_options() {
-    TaskOptions out = describe_options<ContainerConfig>();
-    for (jobspec::DriverOption& option : out) {
-        // read_container_config takes these in more forms than one.
-        if (option.name == "devices" || option.name == "entrypoint" || option.name == "shm_size") {
-            option.kind = jobspec::OptionKind::Any;
-            option.inside.clear();
-        }
-    }
-    return out;
 }
 
 }  // namespace nl::drivers

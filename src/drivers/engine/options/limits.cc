@@ -1,7 +1,5 @@
 #include "drivers/engine/options/limits.h"
 
-#include "drivers/engine/options/task_config.h"
-
 #include <algorithm>
 #include <charconv>
 #include <thread>

@@ -6,10 +6,9 @@
 #include "base/value.h"
 #include "client/driver.h"
 #include "drivers/engine/options/policy.h"
+#include "drivers/engine/options/task_config.h"
 
 namespace nl::drivers {
-
-struct ContainerConfig;
 
 /// Errors: InvalidArgument (limits that contradict each other or the node's).
 Result<void> add_limits(

@@ -2,7 +2,6 @@
 
 #include "drivers/engine/connection/engine_sockets.h"
 #include "drivers/engine/container_network.h"
-#include "drivers/engine/options/task_config.h"
 #include "drivers/oci/oci_files.h"
 #include "io/files.h"
 
@@ -161,7 +160,7 @@ private:
         }
         Value::Map options;
         if (mount.volume_options) {
-            const VolumeOptions& v = *mount.volume_options;
+            const jobspec::VolumeOptions& v = *mount.volume_options;
             options["NoCopy"] = v.no_copy;
             options["Labels"] = Value::Map(v.labels.begin(), v.labels.end());
             if (!v.subpath.empty()) {
@@ -190,7 +189,7 @@ private:
     }
 
     /// A driver's options can name any device or directory of the node.
-    Result<Value> volume_driver(const VolumeDriver& driver) {
+    Result<Value> volume_driver(const jobspec::VolumeDriver& driver) {
         if (!policy_.volumes_enabled) {
             return fail(
                 ErrorCode::PermissionDenied,

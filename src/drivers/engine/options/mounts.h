@@ -8,14 +8,13 @@
 #include "base/value.h"
 #include "client/driver.h"
 #include "drivers/engine/options/policy.h"
+#include "drivers/engine/options/task_config.h"
 #include "drivers/oci/held_paths.h"
 
 #include <string>
 #include <vector>
 
 namespace nl::drivers {
-
-struct ContainerConfig;
 
 /// What the node allows a job to mount.
 struct MountRights {

@@ -1,6 +1,5 @@
 #include "drivers/engine/options/rights.h"
 
-#include "drivers/engine/options/task_config.h"
 #include "drivers/oci/capabilities.h"
 
 #include <algorithm>

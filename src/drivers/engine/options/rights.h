@@ -4,13 +4,12 @@
 
 #include "base/error.h"
 #include "drivers/engine/options/policy.h"
+#include "drivers/engine/options/task_config.h"
 
 #include <string>
 #include <vector>
 
 namespace nl::drivers {
-
-struct ContainerConfig;
 
 /// Errors: PermissionDenied, naming the option and the setting of the node that allows it.
 Result<void> check_rights(const EnginePolicy& policy, const ContainerConfig& config);
