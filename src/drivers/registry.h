@@ -7,7 +7,7 @@
 #include "client/driver.h"
 #include "drivers/event_sink.h"
 #include "drivers/network/manager.h"
-#include "drivers/oci/oci_tasks.h"
+#include "drivers/oci/oci_driver.h"
 #include "drivers/processes/supervised.h"
 #include "io/loop.h"
 

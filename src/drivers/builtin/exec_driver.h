@@ -5,7 +5,7 @@
 // image.
 
 #include "client/driver.h"
-#include "drivers/oci/oci_tasks.h"
+#include "drivers/oci/oci_driver.h"
 
 namespace nl::drivers {
 

@@ -4,7 +4,7 @@
 // work_dir. The runtime's version is asked for once, on a thread of its own.
 
 #include "client/driver.h"
-#include "drivers/oci/oci_tasks.h"
+#include "drivers/oci/oci_driver.h"
 #include "drivers/workers.h"
 
 #include <mutex>

@@ -4,7 +4,7 @@
 // be bounded by fuel. wasmtime's version is asked for once, on a thread of its own.
 
 #include "client/driver.h"
-#include "drivers/oci/oci_tasks.h"
+#include "drivers/oci/oci_driver.h"
 #include "drivers/workers.h"
 
 #include <mutex>

@@ -7,7 +7,7 @@
 #include "drivers/engine/exec.h"
 #include "drivers/engine/logs.h"
 #include "drivers/oci/oci_files.h"
-#include "drivers/oci/oci_tasks.h"
+#include "drivers/oci/oci_driver.h"
 #include "drivers/processes/cgroups.h"
 #include "io/clock.h"
 #include "io/files.h"

@@ -1,4 +1,4 @@
-#include "drivers/oci/oci_tasks.h"
+#include "drivers/oci/oci_driver.h"
 
 #include "drivers/files/scratch_file.h"
 #include "drivers/oci/capabilities.h"
