@@ -1,6 +1,8 @@
-#include "drivers/builtin/exec_driver.h"
+// The exec driver: a command in a container of its own, made from the node's programs (chroot_env)
+// or from a directory of the task (`image`), without any right it did not ask for.
 
 #include "drivers/config.h"
+#include "drivers/oci/oci_driver.h"
 
 #include <utility>
 
@@ -33,34 +35,22 @@ Result<OciCommand> command_of(const ValueMap& map) {
     return out;
 }
 
+class ExecDriver final : public OciDriver {
+public:
+    ExecDriver(OciOptions options, Supervised& tasks)
+        : OciDriver("exec", std::move(options), tasks) {}
+
+    void start(const client::TaskSpec& task, Ticket ticket) override {
+        start_container(task, command_of(task.config), ticket);
+    }
+};
+
 }  // namespace
 
-void ExecDriver::fingerprint(Ticket ticket) {
-    model::DriverInfo info;
-    if (const auto runtime = tasks_.runtime()) {
-        info.detected = true;
-        info.healthy = true;
-        info.health_description = "Healthy";
-        info.attributes["driver.exec"] = "true";
-    } else {
-        info.health_description = runtime.error().message;
-    }
-    tasks_.supervised().sink()({ticket, {}, client::Fingerprinted{"exec", std::move(info)}});
-}
-
-void ExecDriver::start(const client::TaskSpec& spec, Ticket ticket) {
-    auto command = command_of(spec.config);
-    if (!command) {
-        tasks_.supervised().sink()(
-            {ticket, spec.id, client::StartFailed{std::move(command.error()), false}}
-        );
-        return;
-    }
-    tasks_.start("exec", spec, std::move(*command), ticket);
-}
-
-void ExecDriver::stats(const client::TaskId& id, Ticket ticket) {
-    tasks_.supervised().sink()({ticket, id, client::StatsAnswer{usage(id)}});
+Result<void> add_exec(DriverSetup& setup) {
+    NL_TRY(OciOptions options, read_oci_options("exec", setup.plugin("exec"), setup));
+    setup.add(std::make_unique<ExecDriver>(std::move(options), setup.supervised()));
+    return {};
 }
 
 }  // namespace nl::drivers

@@ -5,8 +5,10 @@
 #include "drivers/builtin/http_program.h"
 #include "drivers/builtin/http_request.h"
 #include "drivers/config.h"
+#include "drivers/driver_setup.h"
 #include "drivers/files/scratch_file.h"
 #include "drivers/processes/command.h"
+#include "drivers/processes/supervised_driver.h"
 #include "io/files.h"
 #include "jobspec/payload_config.h"
 
@@ -64,34 +66,50 @@ Result<HttpRequest> request_of(const client::TaskSpec& task) {
     return out;
 }
 
-}  // namespace
+struct HttpPlugin {
+    std::vector<std::string> egress_allow;
+    std::int64_t response_max_mb{100};
+    NL_FIELDS(HttpPlugin, (1, egress_allow), (2, response_max_mb))
+};
 
-std::string idempotency_key(const client::TaskSpec& task) {
-    // "job.group[3]": the index names the copy.
-    const std::string whole = fmt::format(
-        "{}\n{}\n{}\n{}\n{}",
-        task.namespace_,
-        task.job_id,
-        task.job_submitted,
-        task.alloc_name,
-        task.id.task
-    );
-    Uuid key;
-    std::ranges::copy(crypto::sha256(whole).substr(0, key.bytes.size()), key.bytes.begin());
-    return key.str();
-}
+struct HttpOptions {
+    /// Where the program is kept, and what came of requests until the end of their tasks is told.
+    std::string directory;
+    /// As in ArtifactOptions.
+    std::vector<std::string> egress_allow;
+    std::vector<std::string> egress_deny_ports;
+    std::int64_t response_max{};
+    UserPolicy users;
+};
 
-HttpDriver::HttpDriver(HttpOptions options, Supervised& tasks)
-    : options_(std::move(options)), tasks_(tasks) {}
+class HttpDriver final : public SupervisedDriver {
+public:
+    HttpDriver(HttpOptions options, Supervised& tasks)
+        : SupervisedDriver("http", tasks), options_(std::move(options)) {
+        tasks.add_exit_note([this](const client::TaskId& id, client::ExitResult& result) {
+            note_exit(id, result);
+        });
+    }
 
-void HttpDriver::fingerprint(Ticket ticket) {
-    model::DriverInfo info;
-    info.detected = true;
-    info.healthy = true;
-    info.health_description = "Healthy";
-    info.attributes["driver.http"] = "true";
-    tasks_.sink()({ticket, {}, client::Fingerprinted{"http", std::move(info)}});
-}
+    void start(const client::TaskSpec& task, Ticket ticket) override {
+        start_process(task, make_spec(task), ticket);
+    }
+    void destroy(const client::TaskId& id, Ticket ticket) override {
+        ::unlink(result_file(id).c_str());
+        SupervisedDriver::destroy(id, ticket);
+    }
+
+private:
+    Result<supervisor::SpawnSpec> make_spec(const client::TaskSpec& task) const;
+    /// Adds to the end of one of its tasks what was answered; looks at nothing that another
+    /// driver's task could have written.
+    void note_exit(const client::TaskId& id, client::ExitResult& result) const;
+    std::string result_file(const client::TaskId& id) const {
+        return options_.directory + kResults + "/" + instance_name(id);
+    }
+
+    HttpOptions options_;
+};
 
 Result<supervisor::SpawnSpec> HttpDriver::make_spec(const client::TaskSpec& task) const {
     NL_TRY(HttpRequest request, request_of(task));
@@ -114,35 +132,8 @@ Result<supervisor::SpawnSpec> HttpDriver::make_spec(const client::TaskSpec& task
     spec.env = make_env({}, {}, task.env);
     spec.cwd = task.task_dir;
     spec.net_ns = task.network.net_ns;
-    if (!task.logs_disabled) {
-        spec.stdout_prefix = fmt::format("{}/{}.stdout", task.logs_dir, task.id.task);
-        spec.stderr_prefix = fmt::format("{}/{}.stderr", task.logs_dir, task.id.task);
-        spec.log_max_files = task.log_max_files;
-        spec.log_max_bytes = task.log_max_file_bytes;
-    }
+    set_log_files(task, spec);
     return spec;
-}
-
-void HttpDriver::start(const client::TaskSpec& task, Ticket ticket) {
-    auto spec = make_spec(task);
-    if (!spec) {
-        tasks_.sink()({ticket, task.id, client::StartFailed{std::move(spec.error()), false}});
-        return;
-    }
-    tasks_.start("http", task, std::move(*spec), ticket);
-}
-
-void HttpDriver::stats(const client::TaskId& id, Ticket ticket) {
-    tasks_.sink()({ticket, id, client::StatsAnswer{tasks_.usage(id)}});
-}
-
-void HttpDriver::destroy(const client::TaskId& id, Ticket ticket) {
-    ::unlink(result_file(id).c_str());
-    tasks_.destroy(id, ticket);
-}
-
-std::string HttpDriver::result_file(const client::TaskId& id) const {
-    return options_.directory + kResults + "/" + instance_name(id);
 }
 
 void HttpDriver::note_exit(const client::TaskId& id, client::ExitResult& result) const {
@@ -155,13 +146,50 @@ void HttpDriver::note_exit(const client::TaskId& id, client::ExitResult& result)
     ::unlink(file.c_str());
     const HttpResult told = HttpResult::decode(*text);
     if (told.status != 0) {
-        tasks_.sink()(
-            {{}, id, client::DriverMessage{client::http_answer_words(told.status, told.requests)}}
+        tell({{}, id, client::DriverMessage{client::http_answer_words(told.status, told.requests)}}
         );
     }
     if (!result.succeeded() && result.error.empty()) {
         result.error = told.error;
     }
+}
+
+}  // namespace
+
+std::string idempotency_key(const client::TaskSpec& task) {
+    // "job.group[3]": the index names the copy.
+    const std::string whole = fmt::format(
+        "{}\n{}\n{}\n{}\n{}",
+        task.namespace_,
+        task.job_id,
+        task.job_submitted,
+        task.alloc_name,
+        task.id.task
+    );
+    Uuid key;
+    std::ranges::copy(crypto::sha256(whole).substr(0, key.bytes.size()), key.bytes.begin());
+    return key.str();
+}
+
+Result<void> add_http(DriverSetup& setup) {
+    NL_TRY(HttpPlugin plugin, read_config<HttpPlugin>("plugin \"http\"", setup.plugin("http")));
+    if (plugin.response_max_mb < 1) {
+        return fail(
+            ErrorCode::InvalidArgument, "plugin \"http\": response_max_mb must be 1 or more"
+        );
+    }
+    if (setup.options().dev) {
+        plugin.egress_allow.insert(plugin.egress_allow.end(), {"127.0.0.0/8", "::1/128"});
+    }
+    HttpOptions options{
+        .directory = setup.options().state_dir + "/http",
+        .egress_allow = std::move(plugin.egress_allow),
+        .egress_deny_ports = setup.options().egress_deny_ports,
+        .response_max = plugin.response_max_mb << 20,
+        .users = setup.users()
+    };
+    setup.add(std::make_unique<HttpDriver>(std::move(options), setup.supervised()));
+    return {};
 }
 
 }  // namespace nl::drivers

@@ -1,7 +1,9 @@
-#include "drivers/builtin/java.h"
+// The java driver: a class or a jar on the node's Java runtime, isolated as exec.
 
 #include "drivers/config.h"
+#include "drivers/oci/oci_driver.h"
 #include "drivers/processes/run_program.h"
+#include "drivers/processes/version_probe.h"
 
 #include <sstream>
 #include <utility>
@@ -48,8 +50,7 @@ std::string between_quotes(std::string_view line) {
                                            : std::string(line.substr(open + 1, close - open - 1));
 }
 
-}  // namespace
-
+/// What `java -version` says: driver.java.version, .runtime, .vm. Empty if it says nothing usable.
 StringMap parse_java_version(std::string_view text) {
     std::istringstream in{std::string(text)};
     std::string version;
@@ -73,56 +74,47 @@ StringMap parse_java_version(std::string_view text) {
     };
 }
 
-void JavaDriver::fingerprint(Ticket ticket) {
-    {
-        const std::scoped_lock lock(mutex_);
-        if (!asked_ && !find_in_path("java").empty()) {
-            asked_ = true;
-            // A virtual machine takes longer to start than a node does.
-            workers_.post([this] {
-                const auto said = run_program({find_in_path("java"), "-version"}, seconds(30));
-                {
-                    const std::scoped_lock inner(mutex_);
-                    version_ = parse_java_version(said ? said->output : "");
-                }
-                tell(Ticket{});
-            });
+VersionProbe::Answer ask_java_version() {
+    NL_TRY(const ProgramResult said, run_program({find_in_path("java"), "-version"}, seconds(30)));
+    return parse_java_version(said.output);
+}
+
+class JavaDriver final : public OciDriver {
+public:
+    JavaDriver(OciOptions options, Supervised& tasks)
+        : OciDriver("java", std::move(options), tasks) {}
+
+    void fingerprint(Ticket ticket) override {
+        if (find_in_path("java").empty()) {
+            tell_fingerprint(ticket, undetected("no java program is installed"));
+            return;
         }
-    }
-    tell(ticket);
-}
-
-void JavaDriver::tell(Ticket ticket) {
-    model::DriverInfo info;
-    const auto runtime = tasks_.runtime();
-    if (find_in_path("java").empty()) {
-        info.health_description = "no java program is installed";
-    } else if (!runtime) {
-        info.health_description = runtime.error().message;
-    } else {
-        info.detected = true;
-        info.healthy = true;
-        info.health_description = "Healthy";
-        const std::scoped_lock lock(mutex_);
-        info.attributes = version_;
-        info.attributes["driver.java"] = "true";
-    }
-    tasks_.supervised().sink()({ticket, {}, client::Fingerprinted{"java", std::move(info)}});
-}
-
-void JavaDriver::start(const client::TaskSpec& spec, Ticket ticket) {
-    auto command = java_command_of(spec.config);
-    if (!command) {
-        tasks_.supervised().sink()(
-            {ticket, spec.id, client::StartFailed{std::move(command.error()), false}}
+        const auto found = runtime();
+        tell_fingerprint(
+            ticket, found ? healthy(version_.attributes()) : undetected(found.error().message)
         );
-        return;
+        version_.ask_once(ask_java_version, [this] { fingerprint(Ticket{}); });
     }
-    tasks_.start("java", spec, std::move(*command), ticket);
-}
 
-void JavaDriver::stats(const client::TaskId& id, Ticket ticket) {
-    tasks_.supervised().sink()({ticket, id, client::StatsAnswer{usage(id)}});
+    void start(const client::TaskSpec& task, Ticket ticket) override {
+        start_container(task, java_command_of(task.config), ticket);
+    }
+
+    void close() override {
+        version_.stop();
+        OciDriver::close();
+    }
+
+private:
+    VersionProbe version_{"java"};
+};
+
+}  // namespace
+
+Result<void> add_java(DriverSetup& setup) {
+    NL_TRY(OciOptions options, read_oci_options("java", setup.plugin("java"), setup));
+    setup.add(std::make_unique<JavaDriver>(std::move(options), setup.supervised()));
+    return {};
 }
 
 }  // namespace nl::drivers

@@ -1,11 +1,17 @@
-#include "drivers/builtin/mock_driver.h"
+// The mock_driver: runs nothing and behaves as its configuration says, for tests of job files,
+// schedules and restart policies. Found again after a restart of the agent: it runs for what is
+// left of run_for.
 
 #include "drivers/config.h"
+#include "drivers/driver_setup.h"
 #include "io/clock.h"
+#include "io/loop.h"
 
 #include <fcntl.h>
 #include <unistd.h>
 
+#include <map>
+#include <mutex>
 #include <utility>
 
 namespace nl::drivers {
@@ -21,7 +27,41 @@ struct MockHandle {
     NL_FIELDS(MockHandle, (1, spec), (2, started))
 };
 
-}  // namespace
+struct MockPlugin {
+    bool enabled{true};
+    bool shutdown_periodic_after{};
+    Duration shutdown_periodic_duration{};
+    NL_FIELDS(
+        MockPlugin, (1, enabled), (2, shutdown_periodic_after), (3, shutdown_periodic_duration)
+    )
+};
+
+class MockDriver final : public DriverBase {
+public:
+    explicit MockDriver(EventSink sink);
+    ~MockDriver() override;
+
+    void start(const client::TaskSpec& spec, Ticket ticket) override;
+    void recover(const client::TaskHandle& handle, Ticket ticket) override;
+    void stop(const client::TaskId& id, int signal, Duration timeout, Ticket ticket) override;
+    void signal(const client::TaskId& id, int signal, Ticket ticket) override;
+    void destroy(const client::TaskId& id, Ticket ticket) override;
+    Result<model::TaskResourceUsage> usage(const client::TaskId& id) override;
+    Result<std::unique_ptr<client::ExecProcess>> exec(
+        const client::TaskId& id, const client::ExecSpec& spec, client::ExecHandlers handlers
+    ) override;
+
+private:
+    struct Task;
+    void begin(std::shared_ptr<Task> task, Ticket ticket, bool again);
+    void write_output(const std::shared_ptr<Task>& task, bool standard_error, std::int64_t left);
+    void finish(const std::shared_ptr<Task>& task, const client::ExitResult& result);
+    std::shared_ptr<Task> find(const client::TaskId& id);
+
+    std::mutex mutex_;
+    std::map<client::TaskId, std::shared_ptr<Task>> tasks_;
+    io::EventLoop loop_;
+};
 
 struct MockDriver::Task {
     client::TaskSpec spec;
@@ -32,21 +72,13 @@ struct MockDriver::Task {
     std::vector<io::EventLoop::TimerId> timers;
 };
 
-MockDriver::MockDriver(EventSink sink) : sink_(std::move(sink)), loop_({.name = "mock-driver"}) {
+MockDriver::MockDriver(EventSink sink)
+    : DriverBase("mock_driver", std::move(sink)), loop_({.name = "mock-driver"}) {
     loop_.start();
 }
 
 MockDriver::~MockDriver() {
     loop_.stop();
-}
-
-void MockDriver::fingerprint(Ticket ticket) {
-    model::DriverInfo info;
-    info.detected = true;
-    info.healthy = true;
-    info.health_description = "Healthy";
-    info.attributes["driver.mock_driver"] = "true";
-    sink_({ticket, {}, client::Fingerprinted{"mock_driver", std::move(info)}});
 }
 
 std::shared_ptr<MockDriver::Task> MockDriver::find(const client::TaskId& id) {
@@ -62,7 +94,7 @@ void MockDriver::start(const client::TaskSpec& spec, Ticket ticket) {
     }
     auto config = read_config<MockConfig>("driver mock_driver", spec.config);
     if (!config) {
-        sink_({ticket, spec.id, client::StartFailed{std::move(config.error()), false}});
+        refuse_start(spec.id, ticket, std::move(config.error()));
         return;
     }
     auto task = std::make_shared<Task>();
@@ -70,7 +102,7 @@ void MockDriver::start(const client::TaskSpec& spec, Ticket ticket) {
     task->config = std::move(*config);
     loop_.run_at(io::now() + task->config.start_block_for, [this, task, ticket] {
         if (!task->config.start_error.empty()) {
-            sink_(
+            tell(
                 {ticket,
                  task->spec.id,
                  client::StartFailed{
@@ -93,10 +125,10 @@ void MockDriver::begin(std::shared_ptr<Task> task, Ticket ticket, bool again) {
     client::TaskHandle handle{
         task->spec.id, "mock_driver", 1, encode(MockHandle{task->spec, task->started})
     };
-    sink_({ticket, task->spec.id, client::Started{std::move(handle), task->started}});
+    tell({ticket, task->spec.id, client::Started{std::move(handle), task->started}});
     if (again) {
         if (task->ended) {
-            sink_({{}, task->spec.id, client::Exited{task->result}});
+            tell({{}, task->spec.id, client::Exited{task->result}});
         }
         return;
     }
@@ -164,14 +196,14 @@ void MockDriver::finish(const std::shared_ptr<Task>& task, const client::ExitRes
     for (const auto timer : timers) {
         loop_.cancel(timer);
     }
-    sink_({{}, task->spec.id, client::Exited{task->result}});
+    tell({{}, task->spec.id, client::Exited{task->result}});
 }
 
 void MockDriver::recover(const client::TaskHandle& handle, Ticket ticket) {
     if (const auto known = find(handle.id)) {
-        sink_({ticket, handle.id, client::Recovered{handle}});
+        tell({ticket, handle.id, client::Recovered{handle}});
         if (known->ended) {
-            sink_({{}, handle.id, client::Exited{known->result}});
+            tell({{}, handle.id, client::Exited{known->result}});
         }
         return;
     }
@@ -179,7 +211,7 @@ void MockDriver::recover(const client::TaskHandle& handle, Ticket ticket) {
     auto config = state ? read_config<MockConfig>("driver mock_driver", state->spec.config)
                         : std::unexpected(state.error());
     if (!config) {
-        sink_({ticket, handle.id, client::RecoverFailed{config.error()}});
+        tell({ticket, handle.id, client::RecoverFailed{config.error()}});
         return;
     }
     auto task = std::make_shared<Task>();
@@ -193,7 +225,7 @@ void MockDriver::recover(const client::TaskHandle& handle, Ticket ticket) {
         const std::scoped_lock lock(mutex_);
         tasks_.emplace(task->spec.id, task);
     }
-    sink_({ticket, handle.id, client::Recovered{handle}});
+    tell({ticket, handle.id, client::Recovered{handle}});
     const Duration passed = io::wall_now() - task->started;
     const Duration span = task->config.run_for;
     const auto timer =
@@ -220,7 +252,7 @@ void MockDriver::stop(const client::TaskId& id, int signal, Duration timeout, Ti
             finish(task, result);
         });
     }
-    sink_({ticket, id, client::CallDone{}});
+    tell_done(id, ticket);
 }
 
 void MockDriver::signal(const client::TaskId& id, int signal, Ticket ticket) {
@@ -232,7 +264,7 @@ void MockDriver::signal(const client::TaskId& id, int signal, Ticket ticket) {
     } else if (!task->config.signal_error.empty()) {
         result = fail(ErrorCode::FailedPrecondition, "{}", task->config.signal_error);
     }
-    sink_({ticket, id, client::CallDone{std::move(result)}});
+    tell_done(id, ticket, std::move(result));
 }
 
 Result<model::TaskResourceUsage> MockDriver::usage(const client::TaskId& id) {
@@ -304,10 +336,6 @@ Result<std::unique_ptr<client::ExecProcess>> MockDriver::exec(
     return std::make_unique<MockExecProcess>(std::move(state));
 }
 
-void MockDriver::stats(const client::TaskId& id, Ticket ticket) {
-    sink_({ticket, id, client::StatsAnswer{usage(id)}});
-}
-
 void MockDriver::destroy(const client::TaskId& id, Ticket ticket) {
     std::shared_ptr<Task> task;
     {
@@ -320,7 +348,20 @@ void MockDriver::destroy(const client::TaskId& id, Ticket ticket) {
             }
         }
     }
-    sink_({ticket, id, client::CallDone{}});
+    tell_done(id, ticket);
+}
+
+}  // namespace
+
+Result<void> add_mock(DriverSetup& setup) {
+    NL_TRY(
+        const MockPlugin plugin,
+        read_config<MockPlugin>("plugin \"mock_driver\"", setup.plugin("mock_driver"))
+    );
+    if (plugin.enabled && setup.allows("mock_driver")) {
+        setup.add(std::make_unique<MockDriver>(setup.supervised().sink()));
+    }
+    return {};
 }
 
 }  // namespace nl::drivers

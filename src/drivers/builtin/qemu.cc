@@ -1,9 +1,14 @@
-#include "drivers/builtin/qemu.h"
+// The qemu driver: a virtual machine as a process under the node's supervisor. Images come from the
+// allocation's directory or from folders that the node's owner names; arguments are kept from
+// reaching files of the node.
 
 #include "drivers/config.h"
+#include "drivers/driver_setup.h"
 #include "drivers/processes/command.h"
 #include "drivers/processes/run_program.h"
+#include "drivers/processes/supervised_driver.h"
 #include "drivers/processes/users.h"
+#include "drivers/processes/version_probe.h"
 #include "io/files.h"
 
 #include <fcntl.h>
@@ -30,6 +35,16 @@ constexpr const char* kGuestAgent = "qa.sock";
 constexpr std::string_view kPrefix = "qemu-system-";
 constexpr std::int64_t kSmallestMemoryMb = 128;
 constexpr std::int64_t kLargestMemoryMb = 4000000;
+
+struct QemuPlugin {
+    /// Folders of the node that images may come from.
+    std::vector<std::string> image_paths;
+    /// Flags of `args`; empty: those that cannot reach out of the machine.
+    std::vector<std::string> args_allowlist;
+    /// Names of emulator programs; empty: every qemu-system-*.
+    std::vector<std::string> emulators_allowlist;
+    NL_FIELDS(QemuPlugin, (1, image_paths), (2, args_allowlist), (3, emulators_allowlist))
+};
 
 /// One word of an option's value: what would end it is no part of a name.
 Result<void> check_word(const char* what, const std::string& text) {
@@ -144,7 +159,7 @@ Result<std::string> file_of_drive(const std::string& value) {
 
 /// Where a path really leads, if that is a place that the task may use.
 Result<std::string> allowed_file(
-    const QemuOptions& options, const client::TaskSpec& task, const std::string& written
+    const QemuPlugin& options, const client::TaskSpec& task, const std::string& written
 ) {
     std::error_code error;
     const std::filesystem::path whole =
@@ -206,7 +221,7 @@ bool is_own_network(const std::string& value) {
 /// Arguments by themselves can name any file, device or command of the node. Without a list of the
 /// node's owner only these pass, and the files they name are looked at.
 Result<void> check_args(
-    const QemuOptions& options, const client::TaskSpec& task, const std::vector<std::string>& args
+    const QemuPlugin& options, const client::TaskSpec& task, const std::vector<std::string>& args
 ) {
     if (!options.args_allowlist.empty()) {
         for (const std::string& arg : args) {
@@ -341,148 +356,8 @@ std::vector<std::string> find_emulators(const std::vector<std::string>& allowed)
     return out;
 }
 
-}  // namespace
-
-QemuDriver::QemuDriver(QemuOptions options, Supervised& tasks)
-    : options_(std::move(options)), tasks_(tasks), workers_("qemu", 2) {}
-
-void QemuDriver::fingerprint(Ticket ticket) {
-    {
-        const std::scoped_lock lock(mutex_);
-        emulators_ = find_emulators(options_.emulators);
-        if (!asked_ && !emulators_.empty()) {
-            asked_ = true;
-            workers_.post([this, first = std::string(kPrefix) + emulators_.front()] {
-                const auto said = run_program({find_in_path(first), "--version"}, seconds(20));
-                std::string version;
-                if (said) {
-                    const std::size_t at = said->output.find("version ");
-                    if (at != std::string::npos) {
-                        version = said->output.substr(at + 8);
-                        version = version.substr(0, version.find_first_of(" \n("));
-                    }
-                }
-                {
-                    const std::scoped_lock inner(mutex_);
-                    version_ = version;
-                }
-                tell(Ticket{});
-            });
-        }
-    }
-    tell(ticket);
-}
-
-void QemuDriver::tell(Ticket ticket) {
-    model::DriverInfo info;
-    const std::scoped_lock lock(mutex_);
-    if (emulators_.empty()) {
-        info.health_description = "no qemu-system program is installed";
-    } else {
-        info.detected = true;
-        info.healthy = true;
-        info.health_description = "Healthy";
-        info.attributes["driver.qemu"] = "true";
-        info.attributes["driver.qemu.emulators"] = fmt::format("{}", fmt::join(emulators_, ","));
-        if (!version_.empty()) {
-            info.attributes["driver.qemu.version"] = version_;
-        }
-    }
-    tasks_.sink()({ticket, {}, client::Fingerprinted{"qemu", std::move(info)}});
-}
-
-Result<supervisor::SpawnSpec> QemuDriver::make_spec(const client::TaskSpec& task) const {
-    NL_TRY(const QemuConfig config, read_config<QemuConfig>("driver qemu", task.config));
-    for (const auto& [what, word] :
-         {std::pair{"emulator", &config.emulator},
-          std::pair{"machine_type", &config.machine_type},
-          std::pair{"drive_interface", &config.drive_interface},
-          std::pair{"accelerator", &config.accelerator}}) {
-        NL_TRY_VOID(check_word(what, *word));
-    }
-    const std::string emulator = short_name(config.emulator);
-    if (!is_allowed(options_.emulators, emulator)) {
-        return fail(
-            ErrorCode::PermissionDenied,
-            "emulator \"{}\" is not allowed on this node",
-            config.emulator
-        );
-    }
-    if (!task.user.empty()) {
-        NL_TRY_VOID(check_user(options_.users, "qemu", task.user));
-    }
-    NL_TRY(const std::string image, allowed_file(options_, task, config.image_path));
-    if (::access(image.c_str(), R_OK) != 0) {
-        return fail(
-            ErrorCode::NotFound, "image_path {}: {}", config.image_path, std::strerror(errno)
-        );
-    }
-    if (image.find(',') != std::string::npos) {
-        return fail(ErrorCode::InvalidArgument, "image_path must not have a comma");
-    }
-    std::string format;
-    if (is_own_file(task, image)) {
-        // Said, not guessed: a guest may write another format's head onto its raw disk.
-        NL_TRY(const std::string known, format_of_own_image(image));
-        format = ",format=" + known;
-    }
-    NL_TRY_VOID(check_args(options_, task, config.args));
-    if (task.memory_mb < kSmallestMemoryMb || task.memory_mb > kLargestMemoryMb) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "Qemu memory assignment out of bounds: {} MB is not between {} and {}",
-            task.memory_mb,
-            kSmallestMemoryMb,
-            kLargestMemoryMb
-        );
-    }
-    supervisor::SpawnSpec spec;
-    spec.path = find_in_path(std::string(kPrefix) + emulator);
-    if (spec.path.empty()) {
-        return fail(
-            ErrorCode::NotFound, "emulator {}{} is not installed on this node", kPrefix, emulator
-        );
-    }
-    spec.argv = {
-        spec.path,
-        "-machine",
-        fmt::format("type={},accel={}", config.machine_type, config.accelerator),
-        "-name",
-        std::filesystem::path(image).filename().string(),
-        "-m",
-        fmt::format("{}M", task.memory_mb),
-        "-drive",
-        fmt::format("file={},if={},id=image0{}", image, config.drive_interface, format),
-        "-nographic"
-    };
-    const auto add = [&](std::initializer_list<std::string> words) {
-        spec.argv.insert(spec.argv.end(), words);
-    };
-    if (config.accelerator == "kvm") {
-        if (::access("/dev/kvm", R_OK | W_OK) != 0) {
-            return fail(
-                ErrorCode::NotFound, "accelerator kvm: /dev/kvm is not usable on this node"
-            );
-        }
-        add({"-enable-kvm", "-cpu", "host"});
-    }
-    if (!task.cores.empty() && std::ranges::find(config.args, "-smp") == config.args.end()) {
-        add({"-smp", std::to_string(task.cores.size())});
-    }
-    if (config.graceful_shutdown) {
-        add({"-monitor", fmt::format("unix:{},server,nowait", kMonitor)});
-    }
-    if (config.guest_agent) {
-        add(
-            {"-chardev",
-             fmt::format("socket,path={},server=on,wait=off,id=qga0", kGuestAgent),
-             "-device",
-             "virtio-serial",
-             "-device",
-             "virtserialport,chardev=qga0,name=org.qemu.guest_agent.0"}
-        );
-    }
-    spec.argv.insert(spec.argv.end(), config.args.begin(), config.args.end());
+/// Options of the emulator's own network, each behind a comma: resolvers and forwarded ports.
+Result<std::string> user_network(const client::TaskSpec& task, const QemuConfig& config) {
     std::string forwards;
     if (task.network.dns) {
         if (!task.network.dns->servers.empty()) {
@@ -510,9 +385,120 @@ Result<supervisor::SpawnSpec> QemuDriver::make_spec(const client::TaskSpec& task
             forward(port, port.to);
         }
     }
+    return forwards;
+}
+
+/// `format` is ",format=raw" or its like, or "" for what the emulator takes the image for.
+Result<std::vector<std::string>> machine_arguments(
+    const client::TaskSpec& task,
+    const QemuConfig& config,
+    const std::string& program,
+    const std::string& image,
+    const std::string& format
+) {
+    std::vector<std::string> argv{
+        program,
+        "-machine",
+        fmt::format("type={},accel={}", config.machine_type, config.accelerator),
+        "-name",
+        std::filesystem::path(image).filename().string(),
+        "-m",
+        fmt::format("{}M", task.memory_mb),
+        "-drive",
+        fmt::format("file={},if={},id=image0{}", image, config.drive_interface, format),
+        "-nographic"
+    };
+    const auto add = [&](std::initializer_list<std::string> words) {
+        argv.insert(argv.end(), words);
+    };
+    if (config.accelerator == "kvm") {
+        if (::access("/dev/kvm", R_OK | W_OK) != 0) {
+            return fail(
+                ErrorCode::NotFound, "accelerator kvm: /dev/kvm is not usable on this node"
+            );
+        }
+        add({"-enable-kvm", "-cpu", "host"});
+    }
+    if (!task.cores.empty() && std::ranges::find(config.args, "-smp") == config.args.end()) {
+        add({"-smp", std::to_string(task.cores.size())});
+    }
+    if (config.graceful_shutdown) {
+        add({"-monitor", fmt::format("unix:{},server,nowait", kMonitor)});
+    }
+    if (config.guest_agent) {
+        add(
+            {"-chardev",
+             fmt::format("socket,path={},server=on,wait=off,id=qga0", kGuestAgent),
+             "-device",
+             "virtio-serial",
+             "-device",
+             "virtserialport,chardev=qga0,name=org.qemu.guest_agent.0"}
+        );
+    }
+    argv.insert(argv.end(), config.args.begin(), config.args.end());
+    NL_TRY(const std::string forwards, user_network(task, config));
     if (!forwards.empty()) {
         add({"-netdev", "user,id=user.0" + forwards, "-device", "virtio-net,netdev=user.0"});
     }
+    return argv;
+}
+
+/// Errors: InvalidArgument, PermissionDenied, NotFound.
+Result<supervisor::SpawnSpec> qemu_process(
+    const QemuPlugin& options, const UserPolicy& users, const client::TaskSpec& task
+) {
+    NL_TRY(const QemuConfig config, read_config<QemuConfig>("driver qemu", task.config));
+    for (const auto& [what, word] :
+         {std::pair{"emulator", &config.emulator},
+          std::pair{"machine_type", &config.machine_type},
+          std::pair{"drive_interface", &config.drive_interface},
+          std::pair{"accelerator", &config.accelerator}}) {
+        NL_TRY_VOID(check_word(what, *word));
+    }
+    const std::string emulator = short_name(config.emulator);
+    if (!is_allowed(options.emulators_allowlist, emulator)) {
+        return fail(
+            ErrorCode::PermissionDenied,
+            "emulator \"{}\" is not allowed on this node",
+            config.emulator
+        );
+    }
+    if (!task.user.empty()) {
+        NL_TRY_VOID(check_user(users, "qemu", task.user));
+    }
+    NL_TRY(const std::string image, allowed_file(options, task, config.image_path));
+    if (::access(image.c_str(), R_OK) != 0) {
+        return fail(
+            ErrorCode::NotFound, "image_path {}: {}", config.image_path, std::strerror(errno)
+        );
+    }
+    if (image.find(',') != std::string::npos) {
+        return fail(ErrorCode::InvalidArgument, "image_path must not have a comma");
+    }
+    std::string format;
+    if (is_own_file(task, image)) {
+        // Said, not guessed: a guest may write another format's head onto its raw disk.
+        NL_TRY(const std::string known, format_of_own_image(image));
+        format = ",format=" + known;
+    }
+    NL_TRY_VOID(check_args(options, task, config.args));
+    if (task.memory_mb < kSmallestMemoryMb || task.memory_mb > kLargestMemoryMb) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "Qemu memory assignment out of bounds: {} MB is not between {} and {}",
+            task.memory_mb,
+            kSmallestMemoryMb,
+            kLargestMemoryMb
+        );
+    }
+    supervisor::SpawnSpec spec;
+    spec.path = find_in_path(std::string(kPrefix) + emulator);
+    if (spec.path.empty()) {
+        return fail(
+            ErrorCode::NotFound, "emulator {}{} is not installed on this node", kPrefix, emulator
+        );
+    }
+    NL_TRY(spec.argv, machine_arguments(task, config, spec.path, image, format));
     StringMap env = task.env;
     if (!task.user.empty()) {
         NL_TRY(const TaskUser user, find_user(task.user));
@@ -528,40 +514,76 @@ Result<supervisor::SpawnSpec> QemuDriver::make_spec(const client::TaskSpec& task
     spec.own_cwd = true;
     spec.net_ns = task.network.net_ns;
     NL_TRY_VOID(set_user(task.user, spec));
-    if (!task.logs_disabled) {
-        spec.stdout_prefix = fmt::format("{}/{}.stdout", task.logs_dir, task.id.task);
-        spec.stderr_prefix = fmt::format("{}/{}.stderr", task.logs_dir, task.id.task);
-        spec.log_max_files = task.log_max_files;
-        spec.log_max_bytes = task.log_max_file_bytes;
-    }
+    set_log_files(task, spec);
     return spec;
 }
 
-void QemuDriver::start(const client::TaskSpec& spec, Ticket ticket) {
-    auto process = make_spec(spec);
-    if (!process) {
-        tasks_.sink()({ticket, spec.id, client::StartFailed{std::move(process.error()), false}});
-        return;
+VersionProbe::Answer ask_qemu_version(const std::string& emulator) {
+    constexpr std::string_view kBefore = "version ";
+    const std::string program = find_in_path(std::string(kPrefix) + emulator);
+    NL_TRY(const ProgramResult said, run_program({program, "--version"}, seconds(20)));
+    const std::size_t at = said.output.find(kBefore);
+    std::string version = at == std::string::npos ? "" : said.output.substr(at + kBefore.size());
+    version = version.substr(0, version.find_first_of(" \n("));
+    return version.empty() ? StringMap{} : StringMap{{"driver.qemu.version", version}};
+}
+
+class QemuDriver final : public SupervisedDriver {
+public:
+    QemuDriver(QemuPlugin options, UserPolicy users, Supervised& tasks)
+        : SupervisedDriver("qemu", tasks), options_(std::move(options)), users_(std::move(users)) {}
+
+    void fingerprint(Ticket ticket) override {
+        const std::vector<std::string> emulators = find_emulators(options_.emulators_allowlist);
+        if (emulators.empty()) {
+            tell_fingerprint(ticket, undetected("no qemu-system program is installed"));
+            return;
+        }
+        StringMap attributes = version_.attributes();
+        attributes["driver.qemu.emulators"] = fmt::format("{}", fmt::join(emulators, ","));
+        tell_fingerprint(ticket, healthy(std::move(attributes)));
+        version_.ask_once(
+            [first = emulators.front()] { return ask_qemu_version(first); },
+            [this] { fingerprint(Ticket{}); }
+        );
     }
-    tasks_.start("qemu", spec, std::move(*process), ticket);
-}
 
-void QemuDriver::stop(const client::TaskId& id, int signal, Duration timeout, Ticket ticket) {
-    // The machine is asked first, where it can be; the supervisor ends what has not obeyed.
-    workers_.post([this, id, signal, timeout, ticket] {
-        const std::string folder = tasks_.working_directory(id);
-        const bool asked =
-            !folder.empty() && timeout.ns > 0 &&
-            std::ranges::any_of(std::array{kMonitor, kOldMonitor}, [&](const char* socket) {
-                return ::access((folder + "/" + socket).c_str(), F_OK) == 0 &&
-                       send_to_monitor(folder, socket, "system_powerdown\n").has_value();
-            });
-        tasks_.stop(id, asked ? 0 : signal, timeout, ticket);
-    });
-}
+    void start(const client::TaskSpec& task, Ticket ticket) override {
+        start_process(task, qemu_process(options_, users_, task), ticket);
+    }
 
-void QemuDriver::stats(const client::TaskId& id, Ticket ticket) {
-    tasks_.sink()({ticket, id, client::StatsAnswer{usage(id)}});
+    void stop(const client::TaskId& id, int signal, Duration timeout, Ticket ticket) override {
+        // The machine is asked first, where it can be; the supervisor ends what has not obeyed.
+        workers_.post([this, id, signal, timeout, ticket] {
+            const std::string folder = tasks().working_directory(id);
+            const bool asked =
+                !folder.empty() && timeout.ns > 0 &&
+                std::ranges::any_of(std::array{kMonitor, kOldMonitor}, [&](const char* socket) {
+                    return ::access((folder + "/" + socket).c_str(), F_OK) == 0 &&
+                           send_to_monitor(folder, socket, "system_powerdown\n").has_value();
+                });
+            tasks().stop(id, asked ? 0 : signal, timeout, ticket);
+        });
+    }
+
+    void close() override {
+        version_.stop();
+        workers_.stop();
+    }
+
+private:
+    QemuPlugin options_;
+    UserPolicy users_;
+    VersionProbe version_{"qemu"};
+    Workers workers_{"qemu", 2};
+};
+
+}  // namespace
+
+Result<void> add_qemu(DriverSetup& setup) {
+    NL_TRY(QemuPlugin plugin, read_config<QemuPlugin>("plugin \"qemu\"", setup.plugin("qemu")));
+    setup.add(std::make_unique<QemuDriver>(std::move(plugin), setup.users(), setup.supervised()));
+    return {};
 }
 
 }  // namespace nl::drivers

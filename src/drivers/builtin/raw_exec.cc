@@ -1,6 +1,7 @@
 #include "drivers/builtin/raw_exec.h"
 
 #include "drivers/config.h"
+#include "drivers/driver_setup.h"
 #include "drivers/processes/command.h"
 
 #include <fnmatch.h>
@@ -15,6 +16,26 @@ namespace {
 using jobspec::RawExecConfig;
 
 constexpr std::int64_t kRawMaxOomScoreAdj = 1000;
+
+struct RawExecPlugin {
+    bool enabled{};
+    bool no_cgroups{};
+    std::vector<std::string> denied_envvars;
+    std::string denied_host_uids;
+    std::string denied_host_gids;
+    NL_FIELDS(
+        RawExecPlugin,
+        (1, enabled),
+        (2, no_cgroups),
+        (3, denied_envvars),
+        (4, denied_host_uids),
+        (5, denied_host_gids)
+    )
+};
+
+Result<RawExecPlugin> read_raw_exec_plugin(const ValueMap& block) {
+    return read_config<RawExecPlugin>("plugin \"raw_exec\"", block);
+}
 
 Result<RawExecConfig> checked_config(const ValueMap& map) {
     NL_TRY(RawExecConfig config, read_config<RawExecConfig>("driver raw_exec", map));
@@ -68,37 +89,11 @@ Result<void> enter_other_groups(
 
 }  // namespace
 
-std::vector<std::string> default_denied_env() {
-    return {
-        "CONSUL_TOKEN",
-        "CONSUL_HTTP_TOKEN",
-        "NOMAD_TOKEN",
-        "VAULT_TOKEN",
-        "CONSUL_LICENSE",
-        "NOMAD_LICENSE",
-        "VAULT_LICENSE",
-        "AWS_ACCESS_KEY_ID",
-        "AWS_SECRET_ACCESS_KEY",
-        "AWS_SESSION_TOKEN",
-        "GOOGLE_APPLICATION_CREDENTIALS",
-        // Where the agent's traces go may need a token.
-        "OTEL_EXPORTER_OTLP_HEADERS",
-        "OTEL_EXPORTER_OTLP_TRACES_HEADERS"
-    };
-}
-
 RawExec::RawExec(RawExecOptions options, Supervised& tasks)
-    : options_(std::move(options)), tasks_(tasks) {}
+    : SupervisedDriver("raw_exec", tasks), options_(std::move(options)) {}
 
 void RawExec::fingerprint(Ticket ticket) {
-    model::DriverInfo info;
-    info.detected = options_.enabled;
-    info.healthy = options_.enabled;
-    info.health_description = options_.enabled ? "Healthy" : "disabled";
-    if (options_.enabled) {
-        info.attributes["driver.raw_exec"] = "true";
-    }
-    tasks_.sink()({ticket, {}, client::Fingerprinted{"raw_exec", std::move(info)}});
+    tell_fingerprint(ticket, options_.enabled ? healthy() : undetected("disabled"));
 }
 
 Result<supervisor::SpawnSpec> RawExec::make_spec(const client::TaskSpec& task) const {
@@ -139,31 +134,21 @@ Result<supervisor::SpawnSpec> RawExec::make_spec(const client::TaskSpec& task) c
         NL_TRY_VOID(check_ids(options_.denied_ids, user));
     }
     NL_TRY_VOID(set_user(task.user, spec));
-    if (!task.logs_disabled) {
-        spec.stdout_prefix = fmt::format("{}/{}.stdout", task.logs_dir, task.id.task);
-        spec.stderr_prefix = fmt::format("{}/{}.stderr", task.logs_dir, task.id.task);
-        spec.log_max_files = task.log_max_files;
-        spec.log_max_bytes = task.log_max_file_bytes;
-    }
+    set_log_files(task, spec);
     spec.oom_score_adj = config.oom_score_adj;
-    NL_TRY_VOID(enter_other_groups(config, tasks_.cgroups(), spec));
+    NL_TRY_VOID(enter_other_groups(config, tasks().cgroups(), spec));
     spec.net_ns = task.network.net_ns;
     return spec;
 }
 
 void RawExec::start(const client::TaskSpec& task, Ticket ticket) {
-    auto spec = make_spec(task);
-    if (!spec) {
-        tasks_.sink()({ticket, task.id, client::StartFailed{std::move(spec.error()), false}});
-        return;
-    }
-    tasks_.start("raw_exec", task, std::move(*spec), ticket);
+    start_process(task, make_spec(task), ticket);
 }
 
 Result<std::unique_ptr<client::ExecProcess>> RawExec::exec(
     const client::TaskId& id, const client::ExecSpec& spec, client::ExecHandlers handlers
 ) {
-    NL_TRY(supervisor::SpawnSpec program, tasks_.surroundings(id));
+    NL_TRY(supervisor::SpawnSpec program, tasks().surroundings(id));
     if (spec.command.empty()) {
         return fail(ErrorCode::InvalidArgument, "no command to run was given");
     }
@@ -174,11 +159,29 @@ Result<std::unique_ptr<client::ExecProcess>> RawExec::exec(
     if (spec.tty && env_value(program, "TERM").empty()) {
         program.env.emplace_back("TERM=xterm");
     }
-    return tasks_.exec(id, std::move(program), spec, std::move(handlers));
+    return tasks().exec(id, std::move(program), spec, std::move(handlers));
 }
 
-void RawExec::stats(const client::TaskId& id, Ticket ticket) {
-    tasks_.sink()({ticket, id, client::StatsAnswer{tasks_.usage(id)}});
+Result<bool> supervisor_uses_cgroups(const Map<ValueMap>& plugins) {
+    const auto block = plugins.find("raw_exec");
+    if (block == plugins.end()) {
+        return true;
+    }
+    NL_TRY(const RawExecPlugin plugin, read_raw_exec_plugin(block->second));
+    return !plugin.no_cgroups;
+}
+
+Result<void> add_raw_exec(DriverSetup& setup) {
+    NL_TRY(const RawExecPlugin plugin, read_raw_exec_plugin(setup.plugin("raw_exec")));
+    RawExecOptions options{
+        .enabled = setup.flag("driver.raw_exec.enable", "driver.raw_exec.enabled", plugin.enabled),
+        .host_env = setup.options().host_env,
+        .denied_env = setup.denied_env(),
+        .denied_envvars = plugin.denied_envvars
+    };
+    NL_TRY(options.denied_ids, denied_ids(plugin.denied_host_uids, plugin.denied_host_gids));
+    setup.add(std::make_unique<RawExec>(std::move(options), setup.supervised()));
+    return {};
 }
 
 }  // namespace nl::drivers

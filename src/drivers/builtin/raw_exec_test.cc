@@ -2,6 +2,8 @@
 
 #include "drivers/builtin/raw_exec.h"
 
+#include "drivers/driver_setup.h"
+
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <unistd.h>

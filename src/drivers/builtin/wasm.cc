@@ -2,7 +2,9 @@
 
 #include "drivers/config.h"
 #include "drivers/files/task_paths.h"
+#include "drivers/oci/oci_driver.h"
 #include "drivers/processes/run_program.h"
+#include "drivers/processes/version_probe.h"
 #include "io/files.h"
 #include "jobspec/payload_config.h"
 
@@ -28,6 +30,11 @@ constexpr std::int64_t kBytesOfMegabyte = 1 << 20;
 constexpr std::int64_t kTrapExit = 134;
 constexpr std::int64_t kRefusedExit = 1;
 constexpr std::size_t kStderrTailBytes = 8192;
+
+struct WasmPlugin {
+    std::string path;
+    NL_FIELDS(WasmPlugin, (1, path))
+};
 
 /// "/local/x" of "local/x", "/local/x" or "local//x".
 std::string path_inside(const std::string& text) {
@@ -128,6 +135,118 @@ std::string last_words(const std::string& alloc_dir, const client::TaskId& id) {
     return out;
 }
 
+Result<OciCommand> wasmtime_command(const client::TaskSpec& task) {
+    NL_TRY(const std::vector<std::string> arguments, wasmtime_arguments(task));
+    NL_TRY_VOID(check_module(task, path_inside(*text_of(task.config.at("module")))));
+    OciCommand out;
+    out.args = {kWasmtimeInside};
+    out.args.insert(out.args.end(), arguments.begin(), arguments.end());
+    out.own_program = true;
+    return out;
+}
+
+VersionProbe::Answer ask_wasmtime_version(const std::string& path) {
+    const auto said = run_program({path, "--version"}, seconds(30));
+    std::istringstream words(said ? said->output : "");
+    std::string name;
+    std::string version;
+    words >> name >> version;
+    if (name != "wasmtime" || version.empty()) {
+        return fail(
+            ErrorCode::Unavailable,
+            "{} --version does not tell wasmtime's version{}",
+            path,
+            said ? "" : ": " + said.error().message
+        );
+    }
+    return StringMap{{"driver.wasm.version", version}};
+}
+
+class WasmDriver final : public OciDriver {
+public:
+    /// `program` "" is wherever the agent's PATH has it.
+    WasmDriver(std::string program, std::string alloc_dir, OciOptions container, Supervised& tasks)
+        : OciDriver("wasm", std::move(container), tasks),
+          program_(std::move(program)),
+          alloc_dir_(std::move(alloc_dir)) {
+        tasks.add_exit_note([this](const client::TaskId& id, client::ExitResult& result) {
+            note_exit(id, result);
+        });
+    }
+
+    void fingerprint(Ticket ticket) override {
+        const auto path = program();
+        tell_fingerprint(ticket, path ? health() : undetected(path.error().message));
+        if (path) {
+            version_.ask_once(
+                [path = *path] { return ask_wasmtime_version(path); },
+                [this] { fingerprint(Ticket{}); }
+            );
+        }
+    }
+
+    void start(const client::TaskSpec& spec, Ticket ticket) override {
+        auto command = wasmtime_command(spec);
+        const auto path = program();
+        if (!command || !path) {
+            refuse_start(spec.id, ticket, command ? path.error() : command.error());
+            return;
+        }
+        client::TaskSpec task = spec;
+        task.mounts.push_back(
+            {.host_path = *path, .task_path = kWasmtimeInside, .read_only = true, .propagation = {}}
+        );
+        start_container(task, std::move(command), ticket);
+    }
+
+    void close() override {
+        version_.stop();
+        OciDriver::close();
+    }
+
+private:
+    /// wasmtime's path. Errors: NotFound, PermissionDenied.
+    Result<std::string> program() const {
+        const std::string path = program_.empty() ? find_in_path("wasmtime") : program_;
+        if (path.empty()) {
+            return fail(ErrorCode::NotFound, "no wasmtime program is installed");
+        }
+        struct stat info{};
+        if (::stat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) {
+            return fail(ErrorCode::NotFound, "there is no program {}", path);
+        }
+        if ((info.st_mode & 0111) == 0) {
+            return fail(ErrorCode::PermissionDenied, "{} may not be executed", path);
+        }
+        return path;
+    }
+
+    /// Of a node that has the program.
+    model::DriverInfo health() const {
+        if (const auto found = runtime(); !found) {
+            return undetected(found.error().message);
+        }
+        const auto version = version_.answer();
+        if (!version) {
+            return undetected("wasmtime is being asked");
+        }
+        return *version ? healthy(**version) : undetected(version->error().message);
+    }
+
+    /// Adds to the end of one of its tasks why the module failed; leaves those of others alone.
+    void note_exit(const client::TaskId& id, client::ExitResult& result) const {
+        const bool by_wasmtime = result.exit_code == kTrapExit || result.exit_code == kRefusedExit;
+        std::error_code error;
+        if (by_wasmtime && result.error.empty() && std::filesystem::exists(bundle(id), error)) {
+            result.error = wasm_failure(last_words(alloc_dir_, id));
+        }
+    }
+
+    std::string program_;
+    std::string alloc_dir_;
+    VersionProbe version_{"wasm"};
+};
+
 }  // namespace
 
 Result<std::vector<std::string>> wasmtime_arguments(const client::TaskSpec& task) {
@@ -208,106 +327,16 @@ std::string wasm_failure(std::string_view text) {
     return cause.empty() ? what : fmt::format("{}: {}", what, cause);
 }
 
-WasmDriver::WasmDriver(WasmOptions options, OciTasks& tasks)
-    : options_(std::move(options)), tasks_(tasks), workers_("wasm", 1) {}
-
-Result<std::string> WasmDriver::program() const {
-    const std::string path = options_.program.empty() ? find_in_path("wasmtime") : options_.program;
-    if (path.empty()) {
-        return fail(ErrorCode::NotFound, "no wasmtime program is installed");
-    }
-    struct stat info{};
-    if (::stat(path.c_str(), &info) != 0 || !S_ISREG(info.st_mode)) {
-        return fail(ErrorCode::NotFound, "there is no program {}", path);
-    }
-    if ((info.st_mode & 0111) == 0) {
-        return fail(ErrorCode::PermissionDenied, "{} may not be executed", path);
-    }
-    return path;
-}
-
-void WasmDriver::fingerprint(Ticket ticket) {
-    {
-        const std::scoped_lock lock(mutex_);
-        if (const auto path = program(); path && !asked_) {
-            asked_ = true;
-            workers_.post([this, path = *path] {
-                const auto said = run_program({path, "--version"}, seconds(30));
-                {
-                    const std::scoped_lock inner(mutex_);
-                    std::istringstream words(said ? said->output : "");
-                    std::string name;
-                    words >> name >> version_;
-                    if (name != "wasmtime" || version_.empty()) {
-                        version_.clear();
-                        trouble_ = fmt::format(
-                            "{} --version does not tell wasmtime's version{}",
-                            path,
-                            said ? "" : ": " + said.error().message
-                        );
-                    }
-                }
-                tell(Ticket{});
-            });
-        }
-    }
-    tell(ticket);
-}
-
-void WasmDriver::tell(Ticket ticket) {
-    model::DriverInfo info;
-    const auto path = program();
-    const auto runtime = tasks_.runtime();
-    const std::scoped_lock lock(mutex_);
-    if (!path || !runtime) {
-        info.health_description = path ? runtime.error().message : path.error().message;
-    } else if (version_.empty()) {
-        info.health_description = trouble_.empty() ? "wasmtime is being asked" : trouble_;
-    } else {
-        info.detected = true;
-        info.healthy = true;
-        info.health_description = "Healthy";
-        info.attributes["driver.wasm"] = "true";
-        info.attributes["driver.wasm.version"] = version_;
-    }
-    tasks_.supervised().sink()({ticket, {}, client::Fingerprinted{"wasm", std::move(info)}});
-}
-
-void WasmDriver::start(const client::TaskSpec& spec, Ticket ticket) {
-    const auto prepare = [&]() -> Result<OciCommand> {
-        NL_TRY(const std::vector<std::string> arguments, wasmtime_arguments(spec));
-        const std::string module = path_inside(*text_of(spec.config.at("module")));
-        NL_TRY_VOID(check_module(spec, module));
-        OciCommand out;
-        out.args = {kWasmtimeInside};
-        out.args.insert(out.args.end(), arguments.begin(), arguments.end());
-        out.own_program = true;
-        return out;
-    };
-    auto command = prepare();
-    const auto path = program();
-    if (!command || !path) {
-        Error why = command ? path.error() : command.error();
-        tasks_.supervised().sink()({ticket, spec.id, client::StartFailed{std::move(why), false}});
-        return;
-    }
-    client::TaskSpec task = spec;
-    task.mounts.push_back(
-        {.host_path = *path, .task_path = kWasmtimeInside, .read_only = true, .propagation = {}}
-    );
-    tasks_.start("wasm", task, std::move(*command), ticket);
-}
-
-void WasmDriver::stats(const client::TaskId& id, Ticket ticket) {
-    tasks_.supervised().sink()({ticket, id, client::StatsAnswer{usage(id)}});
-}
-
-void WasmDriver::note_exit(const client::TaskId& id, client::ExitResult& result) const {
-    const bool by_wasmtime = result.exit_code == kTrapExit || result.exit_code == kRefusedExit;
-    std::error_code error;
-    if (by_wasmtime && result.error.empty() && std::filesystem::exists(tasks_.bundle(id), error)) {
-        result.error = wasm_failure(last_words(options_.alloc_dir, id));
-    }
+Result<void> add_wasm(DriverSetup& setup) {
+    NL_TRY(WasmPlugin plugin, read_config<WasmPlugin>("plugin \"wasm\"", setup.plugin("wasm")));
+    // Of the container that wasmtime runs in a job can ask for nothing, and it has nothing of the
+    // agent's environment.
+    NL_TRY(OciOptions container, read_oci_options("wasm", {}, setup));
+    container.host_env.clear();
+    setup.add(std::make_unique<WasmDriver>(
+        std::move(plugin.path), setup.options().alloc_dir, std::move(container), setup.supervised()
+    ));
+    return {};
 }
 
 }  // namespace nl::drivers

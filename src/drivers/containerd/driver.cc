@@ -6,7 +6,6 @@
 #include "drivers/containerd/image_user.h"
 #include "drivers/containerd/images.h"
 #include "drivers/oci/oci_files.h"
-#include "drivers/oci/oci_driver.h"
 #include "drivers/oci/shim.h"
 #include "io/clock.h"
 #include "io/files.h"

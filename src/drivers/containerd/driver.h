@@ -3,8 +3,7 @@
 // snapshot of its image, a task of containerd, and a small folder of ours. Its output goes through
 // a program that containerd starts beside it (programs/shim_main.cc, `log`) into the task's log
 // files, whether an agent runs or not. No thread waits for a task: containerd answers when it ends.
-// ContainerdTasks does the work; ContainerdDriver gives it a name, and there are two: jobs written
-// for the community's plugin say "containerd-driver".
+// ContainerdTasks does the work; setup.cc gives it the names that jobs use.
 
 #include "client/driver.h"
 #include "drivers/containerd/plan.h"
@@ -93,41 +92,6 @@ private:
     std::string node_id_;
     io::EventLoop loop_;
     Workers workers_;
-};
-
-class ContainerdDriver final : public client::Driver {
-public:
-    ContainerdDriver(std::string name, ContainerdTasks& tasks)
-        : name_(std::move(name)), tasks_(tasks) {}
-
-    std::string_view name() const override { return name_; }
-    void fingerprint(Ticket ticket) override { tasks_.fingerprint(name_, ticket); }
-    void start(const client::TaskSpec& spec, Ticket ticket) override {
-        tasks_.start(name_, spec, ticket);
-    }
-    void recover(const client::TaskHandle& handle, Ticket ticket) override {
-        tasks_.recover(handle, ticket);
-    }
-    void stop(const client::TaskId& id, int signal, Duration timeout, Ticket ticket) override {
-        tasks_.stop(id, signal, timeout, ticket);
-    }
-    void signal(const client::TaskId& id, int signal, Ticket ticket) override {
-        tasks_.signal(id, signal, ticket);
-    }
-    void stats(const client::TaskId& id, Ticket ticket) override { tasks_.stats(id, ticket); }
-    void destroy(const client::TaskId& id, Ticket ticket) override { tasks_.destroy(id, ticket); }
-    Result<model::TaskResourceUsage> usage(const client::TaskId& id) override {
-        return tasks_.usage(id);
-    }
-    Result<std::unique_ptr<client::ExecProcess>> exec(
-        const client::TaskId& id, const client::ExecSpec& spec, client::ExecHandlers handlers
-    ) override {
-        return tasks_.exec(id, spec, std::move(handlers));
-    }
-
-private:
-    std::string name_;
-    ContainerdTasks& tasks_;
 };
 
 }  // namespace nl::drivers

@@ -1,7 +1,6 @@
 #include "drivers/containerd/exec.h"
 
 #include "drivers/oci/oci_files.h"
-#include "drivers/oci/oci_driver.h"
 #include "drivers/processes/exec_input.h"
 #include "io/clock.h"
 #include "io/files.h"

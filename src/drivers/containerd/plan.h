@@ -1,6 +1,6 @@
 #pragma once
-// A task of the containerd driver as what containerd is asked for: the job's configuration (field
-// lists in plan.cc, with the names of the community's containerd-driver for Nomad), what the node
+// A task of the containerd driver as what containerd is asked for: the job's configuration
+// (jobspec/driver_configs.h), what the node
 // allows, and what the allocation has. containerd is not asked here.
 
 #include "base/error.h"

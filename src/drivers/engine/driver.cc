@@ -7,7 +7,6 @@
 #include "drivers/engine/exec.h"
 #include "drivers/engine/logs.h"
 #include "drivers/oci/oci_files.h"
-#include "drivers/oci/oci_driver.h"
 #include "drivers/processes/cgroups.h"
 #include "io/clock.h"
 #include "io/files.h"
@@ -107,10 +106,10 @@ EngineDriver::EngineDriver(
     CorePool& cores,
     EventSink sink
 )
-    : policy_(std::move(policy)),
+    : DriverBase(policy.engine == Engine::Docker ? "docker" : "podman", std::move(sink)),
+      policy_(std::move(policy)),
       directory_(std::move(directory)),
       node_id_(std::move(node_id)),
-      sink_(std::move(sink)),
       engine_(
           policy_.endpoint,
           // Podman keeps what older versions had, and takes seconds to tell its own.
@@ -125,7 +124,7 @@ EngineDriver::EngineDriver(
       cpu_(core_mhz),
       cores_(cores),
       loop_({.name = "engine"}),
-      workers_(policy_.engine == Engine::Docker ? "docker" : "podman", kEngineWorkers) {
+      workers_(std::string(name()), kEngineWorkers) {
     loop_.start();
     if (!policy_.disable_cpuset_management) {
         cores_.watch(this, [this](const std::string& left) {
@@ -169,10 +168,6 @@ void EngineDriver::set_network_owner(std::function<bool(const Uuid& alloc)> is_w
 
 std::string EngineDriver::folder(const client::TaskId& id) const {
     return directory_ + "/" + instance_name(id);
-}
-
-void EngineDriver::done(const client::TaskId& id, Ticket ticket, Result<void> result) {
-    sink_({ticket, id, client::CallDone{std::move(result)}});
 }
 
 std::shared_ptr<EngineDriver::Task> EngineDriver::find(const client::TaskId& id) {
@@ -236,7 +231,7 @@ void EngineDriver::look(Ticket ticket, Duration timeout) {
         // An engine that was away may come back as another.
         looks_since_details_ = info.healthy ? looks_since_details_ : 0;
     }
-    sink_({ticket, {}, client::Fingerprinted{std::string(name()), with_details(std::move(info))}});
+    tell_fingerprint(ticket, with_details(std::move(info)));
 }
 
 void EngineDriver::look_closely() {
@@ -294,13 +289,13 @@ void EngineDriver::run_start(const client::TaskSpec& spec, Ticket ticket) {
             cores_.remove(core_owner(spec.id));
             static_cast<void>(remove_bundle_tree(folder(spec.id)));
             const bool again = may_help_to_retry(made.error());
-            sink_({ticket, spec.id, client::StartFailed{std::move(made.error()), again}});
+            tell({ticket, spec.id, client::StartFailed{std::move(made.error()), again}});
             return;
         }
         task = std::move(*made);
     }
     client::TaskHandle handle{spec.id, std::string(name()), 1, encode(task->kept), task->network};
-    sink_({ticket, spec.id, client::Started{std::move(handle), io::wall_now()}});
+    tell({ticket, spec.id, client::Started{std::move(handle), io::wall_now()}});
     if (!known) {
         const std::string begun_on = task->begun_on;
         adopt(std::move(task));
@@ -313,7 +308,7 @@ void EngineDriver::run_start(const client::TaskSpec& spec, Ticket ticket) {
     }
     const std::scoped_lock lock(task->mutex);
     if (task->ended) {
-        sink_({{}, spec.id, client::Exited{task->result}});
+        tell({{}, spec.id, client::Exited{task->result}});
     }
 }
 
@@ -336,7 +331,7 @@ Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::Tas
             plan,
             spec.id.str(),
             [this, id = spec.id](const std::string& message) {
-                sink_({{}, id, client::DriverMessage{message}});
+                tell({{}, id, client::DriverMessage{message}});
             },
             stop_
         )
@@ -406,15 +401,15 @@ void EngineDriver::run_recover(const client::TaskHandle& handle, Ticket ticket) 
     if (const auto known = find(handle.id)) {
         const std::scoped_lock lock(known->mutex);
         if (known->ended) {
-            sink_({ticket, handle.id, client::Exited{known->result}});
+            tell({ticket, handle.id, client::Exited{known->result}});
         } else {
-            sink_({ticket, handle.id, client::Recovered{handle}});
+            tell({ticket, handle.id, client::Recovered{handle}});
         }
         return;
     }
     auto kept = decode<Kept>(handle.state);
     if (!kept) {
-        sink_({ticket, handle.id, client::RecoverFailed{kept.error()}});
+        tell({ticket, handle.id, client::RecoverFailed{kept.error()}});
         return;
     }
     // An engine that is away for a moment keeps its containers: only its word that there is none
@@ -423,7 +418,7 @@ void EngineDriver::run_recover(const client::TaskHandle& handle, Ticket ticket) 
         "GET", "/containers/" + kept->container + "/json", {}, policy_.call_timeout, &stop_
     );
     if (!there && there.error().code == ErrorCode::NotFound) {
-        sink_({ticket, handle.id, client::RecoverFailed{there.error()}});
+        tell({ticket, handle.id, client::RecoverFailed{there.error()}});
         return;
     }
     if (stop_.cancelled()) {
@@ -448,7 +443,7 @@ void EngineDriver::run_recover(const client::TaskHandle& handle, Ticket ticket) 
     task->kept = std::move(*kept);
     task->network = handle.network;
     if (!over) {
-        sink_({ticket, handle.id, client::Recovered{handle}});
+        tell({ticket, handle.id, client::Recovered{handle}});
     }
     // Its end is told when its last words are there.
     adopt(std::move(task));
@@ -628,7 +623,7 @@ void EngineDriver::end_task(const std::shared_ptr<Task>& task, client::ExitResul
         loop_.cancel(kill_timer);
     }
     if (!stop_.cancelled()) {
-        sink_({{}, task->kept.id, client::Exited{std::move(result)}});
+        tell({{}, task->kept.id, client::Exited{std::move(result)}});
     }
 }
 
@@ -694,7 +689,7 @@ void EngineDriver::signal(const client::TaskId& id, int signal, Ticket ticket) {
                    !sent) {
             result = std::unexpected(sent.error());
         }
-        done(id, ticket, std::move(result));
+        tell_done(id, ticket, std::move(result));
     });
 }
 
@@ -750,7 +745,7 @@ void EngineDriver::keep_to(const std::string& cores) {
 void EngineDriver::stop(const client::TaskId& id, int signal, Duration timeout, Ticket ticket) {
     const auto task = find(id);
     if (!task) {
-        done(id, ticket, {});
+        tell_done(id, ticket);
         return;
     }
     const std::string& container = task->kept.container;
@@ -760,7 +755,7 @@ void EngineDriver::stop(const client::TaskId& id, int signal, Duration timeout, 
     }
     workers_.post([this, id, ticket, container, number = timeout.ns > 0 ? signal : SIGKILL] {
         kill(container, number);
-        done(id, ticket, {});
+        tell_done(id, ticket);
     });
 }
 
@@ -792,7 +787,7 @@ void EngineDriver::destroy(const client::TaskId& id, Ticket ticket) {
         task_networks_.leave(id);
         cores_.remove(core_owner(id));
         static_cast<void>(remove_bundle_tree(folder(id)));
-        done(id, ticket, {});
+        tell_done(id, ticket);
     });
 }
 
@@ -846,7 +841,7 @@ Result<std::unique_ptr<client::ExecProcess>> EngineDriver::exec(
 }
 
 void EngineDriver::stats(const client::TaskId& id, Ticket ticket) {
-    workers_.post([this, id, ticket] { sink_({ticket, id, client::StatsAnswer{usage(id)}}); });
+    workers_.post([this, id, ticket] { DriverBase::stats(id, ticket); });
 }
 
 // ---- cleaning up

@@ -4,14 +4,13 @@
 // files (logs.h), its end is told by the engine, and both are found again by an agent that comes
 // back. The engine is asked on threads of this driver, never on the node's loop.
 
-#include "client/driver.h"
+#include "drivers/driver_base.h"
 #include "drivers/engine/connection/http.h"
 #include "drivers/engine/containers.h"
 #include "drivers/engine/images.h"
 #include "drivers/engine/options/create.h"
 #include "drivers/engine/sandboxes.h"
 #include "drivers/engine/task_networks.h"
-#include "drivers/event_sink.h"
 #include "drivers/processes/core_pool.h"
 #include "drivers/usage/cpu_meter.h"
 #include "drivers/workers.h"
@@ -28,7 +27,7 @@
 
 namespace nl::drivers {
 
-class EngineDriver final : public client::Driver {
+class EngineDriver final : public DriverBase {
 public:
     /// `directory` holds a small folder for each task. `node_id` marks this node's containers.
     /// `cores` outlives this.
@@ -42,9 +41,6 @@ public:
     );
     ~EngineDriver() override;
 
-    std::string_view name() const override {
-        return policy_.engine == Engine::Docker ? "docker" : "podman";
-    }
     void fingerprint(Ticket ticket) override;
     void start(const client::TaskSpec& spec, Ticket ticket) override;
     void recover(const client::TaskHandle& handle, Ticket ticket) override;
@@ -93,7 +89,6 @@ private:
     void keep_to(const std::string& cores);
     std::shared_ptr<Task> find(const client::TaskId& id);
     Result<std::string> container_of(const client::TaskId& id);
-    void done(const client::TaskId& id, Ticket ticket, Result<void> result);
     std::string folder(const client::TaskId& id) const;
     void reap_threads(bool all);
     void collect();
@@ -102,7 +97,6 @@ private:
     EnginePolicy policy_;
     std::string directory_;
     std::string node_id_;
-    EventSink sink_;
     EngineClient engine_;
     EngineCancel stop_;
     Images images_;

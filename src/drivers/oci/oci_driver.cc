@@ -1,20 +1,20 @@
 #include "drivers/oci/oci_driver.h"
 
+#include "drivers/config.h"
 #include "drivers/files/scratch_file.h"
 #include "drivers/oci/capabilities.h"
 #include "drivers/oci/oci_files.h"
 #include "drivers/oci/oci_root.h"
 #include "drivers/oci/shim.h"
+#include "drivers/processes/command.h"
 #include "drivers/processes/program_file.h"
 #include "io/files.h"
 #include "io/log.h"
 #include "wire/value_json.h"
 
 #include <fcntl.h>
-#include <fts.h>
 #include <poll.h>
 #include <sys/inotify.h>
-#include <sys/mount.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -36,6 +36,31 @@ constexpr std::size_t kOciWorkers = 4;
 constexpr std::chrono::seconds kStartPatience{60};
 constexpr const char* kDefaultPath = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 constexpr std::size_t kMaxStatusBytes = 4096;
+
+/// plugin "exec" and plugin "java".
+struct OciPlugin {
+    bool no_pivot_root{};
+    std::string default_pid_mode{"private"};
+    std::string default_ipc_mode{"private"};
+    std::optional<std::vector<std::string>> allow_caps;
+    std::int64_t pids_limit{8192};
+    std::string runtime;
+    std::string denied_host_uids;
+    std::string denied_host_gids;
+    bool allow_host_modes{};
+    NL_FIELDS(
+        OciPlugin,
+        (1, no_pivot_root),
+        (2, default_pid_mode),
+        (3, default_ipc_mode),
+        (4, allow_caps),
+        (5, pids_limit),
+        (6, runtime),
+        (7, denied_host_uids),
+        (8, denied_host_gids),
+        (9, allow_host_modes)
+    )
+};
 
 std::string read_small(const std::string& path) {
     return io::read_file(path, kMaxStatusBytes).value_or("");
@@ -194,76 +219,75 @@ Result<std::string> command_in_root(
 
 }  // namespace
 
-Result<void> remove_bundle_tree(const std::string& path) {
-    std::istringstream mounts(io::read_file("/proc/self/mountinfo").value_or(""));
-    std::string line;
-    std::vector<std::string> below;
-    while (std::getline(mounts, line)) {
-        std::istringstream fields(line);
-        std::string word;
-        for (int i = 0; i < 5; ++i) {
-            fields >> word;
-        }
-        if (word.starts_with(path + "/")) {
-            below.push_back(word);
-        }
-    }
-    // Innermost last in the file, so from the end.
-    for (auto at = below.rbegin(); at != below.rend(); ++at) {
-        ::umount2(at->c_str(), MNT_DETACH);
-    }
-    std::string root = path;
-    char* paths[] = {root.data(), nullptr};
-    FTS* tree = ::fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, nullptr);
-    if (tree == nullptr) {
-        return {};
-    }
-    Result<void> result;
-    while (const FTSENT* entry = ::fts_read(tree)) {
-        int done = 0;
-        switch (entry->fts_info) {
-            case FTS_DP:
-                done = ::rmdir(entry->fts_accpath);
-                break;
-            case FTS_D:
-            case FTS_NS:
-            case FTS_DNR:
-            case FTS_ERR:
-                break;
-            default:
-                done = ::unlink(entry->fts_accpath);
-                break;
-        }
-        if (done != 0 && errno != ENOENT && result) {
-            result = fail(
-                ErrorCode::Unavailable,
-                "{} cannot be removed: {}",
-                entry->fts_path,
-                std::strerror(errno)
+Result<OciOptions> read_oci_options(
+    const std::string& driver, const ValueMap& block, const DriverSetup& setup
+) {
+    const std::string owner = fmt::format("plugin \"{}\"", driver);
+    const RegistryOptions& options = setup.options();
+    NL_TRY(const OciPlugin plugin, read_config<OciPlugin>(owner, block));
+    for (const std::string* mode : {&plugin.default_pid_mode, &plugin.default_ipc_mode}) {
+        if (*mode != "private" && *mode != "host") {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "{}: default_pid_mode and default_ipc_mode must be \"private\" or \"host\", got "
+                "\"{}\"",
+                owner,
+                *mode
             );
         }
     }
-    ::fts_close(tree);
-    return result;
+    if (plugin.no_pivot_root) {
+        io::log_warn(
+            "drivers",
+            "{}: no_pivot_root is on: a task that runs as root can leave its own file system",
+            owner
+        );
+    }
+    OciOptions out;
+    out.directory = options.state_dir + "/" + driver;
+    if (!options.strict) {
+        out.host_env = options.host_env;
+        out.denied_env = setup.denied_env();
+    }
+    out.chroot_env = options.chroot_env;
+    out.rights = task_rights(plugin.allow_caps, options.strict);
+    out.no_pivot_root = plugin.no_pivot_root;
+    out.default_pid_mode = plugin.default_pid_mode;
+    out.default_ipc_mode = plugin.default_ipc_mode;
+    out.allow_host_pid = plugin.allow_host_modes || plugin.default_pid_mode == "host";
+    out.allow_host_ipc = plugin.allow_host_modes || plugin.default_ipc_mode == "host";
+    out.pids_max = plugin.pids_limit;
+    out.runtime = plugin.runtime;
+    out.users = setup.users();
+    NL_TRY(out.denied_ids, denied_ids(plugin.denied_host_uids, plugin.denied_host_gids));
+    return out;
 }
 
-OciTasks::OciTasks(OciOptions options, Supervised& tasks)
-    : options_(std::move(options)), tasks_(tasks), workers_("oci", kOciWorkers) {}
+OciDriver::OciDriver(std::string name, OciOptions options, Supervised& tasks)
+    : SupervisedDriver(std::move(name), tasks),
+      options_(std::move(options)),
+      workers_("oci", kOciWorkers) {
+    tasks.add_exit_note([this](const client::TaskId& id, client::ExitResult& result) {
+        result.oom_killed = result.oom_killed || is_there(bundle(id) + "/oom");
+    });
+    remove_leftovers();
+}
 
-void OciTasks::stop() {
+void OciDriver::close() {
     stopping_ = true;
     workers_.stop();
 }
 
-void OciTasks::note_exit(const client::TaskId& id, client::ExitResult& result) const {
-    result.oom_killed = result.oom_killed || is_there(bundle(id) + "/oom");
+void OciDriver::fingerprint(Ticket ticket) {
+    const auto found = runtime();
+    tell_fingerprint(ticket, found ? healthy() : undetected(found.error().message));
 }
 
-Result<std::string> OciTasks::runtime() const {
+Result<std::string> OciDriver::runtime() const {
     if (::geteuid() != 0) {
         return fail(ErrorCode::PermissionDenied, "must run as root");
     }
-    if (tasks_.cgroups().mode == CgroupMode::None) {
+    if (tasks().cgroups().mode == CgroupMode::None) {
         return fail(ErrorCode::FailedPrecondition, "control groups are not available");
     }
     if (!options_.runtime.empty()) {
@@ -273,7 +297,7 @@ Result<std::string> OciTasks::runtime() const {
         return options_.runtime;
     }
     // crun is the lighter one and wants the unified hierarchy.
-    const bool unified = tasks_.cgroups().mode == CgroupMode::V2;
+    const bool unified = tasks().cgroups().mode == CgroupMode::V2;
     for (const char* name : {unified ? "crun" : "runc", unified ? "runc" : "crun"}) {
         if (std::string path = find_program(name); !path.empty()) {
             return path;
@@ -282,44 +306,48 @@ Result<std::string> OciTasks::runtime() const {
     return fail(ErrorCode::NotFound, "no OCI runtime (crun or runc) is installed");
 }
 
-std::string OciTasks::bundle(const client::TaskId& id) const {
+std::string OciDriver::bundle(const client::TaskId& id) const {
     return fmt::format("{}/bundles/{}", options_.directory, instance_name(id));
 }
 
-void OciTasks::start(
-    const std::string& driver, const client::TaskSpec& task, OciCommand command, Ticket ticket
+void OciDriver::start_container(
+    const client::TaskSpec& task, Result<OciCommand> command, Ticket ticket
 ) {
+    if (!command) {
+        refuse_start(task.id, ticket, std::move(command.error()));
+        return;
+    }
     {
         const std::scoped_lock lock(mutex_);
         mine_.insert(instance_name(task.id));
     }
-    workers_.post([this, driver, task, command = std::move(command), ticket] {
+    workers_.post([this, task, command = std::move(*command), ticket] {
         const std::string folder = bundle(task.id);
         const bool known = read_small(folder + "/status").starts_with("started ") &&
                            first_process(task.id).has_value();
-        auto spec = known ? Result<supervisor::SpawnSpec>(supervisor::SpawnSpec{})
-                          : prepare(driver, task, command);
+        auto spec =
+            known ? Result<supervisor::SpawnSpec>(supervisor::SpawnSpec{}) : prepare(task, command);
         if (!spec) {
             remove_bundle(task.id);
-            tasks_.free_cores(task.id);
-            tasks_.sink()({ticket, task.id, client::StartFailed{std::move(spec.error()), false}});
+            tasks().free_cores(task.id);
+            refuse_start(task.id, ticket, std::move(spec.error()));
             return;
         }
         if (known) {
             // Asked again for what runs: the supervisor answers what it holds, by the id alone.
             spec->path = "/nonexistent";
             spec->argv = {"-"};
-            spec->owned_cgroups = oci_cgroup_folders(tasks_.cgroups(), task.id);
+            spec->owned_cgroups = oci_cgroup_folders(tasks().cgroups(), task.id);
         }
-        tasks_.start(
-            driver,
+        tasks().start(
+            std::string(name()),
             task,
             std::move(*spec),
             ticket,
             [this, id = task.id](std::function<void(Result<void>)> answer) {
                 workers_.post([this, id, answer = std::move(answer)] {
                     const Result<void> result = wait_for_status(
-                        bundle(id), [this, id] { return tasks_.is_running(id); }, stopping_
+                        bundle(id), [this, id] { return tasks().is_running(id); }, stopping_
                     );
                     if (!result && stopping_) {
                         // Whoever comes next asks again.
@@ -335,8 +363,8 @@ void OciTasks::start(
     });
 }
 
-Result<supervisor::SpawnSpec> OciTasks::prepare(
-    const std::string& driver, const client::TaskSpec& task, const OciCommand& command
+Result<supervisor::SpawnSpec> OciDriver::prepare(
+    const client::TaskSpec& task, const OciCommand& command
 ) const {
     NL_TRY(const std::string runtime_path, runtime());
     NL_TRY(const std::string shim, install_shim(options_.directory));
@@ -346,7 +374,7 @@ Result<supervisor::SpawnSpec> OciTasks::prepare(
     NL_TRY_VOID(io::make_directories(folder, 0711));
     NL_TRY_VOID(io::make_directories(folder + "/rootfs", 0755));
     NL_TRY_VOID(io::make_directories(runtime_root(), 0700));
-    NL_TRY(OciInput in, input(driver, task, command));
+    NL_TRY(OciInput in, input(task, command));
     NL_TRY_VOID(write_scratch_file(folder + "/config.json", wire::write_json(oci_config(in)), 0600)
     );
     // The user's own secrets and nobody else's.
@@ -370,26 +398,20 @@ Result<supervisor::SpawnSpec> OciTasks::prepare(
         runtime_path,
         runtime_root(),
         name,
-        oom_file(tasks_.cgroups(), task.id)
+        oom_file(tasks().cgroups(), task.id)
     };
     if (options_.no_pivot_root) {
         spec.argv.emplace_back("--no-pivot");
     }
     spec.env = {std::string("PATH=") + kDefaultPath};
     spec.cwd = folder;
-    spec.owned_cgroups = oci_cgroup_folders(tasks_.cgroups(), task.id);
-    if (!task.logs_disabled) {
-        spec.stdout_prefix = fmt::format("{}/{}.stdout", task.logs_dir, task.id.task);
-        spec.stderr_prefix = fmt::format("{}/{}.stderr", task.logs_dir, task.id.task);
-        spec.log_max_files = task.log_max_files;
-        spec.log_max_bytes = task.log_max_file_bytes;
-    }
+    spec.owned_cgroups = oci_cgroup_folders(tasks().cgroups(), task.id);
+    set_log_files(task, spec);
     return spec;
 }
 
-Result<OciInput> OciTasks::input(
-    const std::string& driver, const client::TaskSpec& task, const OciCommand& command
-) const {
+Result<OciInput> OciDriver::input(const client::TaskSpec& task, const OciCommand& command) const {
+    const std::string driver(name());
     const std::string user = task.user.empty() ? "nobody" : task.user;
     NL_TRY_VOID(check_user(options_.users, driver, user));
     OciInput in;
@@ -468,9 +490,9 @@ Result<OciInput> OciTasks::input(
             ErrorCode::InvalidArgument, "work_dir must be an absolute path, got \"{}\"", in.cwd
         );
     }
-    in.cgroups_path = oci_cgroups_path(tasks_.cgroups(), task.id);
+    in.cgroups_path = oci_cgroups_path(tasks().cgroups(), task.id);
     in.cpu_shares = std::max<std::int64_t>(task.cpu_shares, 2);
-    in.cpus = tasks_.cores_for(task);
+    in.cpus = tasks().cores_for(task);
     if (in.cpus.empty()) {
         in.cpus = fmt::format("{}", fmt::join(task.cores, ","));
     }
@@ -478,13 +500,13 @@ Result<OciInput> OciTasks::input(
     in.memory_mb =
         task.memory_max_mb == 0 ? task.memory_mb : std::max<std::int64_t>(task.memory_max_mb, 0);
     in.memory_soft_mb = task.memory_max_mb == 0 ? 0 : task.memory_mb;
-    in.swap_is_counted = counts_swap(tasks_.cgroups());
+    in.swap_is_counted = counts_swap(tasks().cgroups());
     in.pids_max = options_.pids_max;
     in.oom_score_adj = command.oom_score_adj;
     return in;
 }
 
-Result<int> OciTasks::first_process(const client::TaskId& id) const {
+Result<int> OciDriver::first_process(const client::TaskId& id) const {
     const std::string status = read_small(bundle(id) + "/status");
     const int pid = status.starts_with("started ")
                         ? static_cast<int>(std::strtol(status.c_str() + 8, nullptr, 10))
@@ -497,7 +519,7 @@ Result<int> OciTasks::first_process(const client::TaskId& id) const {
     return pid;
 }
 
-Result<std::unique_ptr<client::ExecProcess>> OciTasks::exec(
+Result<std::unique_ptr<client::ExecProcess>> OciDriver::exec(
     const client::TaskId& id, const client::ExecSpec& spec, client::ExecHandlers handlers
 ) {
     NL_TRY(const int pid, first_process(id));
@@ -528,10 +550,10 @@ Result<std::unique_ptr<client::ExecProcess>> OciTasks::exec(
     };
     program.env = {std::string("PATH=") + kDefaultPath, "TERM=xterm"};
     program.cwd = folder;
-    return tasks_.exec(id, std::move(program), spec, std::move(handlers));
+    return tasks().exec(id, std::move(program), spec, std::move(handlers));
 }
 
-void OciTasks::signal(const client::TaskId& id, int signal, Ticket ticket) {
+void OciDriver::signal(const client::TaskId& id, int signal, Ticket ticket) {
     const auto pid = first_process(id);
     Result<void> result;
     if (!pid) {
@@ -540,23 +562,23 @@ void OciTasks::signal(const client::TaskId& id, int signal, Ticket ticket) {
         result =
             fail(ErrorCode::InvalidArgument, "cannot signal the task: {}", std::strerror(errno));
     }
-    tasks_.sink()({ticket, id, client::CallDone{std::move(result)}});
+    tell_done(id, ticket, std::move(result));
 }
 
-void OciTasks::destroy(const client::TaskId& id, Ticket ticket) {
-    tasks_.destroy(id, [this, id, ticket](const Result<void>& result) {
+void OciDriver::destroy(const client::TaskId& id, Ticket ticket) {
+    tasks().destroy(id, [this, id, ticket](const Result<void>& result) {
         workers_.post([this, id, ticket, result] {
             remove_bundle(id);
             {
                 const std::scoped_lock lock(mutex_);
                 mine_.erase(instance_name(id));
             }
-            tasks_.sink()({ticket, id, client::CallDone{result}});
+            tell_done(id, ticket, result);
         });
     });
 }
 
-void OciTasks::remove_bundle(const client::TaskId& id) const {
+void OciDriver::remove_bundle(const client::TaskId& id) const {
     for (const std::string& path : {runtime_root() + "/" + instance_name(id), bundle(id)}) {
         if (const auto removed = remove_bundle_tree(path); !removed) {
             io::log_warn("drivers", "{}", removed.error().message);
@@ -564,8 +586,8 @@ void OciTasks::remove_bundle(const client::TaskId& id) const {
     }
 }
 
-void OciTasks::remove_leftovers() {
-    tasks_.client().list([this](Result<std::vector<supervisor::TaskInfo>> known) {
+void OciDriver::remove_leftovers() {
+    tasks().client().list([this](Result<std::vector<supervisor::TaskInfo>> known) {
         if (!known) {
             return;
         }

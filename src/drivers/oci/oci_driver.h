@@ -1,14 +1,15 @@
 #pragma once
-// Tasks in containers made by an OCI runtime (runc or crun) under the node's supervisor: what exec
-// and java share. A task has a bundle directory (its configuration, an empty root that everything
+// The base of drivers whose tasks are containers made by an OCI runtime (runc or crun) under the
+// node's supervisor. Such a driver says what command a task becomes, in its `start`.
+// A task has a bundle directory (its configuration, an empty root that everything
 // is mounted on, the runtime's state) which goes when the instance is destroyed. Tasks, their
 // output and exit codes outlive the agent, as the supervisor's do (programs/shim_main.cc stands
 // between). Thread-safe; events are posted from threads of its own.
 
-#include "client/driver.h"
+#include "drivers/driver_setup.h"
 #include "drivers/oci/capabilities.h"
 #include "drivers/oci/oci_spec.h"
-#include "drivers/processes/supervised.h"
+#include "drivers/processes/supervised_driver.h"
 #include "drivers/processes/users.h"
 #include "drivers/workers.h"
 
@@ -62,50 +63,45 @@ struct OciCommand {
     bool own_program{};
 };
 
-class OciTasks {
+/// Of a `plugin` block as exec's and java's, and of the client's options. Tasks get the agent's
+/// environment unless the node is strict. Errors: InvalidArgument.
+Result<OciOptions> read_oci_options(
+    const std::string& driver, const ValueMap& block, const DriverSetup& setup
+);
+
+class OciDriver : public SupervisedDriver {
 public:
-    OciTasks(OciOptions options, Supervised& tasks);
-
-    /// No more waiting and no more answers; before the supervisor's client goes.
-    void stop();
-
-    /// Why no task can be isolated here, or the runtime's path.
-    Result<std::string> runtime() const;
-
-    void start(
-        const std::string& driver, const client::TaskSpec& task, OciCommand command, Ticket ticket
-    );
-    void stop(const client::TaskId& id, int signal, Duration timeout, Ticket ticket) {
-        tasks_.stop(id, signal, timeout, ticket);
-    }
-    void signal(const client::TaskId& id, int signal, Ticket ticket);
-    void destroy(const client::TaskId& id, Ticket ticket);
+    /// Healthy where there is a runtime.
+    void fingerprint(Ticket ticket) override;
+    void signal(const client::TaskId& id, int signal, Ticket ticket) override;
+    void destroy(const client::TaskId& id, Ticket ticket) override;
     /// A program in the task's container, with its user, environment and rights.
     Result<std::unique_ptr<client::ExecProcess>> exec(
         const client::TaskId& id, const client::ExecSpec& spec, client::ExecHandlers handlers
-    );
-    /// The container's first process. Errors: NotFound.
-    Result<int> first_process(const client::TaskId& id) const;
-    Supervised& supervised() { return tasks_; }
-    std::string bundle(const client::TaskId& id) const;
-    std::string runtime_root() const { return options_.directory + "/runtime"; }
+    ) override;
+    void close() override;
 
-    /// Adds to an end what the kernel said of it.
-    void note_exit(const client::TaskId& id, client::ExitResult& result) const;
-    /// Removes bundles whose instances the supervisor does not know.
-    void remove_leftovers();
+protected:
+    /// Begins to remove the bundles whose instances the supervisor does not know.
+    OciDriver(std::string name, OciOptions options, Supervised& tasks);
+
+    /// Starts the task as that command, or tells why there is none.
+    void start_container(const client::TaskSpec& task, Result<OciCommand> command, Ticket ticket);
+    /// Why no task can be isolated here, or the runtime's path.
+    Result<std::string> runtime() const;
+    std::string bundle(const client::TaskId& id) const;
 
 private:
-    Result<supervisor::SpawnSpec> prepare(
-        const std::string& driver, const client::TaskSpec& task, const OciCommand& command
-    ) const;
-    Result<OciInput> input(
-        const std::string& driver, const client::TaskSpec& task, const OciCommand& command
-    ) const;
+    /// The container's first process. Errors: NotFound.
+    Result<int> first_process(const client::TaskId& id) const;
+    std::string runtime_root() const { return options_.directory + "/runtime"; }
+    void remove_leftovers();
+    Result<supervisor::SpawnSpec> prepare(const client::TaskSpec& task, const OciCommand& command)
+        const;
+    Result<OciInput> input(const client::TaskSpec& task, const OciCommand& command) const;
     void remove_bundle(const client::TaskId& id) const;
 
     OciOptions options_;
-    Supervised& tasks_;
     std::atomic<bool> stopping_{false};
     std::mutex mutex_;
     /// Instances of this agent's life: their bundles are nobody's leftovers.
@@ -114,8 +110,5 @@ private:
     /// Last: its threads use the rest.
     mutable Workers workers_;
 };
-
-/// Removes a directory without leaving its file system; what is mounted below is unmounted first.
-Result<void> remove_bundle_tree(const std::string& path);
 
 }  // namespace nl::drivers

@@ -1,13 +1,19 @@
 #include "drivers/oci/oci_files.h"
 
 #include "drivers/files/scratch_file.h"
+#include "drivers/files/task_paths.h"
 #include "drivers/fingerprint/slow.h"
 #include "io/files.h"
 #include "wire/value_json.h"
 
+#include <fts.h>
+#include <sys/mount.h>
 #include <sys/stat.h>
 #include <sys/sysmacros.h>
 #include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
 
 namespace nl::drivers {
 Result<Value::Map> process_beside(const std::string& folder, const client::ExecSpec& spec) {
@@ -155,6 +161,45 @@ Result<void> add_name_files(
         NL_TRY_VOID(add("hosts", hosts));
     }
     return {};
+}
+
+Result<void> remove_bundle_tree(const std::string& path) {
+    for (const std::string& point : mounts_below(path)) {
+        ::umount2(point.c_str(), MNT_DETACH);
+    }
+    std::string root = path;
+    char* paths[] = {root.data(), nullptr};
+    FTS* tree = ::fts_open(paths, FTS_PHYSICAL | FTS_XDEV | FTS_NOCHDIR, nullptr);
+    if (tree == nullptr) {
+        return {};
+    }
+    Result<void> result;
+    while (const FTSENT* entry = ::fts_read(tree)) {
+        int done = 0;
+        switch (entry->fts_info) {
+            case FTS_DP:
+                done = ::rmdir(entry->fts_accpath);
+                break;
+            case FTS_D:
+            case FTS_NS:
+            case FTS_DNR:
+            case FTS_ERR:
+                break;
+            default:
+                done = ::unlink(entry->fts_accpath);
+                break;
+        }
+        if (done != 0 && errno != ENOENT && result) {
+            result = fail(
+                ErrorCode::Unavailable,
+                "{} cannot be removed: {}",
+                entry->fts_path,
+                std::strerror(errno)
+            );
+        }
+    }
+    ::fts_close(tree);
+    return result;
 }
 
 }  // namespace nl::drivers

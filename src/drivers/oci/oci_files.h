@@ -43,4 +43,7 @@ struct NameFiles {
 /// Host name, and the mounts of /etc/resolv.conf and /etc/hosts that the task's network asks for.
 Result<void> add_name_files(const client::TaskNetwork& network, const NameFiles& how, OciInput& in);
 
+/// Removes a directory without leaving its file system; what is mounted below is unmounted first.
+Result<void> remove_bundle_tree(const std::string& path);
+
 }  // namespace nl::drivers

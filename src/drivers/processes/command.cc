@@ -124,6 +124,15 @@ Result<void> set_user(const std::string& user, supervisor::SpawnSpec& spec) {
     return {};
 }
 
+void set_log_files(const client::TaskSpec& task, supervisor::SpawnSpec& spec) {
+    if (!task.logs_disabled) {
+        spec.stdout_prefix = fmt::format("{}/{}.stdout", task.logs_dir, task.id.task);
+        spec.stderr_prefix = fmt::format("{}/{}.stderr", task.logs_dir, task.id.task);
+        spec.log_max_files = task.log_max_files;
+        spec.log_max_bytes = task.log_max_file_bytes;
+    }
+}
+
 std::string explain_spawn(const supervisor::SpawnSpec& spec, std::string_view message) {
     const std::string* path =
         message.find("working directory") != std::string_view::npos     ? &spec.cwd

@@ -4,6 +4,7 @@
 
 #include "base/error.h"
 #include "base/value.h"
+#include "client/driver.h"
 #include "supervisor/protocol.h"
 
 #include <string>
@@ -30,6 +31,9 @@ std::string env_value(const supervisor::SpawnSpec& spec, std::string_view name);
 /// Fills uid, gid and groups. "" keeps the agent's user. Errors: NotFound, PermissionDenied (an
 /// agent that is not root).
 Result<void> set_user(const std::string& user, supervisor::SpawnSpec& spec);
+
+/// Sends standard output and error to the task's log files, unless it has none.
+void set_log_files(const client::TaskSpec& task, supervisor::SpawnSpec& spec);
 
 /// What a refused start leaves out: " (/srv/nomad is closed to uid 1000, mode 0700)", or "".
 std::string explain_spawn(const supervisor::SpawnSpec& spec, std::string_view message);

@@ -103,6 +103,16 @@ void Supervised::end_helpers() {
     }
 }
 
+void Supervised::add_exit_note(ExitNote note) {
+    const std::scoped_lock lock(mutex_);
+    exit_notes_.push_back(std::move(note));
+}
+
+std::vector<Supervised::ExitNote> Supervised::exit_notes() const {
+    const std::scoped_lock lock(mutex_);
+    return exit_notes_;
+}
+
 void Supervised::on_exit(const supervisor::ExitInfo& exit) {
     if (exit.id.find(kExecMark) != std::string::npos) {
         client_->acknowledge(exit.id);
@@ -124,8 +134,8 @@ void Supervised::on_exit(const supervisor::ExitInfo& exit) {
         return;
     }
     client::ExitResult result = result_of(exit);
-    if (exit_note_) {
-        exit_note_(*id, result);
+    for (const ExitNote& note : exit_notes()) {
+        note(*id, result);
     }
     {
         const std::scoped_lock lock(mutex_);

@@ -1,6 +1,6 @@
 #pragma once
-// The tasks that run under the node's supervisor: what every driver built on it shares (raw_exec
-// now; exec, java and qemu stand on it too). Turns the supervisor's answers and ends into
+// The tasks that run under the node's supervisor: what every driver built on it shares
+// (supervised_driver.h). Turns the supervisor's answers and ends into
 // DriverEvents. Owned by the agent, outlives the drivers. Thread-safe; events are posted from the
 // supervisor client's thread.
 
@@ -64,10 +64,10 @@ public:
     );
     /// Without an event: `done` comes on the supervisor client's thread.
     void destroy(const client::TaskId& id, std::function<void(Result<void>)> done);
-    /// Adds what only the driver knows to an end. Set before anything runs.
-    void set_exit_note(std::function<void(const client::TaskId&, client::ExitResult&)> note) {
-        exit_note_ = std::move(note);
-    }
+    /// Adds what only a driver knows to an end; it is shown the ends of all drivers' tasks, until
+    /// `close`. Added before anything runs.
+    using ExitNote = std::function<void(const client::TaskId&, client::ExitResult&)>;
+    void add_exit_note(ExitNote note);
     /// Whether it has not ended, as far as was told.
     bool is_running(const client::TaskId& id);
     /// Of its first process; "" if it does not run.
@@ -98,6 +98,7 @@ public:
 
 private:
     Supervised(Options options, EventSink sink);
+    std::vector<ExitNote> exit_notes() const;
     void on_exit(const supervisor::ExitInfo& exit);
     void confirmed(
         const std::string& driver,
@@ -128,7 +129,7 @@ private:
     std::map<std::string, client::ExitResult> exits_;
     /// Instances whose start is not confirmed, with their end if it came.
     std::map<std::string, std::optional<client::ExitResult>> unconfirmed_;
-    std::function<void(const client::TaskId&, client::ExitResult&)> exit_note_;
+    std::vector<ExitNote> exit_notes_;
     /// Last: its thread calls on_exit.
     std::unique_ptr<supervisor::SupervisorClient> client_;
 };

@@ -30,7 +30,7 @@ PodmanSockets::PodmanSockets(
     CorePool& cores,
     const EventSink& sink
 )
-    : sink_(sink), sockets_(policies.size()) {
+    : DriverBase("podman", sink), sockets_(policies.size()) {
     for (std::size_t i = 0; i < policies.size(); ++i) {
         sockets_[i].name = policies[i].socket_name;
     }
@@ -45,7 +45,7 @@ PodmanSockets::PodmanSockets(
                 if (auto* found = std::get_if<client::Fingerprinted>(&event.what)) {
                     take_fingerprint(i, event.ticket, std::move(found->info));
                 } else {
-                    sink_(std::move(event));
+                    tell(std::move(event));
                 }
             }
         );
@@ -66,7 +66,7 @@ void PodmanSockets::take_fingerprint(std::size_t socket, Ticket ticket, model::D
         sockets_[socket].told = std::move(info);
         all = together();
     }
-    sink_({ticket, {}, client::Fingerprinted{std::string(name()), std::move(all)}});
+    tell_fingerprint(ticket, std::move(all));
 }
 
 model::DriverInfo PodmanSockets::together() const {

@@ -4,9 +4,7 @@
 // they tell of themselves is told as one: the first, or the one called "default", under
 // driver.podman.*, the others under driver.podman.<name>.*.
 
-#include "client/driver.h"
 #include "drivers/engine/driver.h"
-#include "drivers/event_sink.h"
 
 #include <memory>
 #include <mutex>
@@ -15,7 +13,7 @@
 
 namespace nl::drivers {
 
-class PodmanSockets final : public client::Driver {
+class PodmanSockets final : public DriverBase {
 public:
     /// One policy for each socket, the default's first. `directory` holds a folder for each.
     PodmanSockets(
@@ -28,7 +26,6 @@ public:
     );
     ~PodmanSockets() override;
 
-    std::string_view name() const override { return "podman"; }
     void fingerprint(Ticket ticket) override;
     void start(const client::TaskSpec& spec, Ticket ticket) override;
     void recover(const client::TaskHandle& handle, Ticket ticket) override;
@@ -52,7 +49,6 @@ private:
     EngineDriver& called(const std::string& name);
     EngineDriver& owner(const client::TaskId& id);
 
-    EventSink sink_;
     /// Guards what the sockets told.
     std::mutex mutex_;
     std::vector<Socket> sockets_;

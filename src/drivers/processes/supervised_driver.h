@@ -1,0 +1,47 @@
+#pragma once
+// The base of drivers whose tasks are processes under the node's supervisor. Such a driver says
+// what process a task becomes, in its `start`; all that follows is the supervisor's.
+
+#include "drivers/driver_base.h"
+#include "drivers/processes/supervised.h"
+
+namespace nl::drivers {
+
+class SupervisedDriver : public DriverBase {
+public:
+    void recover(const client::TaskHandle& handle, Ticket ticket) override {
+        tasks_.recover(handle, ticket);
+    }
+    void stop(const client::TaskId& id, int signal, Duration timeout, Ticket ticket) override {
+        tasks_.stop(id, signal, timeout, ticket);
+    }
+    void signal(const client::TaskId& id, int signal, Ticket ticket) override {
+        tasks_.signal(id, signal, ticket);
+    }
+    Result<model::TaskResourceUsage> usage(const client::TaskId& id) override {
+        return tasks_.usage(id);
+    }
+    void destroy(const client::TaskId& id, Ticket ticket) override { tasks_.destroy(id, ticket); }
+
+protected:
+    SupervisedDriver(std::string name, Supervised& tasks)
+        : DriverBase(std::move(name), tasks.sink()), tasks_(tasks) {}
+
+    /// Starts the task as that process, or tells why there is none.
+    void start_process(
+        const client::TaskSpec& task, Result<supervisor::SpawnSpec> process, Ticket ticket
+    ) {
+        if (process) {
+            tasks_.start(std::string(name()), task, std::move(*process), ticket);
+        } else {
+            refuse_start(task.id, ticket, std::move(process.error()));
+        }
+    }
+
+    Supervised& tasks() const { return tasks_; }
+
+private:
+    Supervised& tasks_;
+};
+
+}  // namespace nl::drivers
