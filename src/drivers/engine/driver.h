@@ -68,29 +68,36 @@ private:
     struct Kept;
     struct Task;
 
+    // driver_fingerprint.cc
     void look(Ticket ticket, Duration timeout);
     void look_closely();
     /// An engine that came later than the agent is told of before what became of its tasks.
     void note_presence();
     model::DriverInfo with_details(model::DriverInfo info);
     void warn_of_rights();
+
+    // driver_start.cc
     void run_start(const client::TaskSpec& spec, Ticket ticket);
     Result<std::shared_ptr<Task>> make(const client::TaskSpec& spec);
     Result<Value> start_container(const std::string& container);
     void run_recover(const client::TaskHandle& handle, Ticket ticket);
+
+    // driver_watch.cc
     void adopt(std::shared_ptr<Task> task);
+    void reap_threads(bool all);
     void watch(const std::shared_ptr<Task>& task);
     client::ExitResult exit_of(const Value& state) const;
     void follow_logs(const std::shared_ptr<Task>& task);
     void end_task(const std::shared_ptr<Task>& task, client::ExitResult result);
     void end_sharers(const client::TaskId& over);
     bool kill_after(Task& task, Duration timeout);
+
+    // driver.cc
     void kill(const std::string& container, int signal);
     void keep_to(const std::string& cores);
     std::shared_ptr<Task> find(const client::TaskId& id);
     Result<std::string> container_of(const client::TaskId& id);
     std::string folder(const client::TaskId& id) const;
-    void reap_threads(bool all);
     void collect();
     void remove_dangling();
 

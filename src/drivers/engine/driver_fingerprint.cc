@@ -1,0 +1,103 @@
+// EngineDriver: whether the engine is there, and what it is.
+
+#include "drivers/engine/connection/engine_facts.h"
+#include "drivers/engine/driver.h"
+#include "io/log.h"
+
+namespace nl::drivers {
+namespace {
+
+constexpr Duration kProbeTimeout = seconds(5);
+constexpr Duration kFirstLook = milliseconds(100);
+constexpr Duration kDetailsTimeout = seconds(30);
+constexpr int kLooksWithoutDetails = 20;
+
+}  // namespace
+
+void EngineDriver::fingerprint(Ticket ticket) {
+    workers_.post([this, ticket] {
+        // A node's start waits for the first answer: whether the engine is there. The rest follows.
+        if (ticket.value != 0) {
+            look(ticket, kFirstLook);
+        }
+        look(Ticket{}, kProbeTimeout);
+        look_closely();
+    });
+}
+
+void EngineDriver::note_presence() {
+    {
+        const std::scoped_lock lock(mutex_);
+        if (was_detected_) {
+            return;
+        }
+    }
+    look(Ticket{}, kProbeTimeout);
+}
+
+model::DriverInfo EngineDriver::with_details(model::DriverInfo info) {
+    const std::scoped_lock lock(mutex_);
+    if (info.healthy) {
+        info.attributes.insert(details_.begin(), details_.end());
+    }
+    return info;
+}
+
+void EngineDriver::look(Ticket ticket, Duration timeout) {
+    bool known = false;
+    {
+        const std::scoped_lock lock(mutex_);
+        known = was_detected_;
+    }
+    model::DriverInfo info = look_at_engine(engine_, policy_, timeout, known, stop_);
+    if (stop_.cancelled()) {
+        return;
+    }
+    if (info.healthy && !known) {
+        warn_of_rights();
+    }
+    {
+        const std::scoped_lock lock(mutex_);
+        was_detected_ = known || info.healthy;
+        // An engine that was away may come back as another.
+        looks_since_details_ = info.healthy ? looks_since_details_ : 0;
+    }
+    tell_fingerprint(ticket, with_details(std::move(info)));
+}
+
+void EngineDriver::look_closely() {
+    {
+        const std::scoped_lock lock(mutex_);
+        const bool fresh = looks_since_details_ > 0 && looks_since_details_ < kLooksWithoutDetails;
+        if (fresh) {
+            ++looks_since_details_;
+        }
+        if (fresh || !was_detected_) {
+            return;
+        }
+    }
+    const auto details = engine_details(engine_, policy_, kDetailsTimeout, stop_);
+    if (!details) {
+        return;
+    }
+    rootless_ = details->rootless;
+    {
+        const std::scoped_lock lock(mutex_);
+        details_ = details->attributes;
+        looks_since_details_ = 1;
+    }
+    look(Ticket{}, kProbeTimeout);
+}
+
+void EngineDriver::warn_of_rights() {
+    if (policy_.allow_privileged || policy_.volumes_enabled) {
+        io::log_warn(
+            "drivers",
+            "{}: jobs may {}: whoever submits jobs has every right on this node",
+            name(),
+            policy_.allow_privileged ? "run privileged containers" : "mount any folder"
+        );
+    }
+}
+
+}  // namespace nl::drivers

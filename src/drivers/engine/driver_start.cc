@@ -1,0 +1,199 @@
+// EngineDriver: how a task gets its container, or is found again.
+
+#include "drivers/engine/advice.h"
+#include "drivers/engine/connection/answer.h"
+#include "drivers/engine/container_network.h"
+#include "drivers/engine/driver_task.h"
+#include "drivers/oci/oci_files.h"
+#include "io/clock.h"
+#include "io/log.h"
+
+namespace nl::drivers {
+namespace {
+
+bool may_help_to_retry(const Error& error) {
+    return error.code == ErrorCode::Unavailable || error.code == ErrorCode::Timeout ||
+           error.code == ErrorCode::Conflict;
+}
+
+}  // namespace
+
+void EngineDriver::start(const client::TaskSpec& spec, Ticket ticket) {
+    workers_.post([this, spec, ticket] { run_start(spec, ticket); });
+}
+
+void EngineDriver::run_start(const client::TaskSpec& spec, Ticket ticket) {
+    auto task = find(spec.id);
+    const bool known = task != nullptr;
+    if (!known) {
+        auto made = make(spec);
+        if (!made) {
+            if (stop_.cancelled()) {
+                return;
+            }
+            images_.release(spec.id.str(), io::now());
+            task_networks_.leave(spec.id);
+            cores_.remove(core_owner(spec.id));
+            static_cast<void>(remove_bundle_tree(folder(spec.id)));
+            const bool again = may_help_to_retry(made.error());
+            tell({ticket, spec.id, client::StartFailed{std::move(made.error()), again}});
+            return;
+        }
+        task = std::move(*made);
+    }
+    client::TaskHandle handle{spec.id, std::string(name()), 1, encode(task->kept), task->network};
+    tell({ticket, spec.id, client::Started{std::move(handle), io::wall_now()}});
+    if (!known) {
+        const std::string begun_on = task->begun_on;
+        adopt(std::move(task));
+        // What was reserved or given back meanwhile was not told to this container.
+        const auto [left, divided] = cores_.left_over();
+        if (!policy_.disable_cpuset_management && begun_on != (divided ? left : "")) {
+            keep_to(left);
+        }
+        return;
+    }
+    const std::scoped_lock lock(task->mutex);
+    if (task->ended) {
+        tell({{}, spec.id, client::Exited{task->result}});
+    }
+}
+
+Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::TaskSpec& spec) {
+    open_to_image_user(spec);
+    EnginePolicy policy = policy_;
+    policy.api_minor = engine_.api_minor();
+    policy.rootless = rootless_;
+    if (!spec.cores.empty()) {
+        cores_.add(core_owner(spec.id), spec.cores);
+    }
+    if (const auto [left, divided] = cores_.left_over();
+        divided && !policy_.disable_cpuset_management) {
+        policy.shared_cores = left;
+    }
+    NL_TRY(ContainerPlan plan, plan_container(policy, spec, folder(spec.id)));
+    NL_TRY(
+        const std::string image,
+        images_.acquire(
+            plan,
+            spec.id.str(),
+            [this, id = spec.id](const std::string& message) {
+                tell({{}, id, client::DriverMessage{message}});
+            },
+            stop_
+        )
+    );
+    if (policy_.engine == Engine::Podman) {
+        // Its name may mean another image to podman's docker-like calls.
+        Value::Map body = *plan.create.as_map();
+        body["Image"] = image;
+        plan.create = std::move(body);
+    }
+    const bool in_tasks_network = plan.config.network_mode == kTasksNetwork &&
+                                  !joins_allocation(policy.engine, spec, plan.config);
+    if (in_tasks_network) {
+        NL_TRY_VOID(task_networks_.enter(spec.id));
+    }
+    NL_TRY(const std::string container, containers_.create(plan, spec.id, stop_));
+    auto begun = start_container(container);
+    if (!begun) {
+        if (!stop_.cancelled()) {
+            containers_.remove(container);
+        }
+        // One whose namespace it shares may be about to begin.
+        begun.error().code = plan.partners.empty() ? begun.error().code : ErrorCode::Unavailable;
+        return std::unexpected(std::move(begun.error()));
+    }
+    auto task = std::make_shared<Task>();
+    task->begun_on = policy.shared_cores;
+    task->network = network_of(*begun, plan.config);
+    task->kept = {
+        .id = spec.id,
+        .container = container,
+        .image = image,
+        .collect_logs = plan.collect_logs,
+        .tty = plan.tty,
+        .out_prefix = fmt::format("{}/{}.stdout", spec.logs_dir, spec.id.task),
+        .err_prefix = fmt::format("{}/{}.stderr", spec.logs_dir, spec.id.task),
+        .max_files = spec.log_max_files,
+        .max_bytes = spec.log_max_file_bytes,
+        .socket = policy_.socket_name,
+        .cores = spec.cores,
+        .in_tasks_network = in_tasks_network,
+        .partners = std::move(plan.partners)
+    };
+    return task;
+}
+
+/// What the engine says of the container once it runs: its addresses are known only then.
+Result<Value> EngineDriver::start_container(const std::string& container) {
+    const std::string path = "/containers/" + container;
+    const auto begun = engine_.call("POST", path + "/start", {}, policy_.call_timeout, &stop_);
+    if (!begun) {
+        Error error = begun.error();
+        error.message =
+            fmt::format("Failed to start container {}: {}", container, with_advice(error.message));
+        return std::unexpected(std::move(error));
+    }
+    auto running = engine_.call("GET", path + "/json", {}, policy_.call_timeout, &stop_);
+    // It may be over and gone already: then it has no address to tell.
+    return running ? std::move(running) : Result<Value>(Value{});
+}
+
+void EngineDriver::recover(const client::TaskHandle& handle, Ticket ticket) {
+    workers_.post([this, handle, ticket] { run_recover(handle, ticket); });
+}
+
+void EngineDriver::run_recover(const client::TaskHandle& handle, Ticket ticket) {
+    if (const auto known = find(handle.id)) {
+        const std::scoped_lock lock(known->mutex);
+        if (known->ended) {
+            tell({ticket, handle.id, client::Exited{known->result}});
+        } else {
+            tell({ticket, handle.id, client::Recovered{handle}});
+        }
+        return;
+    }
+    auto kept = decode<Kept>(handle.state);
+    if (!kept) {
+        tell({ticket, handle.id, client::RecoverFailed{kept.error()}});
+        return;
+    }
+    // An engine that is away for a moment keeps its containers: only its word that there is none
+    // counts. Until then the task is taken to run.
+    const auto there = engine_.call(
+        "GET", "/containers/" + kept->container + "/json", {}, policy_.call_timeout, &stop_
+    );
+    if (!there && there.error().code == ErrorCode::NotFound) {
+        tell({ticket, handle.id, client::RecoverFailed{there.error()}});
+        return;
+    }
+    if (stop_.cancelled()) {
+        return;
+    }
+    bool over = there && !flag_at(*there, {"State", "Running"});
+    if (over && policy_.recover_stopped) {
+        const auto begun = start_container(kept->container);
+        over = !begun;
+        if (!begun) {
+            io::log_warn("drivers", "{}", begun.error().message);
+        }
+    }
+    images_.note_use(kept->image, handle.id.str());
+    if (kept->in_tasks_network) {
+        task_networks_.note(handle.id);
+    }
+    if (!kept->cores.empty()) {
+        cores_.add(core_owner(handle.id), kept->cores);
+    }
+    auto task = std::make_shared<Task>();
+    task->kept = std::move(*kept);
+    task->network = handle.network;
+    if (!over) {
+        tell({ticket, handle.id, client::Recovered{handle}});
+    }
+    // Its end is told when its last words are there.
+    adopt(std::move(task));
+}
+
+}  // namespace nl::drivers

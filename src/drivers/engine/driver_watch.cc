@@ -1,0 +1,241 @@
+// EngineDriver: the threads that follow a container's output and wait for its end.
+
+#include "drivers/engine/connection/answer.h"
+#include "drivers/engine/driver_task.h"
+#include "drivers/engine/logs.h"
+#include "io/clock.h"
+#include "io/files.h"
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+
+namespace nl::drivers {
+namespace {
+
+/// After a container's end, how long its last lines may take; and how long its end is no news for
+/// want of them.
+constexpr Duration kLastLinesTime = seconds(30);
+constexpr std::chrono::seconds kEngineDrainPatience{35};
+constexpr Duration kFirstRetry = milliseconds(100);
+constexpr Duration kLongestRetry = seconds(5);
+constexpr const char* kPodmanApi = "/v4.0.0/libpod";
+constexpr const char* kPodmanWait = "/wait?condition=stopped&condition=exited&interval=250ms";
+/// How long a container may take to end whose namespace is gone.
+constexpr Duration kPartnerPatience = seconds(10);
+
+}  // namespace
+
+void EngineDriver::adopt(std::shared_ptr<Task> task) {
+    reap_threads(false);
+    const std::scoped_lock lock(mutex_);
+    if (stop_.cancelled()) {
+        return;
+    }
+    tasks_[task->kept.id] = task;
+    const auto run = [&](auto work) {
+        auto over = std::make_shared<std::atomic<bool>>(false);
+        threads_.emplace_back(over, std::thread([work, over] {
+                                  work();
+                                  *over = true;
+                              }));
+    };
+    if (task->kept.collect_logs) {
+        run([this, task] { follow_logs(task); });
+    } else {
+        task->logs_done = true;
+    }
+    run([this, task] { watch(task); });
+}
+
+void EngineDriver::reap_threads(bool all) {
+    std::vector<std::thread> over;
+    {
+        const std::scoped_lock lock(mutex_);
+        for (auto& [flag, thread] : threads_) {
+            if (all || *flag) {
+                over.push_back(std::move(thread));
+            }
+        }
+        std::erase_if(threads_, [](const auto& one) { return !one.second.joinable(); });
+    }
+    for (std::thread& thread : over) {
+        thread.join();
+    }
+}
+
+void EngineDriver::watch(const std::shared_ptr<Task>& task) {
+    Duration pause = kFirstRetry;
+    const std::string base = "/containers/" + task->kept.container;
+    // Where podman speaks like docker it asks itself for the state without a pause, and a core is
+    // gone for each container; its own call sleeps.
+    const std::string wait =
+        policy_.engine == Engine::Podman ? kPodmanApi + base + kPodmanWait : base + "/wait";
+    while (!task->cancel.cancelled()) {
+        const auto over = engine_.call("POST", wait, {}, Duration{}, &task->cancel);
+        if (const auto state =
+                engine_.call("GET", base + "/json", {}, policy_.call_timeout, &task->cancel)) {
+            note_presence();
+            if (!flag_at(*state, {"State", "Running"}) && over) {
+                end_task(task, exit_of(*state));
+                return;
+            }
+        } else if (state.error().code == ErrorCode::NotFound) {
+            end_task(
+                task,
+                {.exit_code = -1, .error = "the container is gone", .finished_at = io::wall_now()}
+            );
+            return;
+        }
+        // The engine was restarted, or is away: it will tell.
+        std::unique_lock lock(task->mutex);
+        task->changed.wait_for(lock, std::chrono::nanoseconds(pause.ns), [&] {
+            return task->cancel.cancelled();
+        });
+        pause = std::min(pause * 2, kLongestRetry);
+    }
+}
+
+client::ExitResult EngineDriver::exit_of(const Value& state) const {
+    client::ExitResult out;
+    out.finished_at = io::wall_now();
+    out.exit_code = int_at(state, {"State", "ExitCode"});
+    out.oom_killed = flag_at(state, {"State", "OOMKilled"});
+    out.error = text_at(state, {"State", "Error"});
+    if (out.oom_killed) {
+        out.error = "OOM Killed";
+    } else if (out.error.empty() && out.exit_code != 0 && policy_.engine == Engine::Docker) {
+        out.error =
+            fmt::format("Docker container exited with non-zero exit code: {}", out.exit_code);
+    }
+    const auto at_time = parse_rfc3339(text_at(state, {"State", "FinishedAt"}));
+    if (at_time && at_time->unix_ns > 0) {
+        out.finished_at = *at_time;
+    }
+    return out;
+}
+
+void EngineDriver::follow_logs(const std::shared_ptr<Task>& task) {
+    const Kept& kept = task->kept;
+    const std::string files = folder(kept.id);
+    static_cast<void>(io::make_directories(files, 0711));
+    LogSink sink(
+        kept.out_prefix,
+        kept.err_prefix,
+        kept.max_files,
+        kept.max_bytes,
+        files + "/log.position",
+        kept.tty
+    );
+    Duration pause = kFirstRetry;
+    bool last = false;
+    while (!task->cancel.cancelled()) {
+        EngineRequest request;
+        request.target = fmt::format(
+            "/containers/{}/logs?stdout=1&stderr=1&timestamps=1&follow={}",
+            kept.container,
+            last ? 0 : 1
+        );
+        if (const std::string since = sink.ask_since(); !since.empty()) {
+            request.target += "&since=" + since;
+        }
+        sink.begin();
+        bool disk_full = false;
+        const auto read = engine_.stream(
+            request,
+            last ? kLastLinesTime : Duration{},
+            [&](std::string_view bytes) {
+                disk_full = !sink.feed(bytes);
+                return !disk_full;
+            },
+            &task->cancel
+        );
+        if (last && read && !disk_full) {
+            sink.finish();
+        }
+        if (last || (!read && read.error().code == ErrorCode::NotFound)) {
+            break;
+        }
+        std::unique_lock lock(task->mutex);
+        if (task->ended) {
+            // Once more, without waiting: what came between the last look and the end.
+            last = true;
+            continue;
+        }
+        task->changed.wait_for(lock, std::chrono::nanoseconds(pause.ns), [&] {
+            return task->cancel.cancelled() || task->ended;
+        });
+        pause = read && !disk_full ? kFirstRetry : std::min(pause * 2, kLongestRetry);
+    }
+    const std::scoped_lock lock(task->mutex);
+    task->logs_done = true;
+    task->changed.notify_all();
+}
+
+void EngineDriver::end_task(const std::shared_ptr<Task>& task, client::ExitResult result) {
+    end_sharers(task->kept.id);
+    io::EventLoop::TimerId kill_timer{};
+    {
+        std::unique_lock lock(task->mutex);
+        if (task->ended) {
+            return;
+        }
+        if (!task->lost_partner.empty()) {
+            result.error = fmt::format(
+                "the container of task \"{}\", whose namespace it shared, ended", task->lost_partner
+            );
+        }
+        task->ended = true;
+        task->result = result;
+        kill_timer = std::exchange(task->kill_timer, {});
+        task->changed.notify_all();
+        // Its end is news only when its words are there.
+        task->changed.wait_for(lock, kEngineDrainPatience, [&] {
+            return task->logs_done || task->cancel.cancelled();
+        });
+    }
+    if (kill_timer != 0) {
+        loop_.cancel(kill_timer);
+    }
+    if (!stop_.cancelled()) {
+        tell({{}, task->kept.id, client::Exited{std::move(result)}});
+    }
+}
+
+/// Ends those who shared a namespace with a container that is over: started again, they share the
+/// next one's.
+void EngineDriver::end_sharers(const client::TaskId& over) {
+    std::vector<std::shared_ptr<Task>> sharers;
+    {
+        const std::scoped_lock lock(mutex_);
+        for (const auto& [id, task] : tasks_) {
+            const std::vector<std::string>& partners = task->kept.partners;
+            if (id.alloc == over.alloc &&
+                std::ranges::find(partners, over.task) != partners.end()) {
+                sharers.push_back(task);
+            }
+        }
+    }
+    for (const auto& task : sharers) {
+        const std::scoped_lock lock(task->mutex);
+        if (kill_after(*task, kPartnerPatience)) {
+            task->lost_partner = over.task;
+            workers_.post([this, container = task->kept.container] {
+                kill(container, client::kSignalOfImage);
+            });
+        }
+    }
+}
+
+/// With the task's mutex held. False if it has ended or its time runs already.
+bool EngineDriver::kill_after(Task& task, Duration timeout) {
+    if (task.ended || task.kill_timer != 0) {
+        return false;
+    }
+    task.kill_timer = loop_.run_at(io::now() + timeout, [this, container = task.kept.container] {
+        workers_.post([this, container] { kill(container, SIGKILL); });
+    });
+    return true;
+}
+
+}  // namespace nl::drivers
