@@ -1,8 +1,6 @@
 import { createHash } from 'node:crypto';
 import { readFileSync } from 'node:fs';
-import { fileURLToPath } from 'node:url';
 import { defineConfig, type Plugin, type Rollup } from 'vite';
-import { hclNames } from './hcl_names.mjs';
 
 // Where `npm run dev` finds an agent.
 const agent = process.env.NOMAD_ADDR ?? 'http://127.0.0.1:4646';
@@ -68,23 +66,10 @@ function filledIn(): Plugin {
   };
 }
 
-/** `import names from 'virtual:hcl-names'`: for completion in the editor. */
-export function names(): Plugin {
-  const id = 'virtual:hcl-names';
-  return {
-    name: 'hcl-names',
-    resolveId: (source) => (source === id ? `\0${id}` : undefined),
-    load: (source) =>
-      source === `\0${id}`
-        ? `export default ${JSON.stringify(hclNames(fileURLToPath(new URL('../src/jobspec', import.meta.url))))}`
-        : undefined,
-  };
-}
-
 export default defineConfig({
   // Parts find each other relative to themselves.
   base: './',
-  plugins: [filledIn(), names()],
+  plugins: [filledIn()],
   build: {
     target: 'es2022',
     modulePreload: { polyfill: false },
@@ -92,5 +77,9 @@ export default defineConfig({
     license: { fileName: 'assets/licenses.txt' },
   },
   worker: { format: 'es' },
-  server: { port: 5173, fs: { allow: ['..'] }, proxy: { '/v1': proxied, '/api': proxied, '/.well-known': proxied } },
+  server: {
+    port: 5173,
+    fs: { allow: ['..'] },
+    proxy: { '/v1': proxied, '/api': proxied, '/.well-known': proxied, '/ui/assets/job-names.json': proxied },
+  },
 });

@@ -27,7 +27,9 @@ export async function serveFiles(folder: string, agent: string): Promise<Front> 
   });
   const server = createServer((from, answer) => {
     const path = new URL(from.url ?? '/', agent).pathname;
-    if (path.startsWith('/ui/assets/')) {
+    // The names of the job language are the agent's own.
+    const isNames = path === '/ui/assets/job-names.json';
+    if (path.startsWith('/ui/assets/') && !isNames) {
       const name = path.slice('/ui/assets/'.length);
       const file = join(folder, 'assets', name);
       // Pages that were opened before the last build ask for files that are gone.
@@ -45,7 +47,7 @@ export async function serveFiles(folder: string, agent: string): Promise<Front> 
       answer.end(readFileSync(file));
       return;
     }
-    const isPage = path === '/' || path.startsWith('/ui/');
+    const isPage = path === '/' || (path.startsWith('/ui/') && !isNames);
     const asked = passed(from);
     // A page is read here to fill it in, so it has to come as text, whatever the browser could unpack.
     if (isPage) asked.headers = { ...asked.headers, 'accept-encoding': 'identity' };

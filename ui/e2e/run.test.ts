@@ -65,7 +65,10 @@ test('a mistake is marked at its place with the right name; then the job is plan
   await page.getByRole('button', { name: 'Plan' }).waitFor();
   await editor.getByText('group "').click();
   await page.keyboard.press('End');
-  await page.keyboard.type('\ncuont');
+  await page.keyboard.type('\nshutdown_d');
+  await page.locator('.cm-tooltip-autocomplete').getByRole('option', { name: 'shutdown_delay' }).waitFor();
+  for (let i = 0; i < 'shutdown_d'.length; ++i) await page.keyboard.press('Backspace');
+  await page.keyboard.type('cuont');
   const findings = page.getByRole('list', { name: 'Findings' });
   await findings.getByText('required').first().waitFor();
   // No name begins so: Enter must not put another in its place.

@@ -4,6 +4,7 @@
 #include "api/status.h"
 #include "api/web/ui_settings.h"
 #include "base/bytes.h"
+#include "jobspec/hcl/names.h"
 
 #include <algorithm>
 #include <array>
@@ -75,6 +76,18 @@ Response switched_off() {
     return text_response(404, "the web interface is switched off (ui.enabled)");
 }
 
+/// Made by the program, not with the other files: its name has no hash, so browsers don't keep it.
+Response job_names() {
+    return Response{
+        200,
+        {{"Content-Type", "application/json"},
+         {"Cache-Control", "no-cache"},
+         {"X-Content-Type-Options", "nosniff"},
+         {"Content-Security-Policy", std::string(kFilePolicy)}},
+        jobspec::names_json()
+    };
+}
+
 }  // namespace
 
 Outcome serve_page(const Request&, const PathValues&, const Context& context) {
@@ -103,6 +116,9 @@ Outcome serve_page(const Request&, const PathValues&, const Context& context) {
 Outcome serve_page_file(const Request& request, const PathValues& path, const Context& context) {
     if (!context.agent->ui) {
         return switched_off();
+    }
+    if (path[0] == "job-names.json") {
+        return job_names();
     }
     const auto files = page_files();
     const auto found = std::ranges::find(files, std::string_view(path[0]), &PageFile::name);

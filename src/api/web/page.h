@@ -24,6 +24,7 @@ std::span<const PageFile> page_files();
 std::string_view page_html();
 
 Outcome serve_page(const Request& request, const PathValues& path, const Context& context);
+/// One of page_files(), or "job-names.json": what the editor completes (jobspec/hcl/names.h).
 Outcome serve_page_file(const Request& request, const PathValues& path, const Context& context);
 
 }  // namespace nl::api

@@ -1,7 +1,5 @@
-import { fileURLToPath } from 'node:url';
 import { expect, test } from 'vitest';
-import { hclNames } from '../../hcl_names.mjs';
-import { around } from './hcl_place';
+import { around, type JobNames, namesIn } from './hcl_place';
 
 const FILE = `# job "comment" {
 job "web" {
@@ -29,10 +27,18 @@ test('the blocks around a place are known while one types', () => {
   expect(around(FILE, FILE.length).blocks).toEqual([]);
 });
 
-test('names come from the tables that the agent reads job files by', () => {
-  const { tables, drivers } = hclNames(fileURLToPath(new URL('../../../src/jobspec', import.meta.url)));
-  expect(tables.job?.blocks.group).toBe('group');
-  expect(tables.group?.arguments).toContain('count');
-  expect(tables.task?.blocks).toMatchObject({ config: '', service: 'service', constraint: 'constraint' });
-  expect(drivers.raw_exec).toContain('command');
+test('names are those of the innermost block', () => {
+  const names: JobNames = {
+    tables: [
+      { arguments: ['type'], blocks: { group: 1, meta: null } },
+      { arguments: ['count'], blocks: { meta: null } },
+    ],
+    drivers: {},
+  };
+  expect(Object.keys(namesIn(names, []).blocks)).toContain('job');
+  expect(namesIn(names, ['job']).arguments).toEqual(['type']);
+  expect(namesIn(names, ['job', 'group']).arguments).toEqual(['count']);
+  for (const free of [['job', 'meta'], ['job', 'unknown', 'group'], ['variable']]) {
+    expect(namesIn(names, free)).toEqual({ arguments: [], blocks: {} });
+  }
 });

@@ -42,3 +42,24 @@ export function around(text: string, at: number): Around {
   }
   return { blocks, atName: closed && !hasValue && !first };
 }
+
+interface Table {
+  arguments: string[];
+  /** Each with the place of its inside among the tables; null for free content. */
+  blocks: Record<string, number | null>;
+}
+
+/** What may stand in a job file, as the agent tells it (src/jobspec/hcl/names.h). The first table is the job's. */
+export interface JobNames {
+  tables: Table[];
+  drivers: Record<string, string[]>;
+}
+
+/** What may stand inside these blocks, outermost first. */
+export function namesIn(names: JobNames, blocks: string[]): Table {
+  let table: Table | undefined = { arguments: [], blocks: { job: 0, variable: null, locals: null } };
+  for (const block of blocks) {
+    table = names.tables[table?.blocks[block] ?? -1];
+  }
+  return table ?? { arguments: [], blocks: {} };
+}

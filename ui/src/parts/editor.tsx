@@ -1,6 +1,5 @@
 // The editor of job files and JSON: CodeMirror with the names of our language.
 
-import names from 'virtual:hcl-names';
 import {
   autocompletion,
   type CompletionContext,
@@ -25,7 +24,8 @@ import { EditorState } from '@codemirror/state';
 import { drawSelection, EditorView, highlightActiveLine, keymap, lineNumbers } from '@codemirror/view';
 import { classHighlighter } from '@lezer/highlight';
 import { useEffect, useRef } from 'preact/hooks';
-import { around } from '../logic/hcl_place';
+import { href } from '../location';
+import { around, type JobNames, namesIn } from '../logic/hcl_place';
 import './editor.css';
 
 export interface Finding {
@@ -93,36 +93,42 @@ const hcl: StreamParser<HclState> = {
   },
 };
 
-/** Options of a driver, as far as the text above names the driver. */
-function optionsOf(text: string, at: number): string[] {
-  const driver = [...text.slice(0, at).matchAll(/\bdriver\s*=\s*"([\w-]+)"/g)].at(-1)?.[1] ?? '';
-  return (
-    names.drivers[driver] ?? names.drivers[driver === 'docker' || driver === 'podman' ? 'engine' : 'containerd'] ?? []
-  );
+let asked: Promise<JobNames | undefined> | undefined;
+
+/** Asked for once; while the agent does not answer nothing is completed, and the next key asks again. */
+function jobNames(): Promise<JobNames | undefined> {
+  asked ??= fetch(href('/ui/assets/job-names.json'))
+    .then((answer) => (answer.ok ? answer.json() : Promise.reject(new Error(answer.statusText))))
+    .catch(() => {
+      asked = undefined;
+    });
+  return asked;
 }
 
-function complete(context: CompletionContext) {
+/** Options of a driver, as far as the text above names the driver. */
+function optionsOf(names: JobNames, text: string, at: number): string[] {
+  const driver = [...text.slice(0, at).matchAll(/\bdriver\s*=\s*"([\w-]+)"/g)].at(-1)?.[1] ?? '';
+  return names.drivers[driver] ?? [];
+}
+
+async function complete(context: CompletionContext) {
   const word = context.matchBefore(/[\w-]*/);
   if (!word || (word.from === word.to && !context.explicit)) {
     return null;
   }
   const text = context.state.doc.toString();
   const { blocks, atName } = around(text, word.from);
-  if (!atName) {
+  const names = atName && (await jobNames());
+  if (!names) {
     return null;
   }
   if (blocks.at(-1) === 'config') {
     return {
       from: word.from,
-      options: optionsOf(text, word.from).map((label) => ({ label, type: 'property', apply: `${label} = ` })),
+      options: optionsOf(names, text, word.from).map((label) => ({ label, type: 'property', apply: `${label} = ` })),
     };
   }
-  let table = blocks.length === 0 ? undefined : names.tables.job;
-  for (const block of blocks.slice(1)) {
-    table = names.tables[table?.blocks[block] ?? ''];
-  }
-  const top = { arguments: [], blocks: { job: 'job', variable: '', locals: '' } };
-  const here = table ?? (blocks.length === 0 ? top : { arguments: [], blocks: {} });
+  const here = namesIn(names, blocks);
   return {
     from: word.from,
     options: [
@@ -208,6 +214,7 @@ export default function Editor({
       }),
     });
     view.current = made;
+    if (!readOnly) void jobNames();
     return () => made.destroy();
   }, []);
 
