@@ -6,7 +6,7 @@ foreach(m base crypto policy audit request protocol dns env model wire jobspec h
 endforeach()
 nl_module(agent os BRIEF_OPTIMISING DEPS ${deps} LIBS nl_io_http)
 # GCC 12 takes a map moved out of a Result for uninitialised (its bug 105562).
-set_source_files_properties(server/server_host.cc PROPERTIES COMPILE_OPTIONS -Wno-maybe-uninitialized)
+set_source_files_properties(leader/workload_access.cc PROPERTIES COMPILE_OPTIONS -Wno-maybe-uninitialized)
 # The commit, for `version` and the API.
 include(NlRevision)
 nl_revision(nl_agent)

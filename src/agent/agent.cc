@@ -46,6 +46,10 @@ std::string host_name() {
     return name;
 }
 
+bool acl_enabled(const Config& c) {
+    return c.acl && c.acl->enabled.value_or(false);
+}
+
 std::string replication_token(const Config& c) {
     return c.acl ? c.acl->replication_token.value_or("") : "";
 }
@@ -58,6 +62,42 @@ bool is_stopped(const state::Snapshot& state, const Uuid& id) {
     }
     const auto job = state.job(alloc->namespace_(), alloc->job_id());
     return alloc->server_terminal() || job == nullptr || job->stop;
+}
+
+/// A server that was started as the batch queue's `server`.
+void add_queue_flags(ServerOptions& o, const Agent::Options::BatchQueue& flags) {
+    o.listen = {flags.listen};
+    o.advertise = flags.advertise;
+    o.fixed_id = flags.id;
+    o.fixed_founding = flags.founding;
+    // The original keeps a thousand entries, and its users look at the log.
+    o.snapshot_log_bytes_min = 1 << 20;
+    o.trailing_entries = 1000;
+}
+
+/// What only a configuration can say. Errors: InvalidArgument.
+Result<void> add_server_block(ServerOptions& o, const Config& c, bool dev) {
+    o.bootstrap_expect =
+        static_cast<std::uint64_t>(c.server->bootstrap_expect.value_or(dev ? 1 : 0));
+    if (c.server->root_key_rotation_threshold) {
+        const auto threshold = parse_duration(*c.server->root_key_rotation_threshold);
+        if (!threshold) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "server.root_key_rotation_threshold: {}",
+                threshold.error().message
+            );
+        }
+        o.root_key_rotation_threshold = *threshold;
+    }
+    o.gossip_key = c.server->encrypt.value_or("");
+    NL_TRY(o.introduction, introduction_of(c));
+    o.scheduler_config = first_scheduler_config(c);
+    o.autopilot_config = first_autopilot_config(c);
+    if (c.server->event_buffer_size.value_or(0) > 0) {
+        o.events_kept = static_cast<std::size_t>(*c.server->event_buffer_size);
+    }
+    return {};
 }
 
 }  // namespace
@@ -79,8 +119,7 @@ Result<std::unique_ptr<Agent>> Agent::start(Options options) {
 }
 
 ApiBackend& Agent::backend() {
-    return server_ ? static_cast<ApiBackend&>(*server_)
-                   : static_cast<ApiBackend&>(*client_backend_);
+    return server_ ? static_cast<ApiBackend&>(server_->backend()) : *client_backend_;
 }
 
 Result<void> Agent::begin() {
@@ -88,32 +127,7 @@ Result<void> Agent::begin() {
     server_enabled_ = c.server && c.server->enabled.value_or(false);
     client_enabled_ = c.client && c.client->enabled.value_or(false);
     name_ = c.name.value_or(host_name());
-    data_dir_ = c.data_dir.value_or("");
-    if (data_dir_.empty() && !options_.dev && !options_.batch_queue) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "data_dir must be set outside of -dev: servers and clients keep what must survive there"
-        );
-    }
-    if (!data_dir_.empty()) {
-        NL_TRY_VOID(io::make_directories(data_dir_));
-        if (io::exists(data_dir_ + "/server/raft/raft.db") ||
-            io::exists(data_dir_ + "/client/state.db")) {
-            io::log_warn(
-                "agent",
-                "{} also holds data of HashiCorp Nomad, which stays as it is and is not read; "
-                "`nomad-lite operator import` copies jobs from a cluster that runs",
-                data_dir_
-            );
-        }
-    }
-    if (client_enabled_ && data_dir_.empty()) {
-        std::string pattern = "/tmp/nomad-lite-dev.XXXXXX";
-        if (mkdtemp(pattern.data()) == nullptr) {
-            return fail(ErrorCode::Unavailable, "no folder for tasks can be made in /tmp");
-        }
-        temporary_dir_ = pattern;
-    }
+    NL_TRY_VOID(prepare_directories());
     if (options_.batch_queue) {
         addresses_.bind = host_of(options_.batch_queue->listen);
     } else {
@@ -157,6 +171,36 @@ Result<void> Agent::begin() {
     return write_addresses();
 }
 
+Result<void> Agent::prepare_directories() {
+    data_dir_ = options_.config.data_dir.value_or("");
+    if (data_dir_.empty() && !options_.dev && !options_.batch_queue) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "data_dir must be set outside of -dev: servers and clients keep what must survive there"
+        );
+    }
+    if (!data_dir_.empty()) {
+        NL_TRY_VOID(io::make_directories(data_dir_));
+        if (io::exists(data_dir_ + "/server/raft/raft.db") ||
+            io::exists(data_dir_ + "/client/state.db")) {
+            io::log_warn(
+                "agent",
+                "{} also holds data of HashiCorp Nomad, which stays as it is and is not read; "
+                "`nomad-lite operator import` copies jobs from a cluster that runs",
+                data_dir_
+            );
+        }
+    }
+    if (client_enabled_ && data_dir_.empty()) {
+        std::string pattern = "/tmp/nomad-lite-dev.XXXXXX";
+        if (mkdtemp(pattern.data()) == nullptr) {
+            return fail(ErrorCode::Unavailable, "no folder for tasks can be made in /tmp");
+        }
+        temporary_dir_ = pattern;
+    }
+    return {};
+}
+
 void Agent::begin_replication() {
     const Config& c = options_.config;
     const std::string authority = server_ ? api::other_authority(*make_view()) : "";
@@ -165,18 +209,16 @@ void Agent::begin_replication() {
     }
     replication_ = std::make_shared<AccessReplication>(
         AccessReplication::Options{
-            .authority = authority,
-            .token = replication_token(c),
-            .acl_enabled = c.acl && c.acl->enabled.value_or(false)
+            .authority = authority, .token = replication_token(c), .acl_enabled = acl_enabled(c)
         },
         AccessReplication::Parts{
             .loop = *housekeeping_,
-            .leads = [this] { return server_->leader().self; },
-            .snapshot = [this] { return server_->snapshot(); },
+            .leads = [this] { return server_->consensus().leader().self; },
+            .snapshot = [this] { return server_->consensus().snapshot(); },
             .propose = [this](
                            const state::Command& command,
                            std::function<void(Result<api::Applied>)> done
-                       ) { server_->propose(command, std::move(done)); },
+                       ) { server_->backend().propose(command, std::move(done)); },
             .ask =
                 [this, authority](
                     api::Request request,
@@ -252,9 +294,12 @@ void Agent::begin_discovery() {
         .on_found = {}
     };
     if (server_) {
-        o.joined = [this] { return server_->leader().self || !server_->leader().address.empty(); };
+        o.joined = [this] {
+            return server_->consensus().leader().self ||
+                   !server_->consensus().leader().address.empty();
+        };
         o.on_found = [this](const std::vector<std::string>& servers) {
-            server_->add_join(servers);
+            server_->joining().add(servers);
         };
     } else {
         o.port = kRpcPort;
@@ -272,8 +317,20 @@ void Agent::begin_discovery() {
 }
 
 Result<void> Agent::begin_server() {
+    NL_TRY(ServerOptions options, server_options());
+    batch_queue_ = std::make_unique<BatchQueueHost>();
+    // The original's calls carry no token, so that they would pass by every policy.
+    if (options_.batch_queue || !acl_enabled(options_.config)) {
+        options.batch_queue = batch_queue_.get();
+    }
+    NL_TRY(server_, ServerHost::create(std::move(options)));
+    batch_queue_->attach(server_->backend());
+    return {};
+}
+
+Result<ServerOptions> Agent::server_options() {
     const Config& c = options_.config;
-    ServerHost::Options o;
+    ServerOptions o;
     o.name = name_;
     o.region = c.region.value_or("global");
     o.datacenter = c.datacenter.value_or("dc1");
@@ -297,26 +354,22 @@ Result<void> Agent::begin_server() {
     o.raft.timeout_multiplier =
         static_cast<int>(std::clamp<std::int64_t>(c.server->raft_multiplier.value_or(1), 1, 10));
     if (options_.batch_queue) {
-        o.listen = {options_.batch_queue->listen};
-        o.advertise = options_.batch_queue->advertise;
-        o.fixed_id = options_.batch_queue->id;
-        o.fixed_founding = options_.batch_queue->founding;
-        // The original keeps a thousand entries, and its users look at the log.
-        o.snapshot_log_bytes_min = 1 << 20;
-        o.trailing_entries = 1000;
-        batch_queue_ = std::make_unique<BatchQueueHost>();
-        o.batch_queue = batch_queue_.get();
-        NL_TRY(server_, ServerHost::create(std::move(o)));
-        batch_queue_->attach(*server_);
-        return {};
+        add_queue_flags(o, *options_.batch_queue);
+    } else {
+        add_addresses(o);
+        NL_TRY_VOID(add_server_block(o, c, options_.dev));
     }
-    o.bootstrap_expect =
-        static_cast<std::uint64_t>(c.server->bootstrap_expect.value_or(options_.dev ? 1 : 0));
+    return o;
+}
+
+void Agent::add_addresses(ServerOptions& o) const {
     for (const std::string& server : join_) {
         if (is_discovery(server)) {
             o.discoveries.push_back(server);
         } else {
-            o.join.push_back(with_default_port(server, port_of(c, &PortsConfig::rpc, kRpcPort)));
+            o.join.push_back(
+                with_default_port(server, port_of(options_.config, &PortsConfig::rpc, kRpcPort))
+            );
         }
     }
     o.listen = {addresses_.rpc};
@@ -325,30 +378,6 @@ Result<void> Agent::begin_server() {
     }
     o.advertise = addresses_.advertise_rpc;
     o.serf_port = static_cast<std::uint64_t>(port_in(addresses_.advertise_serf));
-    if (c.server->root_key_rotation_threshold) {
-        const auto threshold = parse_duration(*c.server->root_key_rotation_threshold);
-        if (!threshold) {
-            return fail(
-                ErrorCode::InvalidArgument,
-                "server.root_key_rotation_threshold: {}",
-                threshold.error().message
-            );
-        }
-        o.root_key_rotation_threshold = *threshold;
-    }
-    o.gossip_key = c.server->encrypt.value_or("");
-    NL_TRY(o.introduction, introduction_of(c));
-    o.scheduler_config = first_scheduler_config(c);
-    o.autopilot_config = first_autopilot_config(c);
-    if (c.server->event_buffer_size.value_or(0) > 0) {
-        o.events_kept = static_cast<std::size_t>(*c.server->event_buffer_size);
-    }
-    batch_queue_ = std::make_unique<BatchQueueHost>();
-    // The original's calls carry no token, so that they would pass by every policy.
-    o.batch_queue = c.acl && c.acl->enabled.value_or(false) ? nullptr : batch_queue_.get();
-    NL_TRY(server_, ServerHost::create(std::move(o)));
-    batch_queue_->attach(*server_);
-    return {};
 }
 
 Result<void> Agent::begin_audit() {
@@ -433,7 +462,7 @@ Result<void> Agent::begin_client() {
     ClientHost::Options o;
     o.dev = options_.dev;
     o.strict = strict_hardening(c);
-    o.acl = c.acl && c.acl->enabled.value_or(false);
+    o.acl = acl_enabled(c);
     o.publish_allocation_metrics = flag_option(c.telemetry, "publish_allocation_metrics", false);
     if (flag_option(c.telemetry, "include_alloc_metadata_in_metrics", false)) {
         o.metadata_labels = list_option(c.telemetry, "allowed_metadata_keys_in_metrics")
@@ -451,35 +480,11 @@ Result<void> Agent::begin_client() {
     if (server_) {
         // The batch queue's clients name workers by the id of the server they run with.
         o.config.meta[std::string(api::batch_queue::kMetaServerId)] =
-            fmt::format("{}", server_->self());
+            fmt::format("{}", server_->own().id());
     }
     o.data_dir = data_dir_.empty() ? temporary_dir_ : data_dir_;
     o.tls = options_.rpc_tls;
-    std::vector<std::string> known = join_;
-    if (server_) {
-        // Its own server knows the others; what the client block names comes after them.
-        known = c.client->servers;
-        if (c.client->server_join) {
-            const std::vector<std::string>& more = c.client->server_join->retry_join;
-            known.insert(known.end(), more.begin(), more.end());
-        }
-    }
-    for (const std::string& server : known) {
-        if (!is_discovery(server)) {
-            o.servers.push_back(with_default_port(server, kRpcPort));
-        }
-    }
-    if (server_) {
-        o.servers.insert(o.servers.begin(), server_->local_address());
-    }
-    if (o.servers.empty() && known.empty()) {
-        addresses_.warnings.emplace_back(
-            "this client knows no servers and waits until it is told of some: set client.servers "
-            "or "
-            "client { server_join { retry_join } }, or call `node config -update-servers`"
-        );
-        io::log_warn("client", "{}", addresses_.warnings.back());
-    }
+    o.servers = servers_of_client();
     o.ask_api = [this](api::Request request, std::shared_ptr<AnswerSink> sink) {
         pump_->serve(std::move(request), std::move(sink));
     };
@@ -495,6 +500,36 @@ Result<void> Agent::begin_client() {
         client_backend_->set_client(client_.get());
     }
     return client_->start();
+}
+
+std::vector<std::string> Agent::servers_of_client() {
+    const Config& c = options_.config;
+    std::vector<std::string> out;
+    std::vector<std::string> known = join_;
+    if (server_) {
+        // Its own server knows the others; what the client block names comes after them.
+        known = c.client->servers;
+        if (c.client->server_join) {
+            const std::vector<std::string>& more = c.client->server_join->retry_join;
+            known.insert(known.end(), more.begin(), more.end());
+        }
+    }
+    for (const std::string& server : known) {
+        if (!is_discovery(server)) {
+            out.push_back(with_default_port(server, kRpcPort));
+        }
+    }
+    if (server_) {
+        out.insert(out.begin(), server_->own().local_address());
+    }
+    if (out.empty() && known.empty()) {
+        addresses_.warnings.emplace_back(
+            "this client knows no servers and waits until it is told of some: set client.servers "
+            "or client { server_join { retry_join } }, or call `node config -update-servers`"
+        );
+        io::log_warn("client", "{}", addresses_.warnings.back());
+    }
+    return out;
 }
 
 api::ServerAnswered Agent::agent_call(const api::WaitServer& call) {
@@ -539,7 +574,7 @@ Result<void> Agent::write_addresses() const {
         out["http"] = local_address(http_addresses_.front());
     }
     if (server_) {
-        out["rpc"] = server_->rpc_address();
+        out["rpc"] = server_->own().rpc_address();
     }
     return io::write_file_atomic(
         data_dir_ + "/addresses.json",
@@ -549,7 +584,7 @@ Result<void> Agent::write_addresses() const {
 }
 
 std::string Agent::rpc_address() const {
-    return server_ ? server_->rpc_address() : "";
+    return server_ ? server_->own().rpc_address() : "";
 }
 
 std::shared_ptr<const api::AgentView> Agent::make_view() const {
@@ -602,11 +637,11 @@ void Agent::publish() {
         }
         ending_ = std::move(ending);
     }
-    if (server_ && !ending_.empty() && server_->replica_status()) {
-        server_->set_certificate_problems(std::exchange(ending_, {}));
+    if (server_ && !ending_.empty() && server_->consensus().replica_status()) {
+        server_->leading().set_certificate_problems(std::exchange(ending_, {}));
     }
     if (server_) {
-        server_->set_agent_view(std::move(view));
+        server_->contexts().set_agent_view(std::move(view));
     } else {
         client_backend_->set_agent_view(std::move(view));
     }
@@ -638,7 +673,7 @@ void Agent::publish_metrics() {
         sink.send(*metrics);
     }
     if (server_) {
-        server_->set_metrics(std::move(metrics));
+        server_->contexts().set_metrics(std::move(metrics));
     } else {
         client_backend_->set_metrics(std::move(metrics));
     }
@@ -674,8 +709,8 @@ void Agent::watch_certificates(
     );
     // Those that were replaced are no news for whoever leads next.
     ending_.clear();
-    if (server_ && server_->replica_status()) {
-        server_->set_certificate_problems({});
+    if (server_ && server_->consensus().replica_status()) {
+        server_->leading().set_certificate_problems({});
     }
 }
 
@@ -684,7 +719,7 @@ void Agent::leave(const std::function<bool()>& hurried) {
         client_->drain(hurried);
     }
     if (server_ && !options_.dev && !hurried()) {
-        if (const auto left = server_->leave_cluster(kLeaveCluster); !left) {
+        if (const auto left = server_->members().leave_cluster(kLeaveCluster); !left) {
             io::log_warn("server", "the cluster was not left: {}", left.error().message);
         }
     }
@@ -693,7 +728,9 @@ void Agent::leave(const std::function<bool()>& hurried) {
 void Agent::finish_stops(const std::function<bool()>& hurried) {
     if (client_) {
         client_->finish_stops(
-            [this](const Uuid& alloc) { return server_ && is_stopped(server_->snapshot(), alloc); },
+            [this](const Uuid& alloc) {
+                return server_ && is_stopped(server_->consensus().snapshot(), alloc);
+            },
             kStoppedTasks,
             hurried
         );
@@ -706,8 +743,8 @@ void Agent::stop(Duration grace) {
         housekeeping_->stop();
     }
     if (server_ && grace > Duration{}) {
-        server_->set_draining(true);
-        server_->leave(grace);
+        server_->contexts().set_draining();
+        server_->consensus().hand_over(grace);
     }
     if (client_) {
         if (!temporary_dir_.empty()) {
@@ -720,7 +757,7 @@ void Agent::stop(Duration grace) {
         http_->stop_task_api();
     }
     if (server_) {
-        server_->end_events();
+        server_->events().end();
     }
     if (http_) {
         http_->stop();

@@ -84,11 +84,17 @@ public:
 private:
     explicit Agent(Options options);
     Result<void> begin();
+    Result<void> prepare_directories();
     Result<void> find_addresses();
     Result<void> begin_server();
+    Result<ServerOptions> server_options();
+    /// Where the server listens, and whom it joins.
+    void add_addresses(ServerOptions& o) const;
     Result<void> begin_audit();
     Result<void> begin_http();
     Result<void> begin_client();
+    /// Warns if there are none, and none are to be discovered.
+    std::vector<std::string> servers_of_client();
     /// Follows the authoritative region, if that is another one.
     void begin_replication();
     void begin_discovery();
@@ -98,9 +104,9 @@ private:
     void watch_certificates(
         const std::optional<io::TlsOptions>& rpc, const std::optional<io::http::TlsOptions>& http
     );
-    /// Shows the API the agent as it is now.
     /// Errors: InvalidArgument for the block telemetry { traces }.
     Result<void> begin_traces();
+    /// Shows the API the agent as it is now.
     void publish();
     /// Measures what the metrics show and gives them to whoever wants them.
     void publish_metrics();

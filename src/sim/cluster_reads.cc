@@ -13,7 +13,7 @@ constexpr Duration kStep = microseconds(1500);
 
 }  // namespace
 
-// As ServerHost::leader(): the first entry of its term is applied.
+// As Consensus::leader(): the first entry of its term is applied.
 bool Cluster::leads(const Node& node) const {
     return node.role.role == raft::Role::Leader && node.position.meta().index >= node.role.opening;
 }

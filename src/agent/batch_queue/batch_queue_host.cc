@@ -144,7 +144,7 @@ void BatchQueueHost::stop() {
     loop_.stop();
 }
 
-void BatchQueueHost::attach(ServerHost& server) {
+void BatchQueueHost::attach(ServerBackend& server) {
     server_ = &server;
     end_last_drain(kReturnTries);
     static_cast<void>(loop_.run_at(io::now() + kLeadingPoll, [this] { follow_leadership(); }));
@@ -155,7 +155,7 @@ void BatchQueueHost::attach(ServerHost& server) {
 // Only the leader lets them go. What it waits for is found in the state whenever another term has
 // begun, which is when everything that was accepted before is applied here.
 void BatchQueueHost::follow_leadership() {
-    ServerHost& server = *server_.load();
+    ServerBackend& server = *server_.load();
     const bool leads = server.leader().self;
     const api::Context context = server.context();
     const std::uint64_t term = leads ? context.cluster.term.value : 0;
@@ -180,7 +180,7 @@ void BatchQueueHost::look_at_waiting(const std::string& id) {
     if (const auto known = waiting_.extract(id); !known.empty()) {
         known.mapped()();
     }
-    ServerHost& server = *server_.load();
+    ServerBackend& server = *server_.load();
     if (!server.leader().self) {
         // The next leader finds it in the state.
         return;
@@ -208,7 +208,7 @@ void BatchQueueHost::announce(batch_queue::CallInfo call, batch_queue::GoOn go_o
 }
 
 void BatchQueueHost::with_newest(OnState look, int tries) {
-    ServerHost& server = *server_;
+    ServerBackend& server = *server_;
     if (server.holds_newest()) {
         look(server.context());
         return;
@@ -239,7 +239,7 @@ void BatchQueueHost::read_state(std::function<void(const api::Context&)> look) {
 }
 
 Result<void> BatchQueueHost::check_leader() const {
-    const ServerHost* server = server_;
+    const ServerBackend* server = server_;
     if (server == nullptr) {
         return unavailable();
     }
@@ -255,7 +255,7 @@ Result<void> BatchQueueHost::check_leader() const {
 
 /// Errors: as check_leader; Unavailable on a node that drains, whether it leads or not.
 Result<void> BatchQueueHost::check_submission() const {
-    const ServerHost* server = server_;
+    const ServerBackend* server = server_;
     if (server != nullptr && server->is_draining()) {
         return fail(ErrorCode::Unavailable, "this node is draining and takes no new jobs");
     }
@@ -269,7 +269,7 @@ void BatchQueueHost::submit_job(
         reply(std::unexpected(open.error()));
         return;
     }
-    ServerHost& server = *server_;
+    ServerBackend& server = *server_;
     const api::Context context = server.context();
     Rng rng = context.rng();
     const Uuid id = Uuid::random(rng);
@@ -311,7 +311,7 @@ struct Submission {
     std::size_t next{0};
 };
 
-void go_on(ServerHost& server, std::shared_ptr<Submission> all) {
+void go_on(ServerBackend& server, std::shared_ptr<Submission> all) {
     if (all->next == all->jobs.size()) {
         all->reply(std::move(all->response));
         return;
@@ -349,7 +349,7 @@ void BatchQueueHost::submit_jobs(
         reply(std::unexpected(open.error()));
         return;
     }
-    ServerHost& server = *server_;
+    ServerBackend& server = *server_;
     const api::Context context = server.context();
     if (request.jobs.size() > kJobsInOneCall) {
         reply(fail(
@@ -582,7 +582,7 @@ void BatchQueueHost::get_raft_log_entries(
         reply(unavailable());
         return;
     }
-    ServerHost& server = *server_;
+    ServerBackend& server = *server_;
     const api::Context context = server.context();
     const api::ClusterView& cluster = context.cluster;
     if (cluster.leader == raft::kNobody) {
@@ -666,7 +666,7 @@ void BatchQueueHost::transfer_leadership(
         reply(unavailable());
         return;
     }
-    ServerHost& server = *server_;
+    ServerBackend& server = *server_;
     const api::ClusterView cluster = server.context().cluster;
     const ServerId wanted(request.target_node_id);
     if (wanted != raft::kNobody && cluster.peer(wanted) == nullptr) {
@@ -681,7 +681,7 @@ void BatchQueueHost::transfer_leadership(
     };
     const LeaderAddress leader = server.leader();
     if (leader.self) {
-        if (wanted == server.self()) {
+        if (wanted == cluster.self) {
             wait();
             return;
         }
@@ -732,7 +732,7 @@ void BatchQueueHost::transfer_leadership(
 // ---- draining
 
 void BatchQueueHost::set_eligible(bool eligible, std::function<void(Result<api::Applied>)> done) {
-    ServerHost& server = *server_;
+    ServerBackend& server = *server_;
     const api::Context context = server.context();
     state::commands::NodeEligibilityUpdate command;
     command.node_id = context.agent->node_id;
@@ -776,7 +776,7 @@ void BatchQueueHost::drain_node(
         reply(unavailable());
         return;
     }
-    server_.load()->set_draining(true);
+    server_.load()->set_draining();
     const auto hand_over = [this, reply] {
         server_.load()->server_call(
             {api::DrainServer{}},

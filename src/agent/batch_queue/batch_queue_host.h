@@ -5,7 +5,7 @@
 // never block; waits run on a loop of its own.
 
 #include "agent/audit/audit_door.h"
-#include "agent/server/server_host.h"
+#include "agent/server/server_backend.h"
 #include "api/batch_queue/batch_queue.h"
 #include "io/grpc/batch_queue_types.h"
 #include "io/loop.h"
@@ -24,7 +24,7 @@ public:
     BatchQueueHost& operator=(const BatchQueueHost&) = delete;
 
     /// Before it is attached every call is Unavailable.
-    void attach(ServerHost& server);
+    void attach(ServerBackend& server);
     /// Jobs' outputs are asked of it. It outlives the calls.
     void attach_api(ApiPump& api) { api_ = &api; }
     /// From then on every call is recorded before it is carried out. The door outlives this.
@@ -92,7 +92,7 @@ private:
     Result<void> check_leader() const;
     Result<void> check_submission() const;
     /// Gives `look` a state that holds everything acknowledged before this call. Errors: as
-    /// ServerHost::confirm_read.
+    /// ServerBackend::confirm_read.
     using OnState = std::function<void(Result<api::Context>)>;
     void with_newest(OnState look, int tries);
     /// The same for reads, which are answered from what is here while nobody leads.
@@ -120,7 +120,7 @@ private:
     /// Lets a job go that comes after others, ends it, or waits for what decides that.
     void look_at_waiting(const std::string& id);
 
-    std::atomic<ServerHost*> server_{nullptr};
+    std::atomic<ServerBackend*> server_{nullptr};
     std::atomic<ApiPump*> api_{nullptr};
     std::atomic<AuditDoor*> audit_{nullptr};
     /// Of the loop: 0 while this server does not lead; and what ends the watch of each job that

@@ -1,8 +1,6 @@
-// Recovery from a lost quorum, Nomad's way: with the servers stopped, the operator writes
-// <data_dir>/server/raft/peers.json on each server that is left, naming those that shall be the
-// cluster from now on. It counts in place of the membership in log and snapshot. Once the first
-// leader has written it into the log, the file is renamed to peers.info.
-#include "agent/server/server_host.h"
+#include "agent/consensus/recovery.h"
+
+#include "agent/membership/founding.h"
 #include "io/files.h"
 #include "io/log.h"
 #include "io/storage/rocksdb_log_store.h"
@@ -30,9 +28,11 @@ std::unexpected<Error> bad(const std::string& path, const std::string& why) {
 
 }  // namespace
 
-Result<std::optional<raft::Membership>> ServerHost::recovery_membership() {
-    const std::string path = path_of(options_.data_dir);
-    if (options_.data_dir.empty() || !io::exists(path)) {
+Result<std::optional<raft::Membership>> recovery_membership(
+    const std::string& data_dir, ServerId self
+) {
+    const std::string path = path_of(data_dir);
+    if (data_dir.empty() || !io::exists(path)) {
         return std::optional<raft::Membership>();
     }
     NL_TRY(const Bytes text, io::read_file(path));
@@ -71,10 +71,10 @@ Result<std::optional<raft::Membership>> ServerHost::recovery_membership() {
     if (members.voters() == 0) {
         return bad(path, "names no voter");
     }
-    if (members.find(self_) == nullptr) {
-        return bad(path, fmt::format("does not name this server, whose id is {}", self_));
+    if (members.find(self) == nullptr) {
+        return bad(path, fmt::format("does not name this server, whose id is {}", self));
     }
-    NL_TRY(const auto founded, Founding::stored(options_.data_dir + "/server/cluster"));
+    NL_TRY(const auto founded, Founding::stored(data_dir + "/server/cluster"));
     if (founded) {
         members.cluster = founded->cluster;
     }
@@ -85,15 +85,14 @@ Result<std::optional<raft::Membership>> ServerHost::recovery_membership() {
         members.members.size(),
         members.voters()
     );
-    recovering_ = true;
     return std::optional(std::move(members));
 }
 
-bool ServerHost::has_been_led() const {
+bool has_been_led(const std::string& data_dir) {
     // Without a leader a few votes are written: a larger log needs no look.
     constexpr std::uintmax_t kUnledBytesMax = 16U << 20;
-    const std::string raft = options_.data_dir + "/server/raft";
-    if (options_.data_dir.empty() || io::exists(path_of(options_.data_dir))) {
+    const std::string raft = data_dir + "/server/raft";
+    if (data_dir.empty() || io::exists(path_of(data_dir))) {
         return true;
     }
     if (!io::exists(raft + "/log/CURRENT")) {
@@ -115,21 +114,13 @@ bool ServerHost::has_been_led() const {
     return !found || found->last > Index{0} || !found->damaged.empty();
 }
 
-void ServerHost::maybe_end_recovery() {
-    if (!recovering_) {
-        return;
+bool end_recovery(const std::string& data_dir) {
+    const std::string done = data_dir + "/server/raft/peers.info";
+    if (std::rename(path_of(data_dir).c_str(), done.c_str()) != 0) {
+        return false;
     }
-    const server::ReplicaStatus status = replica_->status();
-    const Index at = status.raft.membership_index;
-    if (at == Index{0} || status.raft.commit < at) {
-        return;
-    }
-    const std::string path = path_of(options_.data_dir);
-    const std::string done = options_.data_dir + "/server/raft/peers.info";
-    if (std::rename(path.c_str(), done.c_str()) == 0) {
-        recovering_ = false;
-        io::log_info("server", "the recovered membership is in the log; \"{}\" is kept", done);
-    }
+    io::log_info("server", "the recovered membership is in the log; \"{}\" is kept", done);
+    return true;
 }
 
 }  // namespace nl::agent

@@ -1,6 +1,6 @@
 #pragma once
 // What the pump (api_pump.h) needs of the rest of the agent to carry out an api::Outcome.
-// Implemented by the server side (ServerHost), and by an agent without a server, which can only
+// Implemented by the server side (ServerBackend), and by an agent without a server, which can only
 // forward. Every call returns at once; callbacks come from any thread, once unless said otherwise.
 
 #include "api/context.h"
@@ -32,6 +32,9 @@ struct SourceHandlers {
     /// Any number of times, in order.
     std::function<void(api::StreamInput)> on_input;
 };
+
+/// Hears the answer to an api::WaitServer.
+using ServerReply = std::function<void(api::ServerAnswered)>;
 
 /// Where a request that this agent cannot answer goes.
 struct LeaderAddress {

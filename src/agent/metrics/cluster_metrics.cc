@@ -141,11 +141,11 @@ void add_quotas(
 }  // namespace
 
 void add_cluster_metrics(api::Metrics& metrics, ServerHost& server, const std::string& host) {
-    server.add_region_metrics(metrics, host);
-    if (!server.leader().self) {
+    server.regions().add_metrics(metrics, host);
+    if (!server.consensus().leader().self) {
         return;
     }
-    const api::Context context = server.context();
+    const api::Context context = server.backend().context();
     std::int64_t voters = 0;
     std::int64_t alive = 0;
     for (const api::Peer& peer : context.cluster.peers) {
@@ -163,7 +163,7 @@ void add_cluster_metrics(api::Metrics& metrics, ServerHost& server, const std::s
         std::max<std::int64_t>(0, alive - (voters / 2 + 1))
     );
     add_quotas(metrics, context.state, context.agent->region, host);
-    if (server.leader_status().blocked > 0) {
+    if (server.leading().status().blocked > 0) {
         add_blocked(metrics, context.state, host);
     }
 }

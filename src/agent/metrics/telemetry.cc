@@ -62,14 +62,14 @@ std::string_view role_name(raft::Role role) {
 
 /// Under the names of Nomad's gossip. There is none here, so nothing of it waits or is late.
 StringMap gossip_stats(ServerHost& server) {
-    const api::Context seen = server.context();
+    const api::Context seen = server.backend().context();
     const std::vector<api::Peer>& peers = seen.cluster.peers;
     const auto failed = std::ranges::count(peers, false, &api::Peer::alive);
     return {
         {"members", fmt::format("{}", peers.size())},
         {"failed", fmt::format("{}", failed)},
         {"left", "0"},
-        {"encrypted", server.asks_for_key() ? "true" : "false"},
+        {"encrypted", server.admission().asks_for_key() ? "true" : "false"},
         {"health_score", "0"},
         {"coordinate_resets", "0"},
         {"event_queue", "0"},
@@ -103,7 +103,7 @@ api::Metrics collect_metrics(
             static_cast<double>(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6
     );
     if (server != nullptr) {
-        const server::LeaderStatus duties = server->leader_status();
+        const server::LeaderStatus duties = server->leading().status();
         gauge("nomad.nomad.broker.total_ready", static_cast<double>(duties.broker.ready));
         gauge("nomad.nomad.broker.total_unacked", static_cast<double>(duties.broker.unacked));
         gauge("nomad.nomad.broker.total_waiting", static_cast<double>(duties.broker.waiting));
@@ -113,7 +113,9 @@ api::Metrics collect_metrics(
         gauge("nomad.nomad.plan.in_flight", static_cast<double>(duties.plans_in_flight));
         gauge("nomad.nomad.heartbeat.active", static_cast<double>(duties.heartbeats));
         gauge("nomad.nomad.client.sessions", static_cast<double>(duties.sessions));
-        gauge("nomad.nomad.state.watches", static_cast<double>(server->watches()));
+        gauge(
+            "nomad.nomad.state.watches", static_cast<double>(server->consensus().figures().watches)
+        );
         out.counters.push_back(
             {.name = "nomad.nomad.plan.accepted",
              .labels = {{"host", host}},
@@ -126,7 +128,7 @@ api::Metrics collect_metrics(
              .count = duties.placements_rejected,
              .sum = static_cast<double>(duties.placements_rejected)}
         );
-        if (const auto replica = server->replica_status()) {
+        if (const auto replica = server->consensus().replica_status()) {
             gauge("nomad.raft.term", static_cast<double>(replica->raft.term.value));
             gauge("nomad.raft.commit_index", static_cast<double>(replica->raft.commit.value));
             gauge("nomad.raft.applied_index", static_cast<double>(replica->raft.applied.value));
@@ -152,7 +154,7 @@ api::Metrics collect_metrics(
             gauge("nomad.raft.snapshot_streams", static_cast<double>(replica->streams_out));
             gauge("nomad.raft.repairing", replica->raft.repairing ? 1 : 0);
             gauge("nomad.raft.disk_full", replica->raft.disk_full ? 1 : 0);
-            const ServerHost::RaftFigures figures = server->raft_figures();
+            const Consensus::Figures figures = server->consensus().figures();
             gauge("nomad.raft.replica_queue", static_cast<double>(figures.replica_queue));
             gauge("nomad.raft.applier_queue", static_cast<double>(figures.applier_queue));
             gauge("nomad.raft.requests_remembered", static_cast<double>(figures.requests));
@@ -160,7 +162,8 @@ api::Metrics collect_metrics(
             gauge("nomad.raft.appliedIndex", static_cast<double>(replica->raft.applied.value));
             gauge("nomad.raft.lastIndex", static_cast<double>(replica->raft.last.value));
             gauge(
-                "nomad.state.snapshotIndex", static_cast<double>(server->snapshot().index().value)
+                "nomad.state.snapshotIndex",
+                static_cast<double>(server->consensus().snapshot().index().value)
             );
             const auto counter = [&out, &host](const char* name, std::uint64_t count) {
                 out.counters.push_back(
@@ -194,8 +197,12 @@ api::Metrics collect_metrics(
                      .max = write_ms}
                 );
             }
-            counter("nomad.nomad.worker.sent_to_others", figures.scheduled_elsewhere);
-            counter("nomad.nomad.worker.done_for_leader", figures.scheduled_for_leader);
+            counter(
+                "nomad.nomad.worker.sent_to_others", server->scheduling().pool()->sent_to_others()
+            );
+            counter(
+                "nomad.nomad.worker.done_for_leader", server->scheduling().pool()->done_for_leader()
+            );
             for (const raft::PeerStatus& peer : replica->raft.peers) {
                 if (peer.id == replica->raft.self || peer.last_contact == Instant{}) {
                     continue;
@@ -216,7 +223,7 @@ api::Metrics collect_metrics(
     }
     if (server != nullptr) {
         add_cluster_metrics(out, *server, host);
-        server->add_leader_metrics(out, host);
+        server->leading().add_metrics(out, host);
     }
     if (client != nullptr) {
         client->add_metrics(out);
@@ -256,11 +263,12 @@ Map<StringMap> collect_stats(ServerHost* server, const ClientHost* client) {
     if (server != nullptr) {
         StringMap& nomad = out["nomad"];
         nomad["server"] = "true";
-        nomad["leader"] = server->leader().self ? "true" : "false";
-        nomad["leader_addr"] =
-            server->leader().self ? server->rpc_address() : server->leader().address;
-        nomad["known_regions"] = text(server->known_regions());
-        if (const auto replica = server->replica_status()) {
+        nomad["leader"] = server->consensus().leader().self ? "true" : "false";
+        nomad["leader_addr"] = server->consensus().leader().self
+                                   ? server->own().rpc_address()
+                                   : server->consensus().leader().address;
+        nomad["known_regions"] = text(server->regions().known_regions());
+        if (const auto replica = server->consensus().replica_status()) {
             nomad["bootstrap"] = replica->raft.membership.members.size() == 1 ? "true" : "false";
             StringMap& raft = out["raft"];
             raft["state"] = role_name(replica->raft.role);

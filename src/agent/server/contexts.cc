@@ -1,7 +1,6 @@
-// What a request of the API finds when it arrives: the newest state with its keys, the other
-// servers as this one sees them, and who leads. Any thread.
-#include "agent/consensus/leadership.h"
-#include "agent/server/server_host.h"
+#include "agent/server/contexts.h"
+
+#include "agent/membership/server_info.h"
 #include "io/clock.h"
 #include "io/entropy.h"
 
@@ -15,7 +14,15 @@ constexpr Duration kAliveWithin = seconds(3);
 
 }  // namespace
 
-api::Context ServerHost::context() {
+/// The servers as the API shows them.
+struct Contexts::SeenPeers {
+    std::shared_ptr<const server::ReplicaStatus> made_of;
+    std::vector<api::Peer> peers;
+    /// When each was heard, in their order; Instant::max() for this server itself.
+    std::vector<Instant> heard;
+};
+
+api::Context Contexts::make() {
     api::Context out;
     out.now = io::now();
     out.wall = io::wall_now();
@@ -24,36 +31,41 @@ api::Context ServerHost::context() {
     std::memcpy(
         out.secret_entropy.data(), chance.data() + sizeof(out.entropy), out.secret_entropy.size()
     );
-    Leadership known{.can_answer = running_};
+    const Leadership known = parts_.consensus.leadership();
+    std::shared_ptr<const SeenPeers> seen;
     {
         const std::lock_guard lock(mutex_);
         out.agent = view_;
         out.metrics = metrics_;
-        known.role = role_;
-        known.has_begun = ready_to_lead_;
+        seen = seen_;
     }
     api::ClusterView& cluster = out.cluster;
-    cluster.self = self_;
+    cluster.self = parts_.self;
     cluster.leader = known.leader();
     cluster.term = known.role.term;
     cluster.draining = draining_;
     if (!known.can_answer) {
         return out;
     }
-    cluster.stable_since = autopilot_->stable_since();
-    out.state = applier_->snapshot();
-    out.keyring = keyring_->keyring(out.state);
+    cluster.stable_since = parts_.stable_since();
+    out.state = parts_.consensus.applier().snapshot();
+    out.keyring = parts_.keyring.keyring(out.state);
     out.acl_cache = acl_cache_;
     out.answers = answers_;
-    const std::shared_ptr<const server::ReplicaStatus> status = replica_->shared_status();
+    const std::shared_ptr<const server::ReplicaStatus> status =
+        parts_.consensus.replica().shared_status();
     cluster.commit_index = status->raft.commit;
     cluster.applied_index = status->raft.applied;
     cluster.last_log_index = status->raft.last;
     cluster.first_log_index = status->raft.first;
-    if (cluster.leader != self_ && status->raft.leader_contact) {
+    if (cluster.leader != parts_.self && status->raft.leader_contact) {
         cluster.last_contact = out.now - *status->raft.leader_contact;
     }
-    const std::shared_ptr<const SeenPeers> seen = see_peers(status);
+    // Most requests come between two looks at the replica, and reading the members' descriptions
+    // costs more than the rest of a context.
+    if (!seen || seen->made_of != status) {
+        seen = see_peers(status);
+    }
     cluster.peers = seen->peers;
     for (std::size_t i = 0; i < cluster.peers.size(); ++i) {
         if (seen->heard[i] != Instant::max()) {
@@ -64,17 +76,9 @@ api::Context ServerHost::context() {
     return out;
 }
 
-// Most requests come between two looks at the replica, and reading the members' descriptions costs
-// more than the rest of a context.
-std::shared_ptr<const ServerHost::SeenPeers> ServerHost::see_peers(
-    const std::shared_ptr<const server::ReplicaStatus>& status
+std::shared_ptr<const Contexts::SeenPeers> Contexts::see_peers(
+    std::shared_ptr<const server::ReplicaStatus> status
 ) {
-    {
-        const std::lock_guard lock(mutex_);
-        if (peers_of_ == status) {
-            return seen_peers_;
-        }
-    }
     auto seen = std::make_shared<SeenPeers>();
     for (const raft::Member& member : status->raft.membership.members) {
         api::Peer peer{
@@ -89,34 +93,53 @@ std::shared_ptr<const ServerHost::SeenPeers> ServerHost::see_peers(
             peer.own_version = info->own_version;
         }
         const auto found = std::ranges::find(status->raft.peers, member.id, &raft::PeerStatus::id);
-        const bool is_heard = member.id != self_ && found != status->raft.peers.end();
+        const bool is_heard = member.id != parts_.self && found != status->raft.peers.end();
         seen->heard.push_back(is_heard ? found->last_contact : Instant::max());
         seen->peers.push_back(std::move(peer));
     }
+    seen->made_of = std::move(status);
     const std::lock_guard lock(mutex_);
-    peers_of_ = status;
-    seen_peers_ = seen;
+    seen_ = seen;
     return seen;
 }
 
-LeaderAddress ServerHost::leader() const {
-    Leadership known{.can_answer = running_};
-    {
-        const std::lock_guard lock(mutex_);
-        known.role = role_;
-        known.has_begun = ready_to_lead_;
-    }
-    const ServerId leader = known.leader();
-    LeaderAddress out;
-    out.self = known.is_own();
-    if (out.self || leader == raft::kNobody) {
-        return out;
-    }
-    const raft::Membership members = replica_->membership();
-    if (const raft::Member* member = members.find(leader); member != nullptr && leader != self_) {
-        out.address = member->address;
-    }
+api::Context Contexts::for_access(const state::Snapshot& state) const {
+    api::Context out;
+    out.state = state;
+    out.acl_cache = acl_cache_;
+    out.agent = agent_view();
     return out;
+}
+
+std::shared_ptr<const api::AgentView> Contexts::agent_view() const {
+    const std::lock_guard lock(mutex_);
+    return view_;
+}
+
+void Contexts::set_agent_view(std::shared_ptr<const api::AgentView> view) {
+    const std::lock_guard lock(mutex_);
+    show(std::move(view));
+}
+
+void Contexts::set_schedulers(const api::SetSchedulers& wanted) {
+    const std::lock_guard lock(mutex_);
+    schedulers_set_ = wanted;
+    show(view_);
+}
+
+void Contexts::show(std::shared_ptr<const api::AgentView> view) {
+    if (schedulers_set_) {
+        auto changed = std::make_shared<api::AgentView>(*view);
+        changed->num_schedulers = schedulers_set_->count;
+        changed->enabled_schedulers = schedulers_set_->kinds;
+        view = std::move(changed);
+    }
+    view_ = std::move(view);
+}
+
+void Contexts::set_metrics(std::shared_ptr<const api::Metrics> metrics) {
+    const std::lock_guard lock(mutex_);
+    metrics_ = std::move(metrics);
 }
 
 }  // namespace nl::agent

@@ -1,8 +1,6 @@
-// `operator snapshot save` and `restore`, on the servers' side. Saving packs an immutable snapshot
-// of the state on a thread of its own; restoring is one command in the log, so that every server
-// takes the new state at the same place and an index that a client saw never goes back.
+#include "agent/consensus/snapshot_files.h"
+
 #include "agent/consensus/snapshot_keys.h"
-#include "agent/server/server_host.h"
 #include "io/clock.h"
 #include "io/storage/snapshot_archive.h"
 #include "server/replica/saved_state.h"
@@ -75,18 +73,14 @@ Result<Bytes> pack(
 
 }  // namespace
 
-void ServerHost::save_snapshot(std::function<void(api::ServerAnswered)> done) {
-    Term term;
-    {
-        const std::lock_guard lock(mutex_);
-        term = role_.term;
-    }
-    const state::Snapshot state = applier_->snapshot();
-    chores_.must_post([snapshot = state,
-                       keyring = keyring_->keyring(state),
-                       term,
-                       members = replica_->membership(),
-                       answer = std::move(done)] {
+void SnapshotFiles::save(ServerReply done) {
+    const Term term = parts_.consensus.role().term;
+    const state::Snapshot state = parts_.consensus.applier().snapshot();
+    parts_.chores.must_post([snapshot = state,
+                             keyring = parts_.keyring.keyring(state),
+                             term,
+                             members = parts_.consensus.replica().membership(),
+                             answer = std::move(done)] {
         api::ServerAnswered answered;
         ArchiveKeys keys;
         if (keyring != nullptr) {
@@ -104,7 +98,7 @@ void ServerHost::save_snapshot(std::function<void(api::ServerAnswered)> done) {
     });
 }
 
-Result<Bytes> ServerHost::restorable(const api::RestoreSnapshot& call) const {
+Result<Bytes> SnapshotFiles::restorable(const api::RestoreSnapshot& call) const {
     NL_TRY(const auto unpacked, io::unpack_snapshot(call.archive));
     // Read here first: what cannot be read must not reach the log.
     BytesView left = unpacked.state;
@@ -114,7 +108,8 @@ Result<Bytes> ServerHost::restorable(const api::RestoreSnapshot& call) const {
                return part;
            }));
     NL_TRY(const auto given, keys_of_archive(unpacked.meta, call.key));
-    const auto locked = keyring_->adopt(store, given, keyring_members(), io::wall_now());
+    const auto locked =
+        parts_.keyring.adopt(store, given, parts_.keyring_care.members(), io::wall_now());
     std::size_t variables = 0;
     const state::Snapshot state = store.snapshot();
     for (const std::string& id : locked) {
@@ -126,10 +121,10 @@ Result<Bytes> ServerHost::restorable(const api::RestoreSnapshot& call) const {
         return fail(
             ErrorCode::FailedPrecondition,
             "nothing was restored: {} variables of this snapshot could not be read here, for its "
-            "root "
-            "keys are locked. What opens them: the file that `nomad-lite operator snapshot save` "
-            "wrote "
-            "beside it (FILE.key), or server/keystore/server.key of a server that saved it, copied "
+            "root keys are locked. What opens them: the file that `nomad-lite operator snapshot "
+            "save` "
+            "wrote beside it (FILE.key), or server/keystore/server.key of a server that saved it, "
+            "copied "
             "to server/keystore/old.key here before this server is started again. Without either, "
             "restore the rest with `nomad-lite operator snapshot restore -force` (?force=true)",
             variables
@@ -137,36 +132,28 @@ Result<Bytes> ServerHost::restorable(const api::RestoreSnapshot& call) const {
     }
     NL_TRY(const Bytes saved, saved_bytes(state));
     Bytes out = ApplierHost::restore_command(saved);
-    if (out.size() > options_.raft.entry_bytes_max) {
+    if (out.size() > parts_.options.raft.entry_bytes_max) {
         return fail(
             ErrorCode::TooLarge,
             "the snapshot has {} bytes packed, at most {} can be restored into a running cluster",
             out.size(),
-            options_.raft.entry_bytes_max
+            parts_.options.raft.entry_bytes_max
         );
     }
     return out;
 }
 
-void ServerHost::restore_snapshot(
-    const api::RestoreSnapshot& call, std::function<void(api::ServerAnswered)> done
-) {
-    chores_.must_post([this, call, answer = std::move(done)]() mutable {
+void SnapshotFiles::restore(const api::RestoreSnapshot& call, ServerReply done) {
+    parts_.chores.must_post([this, call, answer = std::move(done)]() mutable {
         const auto command = restorable(call);
         if (!command) {
             answer({.result = std::unexpected(command.error())});
             return;
         }
-        propose_request(*command, true, [answer = std::move(answer)](Result<Outcome> outcome) {
-            api::ServerAnswered answered;
-            if (!outcome) {
-                answered.result = std::unexpected(outcome.error());
-            } else {
-                answered.result = outcome->result;
-                answered.index = outcome->index;
-            }
-            answer(std::move(answered));
-        });
+        parts_.consensus
+            .propose(*command, true, [answer = std::move(answer)](const Result<Outcome>& outcome) {
+                answer(api_answer(outcome));
+            });
     });
 }
 

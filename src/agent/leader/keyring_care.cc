@@ -1,0 +1,90 @@
+#include "agent/leader/keyring_care.h"
+
+#include "agent/membership/server_info.h"
+#include "io/clock.h"
+
+namespace nl::agent {
+namespace {
+
+/// A rotation waits this long for a round of the keyring's care to end before it looks again.
+constexpr Duration kRotationRetry = milliseconds(20);
+
+}  // namespace
+
+KeyringHost::Members KeyringCare::members() const {
+    KeyringHost::Members out;
+    for (const raft::Member& member : parts_.consensus.replica().membership().members) {
+        const auto told = decode<ServerInfo>(member.info);
+        const Bytes key = member.id == parts_.self ? parts_.keyring.public_key()
+                          : told                   ? told->public_key
+                                                   : Bytes();
+        out.voters += member.voter ? 1 : 0;
+        if (!key.empty()) {
+            out.voters_known += member.voter ? 1 : 0;
+            out.public_keys.push_back(key);
+        }
+    }
+    return out;
+}
+
+void KeyringCare::look_after() {
+    if (!parts_.leads() || pending_ > 0) {
+        return;
+    }
+    const auto again = [this] { parts_.loop.must_post([this] { look_after(); }); };
+    auto commands = parts_.keyring.care(
+        parts_.consensus.applier().snapshot(), members(), io::wall_now(), again
+    );
+    pending_ = commands.size();
+    for (const state::Command& command : commands) {
+        parts_.consensus.propose_internal(command, [this](const Result<Outcome>& outcome) {
+            parts_.loop.must_post([this, applied = outcome.has_value()] {
+                // A round that was lost is tried again with the members' care, not at once.
+                if (--pending_ == 0 && applied) {
+                    look_after();
+                }
+            });
+        });
+    }
+}
+
+void KeyringCare::rotate(const api::RotateRootKey& call, ServerReply done) {
+    parts_.loop.must_post([this, call, done = std::move(done)] {
+        rotate_between_rounds(call, done);
+    });
+}
+
+void KeyringCare::rotate_between_rounds(const api::RotateRootKey& call, const ServerReply& done) {
+    if (!parts_.leads()) {
+        done({.result = no_leader()});
+        return;
+    }
+    if (pending_ > 0) {
+        parts_.loop.run_at(io::now() + kRotationRetry, [this, call, done] {
+            rotate_between_rounds(call, done);
+        });
+        return;
+    }
+    auto made = parts_.keyring.rotation(
+        call, parts_.consensus.applier().snapshot(), members(), io::wall_now()
+    );
+    if (!made) {
+        done({.result = std::unexpected(made.error())});
+        return;
+    }
+    ++pending_;
+    parts_.consensus.propose_internal(
+        made->first,
+        [this, id = made->second, done](const Result<Outcome>& outcome) {
+            api::ServerAnswered answer = api_answer(outcome);
+            answer.text = id;
+            done(std::move(answer));
+            parts_.loop.must_post([this] {
+                --pending_;
+                look_after();
+            });
+        }
+    );
+}
+
+}  // namespace nl::agent

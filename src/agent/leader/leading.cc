@@ -1,0 +1,159 @@
+#include "agent/leader/leading.h"
+
+#include "agent/leader/workload_access.h"
+#include "agent/server/notification_store.h"
+#include "io/clock.h"
+#include "state/commands/settings.h"
+
+#include <utility>
+
+namespace nl::agent {
+namespace {
+
+/// A term that cannot begin yet is looked at again after this.
+constexpr Duration kBeginAgain = milliseconds(5);
+
+}  // namespace
+
+void Leading::open(ApiBackend& backend) {
+    const ServerOptions& options = parts_.options;
+    server::LeaderOptions leader = options.leader;
+    leader.servers = {parts_.own.rpc_address()};
+    add_workload_access(leader, parts_.keyring, parts_.contexts);
+    duties_ = std::make_unique<LeaderDuties>(
+        std::move(leader),
+        LeaderDuties::Parts{
+            .loop = parts_.loop,
+            .applier = parts_.consensus.applier(),
+            .schedulers = *parts_.scheduling.pool(),
+            .propose = std::bind_front(&Consensus::propose_internal, &parts_.consensus),
+            .on_begun = std::bind_front(&Leading::begin_term, this)
+        }
+    );
+    if (!options.receivers.empty()) {
+        notifications_ = std::make_unique<NotificationHost>(
+            options.receivers, notification_store(options.region, parts_.consensus, parts_.keyring)
+        );
+        notifications_->start(parts_.consensus.applier().snapshot());
+    }
+    autoscaler_ = std::make_unique<AutoscalerHost>(options.autoscaler, backend);
+}
+
+void Leading::stop() {
+    if (notifications_) {
+        notifications_->stop();
+    }
+    if (autoscaler_) {
+        autoscaler_->stop();
+    }
+}
+
+void Leading::drop_sessions() {
+    if (duties_) {
+        duties_->nodes().clear();
+    }
+}
+
+void Leading::change_role(const raft::RoleChange& role) {
+    duties_->change_role(role);
+    if (role.role != raft::Role::Leader) {
+        if (notifications_) {
+            notifications_->retire();
+        }
+        autoscaler_->retire();
+    }
+}
+
+void Leading::applied(const std::shared_ptr<const ApplierHost::Batch>& batch) {
+    duties_->applied(batch);
+    if (notifications_) {
+        notifications_->applied(batch);
+    }
+}
+
+void Leading::begin_term(const state::Snapshot& snapshot, Term term) {
+    Consensus& consensus = parts_.consensus;
+    const auto try_later = [&] {
+        parts_.loop.run_at(io::now() + kBeginAgain, [this, snapshot, term] {
+            begin_term(snapshot, term);
+        });
+    };
+    if (!consensus.is_running()) {
+        // Nothing could be proposed yet, and what is set here is set once a term.
+        try_later();
+        return;
+    }
+    if (!consensus.is_elected(term)) {
+        return;
+    }
+    // A new cluster can do everything from its first request on.
+    if (parts_.members.autopilot().raise_feature_level(consensus.replica().status().raft.membership
+        )) {
+        try_later();
+        return;
+    }
+    // In here, so that retire() comes after it when the term is over.
+    consensus.begin_term(term, [&] {
+        if (notifications_) {
+            notifications_->lead(snapshot);
+        }
+        autoscaler_->lead();
+    });
+    // What another region runs by now is to be stopped before it is scheduled here.
+    parts_.regions.jobs().wake();
+    parts_.keyring_care.look_after();
+    set_first_configs(snapshot);
+}
+
+void Leading::set_first_configs(const state::Snapshot& snapshot) {
+    if (parts_.options.fixed_founding) {
+        // The original's users know what is in its log.
+        return;
+    }
+    // Once somebody has set them they are the operators'; of two leaders the first one counts.
+    const auto set = [this](const auto& command) {
+        parts_.consensus.propose_internal(
+            state::make_command(command, io::wall_now()), [](const Result<Outcome>&) {}
+        );
+    };
+    if (const auto& config = snapshot.scheduler_config(); config.modify_index == Index{}) {
+        set(state::commands::SchedulerConfigSet{
+            .config = parts_.options.scheduler_config.value_or(config),
+            .check = true,
+            .check_index = {}
+        });
+    }
+    if (const auto& config = snapshot.autopilot_config(); config.modify_index == Index{}) {
+        set(state::commands::AutopilotConfigSet{
+            .config = parts_.options.autopilot_config.value_or(config),
+            .check = true,
+            .check_index = {}
+        });
+    }
+}
+
+void Leading::ask_notifications(const api::AskNotifications& call, ServerReply done) {
+    if (notifications_) {
+        notifications_->ask(call, std::move(done));
+    } else {
+        done({.result = fail(ErrorCode::NotFound, "the leading server has no notify block")});
+    }
+}
+
+void Leading::set_certificate_problems(std::vector<std::string> problems) {
+    if (notifications_) {
+        notifications_->set_certificates(std::move(problems));
+    }
+}
+
+server::LeaderStatus Leading::status() const {
+    return parts_.consensus.is_running() ? duties_->status() : server::LeaderStatus();
+}
+
+void Leading::add_metrics(api::Metrics& metrics, const std::string& host) {
+    if (parts_.consensus.is_running()) {
+        duties_->add_metrics(metrics, host);
+    }
+}
+
+}  // namespace nl::agent

@@ -1,0 +1,69 @@
+#include "agent/leader/scheduling.h"
+
+#include "agent/membership/server_info.h"
+#include "io/clock.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::agent {
+namespace {
+
+/// A server that was silent for longer gets nothing to schedule.
+constexpr Duration kSchedulerSilenceMax = seconds(1);
+/// Evaluations one other server is given at once, whatever it says of itself.
+constexpr std::uint64_t kSchedulersOfOneMax = 64;
+
+}  // namespace
+
+void Scheduling::start(std::size_t workers, SchedulerPool::Parts parts) {
+    pool_ = std::make_unique<SchedulerPool>(workers, std::move(parts));
+}
+
+void Scheduling::stop() {
+    if (pool_) {
+        pool_->stop();
+    }
+}
+
+void Scheduling::limit(const api::SetSchedulers& wanted, ServerReply done) {
+    if (wanted.count > static_cast<std::int64_t>(pool_->size())) {
+        done(
+            {.result = fail(
+                 ErrorCode::InvalidArgument,
+                 "this server was started with {} schedulers; change server.num_schedulers in its "
+                 "configuration for more",
+                 pool_->size()
+             )}
+        );
+        return;
+    }
+    // Whoever asks next sees the change.
+    contexts_.set_schedulers(wanted);
+    pool_->limit(
+        static_cast<std::size_t>(wanted.count),
+        {wanted.kinds.begin(), wanted.kinds.end()},
+        [done = std::move(done)] { done({}); }
+    );
+}
+
+void Scheduling::look_for_others(const server::ReplicaStatus& status) {
+    std::vector<SchedulerPool::Other> found;
+    for (const raft::PeerStatus& peer : status.raft.peers) {
+        const raft::Member* member = status.raft.membership.find(peer.id);
+        if (member == nullptr || io::now() - peer.last_contact > kSchedulerSilenceMax) {
+            continue;
+        }
+        const auto info = decode<ServerInfo>(member->info);
+        if (info && info->schedulers > 0) {
+            found.push_back(
+                {.id = peer.id,
+                 .address = member->address,
+                 .count = std::min(info->schedulers, kSchedulersOfOneMax)}
+            );
+        }
+    }
+    pool_->set_others(std::move(found));
+}
+
+}  // namespace nl::agent

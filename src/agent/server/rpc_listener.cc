@@ -1,0 +1,206 @@
+#include "agent/server/rpc_listener.h"
+
+#include "agent/config/addresses.h"
+#include "agent/http/rpc_sink.h"
+#include "agent/http/server_headers.h"
+#include "agent/http/traced_request.h"
+#include "io/clock.h"
+
+#include <utility>
+
+namespace nl::agent {
+namespace {
+
+constexpr const char* kApiMethod = "api";
+constexpr const char* kControlMethod = "api-control";
+/// For calls that are under way at the stop.
+constexpr Duration kCallsGrace = milliseconds(100);
+
+/// Where the servers of other regions are: from there they may tell of themselves.
+void add_region_members(raft::Membership& known, const state::Snapshot& state) {
+    if (!state) {
+        return;
+    }
+    for (const state::ServerRow& row : state.servers()) {
+        known.members.push_back(
+            {.id = {}, .voter = false, .name = row.name, .address = row.rpc_address, .info = {}}
+        );
+    }
+}
+
+/// Ends a call whose answer says nothing but that it was carried out.
+void acknowledge(io::Responder& responder, const char* kind, Result<void> result) {
+    if (result) {
+        static_cast<void>(responder.write({.kind = kind, .id = 0, .data = {}}));
+    }
+    responder.finish(std::move(result));
+}
+
+}  // namespace
+
+Result<int> RpcListener::listen() {
+    io::GrpcHandlers handlers;
+    handlers.on_message = [this](ServerId from, env::Channel channel, Bytes message) {
+        if (parts_.consensus.is_running()) {
+            parts_.consensus.replica().message(from, channel, std::move(message));
+        }
+    };
+    handlers.admit_messages = [this](const std::vector<std::string>& names) {
+        return check_role(policy_, PeerRole::Server, names);
+    };
+    handlers.on_call = std::bind_front(&RpcListener::on_call, this);
+    handlers.on_session = std::bind_front(&RpcListener::on_session, this);
+    handlers.batch_queue = parts_.options.batch_queue;
+    handlers.current_term = [this] { return parts_.consensus.role().term; };
+    io::GrpcServerOptions options{
+        .listen = parts_.options.listen, .tls = parts_.options.tls, .port_patience = kPortPatience
+    };
+    NL_TRY(grpc_, io::GrpcServer::start(std::move(options), std::move(handlers)));
+    return grpc_->ports().front();
+}
+
+void RpcListener::stop() {
+    if (grpc_) {
+        grpc_->stop(kCallsGrace);
+    }
+}
+
+void RpcListener::on_call(io::InboundCall call, const Responder& responder) {
+    if (call.method == kApiMethod) {
+        answer_request(call, responder);
+    } else if (call.method == kControlMethod) {
+        acknowledge(*responder, "ok", take_control(call));
+    } else if (call.method.starts_with(Founding::kPrefix)) {
+        on_founding_call(std::move(call), responder);
+    } else if (const auto admitted = check_role(policy_, PeerRole::Server, call.names); !admitted) {
+        responder->finish(admitted);
+    } else if (call.method == Proposals::kMethod) {
+        if (parts_.consensus.is_running()) {
+            parts_.consensus.proposals().answer(call, responder);
+        } else {
+            responder->finish(no_leader());
+        }
+    } else if (call.method == SchedulerPool::kMethod && parts_.scheduling.pool() != nullptr) {
+        parts_.scheduling.pool()->answer(call, responder);
+    } else {
+        responder->finish(fail(ErrorCode::Unimplemented, "unknown method \"{}\"", call.method));
+    }
+}
+
+// ---- requests of the API that were passed on
+
+void RpcListener::answer_request(const io::InboundCall& call, const Responder& responder) {
+    auto request = decode<api::Request>(call.request);
+    if (!request) {
+        responder->finish(std::unexpected(request.error()));
+        return;
+    }
+    ApiPump* const pump = pump_;
+    if (pump == nullptr) {
+        responder->finish(no_leader());
+        return;
+    }
+    keep_believed_headers(*request, policy_, call.names);
+    std::string key(request->header(kForwardKey).value_or(""));
+    const auto sink = trace_request(
+        *request, std::make_shared<RpcSink>(responder, pump->forwarded(), std::move(key)), false
+    );
+    pump->serve_forwarded(std::move(*request), sink, [responder] {
+        responder->finish(no_leader());
+    });
+}
+
+Result<void> RpcListener::take_control(const io::InboundCall& call) {
+    NL_TRY(ForwardControl control, decode<ForwardControl>(call.request));
+    ApiPump* const pump = pump_;
+    if (pump == nullptr) {
+        return no_leader();
+    }
+    return pump->forwarded().control(std::move(control));
+}
+
+// ---- members and those who want to be
+
+void RpcListener::on_founding_call(io::InboundCall call, const Responder& responder) {
+    std::function<raft::Membership()> members;
+    if (parts_.consensus.is_running()) {
+        const bool of_regions =
+            call.method == Founding::kRegionsMethod || call.method == Founding::kRegionJobsMethod;
+        members = [this, of_regions] {
+            raft::Membership known = parts_.consensus.replica().membership();
+            if (of_regions) {
+                add_region_members(known, parts_.consensus.snapshot());
+            }
+            return known;
+        };
+    }
+    parts_.admission.check(
+        std::move(call),
+        responder,
+        std::move(members),
+        [this, responder](const io::InboundCall& admitted) {
+            answer_founding_call(admitted, responder);
+        }
+    );
+}
+
+void RpcListener::answer_founding_call(const io::InboundCall& call, const Responder& responder) {
+    const bool runs = parts_.consensus.is_running();
+    if (runs && call.method == Founding::kJoinMethod) {
+        parts_.members.autopilot().answer_join(call, responder);
+    } else if (runs && call.method == Founding::kLeaveMethod) {
+        parts_.members.autopilot().answer_leave(call, responder);
+    } else if (runs && call.method == Founding::kRegionsMethod) {
+        parts_.regions.answer_greeting(call, responder);
+    } else if (runs && call.method == Founding::kRegionJobsMethod) {
+        parts_.regions.answer_jobs(call, responder);
+    } else if (runs && call.method == Founding::kNameMethod) {
+        acknowledge(*responder, "answer", take_names(call));
+    } else if (runs && call.method == Founding::kKeyMethod) {
+        acknowledge(*responder, "answer", take_key_change(call));
+    } else if (!parts_.joining.answer(call, *responder)) {
+        responder->finish(no_leader());
+    }
+}
+
+Result<void> RpcListener::take_names(const io::InboundCall& call) {
+    NL_TRY(const NamedServers named, decode<NamedServers>(call.request));
+    parts_.admission.guard().name(named.addresses);
+    return {};
+}
+
+Result<void> RpcListener::take_key_change(const io::InboundCall& call) {
+    using Op = api::GossipKeyring::Op;
+    const auto change = decode<KeyChange>(call.request);
+    if (!change || change->op > static_cast<std::uint64_t>(Op::Remove)) {
+        return fail(ErrorCode::InvalidArgument, "this change of keys is not known here");
+    }
+    return parts_.admission.change_keys({static_cast<Op>(change->op), change->key}).result;
+}
+
+// ---- nodes
+
+Result<void> RpcListener::admit_node(const model::Node& node, const std::string& token) const {
+    return check_introduction(
+        parts_.options.introduction, parts_.consensus.snapshot(), node, token, io::wall_now()
+    );
+}
+
+io::SessionHandlers RpcListener::on_session(std::shared_ptr<io::ServerSession> session) {
+    if (const auto admitted = check_role(policy_, PeerRole::Node, session->names()); !admitted) {
+        session->close(std::unexpected(admitted.error()));
+        return {};
+    }
+    if (!parts_.consensus.is_running()) {
+        session->close(no_leader());
+        return {};
+    }
+    return parts_.leading.duties().nodes().open(
+        std::move(session),
+        [this](const model::Node& node, const std::string& token) {
+            return parts_.consensus.leader().self ? admit_node(node, token) : Result<void>();
+        }
+    );
+}
+
+}  // namespace nl::agent

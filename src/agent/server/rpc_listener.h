@@ -1,0 +1,63 @@
+#pragma once
+// What comes in at the RPC port: Raft's messages, calls of other servers, each to whoever answers
+// its method, and the sessions of nodes, whose frames are the leader's to read. Owns the listener
+// from listen() to stop(); all of that happens on the listener's threads and must not block.
+
+#include "agent/consensus/consensus.h"
+#include "agent/http/api_pump.h"
+#include "agent/leader/leading.h"
+#include "agent/leader/scheduling.h"
+#include "agent/membership/join_admission.h"
+#include "agent/membership/joining.h"
+#include "agent/membership/member_care.h"
+#include "agent/regions/region_links.h"
+#include "io/grpc/grpc_server.h"
+
+#include <atomic>
+#include <memory>
+
+namespace nl::agent {
+
+class RpcListener {
+public:
+    struct Parts {
+        const ServerOptions& options;
+        JoinAdmission& admission;
+        Consensus& consensus;
+        Scheduling& scheduling;
+        RegionLinks& regions;
+        Joining& joining;
+        MemberCare& members;
+        Leading& leading;
+    };
+
+    explicit RpcListener(Parts parts) : parts_(parts), policy_(parts.options.peer_policy()) {}
+
+    /// Returns the port of the first address. Errors: as GrpcServer::start.
+    Result<int> listen();
+    /// From then on it answers requests that other servers pass on.
+    void attach(ApiPump& pump) { pump_ = &pump; }
+    /// No other part is called afterwards.
+    void stop();
+
+private:
+    using Responder = std::shared_ptr<io::Responder>;
+    void on_call(io::InboundCall call, const Responder& responder);
+    void answer_request(const io::InboundCall& call, const Responder& responder);
+    Result<void> take_control(const io::InboundCall& call);
+    /// Calls of servers that want to become members, or are: first whether they may.
+    void on_founding_call(io::InboundCall call, const Responder& responder);
+    void answer_founding_call(const io::InboundCall& call, const Responder& responder);
+    Result<void> take_names(const io::InboundCall& call);
+    Result<void> take_key_change(const io::InboundCall& call);
+    io::SessionHandlers on_session(std::shared_ptr<io::ServerSession> session);
+    /// Whether a node that the state does not know may register. Errors: PermissionDenied.
+    Result<void> admit_node(const model::Node& node, const std::string& token) const;
+
+    Parts parts_;
+    const PeerPolicy policy_;
+    std::atomic<ApiPump*> pump_{nullptr};
+    std::unique_ptr<io::GrpcServer> grpc_;
+};
+
+}  // namespace nl::agent
