@@ -181,9 +181,9 @@ void DiskTaskFiles::perform(env::FileCall call) {
         );
         return;
     }
-    const bool slow = std::holds_alternative<env::RemoveAllocDir>(call.work) ||
-                      std::holds_alternative<env::MeasureAlloc>(call.work);
-    (slow ? slow_ : loop_).must_post([this, c = std::move(call)] {
+    const bool removes = std::holds_alternative<env::RemoveAllocDir>(call.work);
+    const bool measures = std::holds_alternative<env::MeasureAlloc>(call.work);
+    auto carry_out = [this, c = std::move(call)] {
         Answer answer = std::visit([this](const auto& work) { return run(work); }, c.work);
         env::FileDone done{c.ticket, {}, {}};
         if (answer) {
@@ -192,7 +192,14 @@ void DiskTaskFiles::perform(env::FileCall call) {
             done.result = std::unexpected(std::move(answer.error()));
         }
         on_done_(std::move(done));
-    });
+    };
+    if (removes) {
+        // In order behind what mounts and unmounts there. A directory that is renamed under an
+        // unmount by path takes its mounts along, and nobody would look for them again.
+        loop_.must_post([this, remove = std::move(carry_out)] { slow_.must_post(remove); });
+    } else {
+        (measures ? slow_ : loop_).must_post(std::move(carry_out));
+    }
 }
 
 DiskTaskFiles::Answer DiskTaskFiles::run(const env::FetchArtifact&) {

@@ -62,6 +62,38 @@ TEST(TaskFiles, AnAllocationThatComesDuringTheSweepKeepsItsDirectory) {
     fs::remove_all(root);
 }
 
+TEST(TaskFiles, ADirectoryIsNotRemovedWhileItsMountsAreTakenAway) {
+    char name[] = "/tmp/nl-task-files-XXXXXX";
+    const fs::path root = ::mkdtemp(name);
+    fs::create_directories(root / kForgotten.str());
+    constexpr Ticket kRelease{1};
+    constexpr Ticket kRemove{2};
+    constexpr Ticket kMeasure{3};
+
+    // The release holds up its thread until the one that removes has done what it was given.
+    std::promise<void> measured;
+    std::promise<void> removed;
+    bool there_until_released = false;
+    auto files = DiskTaskFiles::open({.root = root.string()}, [&](env::FileDone done) {
+        if (done.ticket == kRelease) {
+            measured.get_future().wait_for(kPatience);
+            there_until_released = fs::exists(root / kForgotten.str());
+        } else {
+            (done.ticket == kMeasure ? measured : removed).set_value();
+        }
+    });
+    ASSERT_TRUE(files);
+    (*files)->perform({kRelease, env::ReleaseAllocDir{kForgotten}});
+    (*files)->perform({kRemove, env::RemoveAllocDir{kForgotten}});
+    (*files)->perform({kMeasure, env::MeasureAlloc{kKept}});
+    ASSERT_EQ(removed.get_future().wait_for(kPatience), std::future_status::ready);
+    files->reset();
+
+    EXPECT_TRUE(there_until_released);
+    EXPECT_FALSE(fs::exists(root / kForgotten.str()));
+    fs::remove_all(root);
+}
+
 TEST(TaskFiles, AllocationsOfNomadStay) {
     char name[] = "/tmp/nl-task-files-XXXXXX";
     const fs::path data = ::mkdtemp(name);
