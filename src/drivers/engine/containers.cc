@@ -77,7 +77,7 @@ Result<std::string> Containers::create(
 /// The container that has the name already, if it is this very task's; else "" once it is gone.
 Result<std::string> Containers::make_way(const ContainerPlan& plan, const client::TaskId& task) {
     const auto there = engine_.call(
-        "GET", "/containers/" + query_escape(plan.name) + "/json", {}, policy_.call_timeout
+        "GET", "/containers/" + query_escape(plan.name) + "/json", {}, policy_.short_call_timeout
     );
     if (!there) {
         return std::string();
@@ -108,14 +108,14 @@ void Containers::remove(const std::string& container) {
     }
     const std::string path = "/containers/" + query_escape(container);
     const auto asked =
-        engine_.call("DELETE", path + "?force=true&v=true", {}, policy_.call_timeout);
+        engine_.call("DELETE", path + "?force=true&v=true", {}, policy_.short_call_timeout);
     bool gone = asked || asked.error().code == ErrorCode::NotFound;
     if (!gone && asked.error().code == ErrorCode::Conflict) {
         // The engine removes it already.
         const auto end = std::chrono::steady_clock::now() + kRemovalPatience;
         while (!gone && std::chrono::steady_clock::now() < end) {
             std::this_thread::sleep_for(kRemovalLook);
-            const auto left = engine_.call("GET", path + "/json", {}, policy_.call_timeout);
+            const auto left = engine_.call("GET", path + "/json", {}, policy_.short_call_timeout);
             gone = !left && left.error().code == ErrorCode::NotFound;
         }
     }

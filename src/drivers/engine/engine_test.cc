@@ -424,6 +424,17 @@ TEST_F(EngineTest, ARefusedLoginIsToldByWordsWhateverTheStatus) {
     }
 }
 
+TEST_F(EngineTest, CallsMayTakeAsLongAsUnderNomad) {
+    EXPECT_EQ(read_policy(Engine::Docker, {})->call_timeout, minutes(5));
+    EXPECT_EQ(read_policy(Engine::Docker, {})->short_call_timeout, minutes(1));
+    EXPECT_EQ(read_policy(Engine::Podman, {})->call_timeout, minutes(1));
+    for (const Engine engine : {Engine::Docker, Engine::Podman}) {
+        const auto told = read_policy(engine, {{"client_http_timeout", Value("7s")}});
+        EXPECT_EQ(told->call_timeout, seconds(7));
+        EXPECT_EQ(told->short_call_timeout, seconds(7));
+    }
+}
+
 TEST_F(EngineTest, ThePluginsBlockIsChecked) {
     const auto bad = read_policy(Engine::Docker, {{"endpoint", Value("/var/run/docker.sock")}});
     EXPECT_THAT(bad.error().message, HasSubstr("endpoint must be unix:///path"));

@@ -96,7 +96,7 @@ Result<Sandbox> Sandboxes::find(const Uuid& alloc) const {
     NL_TRY(
         const Value there,
         engine_.call(
-            "GET", "/containers/" + name_of(alloc) + "/json", {}, policy_.call_timeout, &stop_
+            "GET", "/containers/" + name_of(alloc) + "/json", {}, policy_.short_call_timeout, &stop_
         )
     );
     if (!flag_at(there, {"State", "Running"})) {

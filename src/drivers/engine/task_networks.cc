@@ -72,7 +72,8 @@ void TaskNetworks::leave(const client::TaskId& task) {
 }
 
 void TaskNetworks::remove(const std::string& network) {
-    const auto gone = engine_.call("DELETE", "/networks/" + network, {}, policy_.call_timeout);
+    const auto gone =
+        engine_.call("DELETE", "/networks/" + network, {}, policy_.short_call_timeout);
     if (!gone && gone.error().code != ErrorCode::NotFound) {
         io::log_warn("drivers", "network {} stays: {}", network, gone.error().message);
     }

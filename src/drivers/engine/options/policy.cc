@@ -12,6 +12,9 @@
 namespace nl::drivers {
 namespace {
 
+/// As Nomad's docker driver; its podman driver gives a minute.
+constexpr Duration kDockerCallTimeout = minutes(5);
+
 struct DanglingBlock {
     bool enabled{true};
     bool dry_run{};
@@ -90,7 +93,7 @@ struct EnginePlugin {
     std::int64_t oom_score_adj{};
     Box<AllowedModesBlock> allowed_modes;
     std::vector<SocketBlock> socket;
-    Duration client_http_timeout{seconds(60)};
+    Duration client_http_timeout{};
     Box<NetworkingBlock> networking;
     NL_FIELDS(
         EnginePlugin,
@@ -267,6 +270,9 @@ Result<EnginePolicy> read_policy(
     out.recover_stopped = plugin.recover_stopped;
     if (plugin.client_http_timeout.ns > 0) {
         out.call_timeout = plugin.client_http_timeout;
+        out.short_call_timeout = plugin.client_http_timeout;
+    } else if (engine == Engine::Docker) {
+        out.call_timeout = kDockerCallTimeout;
     }
     if (plugin.networking) {
         out.rootless_network_mode = plugin.networking->default_rootless_mode;

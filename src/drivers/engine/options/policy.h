@@ -47,6 +47,8 @@ struct EnginePolicy {
     std::vector<std::pair<std::string, std::string>> other_sockets;
     /// Of one call that does not wait for a container.
     Duration call_timeout{seconds(60)};
+    /// Of those that the agent's end waits for: removals, and looks that come again.
+    Duration short_call_timeout{seconds(60)};
 
     bool allow_privileged{};
     bool allow_host_network{true};
