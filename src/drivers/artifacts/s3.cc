@@ -2,6 +2,7 @@
 #include "drivers/artifacts/url.h"
 #include "io/files.h"
 #include "io/s3/s3_answer.h"
+#include "io/s3/s3_objects.h"
 #include "wire/value_json.h"
 
 #include <unistd.h>
@@ -99,40 +100,31 @@ public:
     }
 
     Result<std::vector<std::string>> list(const std::string& prefix) override {
-        constexpr std::size_t kPageMax = 16U << 20;
+        NL_TRY(auto objects, io::s3_list(prefix, [this](const io::S3Request& request) {
+                   return page_of_list(request);
+               }));
         std::vector<std::string> out;
-        std::string next;
-        while (true) {
-            // In the order of their names, which is the order they are signed in.
-            const std::string more =
-                next.empty() ? "" : "continuation-token=" + escape_url(next) + "&";
-            const std::string page = folder_ + "/list";
-            NL_TRY_VOID(
-                fetch(fmt::format("?{}list-type=2&prefix={}", more, escape_url(prefix)), page)
-            );
-            NL_TRY(const Bytes xml, io::read_file(page, kPageMax));
-            for (std::string& key : io::s3_elements(xml, "Key")) {
-                if (key.starts_with(prefix)) {
-                    out.push_back(std::move(key));
-                }
+        for (io::S3Object& object : objects) {
+            if (object.name.starts_with(prefix)) {
+                out.push_back(std::move(object.name));
             }
-            const auto token = io::s3_elements(xml, "NextContinuationToken");
-            if (token.empty() || token.front() == next) {
-                return out;
-            }
-            if (out.size() >= kObjectsMax) {
-                return fail(
-                    ErrorCode::TooLarge,
-                    "more than {} objects lie below \"{}\"",
-                    kObjectsMax,
-                    prefix
-                );
-            }
-            next = token.front();
         }
+        return out;
     }
 
 private:
+    Result<Bytes> page_of_list(const io::S3Request& request) {
+        constexpr std::size_t kPageMax = 16U << 20;
+        // In the order of their names, which is the order they are signed in.
+        std::string query;
+        for (const auto& [name, value] : request.query) {
+            query += (query.empty() ? "?" : "&") + name + "=" + escape_url(value);
+        }
+        const std::string page = folder_ + "/list";
+        NL_TRY_VOID(fetch(query, page));
+        return io::read_file(page, kPageMax);
+    }
+
     /// Of the bucket. A store that names another region for it is asked once more, for that one.
     Result<void> fetch(const std::string& what, const std::string& file) {
         for (bool is_moved = false;; is_moved = true) {

@@ -1,5 +1,6 @@
 #include "io/s3/s3_objects.h"
 
+#include "base/letters.h"
 #include "io/s3/s3_answer.h"
 
 #include <curl/curl.h>
@@ -49,6 +50,47 @@ Result<void> ended(const Result<T>& answer) {
 }
 
 }  // namespace
+
+Result<std::vector<S3Object>> s3_list(
+    const std::string& prefix, const std::function<Result<Bytes>(const S3Request&)>& ask
+) {
+    std::vector<S3Object> out;
+    std::string next;
+    while (true) {
+        S3Request request{
+            .method = "GET", .object = "", .query = {{"list-type", "2"}, {"prefix", prefix}}
+        };
+        if (!next.empty()) {
+            request.query["continuation-token"] = next;
+        }
+        NL_TRY(const Bytes page, ask(request));
+        for (std::size_t at = page.find("<Contents>"); at != std::string::npos;
+             at = page.find("<Contents>", at + 1)) {
+            const std::string one = page.substr(at, page.find("</Contents>", at) - at);
+            const auto names = s3_elements(one, "Key");
+            const auto sizes = s3_elements(one, "Size");
+            if (names.empty()) {
+                continue;
+            }
+            S3Object& object = out.emplace_back(S3Object{.name = names.front()});
+            if (!sizes.empty()) {
+                std::from_chars(
+                    sizes.front().data(), sizes.front().data() + sizes.front().size(), object.size
+                );
+            }
+        }
+        const auto tokens = s3_elements(page, "NextContinuationToken");
+        if (tokens.empty() || tokens.front() == next) {
+            return out;
+        }
+        if (out.size() >= kS3ListMax) {
+            return fail(
+                ErrorCode::TooLarge, "more than {} objects lie below \"{}\"", kS3ListMax, prefix
+            );
+        }
+        next = tokens.front();
+    }
+}
 
 /// What goes out and comes in with one request; begun anew with every try.
 struct S3Objects::Transfer {
@@ -118,12 +160,7 @@ struct S3Objects::Transfer {
         for (const auto& [name, to] :
              {std::pair<BytesView, std::string*>{"etag:", &t.tag},
               std::pair<BytesView, std::string*>{"x-amz-bucket-region:", &t.region}}) {
-            const bool is_it =
-                line.size() > name.size() &&
-                std::equal(name.begin(), name.end(), line.begin(), [](char a, char b) {
-                    return a == (b >= 'A' && b <= 'Z' ? static_cast<char>(b - 'A' + 'a') : b);
-                });
-            if (is_it) {
+            if (line.size() > name.size() && lower_case(line.substr(0, name.size())) == name) {
                 *to = line.substr(name.size());
                 std::erase_if(*to, [](char c) { return c == ' ' || c == '\r' || c == '\n'; });
             }
@@ -371,44 +408,11 @@ Result<Bytes> S3Objects::get_text(const std::string& object, std::size_t max_byt
 }
 
 Result<std::vector<S3Object>> S3Objects::list(const std::string& prefix) {
-    std::vector<S3Object> out;
-    std::string next;
-    while (true) {
-        S3Request request{
-            .method = "GET", .object = "", .query = {{"list-type", "2"}, {"prefix", prefix}}
-        };
-        if (!next.empty()) {
-            request.query["continuation-token"] = next;
-        }
+    return s3_list(prefix, [this](const S3Request& request) -> Result<Bytes> {
         Transfer t;
-        NL_TRY(const Answer answer, send(request, t));
-        for (std::size_t at = answer.body.find("<Contents>"); at != std::string::npos;
-             at = answer.body.find("<Contents>", at + 1)) {
-            const std::string one =
-                answer.body.substr(at, answer.body.find("</Contents>", at) - at);
-            const auto names = s3_elements(one, "Key");
-            const auto sizes = s3_elements(one, "Size");
-            if (names.empty()) {
-                continue;
-            }
-            S3Object& object = out.emplace_back(S3Object{.name = names.front()});
-            if (!sizes.empty()) {
-                std::from_chars(
-                    sizes.front().data(), sizes.front().data() + sizes.front().size(), object.size
-                );
-            }
-        }
-        const auto tokens = s3_elements(answer.body, "NextContinuationToken");
-        if (tokens.empty() || tokens.front() == next) {
-            return out;
-        }
-        if (out.size() >= kListMax) {
-            return fail(
-                ErrorCode::TooLarge, "more than {} objects lie below \"{}\"", kListMax, prefix
-            );
-        }
-        next = tokens.front();
-    }
+        NL_TRY(Answer answer, send(request, t));
+        return std::move(answer.body);
+    });
 }
 
 Result<void> S3Objects::remove(const std::string& object) {
@@ -434,7 +438,7 @@ Result<std::vector<S3OpenUpload>> S3Objects::open_uploads(const std::string& pre
     S3Request request{
         .method = "GET", .object = "", .query = {{"uploads", ""}, {"prefix", prefix}}
     };
-    while (out.size() < kListMax) {
+    while (out.size() < kS3ListMax) {
         Transfer t;
         NL_TRY(const Answer answer, send(request, t));
         for (std::size_t at = answer.body.find("<Upload>"); at != std::string::npos;

@@ -58,11 +58,17 @@ struct S3Options {
     std::function<bool()> given_up{};
 };
 
+/// Objects in one list at most.
+inline constexpr std::size_t kS3ListMax = 100'000;
+
+/// All objects whose names begin with `prefix`, in order. `ask` fetches one page of the list, over
+/// whatever connection and with whatever signature its caller needs. Errors: TooLarge, and `ask`'s.
+Result<std::vector<S3Object>> s3_list(
+    const std::string& prefix, const std::function<Result<Bytes>(const S3Request&)>& ask
+);
+
 class S3Objects {
 public:
-    /// Objects in one list at most.
-    static constexpr std::size_t kListMax = 100'000;
-
     explicit S3Objects(S3Sign sign, S3Options options = {});
 
     /// `upload` is where an earlier attempt came to; `on_part` is called when it has changed, and
