@@ -1,6 +1,7 @@
 #include "drivers/artifacts/checksum.h"
 
 #include "base/bytes.h"
+#include "base/letters.h"
 #include "io/files.h"
 
 #include <fcntl.h>
@@ -50,9 +51,7 @@ Result<Sum> parse_sum(const std::string& text) {
         value.find_first_not_of("0123456789abcdefABCDEF") != std::string::npos) {
         return fail(ErrorCode::InvalidArgument, "\"{}\" is no checksum of type {}", value, kind);
     }
-    std::ranges::transform(value, std::back_inserter(out.wanted), [](char c) {
-        return c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
+    out.wanted = lower_case(value);
     return out;
 }
 
@@ -111,10 +110,7 @@ Result<std::string> find_sum(
         std::string of;
         if (words.size() == 4 && words[1].starts_with('(') && words[1].ends_with(')')) {
             // As BSD's tools write it.
-            std::string kind = words[0];
-            std::ranges::transform(kind, kind.begin(), [](char c) {
-                return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-            });
+            const std::string kind = lower_case(words[0]);
             sum = kind + ":" + words[3];
             of = words[1].substr(1, words[1].size() - 2);
         } else if (words.size() == 2) {

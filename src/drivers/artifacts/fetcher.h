@@ -2,8 +2,7 @@
 // Fetches artifacts as jobs write them (go-getter's forms): http and https, git, s3-style, and
 // files of the node where the agent allows it; archives are unpacked, checksums are compared, and
 // every connection is checked against the egress policy after its name was resolved, redirects
-// included. One thread a download, a bounded number at once. Source: job specification, "artifact";
-// the client configuration's artifact block.
+// included. One thread a download, a bounded number at once.
 
 #include "drivers/artifacts/options.h"
 #include "env/task_files.h"

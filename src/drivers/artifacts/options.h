@@ -1,7 +1,7 @@
 #pragma once
 // What the agent's configuration lets artifacts be: how long and how large they may get, where they
 // may come from. Read once (the client's artifact block) and owned by the fetcher; everything in
-// this folder is handed a reference. Source: the client configuration's artifact block.
+// this folder is handed a reference.
 
 #include "base/time.h"
 #include "base/value.h"

@@ -2,7 +2,6 @@
 // The source of an artifact as jobs write it, in go-getter's forms: "git::https://...", short names
 // of the well-known hosts, "//" before a subdirectory, options as a query. Taken apart here and
 // nowhere else; a value that belongs to one download. Nothing is asked and no file is looked at.
-// Source: job specification, "artifact".
 
 #include "base/error.h"
 #include "base/value.h"

@@ -1,5 +1,6 @@
 #include "drivers/containerd/api.h"
 
+#include "base/letters.h"
 #include "io/clock.h"
 
 #include <unistd.h>
@@ -11,11 +12,7 @@ namespace nl::drivers {
 
 std::string containerd_method(std::string_view short_name) {
     const std::string_view service = short_name.substr(0, short_name.find('/'));
-    std::string folder(service);
-    for (char& c : folder) {
-        c = static_cast<char>(std::tolower(static_cast<unsigned char>(c)));
-    }
-    return fmt::format("/containerd.services.{}.v1.{}", folder, short_name);
+    return fmt::format("/containerd.services.{}.v1.{}", lower_case(service), short_name);
 }
 
 Result<std::unique_ptr<ContainerdLease>> ContainerdLease::create(ContainerdApi& api) {

@@ -1,6 +1,7 @@
 #include "drivers/containerd/image_registry.h"
 
 #include "base/bytes.h"
+#include "base/letters.h"
 #include "crypto/hash.h"
 #include "io/clock.h"
 #include "request/outside.h"
@@ -31,14 +32,6 @@ struct PullCurlDeleter {
     void operator()(curl_slist* list) const { curl_slist_free_all(list); }
 };
 
-std::string lower_word(std::string_view text) {
-    std::string out(text);
-    std::ranges::transform(out, out.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c;
-    });
-    return out;
-}
-
 bool is_loopback(const std::string& host) {
     const std::string name = host.substr(0, host.rfind(':'));
     return name == "localhost" || name.starts_with("127.") || host.starts_with("[::1]");
@@ -47,14 +40,14 @@ bool is_loopback(const std::string& host) {
 /// `Bearer realm="...",service="..."` -> scheme and parameters.
 std::pair<std::string, StringMap> parse_challenge(const std::string& text) {
     const std::size_t space = text.find(' ');
-    std::pair<std::string, StringMap> out{lower_word(text.substr(0, space)), {}};
+    std::pair<std::string, StringMap> out{lower_case(text.substr(0, space)), {}};
     std::size_t at = space == std::string::npos ? text.size() : space + 1;
     while (at < text.size()) {
         const std::size_t equals = text.find('=', at);
         if (equals == std::string::npos) {
             break;
         }
-        std::string name = lower_word(text.substr(at, equals - at));
+        std::string name = lower_case(text.substr(at, equals - at));
         std::erase_if(name, [](char c) { return c == ' ' || c == ','; });
         std::size_t end = 0;
         std::string value;
@@ -76,7 +69,11 @@ std::pair<std::string, StringMap> parse_challenge(const std::string& text) {
 
 std::string ImageReference::str() const {
     return fmt::format(
-        "{}/{}{}{}", host, repository, digest.empty() ? ":" + tag : "", digest.empty() ? "" : "@" + digest
+        "{}/{}{}{}",
+        host,
+        repository,
+        digest.empty() ? ":" + tag : "",
+        digest.empty() ? "" : "@" + digest
     );
 }
 
@@ -117,9 +114,8 @@ Result<ImageReference> parse_image_reference(const std::string& text) {
     const bool good = plain(out.host, ".-:[]") && plain(out.repository, "._-/") &&
                       out.repository.find("..") == std::string::npos &&
                       !out.repository.ends_with('/') && plain(out.tag, "._-") &&
-                      (out.digest.empty() ||
-                       (out.digest.starts_with("sha256:") && out.digest.size() == 71 &&
-                        plain(out.digest, ":")));
+                      (out.digest.empty() || (out.digest.starts_with("sha256:") &&
+                                              out.digest.size() == 71 && plain(out.digest, ":")));
     if (!good) {
         return fail(ErrorCode::InvalidArgument, "\"{}\" is no name of an image", text);
     }
@@ -141,8 +137,8 @@ struct ImageRegistry::Answer {
 
 std::string ImageRegistry::base_url() const {
     const std::string host = image_.host == "docker.io" ? "registry-1.docker.io" : image_.host;
-    const bool plain = is_loopback(host) || std::ranges::find(options_.insecure, host) !=
-                                                options_.insecure.end();
+    const bool plain =
+        is_loopback(host) || std::ranges::find(options_.insecure, host) != options_.insecure.end();
     return fmt::format("{}://{}/v2/{}", plain ? "http" : "https", host, image_.repository);
 }
 
@@ -205,7 +201,7 @@ Result<ImageRegistry::Answer> ImageRegistry::get(const Request& request) {
                 while (value.starts_with(' ')) {
                     value.remove_prefix(1);
                 }
-                transfer.answer.headers[lower_word(line.substr(0, colon))] = std::string(value);
+                transfer.answer.headers[lower_case(line.substr(0, colon))] = std::string(value);
             }
             return one * count;
         }
@@ -283,7 +279,10 @@ Result<void> ImageRegistry::log_in(const std::string& challenge) {
     NL_TRY(const Answer answer, get({.url = url, .authorization = password}));
     if (request::may_pass(request::sort_status(answer.status))) {
         return fail(
-            ErrorCode::Unavailable, "the login server of {} is busy ({})", image_.host, answer.status
+            ErrorCode::Unavailable,
+            "the login server of {} is busy ({})",
+            image_.host,
+            answer.status
         );
     }
     const auto parsed = wire::parse_json(answer.body);
@@ -335,13 +334,12 @@ Result<ImageRegistry::Answer> ImageRegistry::get_with_login(Request request) {
 Result<ImageRegistry::Manifest> ImageRegistry::manifest(const std::string& reference) {
     NL_TRY(
         Answer answer,
-        get_with_login(
-            {.url = base_url() + "/manifests/" + reference, .accept = kManifestTypes}
-        )
+        get_with_login({.url = base_url() + "/manifests/" + reference, .accept = kManifestTypes})
     );
     Manifest out{
         .body = std::move(answer.body),
-        .media_type = answer.headers["content-type"].substr(0, answer.headers["content-type"].find(';')),
+        .media_type =
+            answer.headers["content-type"].substr(0, answer.headers["content-type"].find(';')),
         .digest = {}
     };
     out.digest = "sha256:" + hex_encode(crypto::sha256(out.body));

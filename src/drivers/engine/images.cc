@@ -1,5 +1,6 @@
 #include "drivers/engine/images.h"
 
+#include "base/letters.h"
 #include "drivers/engine/advice.h"
 #include "drivers/engine/connection/answer.h"
 #include "io/clock.h"
@@ -68,10 +69,7 @@ bool is_refused_login(const Error& error) {
         "401",
         "403"
     };
-    std::string said = error.message;
-    std::ranges::transform(said, said.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
+    const std::string said = lower_case(error.message);
     return error.code == ErrorCode::PermissionDenied ||
            (error.code != ErrorCode::Cancelled &&
             std::ranges::any_of(kWords, [&](std::string_view word) {

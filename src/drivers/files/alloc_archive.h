@@ -2,7 +2,7 @@
 // The way back onto a disk of what an allocation that has ended leaves to the one after it on
 // another node (ephemeral_disk migrate; packed by disk_tar.h). It is unpacked as strictly as an
 // artifact: it was written by tasks and sent by a stranger.
-// Source: Nomad's allocation snapshots; fault list of security.md, case 37.
+// After Nomad's allocation snapshots.
 
 #include "base/error.h"
 

@@ -1,5 +1,6 @@
 #include "drivers/fingerprint/host.h"
 
+#include "base/letters.h"
 #include "drivers/fingerprint/cpu.h"
 
 #include <arpa/inet.h>
@@ -171,9 +172,7 @@ std::string host_id() {
         while (!id.empty() && (id.back() == '\n' || id.back() == ' ')) {
             id.pop_back();
         }
-        std::ranges::transform(id, id.begin(), [](char c) {
-            return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-        });
+        id = lower_case(id);
         if (id.size() == 32 && id.find('-') == std::string::npos) {
             for (const std::size_t at : {8U, 13U, 18U, 23U}) {
                 id.insert(at, "-");
@@ -400,7 +399,8 @@ void add_network(const HostOptions& options, model::Node& node) {
             }
             // Ports that only the node itself is to reach need no configuration.
             const auto is_named = [](const HostNetwork& named) { return named.name == kLoopback; };
-            if (one.address == "127.0.0.1" && std::ranges::none_of(options.host_networks, is_named)) {
+            if (one.address == "127.0.0.1" &&
+                std::ranges::none_of(options.host_networks, is_named)) {
                 add(kLoopback, "");
             }
         }

@@ -1,5 +1,6 @@
 #include "drivers/oci/capabilities.h"
 
+#include "base/letters.h"
 #include "jobspec/capabilities.h"
 
 #include <sys/prctl.h>
@@ -90,9 +91,7 @@ std::string capability_name(const std::string& text) {
     std::string out = text;
     out.erase(0, out.find_first_not_of(" \t"));
     out.erase(out.find_last_not_of(" \t") + 1);
-    std::ranges::transform(out, out.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
+    out = lower_case(out);
     return out.starts_with("cap_") ? out.substr(4) : out;
 }
 

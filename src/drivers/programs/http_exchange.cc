@@ -1,5 +1,6 @@
 #include "drivers/programs/http_exchange.h"
 
+#include "base/letters.h"
 #include "drivers/artifacts/egress.h"
 
 #include <curl/curl.h>
@@ -101,11 +102,7 @@ std::string part_of(CURLU* url, CURLUPart part) {
 }
 
 std::string lower_name(std::string_view header) {
-    std::string out(header.substr(0, header.find(':')));
-    std::ranges::transform(out, out.begin(), [](unsigned char c) {
-        return static_cast<char>(std::tolower(c));
-    });
-    return out;
+    return lower_case(header.substr(0, header.find(':')));
 }
 
 /// A redirect to another server gets what describes the request, and none of the job's secrets.

@@ -1,5 +1,6 @@
 #include "drivers/engine/connection/http.h"
 
+#include "base/letters.h"
 #include "drivers/engine/connection/answer.h"
 #include "wire/value_json.h"
 
@@ -197,14 +198,6 @@ struct Head {
     std::size_t length{};
 };
 
-std::string lower(std::string_view text) {
-    std::string out(text);
-    std::ranges::transform(out, out.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
-    return out;
-}
-
 Result<void> send_request(
     Wire& wire, const EngineRequest& request, const std::string& target, bool upgrade
 ) {
@@ -275,7 +268,7 @@ Result<Head> read_head(Wire& wire, std::string& buffer) {
         std::from_chars(text.data() + 9, text.data() + 12, head.status);
         while (!text.empty()) {
             const std::size_t line_end = std::min(text.find("\r\n"), text.size());
-            const std::string line = lower(text.substr(0, line_end));
+            const std::string line = lower_case(text.substr(0, line_end));
             if (line.starts_with("transfer-encoding:") &&
                 line.find("chunked") != std::string::npos) {
                 head.chunked = true;

@@ -1,5 +1,6 @@
 #include "drivers/engine/options/create.h"
 
+#include "base/letters.h"
 #include "drivers/engine/container_network.h"
 #include "drivers/engine/options/limits.h"
 #include "drivers/engine/options/mounts.h"
@@ -202,12 +203,7 @@ Result<void> add_capabilities(
     if (c.privileged) {
         return {};
     }
-    const auto is_all = [](std::string word) {
-        std::ranges::transform(word, word.begin(), [](char ch) {
-            return ch >= 'A' && ch <= 'Z' ? static_cast<char>(ch - 'A' + 'a') : ch;
-        });
-        return word == "all";
-    };
+    const auto is_all = [](const std::string& word) { return lower_case(word) == "all"; };
     if (std::ranges::any_of(c.cap_add, is_all) && std::ranges::any_of(policy.allow_caps, is_all) &&
         c.cap_drop.empty()) {
         // Which there are, the engine knows: an older one refuses names of newer kernels.

@@ -1,5 +1,6 @@
 #include "drivers/engine/options/task_config.h"
 
+#include "base/letters.h"
 #include "drivers/config.h"
 
 #include <algorithm>
@@ -64,9 +65,7 @@ Result<std::int64_t> read_size(std::string_view option, const std::string& text)
     std::int64_t number = 0;
     const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), number);
     std::string unit(end, static_cast<std::size_t>(text.data() + text.size() - end));
-    std::ranges::transform(unit, unit.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
+    unit = lower_case(unit);
     constexpr std::pair<std::string_view, int> kUnits[] = {
         {"", 0}, {"b", 0}, {"k", 10}, {"kb", 10}, {"m", 20}, {"mb", 20}, {"g", 30}, {"gb", 30}
     };
