@@ -138,6 +138,40 @@ std::vector<std::uint64_t> log_numbers(int directory, const std::string& prefix)
     return out;
 }
 
+/// Where to begin, as the number of a file and a place in it: the request has an offset into all
+/// files together, from either end.
+std::pair<std::uint64_t, std::int64_t> log_start(
+    int folder, const std::string& prefix, const protocol::CallRequest& r
+) {
+    const std::vector<std::uint64_t> numbers = log_numbers(folder, prefix);
+    std::uint64_t number = numbers.empty() ? 0 : numbers.front();
+    std::int64_t at = 0;
+    std::int64_t skip = r.offset;
+    if (r.origin == "end") {
+        std::int64_t total = 0;
+        for (const std::uint64_t n : numbers) {
+            struct stat info{};
+            total += fstatat(folder, (prefix + std::to_string(n)).c_str(), &info, 0) == 0
+                         ? info.st_size
+                         : 0;
+        }
+        skip = std::max<std::int64_t>(0, total - r.offset);
+    }
+    for (const std::uint64_t n : numbers) {
+        struct stat info{};
+        const std::int64_t size =
+            fstatat(folder, (prefix + std::to_string(n)).c_str(), &info, 0) == 0 ? info.st_size : 0;
+        number = n;
+        at = std::min(skip, size);
+        if (skip <= size) {
+            break;
+        }
+        skip -= size;
+    }
+
+    return {number, at};
+}
+
 }  // namespace
 
 struct Reads::Call {
@@ -549,35 +583,7 @@ Result<void> Reads::follow_logs(Call& call) {
     const ReadFd folder(raw);
     Sleeper sleeper(root + "/alloc/logs", call.wake.get());
 
-    // Where to begin: an offset into all files together, from either end.
-    std::vector<std::uint64_t> numbers = log_numbers(folder.get(), prefix);
-    std::uint64_t number = numbers.empty() ? 0 : numbers.front();
-    std::int64_t at = 0;
-    std::int64_t skip = r.offset;
-    if (r.origin == "end") {
-        std::int64_t total = 0;
-        for (const std::uint64_t n : numbers) {
-            struct stat info{};
-            total += fstatat(folder.get(), (prefix + std::to_string(n)).c_str(), &info, 0) == 0
-                         ? info.st_size
-                         : 0;
-        }
-        skip = std::max<std::int64_t>(0, total - r.offset);
-    }
-    for (const std::uint64_t n : numbers) {
-        struct stat info{};
-        const std::int64_t size =
-            fstatat(folder.get(), (prefix + std::to_string(n)).c_str(), &info, 0) == 0
-                ? info.st_size
-                : 0;
-        number = n;
-        at = std::min(skip, size);
-        if (skip <= size) {
-            break;
-        }
-        skip -= size;
-    }
-
+    auto [number, at] = log_start(folder.get(), prefix, r);
     ReadFd fd;
     bool dead_seen = !kept.empty();
     std::int64_t left = r.limit > 0 ? r.limit : INT64_MAX;
@@ -612,7 +618,7 @@ Result<void> Reads::follow_logs(Call& call) {
         }
         // At the end of this file: is there a newer one? It is looked for after the last read, so
         // nothing is skipped.
-        numbers = log_numbers(folder.get(), prefix);
+        const std::vector<std::uint64_t> numbers = log_numbers(folder.get(), prefix);
         const auto newer = std::upper_bound(numbers.begin(), numbers.end(), number);
         if (newer != numbers.end()) {
             struct stat info{};

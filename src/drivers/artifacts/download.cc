@@ -115,9 +115,9 @@ struct CurlDeleter {
 /// A proxy that the node's owner names for artifacts, as curl and Go read it; "" for none. libcurl
 /// itself looks at no_proxy.
 std::string proxy_for(const ArtifactOptions& options, const std::string& url) {
-    const std::array<const char*, 2> names =
-        url.starts_with("https") ? std::array{"https_proxy", "HTTPS_PROXY"}
-                                 : std::array{"http_proxy", "HTTP_PROXY"};
+    const std::array<const char*, 2> names = url.starts_with("https")
+                                                 ? std::array{"https_proxy", "HTTPS_PROXY"}
+                                                 : std::array{"http_proxy", "HTTP_PROXY"};
     for (const char* name : names) {
         if (const auto at = options.environment.find(name); at != options.environment.end()) {
             return at->second;
@@ -152,6 +152,63 @@ std::string without_proxy(const ArtifactOptions& options) {
     return "";
 }
 
+std::unique_ptr<curl_slist, CurlDeleter> headers_of(const Download& what) {
+    std::unique_ptr<curl_slist, CurlDeleter> headers;
+    const auto add = [&](const std::string& key, const std::string& value) {
+        const std::string line = key + ": " + value;
+        // A line break would begin another header.
+        if (line.find_first_of("\r\n") == std::string::npos) {
+            headers.reset(curl_slist_append(headers.release(), line.c_str()));
+        }
+    };
+    for (const auto& [key, value] : what.headers) {
+        add(key, value);
+    }
+    if (!what.login.token.empty()) {
+        add("x-amz-security-token", what.login.token);
+    }
+    return headers;
+}
+
+void set_up_transfer(Transfer& t, const Download& what, const std::string& proxy) {
+    CURL* c = t.handle;
+    curl_easy_setopt(c, CURLOPT_URL, what.url.c_str());
+    curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
+    curl_easy_setopt(c, CURLOPT_PROXY, proxy.c_str());
+    curl_easy_setopt(c, CURLOPT_NOPROXY, without_proxy(t.options).c_str());
+    curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(c, CURLOPT_REDIR_PROTOCOLS_STR, "http,https");
+    curl_easy_setopt(c, CURLOPT_FOLLOWLOCATION, what.own ? 0L : 1L);
+    if (!what.method.empty()) {
+        curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, what.method.c_str());
+    }
+    if (!what.body.empty()) {
+        curl_easy_setopt(c, CURLOPT_POSTFIELDSIZE, static_cast<long>(what.body.size()));
+        curl_easy_setopt(c, CURLOPT_COPYPOSTFIELDS, what.body.c_str());
+    }
+    curl_easy_setopt(c, CURLOPT_MAXREDIRS, kMaxRedirects);
+    curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, static_cast<long>(what.timeout.ms()));
+    curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT, 30L);
+    curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, kSlowBytes);
+    curl_easy_setopt(c, CURLOPT_LOW_SPEED_TIME, kSlowSeconds);
+    curl_easy_setopt(c, CURLOPT_USERAGENT, "nomad-lite");
+    curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_data);
+    curl_easy_setopt(c, CURLOPT_WRITEDATA, &t);
+    curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
+    curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, on_progress);
+    curl_easy_setopt(c, CURLOPT_XFERINFODATA, &t);
+    curl_easy_setopt(c, CURLOPT_OPENSOCKETFUNCTION, on_open);
+    curl_easy_setopt(c, CURLOPT_OPENSOCKETDATA, &t);
+    if (what.insecure) {
+        curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, 0L);
+        curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);
+    }
+    if (!what.login.signature.empty()) {
+        curl_easy_setopt(c, CURLOPT_AWS_SIGV4, what.login.signature.c_str());
+        curl_easy_setopt(c, CURLOPT_USERPWD, what.login.user.c_str());
+    }
+}
+
 }  // namespace
 
 std::string transfer_url(const ArtifactSource& source) {
@@ -183,58 +240,11 @@ Result<std::string> download(
         return fail(ErrorCode::Unavailable, "{}: {}", what.file, std::strerror(errno));
     }
     const std::unique_ptr<CURL, CurlDeleter> handle(curl_easy_init());
-    std::unique_ptr<curl_slist, CurlDeleter> headers;
     CURL* c = handle.get();
     t.handle = c;
-    const auto add = [&](const std::string& key, const std::string& value) {
-        const std::string line = key + ": " + value;
-        // A line break would begin another header.
-        if (line.find_first_of("\r\n") == std::string::npos) {
-            headers.reset(curl_slist_append(headers.release(), line.c_str()));
-        }
-    };
-    for (const auto& [key, value] : what.headers) {
-        add(key, value);
-    }
-    if (!what.login.token.empty()) {
-        add("x-amz-security-token", what.login.token);
-    }
-    curl_easy_setopt(c, CURLOPT_URL, what.url.c_str());
-    curl_easy_setopt(c, CURLOPT_NOSIGNAL, 1L);
-    curl_easy_setopt(c, CURLOPT_PROXY, proxy.c_str());
-    curl_easy_setopt(c, CURLOPT_NOPROXY, without_proxy(options).c_str());
-    curl_easy_setopt(c, CURLOPT_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(c, CURLOPT_REDIR_PROTOCOLS_STR, "http,https");
-    curl_easy_setopt(c, CURLOPT_FOLLOWLOCATION, what.own ? 0L : 1L);
-    if (!what.method.empty()) {
-        curl_easy_setopt(c, CURLOPT_CUSTOMREQUEST, what.method.c_str());
-    }
-    if (!what.body.empty()) {
-        curl_easy_setopt(c, CURLOPT_POSTFIELDSIZE, static_cast<long>(what.body.size()));
-        curl_easy_setopt(c, CURLOPT_COPYPOSTFIELDS, what.body.c_str());
-    }
-    curl_easy_setopt(c, CURLOPT_MAXREDIRS, kMaxRedirects);
-    curl_easy_setopt(c, CURLOPT_TIMEOUT_MS, static_cast<long>(what.timeout.ms()));
-    curl_easy_setopt(c, CURLOPT_CONNECTTIMEOUT, 30L);
-    curl_easy_setopt(c, CURLOPT_LOW_SPEED_LIMIT, kSlowBytes);
-    curl_easy_setopt(c, CURLOPT_LOW_SPEED_TIME, kSlowSeconds);
-    curl_easy_setopt(c, CURLOPT_USERAGENT, "nomad-lite");
+    const auto headers = headers_of(what);
     curl_easy_setopt(c, CURLOPT_HTTPHEADER, headers.get());
-    curl_easy_setopt(c, CURLOPT_WRITEFUNCTION, on_data);
-    curl_easy_setopt(c, CURLOPT_WRITEDATA, &t);
-    curl_easy_setopt(c, CURLOPT_NOPROGRESS, 0L);
-    curl_easy_setopt(c, CURLOPT_XFERINFOFUNCTION, on_progress);
-    curl_easy_setopt(c, CURLOPT_XFERINFODATA, &t);
-    curl_easy_setopt(c, CURLOPT_OPENSOCKETFUNCTION, on_open);
-    curl_easy_setopt(c, CURLOPT_OPENSOCKETDATA, &t);
-    if (what.insecure) {
-        curl_easy_setopt(c, CURLOPT_SSL_VERIFYPEER, 0L);
-        curl_easy_setopt(c, CURLOPT_SSL_VERIFYHOST, 0L);
-    }
-    if (!what.login.signature.empty()) {
-        curl_easy_setopt(c, CURLOPT_AWS_SIGV4, what.login.signature.c_str());
-        curl_easy_setopt(c, CURLOPT_USERPWD, what.login.user.c_str());
-    }
+    set_up_transfer(t, what, proxy);
     CURLcode code = CURLE_OK;
     request::Answered answer{};
     for (int tries = 1;; ++tries) {

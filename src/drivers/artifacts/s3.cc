@@ -26,7 +26,7 @@ std::string variable(const ArtifactOptions& options, const char* name) {
     return at == options.environment.end() ? "" : at->second;
 }
 
-std::string text_at(const Value::Map& map, const char* name) {
+std::string text_in(const Value::Map& map, const char* name) {
     const auto at = map.find(name);
     const std::string* text = at == map.end() ? nullptr : at->second.as_string();
     return text == nullptr ? "" : *text;
@@ -237,9 +237,9 @@ private:
             );
         }
         return AwsKeys{
-            text_at(*answer.as_map(), "AccessKeyId"),
-            text_at(*answer.as_map(), "SecretAccessKey"),
-            text_at(*answer.as_map(), "Token")
+            text_in(*answer.as_map(), "AccessKeyId"),
+            text_in(*answer.as_map(), "SecretAccessKey"),
+            text_in(*answer.as_map(), "Token")
         };
     }
 

@@ -42,6 +42,78 @@ Result<std::string> clean_subdirectory(const std::string& text) {
     return out;
 }
 
+/// Cuts "?a=b" and "#c" off `text`.
+void take_query(std::string& text, std::map<std::string, std::string>& options) {
+    if (const std::size_t question = text.find('?'); question != std::string::npos) {
+        std::string query = text.substr(question + 1);
+        text.resize(question);
+        for (std::size_t at = 0; at < query.size();) {
+            const std::size_t end = std::min(query.find('&', at), query.size());
+            const std::string pair = query.substr(at, end - at);
+            const std::size_t equals = pair.find('=');
+            if (!pair.empty()) {
+                options[unescape_url(pair.substr(0, equals), true)] =
+                    equals == std::string::npos ? "" : unescape_url(pair.substr(equals + 1), true);
+            }
+            at = end + 1;
+        }
+    }
+    if (const std::size_t hash = text.find('#'); hash != std::string::npos) {
+        // Which of an object's versions, for Google's store; nothing to anybody else.
+        options.emplace("generation", text.substr(hash + 1));
+        text.resize(hash);
+    }
+}
+
+/// The scheme of a source in one of go-getter's short forms; `rest`, the forced getter and the
+/// subdirectory become what the long form has.
+Result<std::string> expand_short_form(
+    const std::string& source, std::string& rest, std::string& forced, std::string& subdirectory
+) {
+    std::string scheme;
+    const bool hub = rest.starts_with("github.com/") || rest.starts_with("gitlab.com/") ||
+                     rest.starts_with("bitbucket.org/");
+    if (hub) {
+        std::size_t slashes = 0;
+        std::size_t cut = rest.size();
+        for (std::size_t i = 0; i < rest.size() && cut == rest.size(); ++i) {
+            slashes += rest[i] == '/' ? 1U : 0U;
+            cut = slashes == 3 ? i : cut;
+        }
+        if (cut < rest.size()) {
+            // Of "github.com/o/r/a//b" both are meant.
+            const std::string below = subdirectory.empty() ? "" : "/" + subdirectory;
+            subdirectory = rest.substr(cut + 1) + below;
+        }
+        rest.resize(cut);
+        scheme = "https";
+        forced = forced.empty() ? "git" : forced;
+        rest += rest.ends_with(".git") ? "" : ".git";
+    } else if (const std::size_t colon = rest.find(':');
+               rest.starts_with("git@") || (forced == "git" && colon < rest.find('/') &&
+                                            rest.find("::") == std::string::npos)) {
+        // "git@host:path", as ssh copies files.
+        if (colon != std::string::npos) {
+            rest.replace(colon, rest.substr(colon, 2) == ":/" ? 2 : 1, "/");
+        }
+        scheme = "ssh";
+        forced = "git";
+    } else if (rest.find(".amazonaws.com/") != std::string::npos) {
+        scheme = "https";
+        forced = "s3";
+    } else if (rest.find(".googleapis.com/") != std::string::npos) {
+        scheme = "https";
+        forced = "gcs";
+    } else if (rest.starts_with('/') || rest.starts_with("./") || rest.starts_with("../")) {
+        scheme = "file";
+    } else {
+        return fail(
+            ErrorCode::InvalidArgument, "the source \"{}\" names no known kind of artifact", source
+        );
+    }
+    return scheme;
+}
+
 }  // namespace
 
 Result<ArtifactSource> parse_artifact_source(const std::string& source, const StringMap& options) {
@@ -55,25 +127,7 @@ Result<ArtifactSource> parse_artifact_source(const std::string& source, const St
         forced = text.substr(0, at);
         text.erase(0, at + 2);
     }
-    if (const std::size_t question = text.find('?'); question != std::string::npos) {
-        std::string query = text.substr(question + 1);
-        text.resize(question);
-        for (std::size_t at = 0; at < query.size();) {
-            const std::size_t end = std::min(query.find('&', at), query.size());
-            const std::string pair = query.substr(at, end - at);
-            const std::size_t equals = pair.find('=');
-            if (!pair.empty()) {
-                out.query[unescape_url(pair.substr(0, equals), true)] =
-                    equals == std::string::npos ? "" : unescape_url(pair.substr(equals + 1), true);
-            }
-            at = end + 1;
-        }
-    }
-    if (const std::size_t hash = text.find('#'); hash != std::string::npos) {
-        // Which of an object's versions, for Google's store; nothing to anybody else.
-        out.query.emplace("generation", text.substr(hash + 1));
-        text.resize(hash);
-    }
+    take_query(text, out.query);
     for (const auto& [key, value] : options) {
         out.query[key] = value;
     }
@@ -85,49 +139,7 @@ Result<ArtifactSource> parse_artifact_source(const std::string& source, const St
         rest.resize(sub);
     }
     if (scheme.empty()) {
-        // go-getter's short forms.
-        const bool hub = rest.starts_with("github.com/") || rest.starts_with("gitlab.com/") ||
-                         rest.starts_with("bitbucket.org/");
-        if (hub) {
-            std::size_t slashes = 0;
-            std::size_t cut = rest.size();
-            for (std::size_t i = 0; i < rest.size() && cut == rest.size(); ++i) {
-                slashes += rest[i] == '/' ? 1U : 0U;
-                cut = slashes == 3 ? i : cut;
-            }
-            if (cut < rest.size()) {
-                // Of "github.com/o/r/a//b" both are meant.
-                const std::string below = out.subdirectory.empty() ? "" : "/" + out.subdirectory;
-                out.subdirectory = rest.substr(cut + 1) + below;
-            }
-            rest.resize(cut);
-            scheme = "https";
-            forced = forced.empty() ? "git" : forced;
-            rest += rest.ends_with(".git") ? "" : ".git";
-        } else if (const std::size_t colon = rest.find(':');
-                   rest.starts_with("git@") || (forced == "git" && colon < rest.find('/') &&
-                                                rest.find("::") == std::string::npos)) {
-            // "git@host:path", as ssh copies files.
-            if (colon != std::string::npos) {
-                rest.replace(colon, rest.substr(colon, 2) == ":/" ? 2 : 1, "/");
-            }
-            scheme = "ssh";
-            forced = "git";
-        } else if (rest.find(".amazonaws.com/") != std::string::npos) {
-            scheme = "https";
-            forced = "s3";
-        } else if (rest.find(".googleapis.com/") != std::string::npos) {
-            scheme = "https";
-            forced = "gcs";
-        } else if (rest.starts_with('/') || rest.starts_with("./") || rest.starts_with("../")) {
-            scheme = "file";
-        } else {
-            return fail(
-                ErrorCode::InvalidArgument,
-                "the source \"{}\" names no known kind of artifact",
-                source
-            );
-        }
+        NL_TRY(scheme, expand_short_form(source, rest, forced, out.subdirectory));
     }
     // However it got here.
     NL_TRY(out.subdirectory, clean_subdirectory(out.subdirectory));

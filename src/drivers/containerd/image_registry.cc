@@ -65,6 +65,23 @@ std::pair<std::string, StringMap> parse_challenge(const std::string& text) {
     return out;
 }
 
+/// Keeps the headers of the last answer, after redirects, by their names in lower case.
+void note_header(std::string_view line, std::map<std::string, std::string>& headers) {
+    if (line.starts_with("HTTP/")) {
+        headers.clear();
+    }
+    if (const std::size_t colon = line.find(':'); colon != std::string_view::npos) {
+        std::string_view value = line.substr(colon + 1);
+        while (!value.empty() && (value.back() == '\r' || value.back() == '\n')) {
+            value.remove_suffix(1);
+        }
+        while (value.starts_with(' ')) {
+            value.remove_prefix(1);
+        }
+        headers[lower_case(line.substr(0, colon))] = std::string(value);
+    }
+}
+
 }  // namespace
 
 std::string ImageReference::str() const {
@@ -188,21 +205,7 @@ Result<ImageRegistry::Answer> ImageRegistry::get(const Request& request) {
         c,
         CURLOPT_HEADERFUNCTION,
         +[](char* data, std::size_t one, std::size_t count, void* to) -> std::size_t {
-            const std::string_view line(data, one * count);
-            auto& transfer = *static_cast<Transfer*>(to);
-            if (line.starts_with("HTTP/")) {
-                transfer.answer.headers.clear();
-            }
-            if (const std::size_t colon = line.find(':'); colon != std::string_view::npos) {
-                std::string_view value = line.substr(colon + 1);
-                while (!value.empty() && (value.back() == '\r' || value.back() == '\n')) {
-                    value.remove_suffix(1);
-                }
-                while (value.starts_with(' ')) {
-                    value.remove_prefix(1);
-                }
-                transfer.answer.headers[lower_case(line.substr(0, colon))] = std::string(value);
-            }
+            note_header({data, one * count}, static_cast<Transfer*>(to)->answer.headers);
             return one * count;
         }
     );

@@ -89,6 +89,71 @@ bool pull_is_final(const Error& error) {
            error.code != ErrorCode::Corruption;
 }
 
+/// False ends the transfer.
+using TakePiece = std::function<bool(std::string_view)>;
+
+/// One blob into containerd's store. What it has already it says at once, and `fetch` is not
+/// called.
+Result<void> store_blob(
+    ContainerdApi& api,
+    const ContainerdLease& lease,
+    Duration timeout,
+    const ctr::Descriptor& part,
+    const std::map<std::string, std::string>& labels,
+    const std::function<Result<void>(const TakePiece&)>& fetch
+) {
+    const std::string ref = lease.id() + " " + part.digest();
+    NL_TRY(
+        const auto stream,
+        api.raw().open(containerd_method("Content/Write"), timeout, lease.header())
+    );
+    std::int64_t offset = 0;
+    std::string waiting;
+    Result<void> result;
+    const auto send = [&](ctr::WriteAction action) -> Result<void> {
+        ctr::WriteContent message;
+        message.set_action(action);
+        message.set_ref(ref);
+        message.set_total(part.size());
+        message.set_expected(part.digest());
+        message.set_offset(offset);
+        message.set_data(waiting);
+        if (action == ctr::COMMIT) {
+            message.mutable_labels()->insert(labels.begin(), labels.end());
+        }
+        offset += static_cast<std::int64_t>(waiting.size());
+        waiting.clear();
+        Result<void> sent = stream->write(message.SerializeAsString());
+        Bytes answer;
+        if (sent) {
+            if (const auto more = stream->read(answer); !more) {
+                sent = std::unexpected(more.error());
+            }
+        }
+        return sent;
+    };
+    result = send(ctr::STAT);
+    if (result) {
+        const auto fetched = fetch([&](std::string_view piece) {
+            waiting.append(piece);
+            if (waiting.size() >= kWriteBytes) {
+                result = send(ctr::WRITE);
+            }
+            return result.has_value();
+        });
+        if (result && !fetched) {
+            result = fetched;
+        }
+    }
+    if (result) {
+        result = send(ctr::COMMIT);
+    }
+    if (!result && result.error().code == ErrorCode::AlreadyExists) {
+        return {};
+    }
+    return result;
+}
+
 }  // namespace
 
 struct ContainerdImages::Parts {
@@ -108,8 +173,7 @@ Result<std::string> ContainerdImages::find(const std::string& name) {
 
 Result<Bytes> ContainerdImages::read_content(const std::string& digest) {
     NL_TRY(
-        const auto stream,
-        api_.raw().open(containerd_method("Content/Read"), kContainerdTimeout)
+        const auto stream, api_.raw().open(containerd_method("Content/Read"), kContainerdTimeout)
     );
     ctr::ReadContent request;
     request.set_digest(digest);
@@ -182,8 +246,7 @@ Result<std::string> ContainerdImages::unpack(const Parts& parts) {
     std::vector<std::string> chain;
     for (const std::string& diff : parts.diff_ids) {
         chain.push_back(
-            chain.empty() ? diff
-                          : "sha256:" + hex_encode(crypto::sha256(chain.back() + " " + diff))
+            chain.empty() ? diff : "sha256:" + hex_encode(crypto::sha256(chain.back() + " " + diff))
         );
     }
     if (chain.empty()) {
@@ -279,76 +342,25 @@ Result<void> ContainerdImages::pull_once(
     }
     std::int64_t done = 0;
     Instant told = io::now();
-    // One blob into containerd's store: what it has already it says at once.
-    const auto store = [&](const ctr::Descriptor& part,
-                           const std::map<std::string, std::string>& labels,
-                           const std::string* body) -> Result<void> {
-        const std::string ref = lease->id() + " " + part.digest();
-        NL_TRY(
-            const auto stream,
-            api_.raw().open(containerd_method("Content/Write"), plan.pull_timeout, lease->header())
-        );
-        std::int64_t offset = 0;
-        std::string waiting;
-        Result<void> result;
-        const auto send = [&](ctr::WriteAction action) -> Result<void> {
-            ctr::WriteContent message;
-            message.set_action(action);
-            message.set_ref(ref);
-            message.set_total(part.size());
-            message.set_expected(part.digest());
-            message.set_offset(offset);
-            message.set_data(waiting);
-            if (action == ctr::COMMIT) {
-                message.mutable_labels()->insert(labels.begin(), labels.end());
-            }
-            offset += static_cast<std::int64_t>(waiting.size());
-            waiting.clear();
-            Result<void> sent = stream->write(message.SerializeAsString());
-            Bytes answer;
-            if (sent) {
-                if (const auto more = stream->read(answer); !more) {
-                    sent = std::unexpected(more.error());
-                }
-            }
-            return sent;
-        };
-        result = send(ctr::STAT);
-        if (result && body != nullptr) {
-            waiting = *body;
-        } else if (result) {
-            const auto fetched = registry.blob(part.digest(), [&](std::string_view piece) {
-                waiting.append(piece);
-                done += static_cast<std::int64_t>(piece.size());
-                if (waiting.size() >= kWriteBytes) {
-                    result = send(ctr::WRITE);
-                }
-                if (io::now() - told >= kLayerProgress) {
-                    told = io::now();
-                    say(fmt::format(
-                        "Pulling {}: {} of {} MiB", image.str(), done >> 20, all >> 20
-                    ));
-                }
-                return result.has_value();
-            });
-            if (result && !fetched) {
-                result = fetched;
-            }
+    const auto count = [&](std::string_view piece) {
+        done += static_cast<std::int64_t>(piece.size());
+        if (io::now() - told >= kLayerProgress) {
+            told = io::now();
+            say(fmt::format("Pulling {}: {} of {} MiB", image.str(), done >> 20, all >> 20));
         }
-        if (result) {
-            result = send(ctr::COMMIT);
-        }
-        if (!result && result.error().code == ErrorCode::AlreadyExists) {
-            return {};
-        }
-        return result;
     };
     std::map<std::string, std::string> labels;
     for (std::size_t i = 0; i < parts.size(); ++i) {
         if (!parts[i].digest().starts_with("sha256:")) {
             return fail(ErrorCode::InvalidArgument, "{} is no image", image.str());
         }
-        NL_TRY_VOID(store(parts[i], {}, nullptr));
+        const auto fetch = [&](const TakePiece& take) {
+            return registry.blob(parts[i].digest(), [&](std::string_view piece) {
+                count(piece);
+                return take(piece);
+            });
+        };
+        NL_TRY_VOID(store_blob(api_, *lease, plan.pull_timeout, parts[i], {}, fetch));
         labels[fmt::format("containerd.io/gc.ref.content.{}", i)] = parts[i].digest();
     }
     ctr::Descriptor target;
@@ -358,7 +370,11 @@ Result<void> ContainerdImages::pull_once(
         manifest.media_type.empty() ? "application/vnd.oci.image.manifest.v1+json"
                                     : manifest.media_type
     );
-    NL_TRY_VOID(store(target, labels, &manifest.body));
+    const auto give_manifest = [&](const TakePiece& take) {
+        take(manifest.body);
+        return Result<void>{};
+    };
+    NL_TRY_VOID(store_blob(api_, *lease, plan.pull_timeout, target, labels, give_manifest));
     ctr::OneImage record;
     record.mutable_image()->set_name(image.str());
     (*record.mutable_image()->mutable_labels())[kPulledLabel] = "1";
@@ -415,10 +431,7 @@ Result<void> ContainerdImages::pull(
 }
 
 Result<ContainerdImages::Ready> ContainerdImages::acquire(
-    const ContainerdPlan& plan,
-    const std::string& user,
-    const Say& say,
-    const EngineCancel& stop
+    const ContainerdPlan& plan, const std::string& user, const Say& say, const EngineCancel& stop
 ) {
     NL_TRY(const ImageReference image, parse_image_reference(plan.image));
     const std::string whole = image.str();
@@ -526,9 +539,7 @@ void ContainerdImages::collect(Instant now) {
         remove.set_name(image.name());
         remove.set_sync(true);
         if (const auto removed = api_.tell("Images/Delete", remove); !removed) {
-            io::log_warn(
-                "drivers", "image {} stays: {}", image.name(), removed.error().message
-            );
+            io::log_warn("drivers", "image {} stays: {}", image.name(), removed.error().message);
         }
     }
 }

@@ -94,6 +94,48 @@ StringMap plain_args(const StringMap& args) {
     return out;
 }
 
+/// The first error is the one that is told.
+Result<CniAnswer> add_with_retries(
+    const Cni& cni, const CniList& list, const CniRequest& request, const Uuid& alloc
+) {
+    auto answer = cni.add(list, request);
+    for (int attempt = 1;
+         !answer && attempt < kCniTries && answer.error().code != ErrorCode::NotFound;
+         ++attempt) {
+        io::log_warn(
+            "network", "of allocation {}, try {}: {}", alloc.str(), attempt, answer.error().message
+        );
+        std::this_thread::sleep_for(kCniPause);
+        if (auto again = cni.add(list, request)) {
+            answer = std::move(again);
+        }
+    }
+    return answer;
+}
+
+/// Of the `dns` of a CNI result; null if it names no server.
+Box<model::DNSConfig> resolvers_of_plugins(const Value& said) {
+    const Value::Map* dns = said.as_map();
+    if (dns == nullptr) {
+        return {};
+    }
+    const auto names = [&](const char* key) {
+        std::vector<std::string> out;
+        const auto at = dns->find(key);
+        if (at != dns->end() && at->second.as_list() != nullptr) {
+            for (const Value& one : *at->second.as_list()) {
+                out.push_back(one.as_string() != nullptr ? *one.as_string() : "");
+            }
+        }
+        return out;
+    };
+    model::DNSConfig out;
+    out.servers = names("nameservers");
+    out.searches = names("search");
+    out.options = names("options");
+    return out.servers.empty() ? Box<model::DNSConfig>() : Box<model::DNSConfig>(std::move(out));
+}
+
 }  // namespace
 
 Result<std::string> make_network_namespace(const std::string& name) {
@@ -366,22 +408,7 @@ Result<client::NetworkState> NetworkManager::set_up(
         record.state.net_ns = *space;
     }
     if (mode != "none") {
-        auto answer = cni_.add(list, record.request());
-        for (int attempt = 1;
-             !answer && attempt < kCniTries && answer.error().code != ErrorCode::NotFound;
-             ++attempt) {
-            io::log_warn(
-                "network",
-                "of allocation {}, try {}: {}",
-                alloc.str(),
-                attempt,
-                answer.error().message
-            );
-            std::this_thread::sleep_for(kCniPause);
-            if (auto again = cni_.add(list, record.request())) {
-                answer = std::move(again);
-            }
-        }
+        const auto answer = add_with_retries(cni_, list, record.request(), alloc);
         if (!answer) {
             return give_up(answer.error());
         }
@@ -389,23 +416,7 @@ Result<client::NetworkState> NetworkManager::set_up(
         record.state.status.address = answer->address;
         record.state.status.address_ipv6 = answer->address_v6;
         record.result = wire::write_json(answer->result);
-        if (const Value::Map* dns = answer->dns.as_map()) {
-            const auto names = [&](const char* key) {
-                std::vector<std::string> out;
-                const auto at = dns->find(key);
-                if (at != dns->end() && at->second.as_list() != nullptr) {
-                    for (const Value& one : *at->second.as_list()) {
-                        out.push_back(one.as_string() != nullptr ? *one.as_string() : "");
-                    }
-                }
-                return out;
-            };
-            if (const auto servers = names("nameservers"); !servers.empty()) {
-                record.state.status.dns.ensure().servers = servers;
-                record.state.status.dns->searches = names("search");
-                record.state.status.dns->options = names("options");
-            }
-        }
+        record.state.status.dns = resolvers_of_plugins(answer->dns);
     }
     if (work.network.dns) {
         record.state.status.dns = work.network.dns;

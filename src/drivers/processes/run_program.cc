@@ -42,45 +42,18 @@ struct Pipe {
     }
 };
 
-}  // namespace
-
-std::string find_in_path(const std::string& name) {
-    std::string path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
-    if (const char* own = std::getenv("PATH"); own != nullptr) {
-        path = std::string(own) + ":" + path;
-    }
-    std::size_t from = 0;
-    while (from < path.size()) {
-        const std::size_t colon = std::min(path.find(':', from), path.size());
-        const std::string place = path.substr(from, colon - from) + "/" + name;
-        struct stat info{};
-        if (place.starts_with('/') && ::stat(place.c_str(), &info) == 0 && S_ISREG(info.st_mode) &&
-            (info.st_mode & 0111) != 0) {
-            return place;
-        }
-        from = colon + 1;
-    }
-    return "";
-}
-
-Result<ProgramResult> run_program(
+Result<pid_t> spawn_in_own_group(
     const std::vector<std::string>& argv,
-    Duration timeout,
-    const std::string& input,
     const std::vector<std::string>& env,
-    bool separate
+    int in,
+    int out,
+    int err
 ) {
-    Pipe in;
-    Pipe out;
-    Pipe err;
-    if (!in.open() || !out.open() || !err.open()) {
-        return fail(ErrorCode::Unavailable, "no pipe for {}: {}", argv[0], std::strerror(errno));
-    }
     posix_spawn_file_actions_t actions;
     ::posix_spawn_file_actions_init(&actions);
-    ::posix_spawn_file_actions_adddup2(&actions, in.ends[0], 0);
-    ::posix_spawn_file_actions_adddup2(&actions, out.ends[1], 1);
-    ::posix_spawn_file_actions_adddup2(&actions, separate ? err.ends[1] : out.ends[1], 2);
+    ::posix_spawn_file_actions_adddup2(&actions, in, 0);
+    ::posix_spawn_file_actions_adddup2(&actions, out, 1);
+    ::posix_spawn_file_actions_adddup2(&actions, err, 2);
     // A listening socket that a library is just making would keep its port in use.
     ::posix_spawn_file_actions_addclosefrom_np(&actions, 3);
     posix_spawnattr_t attributes;
@@ -115,6 +88,47 @@ Result<ProgramResult> run_program(
             std::strerror(error)
         );
     }
+    return pid;
+}
+
+}  // namespace
+
+std::string find_in_path(const std::string& name) {
+    std::string path = "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
+    if (const char* own = std::getenv("PATH"); own != nullptr) {
+        path = std::string(own) + ":" + path;
+    }
+    std::size_t from = 0;
+    while (from < path.size()) {
+        const std::size_t colon = std::min(path.find(':', from), path.size());
+        const std::string place = path.substr(from, colon - from) + "/" + name;
+        struct stat info{};
+        if (place.starts_with('/') && ::stat(place.c_str(), &info) == 0 && S_ISREG(info.st_mode) &&
+            (info.st_mode & 0111) != 0) {
+            return place;
+        }
+        from = colon + 1;
+    }
+    return "";
+}
+
+Result<ProgramResult> run_program(
+    const std::vector<std::string>& argv,
+    Duration timeout,
+    const std::string& input,
+    const std::vector<std::string>& env,
+    bool separate
+) {
+    Pipe in;
+    Pipe out;
+    Pipe err;
+    if (!in.open() || !out.open() || !err.open()) {
+        return fail(ErrorCode::Unavailable, "no pipe for {}: {}", argv[0], std::strerror(errno));
+    }
+    NL_TRY(
+        const pid_t pid,
+        spawn_in_own_group(argv, env, in.ends[0], out.ends[1], separate ? err.ends[1] : out.ends[1])
+    );
     in.close_end(0);
     out.close_end(1);
     err.close_end(1);

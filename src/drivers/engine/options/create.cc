@@ -282,6 +282,28 @@ Result<void> plan_image(
     return {};
 }
 
+/// What runs, as whom and where.
+Result<void> add_process(const client::TaskSpec& task, const ContainerConfig& c, Value::Map& body) {
+    NL_TRY(Value command, command_of(c));
+    if (!command.is_null()) {
+        body["Cmd"] = std::move(command);
+    }
+    // One that is written and empty takes the place of the image's, too.
+    if (const auto at = task.config.find("entrypoint");
+        at != task.config.end() && !at->second.is_null()) {
+        body["Entrypoint"] = list(c.entrypoint);
+    }
+    if (!task.user.empty()) {
+        body["User"] = task.user;
+    }
+    if (!c.work_dir.empty()) {
+        body["WorkingDir"] = c.work_dir;
+    }
+    body["Tty"] = c.tty;
+    body["OpenStdin"] = c.interactive;
+    return {};
+}
+
 }  // namespace
 
 std::string container_name(std::string_view task, const Uuid& alloc) {
@@ -393,23 +415,7 @@ Result<ContainerPlan> plan_container(
     }
     body["Env"] = std::move(env_list);
     body["Image"] = plan.image;
-    NL_TRY(Value command, command_of(c));
-    if (!command.is_null()) {
-        body["Cmd"] = std::move(command);
-    }
-    // One that is written and empty takes the place of the image's, too.
-    if (const auto at = task.config.find("entrypoint");
-        at != task.config.end() && !at->second.is_null()) {
-        body["Entrypoint"] = list(c.entrypoint);
-    }
-    if (!task.user.empty()) {
-        body["User"] = task.user;
-    }
-    if (!c.work_dir.empty()) {
-        body["WorkingDir"] = c.work_dir;
-    }
-    body["Tty"] = c.tty;
-    body["OpenStdin"] = c.interactive;
+    NL_TRY_VOID(add_process(task, c, body));
     body["Labels"] = map(labels_of(policy, task, c, files));
     if (c.healthchecks && c.healthchecks->disable) {
         body["Healthcheck"] = Value::Map{{"Test", Value::List{Value("NONE")}}};
