@@ -17,7 +17,7 @@ constexpr Duration kFetchWithin = seconds(60);
 constexpr Duration kFingerprintWithin = seconds(5);
 constexpr const char* kPath = "PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin";
 
-std::string text_at(const Value::Map& object, std::string_view key) {
+std::string text_of_key(const Value::Map& object, std::string_view key) {
     const auto at = object.find(key);
     return at == object.end() || at->second.as_string() == nullptr ? "" : *at->second.as_string();
 }
@@ -32,7 +32,7 @@ Result<env::SecretItems> fetched(const std::string& program, const env::FetchSec
     if (!answer || answer->as_map() == nullptr) {
         return fail(ErrorCode::Unavailable, "the plugin's answer is no JSON object");
     }
-    if (const std::string error = text_at(*answer->as_map(), "error"); !error.empty()) {
+    if (const std::string error = text_of_key(*answer->as_map(), "error"); !error.empty()) {
         return fail(ErrorCode::Unavailable, "{}", error);
     }
     env::SecretItems out;
@@ -70,8 +70,8 @@ StringMap SecretPlugins::attributes() const {
         const auto answer = said ? wire::parse_json(*said) : std::unexpected(said.error());
         if (!answer || answer->as_map() == nullptr) {
             io::log_warn("client", "the secrets plugin {} does not say what it is", name);
-        } else if (text_at(*answer->as_map(), "type") == "secrets") {
-            out["plugins.secrets." + name + ".version"] = text_at(*answer->as_map(), "version");
+        } else if (text_of_key(*answer->as_map(), "type") == "secrets") {
+            out["plugins.secrets." + name + ".version"] = text_of_key(*answer->as_map(), "version");
         }
     }
     return out;

@@ -171,11 +171,11 @@ private:
                 {.name = prefix + at->path().string().substr(below.size() + 1),
                  .size = static_cast<std::int64_t>(at->file_size(gone))}
             );
-            if (out.size() >= io::S3Objects::kListMax) {
+            if (out.size() >= io::kS3ListMax) {
                 return fail(
                     ErrorCode::TooLarge,
                     "more than {} files lie below \"{}\"",
-                    io::S3Objects::kListMax,
+                    io::kS3ListMax,
                     prefix
                 );
             }
