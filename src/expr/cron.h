@@ -15,7 +15,7 @@
 // - An expression that matches in every hour follows the hours that pass, not the clock's face: it
 //   launches in both of the doubled hours and has nothing to make up for after a jump.
 //
-// Pure values. Source: jobspec reference, periodic; crontab(5); the fields of hashicorp/cronexpr;
+// Pure values. Source: crontab(5); the fields of hashicorp/cronexpr;
 // Vixie cron's treatment of clock changes.
 
 #include "base/error.h"

@@ -2,7 +2,7 @@
 // Filter expressions of list endpoints: `Status == "ready" and Meta.rack in ["a"]`-like conditions
 // on an object seen as a free-form value with its JSON names. Parsing and evaluating are bounded.
 // Nothing equals a key that its map lacks: `Meta.x == ""` is false without x, `Meta.x != ""` true.
-// Source: Nomad HTTP API, 0.8 (go-bexpr's grammar).
+// Source: go-bexpr's grammar.
 
 #include "base/error.h"
 #include "base/value.h"

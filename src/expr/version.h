@@ -9,7 +9,7 @@
 // - Strict (`semver`): pre-releases are ordered as Semantic Versioning has it; there is no `~>`,
 // and
 //   a hyphen must stand before a pre-release.
-// Source: jobspec reference, constraint operators; go-version's documentation and tests.
+// Source: go-version's documentation and tests.
 
 #include <cstdint>
 #include <optional>

@@ -1,7 +1,7 @@
 #pragma once
 // The functions job files may call. They are pure: the time, entropy and files they need come in
 // through FunctionEnvironment. `try`, `can` and `convert` look at expressions and live in the
-// evaluator. Source: Nomad jobspec reference, section 1.3.
+// evaluator.
 
 #include "base/time.h"
 #include "hcl/value.h"

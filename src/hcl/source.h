@@ -2,7 +2,7 @@
 // Places in a document and what is wrong there. Columns count grapheme clusters, lines start at 1.
 // Diagnostics are collected, many to a run, and worded as HCL words them, because people and
 // programs compare them: `input.hcl:3,5-9: Unsupported argument; An argument named "x" is ...`.
-// Source: HCL2 native syntax specification; Nomad jobspec reference.
+// Source: HCL2 native syntax specification.
 
 #include <cstdint>
 #include <string>

@@ -2,7 +2,6 @@
 // Why an allocation comes about, and which of the job's rules are asked before it does. One table
 // for every way there is, so that none goes around a rule. The group's count, the step of a
 // workflow and what a finished batch allocation has done already are asked of all of them.
-// Source: jobspec reference, reschedule and disconnect.
 
 #include <array>
 #include <cstddef>

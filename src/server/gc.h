@@ -2,7 +2,7 @@
 // Removes what is finished and old: evaluations with their allocations, dead jobs, deployments, and
 // nodes that are down without allocations. Looks at the state every interval, or at once when an
 // operator asks (then age does not matter). Acts only by commands, each bounded in size. Owned by
-// server::Leader. Source: HTTP API, system gc; reliability row 39 (bounded batches).
+// server::Leader.
 
 #include "base/rng.h"
 #include "base/time.h"
@@ -35,9 +35,7 @@ public:
     Instant next_deadline() const { return due_; }
 
     /// What may go, as commands; `force` does not ask how old it is.
-    std::vector<state::Command> collect(
-        const state::Snapshot& snapshot, WallTime wall, bool force
-    );
+    std::vector<state::Command> collect(const state::Snapshot& snapshot, WallTime wall, bool force);
     /// Whether the last collection left something for the next.
     bool left_over() const { return left_over_; }
 

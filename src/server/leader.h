@@ -15,7 +15,7 @@
 // leads or not: without leadership it refuses them with NotLeader, so that the node tries another
 // server.
 //
-// It must not be used from two threads and asks no clock. Source: architecture.md section 1.
+// It must not be used from two threads and asks no clock.
 
 #include "base/error.h"
 #include "base/rng.h"

@@ -1,8 +1,8 @@
 #pragma once
-// The lifetimes of the locks on variables, kept by the leader: a lock whose holder does not renew it
-// within its TTL is released after its delay. Nothing of this is stored: a new leader gives every
-// lock its whole TTL again, so that a change of leaders never takes a lock away early. Acts only by
-// commands. Owned by the leader's loop. Source: Nomad HTTP API, 8 (locks).
+// The lifetimes of the locks on variables, kept by the leader: a lock whose holder does not renew
+// it within its TTL is released after its delay. Nothing of this is stored: a new leader gives
+// every lock its whole TTL again, so that a change of leaders never takes a lock away early. Acts
+// only by commands. Owned by the leader's loop.
 
 #include "base/error.h"
 #include "base/time.h"

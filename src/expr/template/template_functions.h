@@ -2,7 +2,7 @@
 // The functions that consul-template gives a template beyond Go's own, without those that need
 // Consul, and Sprig's under their names with "sprig_". What they ask of the world comes in
 // through TemplateWorld; a world that has not got something yet says so, and the template is
-// rendered again when it has. Source: job specification, section 7; the documentation of
+// rendered again when it has. Source: the documentation of
 // consul-template and of Sprig.
 
 #include "base/time.h"

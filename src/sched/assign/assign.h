@@ -1,7 +1,7 @@
 #pragma once
 // What of a chosen node an allocation gets by name: ports, cpu cores, device instances. Decides on
 // one node only, from what its live allocations hold; a node that cannot give everything says which
-// dimension is used up. Source: jobspec reference (network, resources.cores, resources.device).
+// dimension is used up.
 
 #include "base/rng.h"
 #include "model/allocation/allocation.h"

@@ -1,7 +1,6 @@
 #pragma once
 // Which of a node's device instances answer a request: matching by vendor, type and name, device
-// constraints and affinities with units. Source: jobspec reference, section 4 (device targets) and
-// resources.device.
+// constraints and affinities with units.
 
 #include "model/job/job.h"
 #include "model/job/resources.h"

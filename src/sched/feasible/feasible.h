@@ -4,7 +4,6 @@
 // only constraints on `unique.` attributes and volumes with claims look at each node. What depends
 // on other placements (distinct_hosts, distinct_property, free resources) is decided by
 // sched/placer.
-// Source: jobspec reference, section 4; JSON conventions, AllocMetric texts.
 
 #include "model/job/job.h"
 #include "model/node.h"

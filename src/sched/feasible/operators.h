@@ -2,7 +2,7 @@
 // What a constraint's or affinity's two sides mean on a node, and how its operator compares them.
 // `resolve_target` turns "${attr.kernel.name}" into the node's value; `holds` applies the operator.
 // distinct_hosts and distinct_property are not decided here: they depend on the other placements of
-// the plan (sched/feasible). Source: jobspec reference, section 4.
+// the plan (sched/feasible).
 
 #include "model/node.h"
 #include "sched/feasible/regex_adapter.h"

@@ -3,7 +3,7 @@
 // values of all spread attributes form a bucket; buckets that score alike whatever comes form a
 // class (for an even spread: those with equal numbers of allocations). A placement moves a few
 // buckets to another class and changes the scores of classes, never of single nodes. Source:
-// jobspec reference, spread; Nomad's spread scoring (targets by how far a value is from its share;
+// Nomad's spread scoring (targets by how far a value is from its share;
 // without targets, values behind the others gain and values ahead lose).
 
 #include <cstdint>

@@ -3,7 +3,7 @@
 // Decides stop, ignore, in place, replace, migrate, lost, reschedule now or later, canaries and how
 // much of an update may go at once; it does not choose nodes. Used for service and batch jobs
 // (sched/system for the others). Pure; the views it is given must outlive its result.
-// Source: jobspec reference, sections 3 and 8; Nomad's scheduling concepts.
+// Source: Nomad's scheduling concepts.
 
 #include "base/time.h"
 #include "base/uuid.h"

@@ -1,6 +1,6 @@
 #pragma once
 // When a failed allocation may be tried again: the group's reschedule policy over the attempts
-// already made. Source: jobspec reference, section 3, reschedule.
+// already made.
 
 #include "base/time.h"
 #include "model/allocation/allocation.h"

@@ -1,7 +1,6 @@
 #pragma once
 // Whether an allocation can go on under a new version of its job (in place) or must be replaced
-// (destructive). Compares what was asked for, never what was given. Source: jobspec reference,
-// section 8.
+// (destructive). Compares what was asked for, never what was given.
 
 #include "model/job/job.h"
 

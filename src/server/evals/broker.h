@@ -5,7 +5,7 @@
 // failed and is handed out by take_failed. One with wait_until is held until then.
 //
 // Owned by server::Leader, alive only while leading, rebuilt from a snapshot. It keeps nothing that
-// the state does not have. Source: Nomad's scheduling concepts; reliability row 61.
+// the state does not have. Source: Nomad's scheduling concepts.
 
 #include "base/strong.h"
 #include "base/time.h"

@@ -4,7 +4,7 @@
 // grace) is handed out as missed. A new leader gives every node a fresh, longer time: it cannot
 // know when the former one heard of them.
 //
-// Owned by server::Leader. Source: reliability rows 16 and 59; Nomad's heartbeat options.
+// Owned by server::Leader. Source: Nomad's heartbeat options.
 
 #include "base/rng.h"
 #include "base/time.h"

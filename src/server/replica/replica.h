@@ -15,7 +15,7 @@
 // It must not be used from two threads, must not be fed events out of the past (now never goes
 // back), and holds no state machine: `server::Applier` applies what `Effects::committed` hands out
 // and reports `Applied`. Source: Ongaro's thesis chapters 3-6; limits from docs/formats/log.md and
-// the seed (256 proposals, 5 s).
+// the batch queue (256 proposals, 5 s).
 
 #include "base/bytes.h"
 #include "base/error.h"

@@ -4,7 +4,7 @@
 // so and not before: one whose command was lost is proposed again, one that two leaders propose is
 // carried out once. Times that came while nobody led, or that a calendar set forward jumped over,
 // are dealt with by the job's `missed` policy. Acts only by commands. Owned by server::Leader;
-// rebuilt from a snapshot. Source: jobspec reference, periodic; reliability row 62.
+// rebuilt from a snapshot.
 
 #include "base/rng.h"
 #include "base/time.h"

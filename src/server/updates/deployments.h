@@ -5,7 +5,6 @@
 // goes back to the last stable version (server/rollback). Deadlines are kept in time that passes: a
 // calendar that is set moves none, and a new leader lets nodes speak before one is over. Acts only
 // by commands. Owned by server::Leader; rebuilt from a snapshot.
-// Source: jobspec reference, update; JSON conventions, deployment texts.
 
 #include "base/rng.h"
 #include "base/time.h"

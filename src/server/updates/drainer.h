@@ -2,7 +2,7 @@
 // Empties draining nodes: asks for the migration of a job's allocations a few at a time (migrate
 // max_parallel), keeping the others running until replacements are healthy; system jobs go last; at
 // the deadline everything goes; a node without anything left is done. Acts only by commands. Owned
-// by server::Leader; rebuilt from a snapshot. Source: reliability row 63; HTTP API, node drain.
+// by server::Leader; rebuilt from a snapshot.
 
 #include "base/rng.h"
 #include "base/time.h"

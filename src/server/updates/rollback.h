@@ -1,6 +1,5 @@
 #pragma once
 // Where a failed deployment goes back to, and the words in which Nomad says so. Pure.
-// Source: jobspec reference, update; JSON conventions, deployment texts.
 
 #include "model/allocation/deployment.h"
 #include "model/job/job.h"

@@ -5,7 +5,7 @@
 // itself is simulated in replica_world; here the log never forks.) Each run states what must hold
 // at every state there is and what must hold when the faults have ceased.
 //
-// A seed gives the same run each time. Source: reliability rows 15, 16, 59, 61 to 63.
+// A seed gives the same run each time.
 
 #include <cstddef>
 #include <cstdint>
