@@ -112,14 +112,7 @@ public:
         out.replaces = older_;
         out.is_canary = is_canary_;
         out.queued = queued;
-        // By the conditions they fail: how many nodes, and the one that is nearest.
-        struct Near {
-            std::int64_t nodes{0};
-            double size{0};
-            std::vector<std::string> steps;
-            std::string example;
-        };
-        std::map<std::vector<std::size_t>, Near> by_failures;
+        NearestNodes by_failures;
         for (const model::Node& node : snapshot_.nodes()) {
             ++out.nodes_total;
             const state::Slot slot = snapshot_.node_slot(node.id);
@@ -162,6 +155,24 @@ public:
         std::ranges::stable_sort(out.conditions, [](const auto& a, const auto& b) {
             return a.nodes_removed > b.nodes_removed;
         });
+        propose_changes(by_failures, out);
+        return out;
+    }
+
+private:
+    using Ask = std::function<Answer(const model::Node&, state::Slot)>;
+
+    /// Of the nodes that fail the same conditions: how many are nearest, and one of them.
+    struct Near {
+        std::int64_t nodes{0};
+        double size{0};
+        std::vector<std::string> steps;
+        std::string example;
+    };
+    using NearestNodes = std::map<std::vector<std::size_t>, Near>;
+
+    /// The smallest changes that would make a node fit.
+    static void propose_changes(NearestNodes& by_failures, ExplainedGroup& out) {
         std::vector<Near> changes;
         for (auto& [failed, near] : by_failures) {
             changes.push_back(std::move(near));
@@ -178,11 +189,7 @@ public:
                 out.changes.push_back({std::move(near.steps), near.nodes, near.example});
             }
         }
-        return out;
     }
-
-private:
-    using Ask = std::function<Answer(const model::Node&, state::Slot)>;
 
     /// An update stops an older allocation for each that it places, unless that is a canary.
     void find_replaced() {

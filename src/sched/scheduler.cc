@@ -91,6 +91,57 @@ private:
     std::map<std::uint64_t, OfRun> runs_;
 };
 
+/// `placer`: null for a job that places nothing.
+void place_all(const Changes& changes, Placer* placer, Assembly& assembly) {
+    std::size_t wanted = 0;
+    for (const auto& [name, group] : changes.groups) {
+        wanted += group.place.size();
+    }
+    NL_ASSERT(wanted == 0 || placer != nullptr);
+    assembly.expect(wanted);
+    std::vector<const PlaceRequest*> failed;
+    bool freed_since = false;
+    const auto place = [&](const PlaceRequest& request, bool last_try) {
+        if (request.stop_previous) {
+            placer->release(*request.previous);
+        }
+        if (auto placed = placer->place(request)) {
+            freed_since |= !failed.empty() && request.stop_previous.has_value();
+            assembly.place(request, std::move(*placed));
+            return;
+        }
+        // One that was to move to a certain node is not missing: it runs on where it is.
+        if (request.only_node.is_nil()) {
+            if (last_try) {
+                assembly.fail(request, *placer);
+            } else {
+                failed.push_back(&request);
+            }
+        }
+        // Better the old one than none.
+        if (request.stop_previous) {
+            placer->take_back(*request.previous);
+        }
+    };
+    for (const auto& [name, group] : changes.groups) {
+        for (const ExistingAlloc* alloc : group.in_place) {
+            assembly.update_in_place(*alloc, name, group.in_deployment);
+        }
+        for (const PlaceRequest& request : group.place) {
+            place(request, false);
+        }
+    }
+    // What was replaced after a failure may have left the room that was missing. Otherwise trying
+    // again only tells why.
+    for (const PlaceRequest* request : failed) {
+        if (freed_since || !assembly.has_failed(request->group)) {
+            place(*request, true);
+        } else {
+            assembly.fail(*request, *placer);
+        }
+    }
+}
+
 model::Plan schedule_by_count(const Input& in, std::shared_ptr<const model::Job> job, Rng& rng) {
     const bool placing = job != nullptr && !job->stop;
     // A plan that is only tried out has no run: it shows everything that is to come.
@@ -144,57 +195,7 @@ model::Plan schedule_by_count(const Input& in, std::shared_ptr<const model::Job>
             placer->release(*stop.alloc);
         }
     }
-    std::size_t wanted = 0;
-    for (const auto& [name, group] : changes.groups) {
-        wanted += group.place.size();
-    }
-    assembly.expect(wanted);
-    std::vector<const PlaceRequest*> failed;
-    bool freed_since = false;
-    const auto place = [&](const PlaceRequest& request, bool last_try) {
-        NL_ASSERT(placing);
-        if (request.stop_previous) {
-            placer->release(*request.previous);
-        }
-        if (auto placed = placer->place(request)) {
-            freed_since |= !failed.empty() && request.stop_previous.has_value();
-            assembly.place(request, std::move(*placed));
-            return;
-        }
-        if (!request.only_node.is_nil()) {
-            // It is not missing: it runs on where it is.
-            if (request.stop_previous) {
-                placer->take_back(*request.previous);
-            }
-            return;
-        }
-        if (last_try) {
-            assembly.fail(request, *placer);
-        } else {
-            failed.push_back(&request);
-        }
-        // Better the old one than none.
-        if (request.stop_previous) {
-            placer->take_back(*request.previous);
-        }
-    };
-    for (const auto& [name, group] : changes.groups) {
-        for (const ExistingAlloc* alloc : group.in_place) {
-            assembly.update_in_place(*alloc, name, group.in_deployment);
-        }
-        for (const PlaceRequest& request : group.place) {
-            place(request, false);
-        }
-    }
-    // What was replaced after a failure may have left the room that was missing. Otherwise trying
-    // again only tells why.
-    for (const PlaceRequest* request : failed) {
-        if (freed_since || !assembly.has_failed(request->group)) {
-            place(*request, true);
-        } else {
-            assembly.fail(*request, *placer);
-        }
-    }
+    place_all(changes, placing ? &*placer : nullptr, assembly);
     assembly.annotate(changes);
     return assembly.finish(placing ? &*placer : nullptr);
 }

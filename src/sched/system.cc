@@ -283,12 +283,11 @@ private:
             }
             return;
         }
-        const bool current = is_current(alloc);
         if (finished) {
             // A sysbatch task that ran under this version has run, whatever became of it; a system
             // task that failed for good waits for a change of the job.
             const bool done = job_->type == "sysbatch" || alloc.client == AllocClientStatus::Failed;
-            if (current && done && alloc.client != AllocClientStatus::Lost) {
+            if (is_current(alloc) && done && alloc.client != AllocClientStatus::Lost) {
                 held_[std::string(alloc.group)].insert(alloc.node_id);
             }
             return;
@@ -317,9 +316,14 @@ private:
             stop(alloc, kStoppedByUpdate, false);
             return;
         }
-        auto& changes = changes_.groups[group->name];
-        if (current) {
-            if (!placer_->allows_in_place(alloc, *group)) {
+        keep_or_update(alloc, *group);
+    }
+
+    /// Of the one allocation that holds its node's place.
+    void keep_or_update(const ExistingAlloc& alloc, const model::TaskGroup& group) {
+        auto& changes = changes_.groups[group.name];
+        if (is_current(alloc)) {
+            if (!placer_->allows_in_place(alloc, group)) {
                 stop(alloc, kStoppedTainted, false);
                 return;
             }
@@ -329,10 +333,10 @@ private:
         if (!placer_->position_of(alloc.node_id)) {
             // Its node takes nothing new: the old one runs on, and no deployment waits for it.
             ++changes.counts.ignore;
-        } else if (!placer_->allows_in_place(alloc, *group)) {
+        } else if (!placer_->allows_in_place(alloc, group)) {
             stop(alloc, kStoppedTainted, false);
-        } else if (find_group(*alloc.job, group->name) != nullptr &&
-                   !needs_replacement(*alloc.job, *job_, group->name)) {
+        } else if (find_group(*alloc.job, group.name) != nullptr &&
+                   !needs_replacement(*alloc.job, *job_, group.name)) {
             in_place_[std::string(alloc.group)].push_back(&alloc);
             ++changes.counts.in_place_update;
         } else {
@@ -418,32 +422,14 @@ private:
                 ? state->desired_total
                 : static_cast<std::int64_t>(held_[group.name].size() + uncovered.size());
         std::size_t limit = update_limit(group, canaries, nodes);
-        std::int64_t placed_new = 0;
-        const bool waits = in_steps && waits_for_turn_;
-        if (waits) {
-            placed_new = static_cast<std::int64_t>(uncovered.size());
+        auto placed_new = static_cast<std::int64_t>(uncovered.size());
+        if (in_steps && waits_for_turn_) {
             changes.counts.ignore += placed_new;
             goes_on_ = true;
-        }
-        for (const std::uint32_t i : waits ? std::vector<std::uint32_t>() : uncovered) {
-            // A node without one is the best to try a new version on.
-            const bool trial = canaries && limit > 0;
-            const PlaceRequest request{
-                .group = group.name,
-                .canary = trial,
-                .job = job_.get(),
-                .previous = previous(group.name, placer_->candidate(i).id)
-            };
-            ++changes.counts.place;
-            goes_on_ = true;
-            auto placed = placer_->place_on(i, request);
-            if (placed) {
-                ++placed_new;
-                limit -= trial ? 1U : 0U;
-                assembly_.place(request, std::move(*placed));
-            } else {
-                assembly_.fail(request, *placer_);
-            }
+        } else {
+            changes.counts.place += placed_new;
+            goes_on_ |= !uncovered.empty();
+            placed_new = place_new(group, uncovered, canaries, limit);
         }
         std::int64_t spare = in_steps ? spare_ones(group, uncovered.size(), canaries, nodes)
                                       : static_cast<std::int64_t>(updates.size());
@@ -472,6 +458,35 @@ private:
             open_deployment(group, static_cast<std::int64_t>(updates.size()), placed_new, canaries);
         }
         update_in_place(group);
+    }
+
+    /// One on each of the nodes; returns how many found room. Canaries among them are taken from
+    /// `limit`.
+    std::int64_t place_new(
+        const model::TaskGroup& group,
+        const std::vector<std::uint32_t>& positions,
+        bool canaries,
+        std::size_t& limit
+    ) {
+        std::int64_t count = 0;
+        for (const std::uint32_t i : positions) {
+            // A node without one is the best to try a new version on.
+            const bool trial = canaries && limit > 0;
+            const PlaceRequest request{
+                .group = group.name,
+                .canary = trial,
+                .job = job_.get(),
+                .previous = previous(group.name, placer_->candidate(i).id)
+            };
+            if (auto placed = placer_->place_on(i, request)) {
+                ++count;
+                limit -= trial ? 1U : 0U;
+                assembly_.place(request, std::move(*placed));
+            } else {
+                assembly_.fail(request, *placer_);
+            }
+        }
+        return count;
     }
 
     void place(const model::TaskGroup& group, const ExistingAlloc& alloc, bool canary) {

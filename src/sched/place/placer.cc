@@ -479,31 +479,64 @@ std::optional<Placed> Placer::place_on(std::uint32_t position, const PlaceReques
 
 // --- making room ---
 
-std::optional<Placer::Eviction> Placer::eviction(Pass& pass, std::uint32_t position) {
-    const NodeColumns& c = candidates_.columns;
+namespace {
+
+/// What on one node may make room for a job.
+struct Evictable {
     std::vector<Victim> victims;
-    // What stops anyway.
+    /// What stops anyway, and the room that it leaves.
     std::vector<Uuid> ending;
     Room soon;
-    for (const state::AllocView alloc : snapshot_.allocs_of_node(candidates_.node(position).id)) {
+};
+
+Evictable evictable_on(
+    const state::Snapshot& snapshot,
+    const Uuid& node,
+    const model::Job& job,
+    const std::set<Uuid>& released
+) {
+    Evictable out;
+    for (const state::AllocView alloc : snapshot.allocs_of_node(node)) {
         if (alloc.server_terminal() && alloc.holds_resources()) {
             const state::ResourceSum takes = alloc.takes();
-            ending.push_back(alloc.id());
-            soon.cpu += takes.cpu;
-            soon.memory += takes.memory_mb;
-            soon.disk += takes.disk_mb;
-            ++soon.allocs;
+            out.ending.push_back(alloc.id());
+            out.soon.cpu += takes.cpu;
+            out.soon.memory += takes.memory_mb;
+            out.soon.disk += takes.disk_mb;
+            ++out.soon.allocs;
         }
-        if (alloc.terminal() || released_.contains(alloc.id()) ||
-            alloc.job().priority + kPriorityDistance > job_.priority ||
-            (alloc.job_id() == job_.id && alloc.namespace_() == job_.namespace_)) {
+        if (alloc.terminal() || released.contains(alloc.id()) ||
+            alloc.job().priority + kPriorityDistance > job.priority ||
+            (alloc.job_id() == job.id && alloc.namespace_() == job.namespace_)) {
             continue;
         }
         Victim v{alloc.id(), alloc.job().priority, alloc.takes()};
         const model::TaskGroup& group = alloc.group();
         v.max_parallel = group.migrate ? group.migrate->max_parallel : 0;
-        victims.push_back(v);
+        out.victims.push_back(v);
     }
+    return out;
+}
+
+Room operator+(const Room& a, const Room& b) {
+    return {a.cpu + b.cpu, a.memory + b.memory, a.disk + b.disk, a.allocs + b.allocs};
+}
+
+std::vector<Uuid> ids_of(std::span<const Victim> victims, std::span<const std::size_t> chosen) {
+    std::vector<Uuid> out;
+    for (const std::size_t i : chosen) {
+        out.push_back(victims[i].id);
+    }
+    return out;
+}
+
+}  // namespace
+
+std::optional<Placer::Eviction> Placer::eviction(Pass& pass, std::uint32_t position) {
+    const NodeColumns& c = candidates_.columns;
+    const Evictable evictable =
+        evictable_on(snapshot_, candidates_.node(position).id, job_, released_);
+    const std::vector<Victim>& victims = evictable.victims;
     if (victims.empty()) {
         return std::nullopt;
     }
@@ -520,21 +553,13 @@ std::optional<Placer::Eviction> Placer::eviction(Pass& pass, std::uint32_t posit
         c.disk[position] - c.disk_used[position],
         c.max_allocs[position] > 0 ? c.max_allocs[position] - c.live_allocs[position] : 0
     };
-    const auto ids = [&](std::span<const std::size_t> chosen) {
-        std::vector<Uuid> out;
-        for (const std::size_t i : chosen) {
-            out.push_back(victims[i].id);
-        }
-        return out;
-    };
-    Eviction out;
     /// Whom to send away; `gone` is out of the way already, `room` is what there is then.
     const auto choose = [&](const Room& room, std::span<const Uuid> gone) {
         return choose_victims(victims, needed, room, [&](std::span<const std::size_t> more) {
             if (!pass.assigns) {
                 return true;
             }
-            std::vector<Uuid> without = ids(more);
+            std::vector<Uuid> without = ids_of(victims, more);
             without.insert(without.end(), gone.begin(), gone.end());
             const NodeUse use = make_use(position, without);
             return use.assign(pass.group, pass.base, regexes_, rng_).has_value();
@@ -544,19 +569,13 @@ std::optional<Placer::Eviction> Placer::eviction(Pass& pass, std::uint32_t posit
     if (chosen.empty()) {
         return std::nullopt;
     }
-    if (!ending.empty()) {
-        // Nobody has to go for what will be free in a moment.
-        const Room later{
-            free.cpu + soon.cpu,
-            free.memory + soon.memory,
-            free.disk + soon.disk,
-            free.allocs + soon.allocs
-        };
-        if (choose(later, ending).size() < chosen.size()) {
-            return std::nullopt;
-        }
+    // Nobody has to go for what will be free in a moment.
+    if (!evictable.ending.empty() &&
+        choose(free + evictable.soon, evictable.ending).size() < chosen.size()) {
+        return std::nullopt;
     }
-    out.victims = ids(chosen);
+    Eviction out;
+    out.victims = ids_of(victims, chosen);
     std::vector<std::int64_t> priorities;
     state::ResourceSum freed;
     for (const std::size_t i : chosen) {
@@ -570,14 +589,11 @@ std::optional<Placer::Eviction> Placer::eviction(Pass& pass, std::uint32_t posit
         out.assigned = std::move(*assigned);
     }
     out.parts = pass.ranker->parts_of(position, false);
-    out.parts.binpack = fit_score(
-                            algorithm_,
-                            c.cpu[position],
-                            c.memory[position],
-                            c.cpu_used[position] - freed.cpu + needed.cpu,
-                            c.memory_used[position] - freed.memory_mb + needed.memory
-                        ) /
-                        kMaxFit;
+    const std::int64_t cpu_after = c.cpu_used[position] - freed.cpu + needed.cpu;
+    const std::int64_t memory_after = c.memory_used[position] - freed.memory_mb + needed.memory;
+    out.parts.binpack =
+        fit_score(algorithm_, c.cpu[position], c.memory[position], cpu_after, memory_after) /
+        kMaxFit;
     out.parts.has_preemption = true;
     out.parts.preemption = preemption_score(priorities);
     out.score = out.parts.normalized();

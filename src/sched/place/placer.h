@@ -144,8 +144,6 @@ private:
     bool volume_waits_elsewhere(const Pass& pass, std::uint32_t position) const;
     bool accept(Pass& pass, std::uint32_t position, const PlaceRequest& request);
     bool breaks_distinct(const Pass& pass, std::uint32_t position, std::string& why);
-    bool breaks_volumes(const Pass& pass, std::uint32_t position, const PlaceRequest& request)
-        const;
     NodeUse& use_of(std::uint32_t position);
     NodeUse make_use(std::uint32_t position, std::span<const Uuid> without) const;
     Placed commit(Pass& pass, std::uint32_t position, double score);

@@ -35,6 +35,20 @@ std::string number_word(std::uint32_t count) {
     return count == 0 ? "none" : fmt::format("{}", count);
 }
 
+/// The weightiest of them as one text. `to`: the name of the better node.
+std::string best_reasons(std::vector<Reason>& reasons, const std::string& to) {
+    std::ranges::stable_sort(reasons, [](const Reason& a, const Reason& b) {
+        return a.gain > b.gain;
+    });
+    std::string out;
+    for (std::size_t i = 0; i < std::min(kReasonsShown, reasons.size()); ++i) {
+        if (reasons[i].gain > kNoDifference) {
+            out += (out.empty() ? "" : "; ") + reasons[i].text;
+        }
+    }
+    return out.empty() ? fmt::format("the scheduler would choose {} today", to) : out;
+}
+
 PlaceRequest as_request(const ExistingAlloc& alloc) {
     return {
         .group = alloc.group, .name_index = alloc.name_index, .job = alloc.job, .previous = &alloc
@@ -119,16 +133,7 @@ std::string Placer::why_better(const Pass& pass, std::uint32_t here, std::uint32
                    "{} is {}% used and can be filled up, {} {}%", to, used_there, from, used_here
                )}
     );
-    std::ranges::stable_sort(reasons, [](const Reason& a, const Reason& b) {
-        return a.gain > b.gain;
-    });
-    std::string out;
-    for (std::size_t i = 0; i < std::min(kReasonsShown, reasons.size()); ++i) {
-        if (reasons[i].gain > kNoDifference) {
-            out += (out.empty() ? "" : "; ") + reasons[i].text;
-        }
-    }
-    return out.empty() ? fmt::format("the scheduler would choose {} today", to) : out;
+    return best_reasons(reasons, to);
 }
 
 double Placer::worth(

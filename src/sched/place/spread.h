@@ -56,7 +56,6 @@ public:
     std::uint32_t value(std::size_t attribute, std::uint32_t node) const {
         return attributes_[attribute].value_of_node[node];
     }
-    std::size_t attribute_count() const { return attributes_.size(); }
     /// Allocations of the group at the value.
     std::int64_t used(std::size_t attribute, std::uint32_t value) const {
         return attributes_[attribute].used[value];

@@ -48,6 +48,60 @@ bool is_unproven(const state::Snapshot& snapshot, const state::AllocView& alloc,
            !runs_well(snapshot, alloc, alloc.group(), now);
 }
 
+void fill(
+    ExistingAlloc& a, const state::Snapshot& snapshot, const state::AllocView& view, WallTime now
+) {
+    const state::AllocDetails& details = view.details();
+    a.id = view.id();
+    a.node_id = view.node_id();
+    a.group = view.task_group();
+    a.name_index = view.name_index();
+    a.desired = view.desired_status();
+    a.client = view.client_status();
+    a.job = &view.job();
+    a.deployment_id = view.deployment_id();
+    a.create_index = view.create_index();
+    a.healthy = view.healthy();
+    a.away = details.rollout &&
+             (model::is_tried(*details.rollout) || model::has_failed(*details.rollout));
+    a.recovered = details.rollout && details.rollout->healthy.value_or(false) &&
+                  !details.rollout->taken.is_zero() && !model::has_turn(*details.rollout);
+    a.unproven = is_unproven(snapshot, view, now);
+    a.updated_in_place = view.create_index() < a.job->job_modify_index;
+    a.canary = view.canary();
+    a.next_allocation = details.next_allocation;
+    a.followup_eval_id = details.followup_eval_id;
+    const model::DesiredTransition& wish = details.desired_transition;
+    a.migrate = wish.migrate.value_or(false);
+    a.reschedule = wish.force_reschedule.value_or(false);
+    // A deployment's wish is about what becomes of it when it fails: only `alloc stop`, which
+    // says of `migrate` that it is not meant, wants to be rid of one that runs.
+    a.may_reschedule =
+        wish.reschedule.value_or(false) && (view.client_terminal() || wish.migrate.has_value());
+    a.no_replacement = wish.migrate_disable_placement.value_or(false);
+    if (!a.followup_eval_id.is_nil()) {
+        const model::Evaluation* next = snapshot.eval(a.followup_eval_id);
+        a.followup_over = next == nullptr || model::is_terminal(next->status);
+        a.followup_at = next == nullptr ? WallTime{} : next->wait_until;
+    }
+    a.tracker = details.reschedule_tracker.get();
+    a.unknown_since = unknown_since(details);
+    a.reconnected = !a.unknown_since.is_zero();
+    a.score = static_cast<double>(view.row().score);
+    const model::Node* node = snapshot.node(view.node_id());
+    a.node = condition(node);
+    a.node_since.unix_ns = node == nullptr ? 0 : node->status_updated_at * 1'000'000'000;
+    a.ended_at = WallTime{view.modify_time()};
+    a.started_at = WallTime{view.create_time()};
+    if (a.client == model::AllocClientStatus::Failed) {
+        WallTime last;
+        for (const auto& [name, task] : view.task_states()) {
+            last = std::max(last, task.finished_at);
+        }
+        a.ended_at = last.is_zero() ? a.ended_at : last;
+    }
+}
+
 }  // namespace
 
 std::vector<ExistingAlloc> existing_allocs(
@@ -63,58 +117,8 @@ std::vector<ExistingAlloc> existing_allocs(
         if (matters && !matters(view)) {
             continue;
         }
-        const state::AllocDetails& details = view.details();
-        ExistingAlloc a;
-        a.id = view.id();
-        a.node_id = view.node_id();
-        a.group = view.task_group();
-        a.name_index = view.name_index();
-        a.desired = view.desired_status();
-        a.client = view.client_status();
-        a.job = &view.job();
-        a.deployment_id = view.deployment_id();
-        a.create_index = view.create_index();
-        a.healthy = view.healthy();
-        a.away = details.rollout &&
-                 (model::is_tried(*details.rollout) || model::has_failed(*details.rollout));
-        a.recovered = details.rollout && details.rollout->healthy.value_or(false) &&
-                      !details.rollout->taken.is_zero() && !model::has_turn(*details.rollout);
-        a.unproven = is_unproven(snapshot, view, now);
-        a.updated_in_place = view.create_index() < a.job->job_modify_index;
-        a.canary = view.canary();
-        a.next_allocation = details.next_allocation;
-        a.followup_eval_id = details.followup_eval_id;
-        const model::DesiredTransition& wish = details.desired_transition;
-        a.migrate = wish.migrate.value_or(false);
-        a.reschedule = wish.force_reschedule.value_or(false);
-        // A deployment's wish is about what becomes of it when it fails: only `alloc stop`, which
-        // says of `migrate` that it is not meant, wants to be rid of one that runs.
-        a.may_reschedule =
-            wish.reschedule.value_or(false) && (view.client_terminal() || wish.migrate.has_value());
-        a.no_replacement = wish.migrate_disable_placement.value_or(false);
-        if (!a.followup_eval_id.is_nil()) {
-            const model::Evaluation* next = snapshot.eval(a.followup_eval_id);
-            a.followup_over = next == nullptr || model::is_terminal(next->status);
-            a.followup_at = next == nullptr ? WallTime{} : next->wait_until;
-        }
-        a.tracker = details.reschedule_tracker.get();
-        a.unknown_since = unknown_since(details);
-        a.reconnected = !a.unknown_since.is_zero();
-        a.score = static_cast<double>(view.row().score);
-        const model::Node* node = snapshot.node(view.node_id());
-        a.node = condition(node);
-        a.node_since.unix_ns = node == nullptr ? 0 : node->status_updated_at * 1'000'000'000;
-        a.ended_at = WallTime{view.modify_time()};
-        a.started_at = WallTime{view.create_time()};
-        if (a.client == model::AllocClientStatus::Failed) {
-            WallTime last;
-            for (const auto& [name, task] : view.task_states()) {
-                last = std::max(last, task.finished_at);
-            }
-            a.ended_at = last.is_zero() ? a.ended_at : last;
-        }
-        some_came_back |= a.reconnected;
-        out.push_back(a);
+        fill(out.emplace_back(), snapshot, view, now);
+        some_came_back |= out.back().reconnected;
     }
     if (some_came_back) {
         // Who has run longest may have to be known of each.

@@ -81,18 +81,13 @@ std::size_t Reconciler::step_limit(const model::TaskGroup& group, const Sorted& 
     return static_cast<std::size_t>(std::max<std::int64_t>(limit, 0));
 }
 
-std::size_t Reconciler::spare_ones(
-    bool (*counts)(const Alloc&),
-    const model::TaskGroup& group,
-    const Sorted& sorted,
-    const Allocs& canaries,
-    std::size_t count
-) {
+std::size_t Reconciler::spare_ones(bool (*counts)(const Alloc&), const GroupPass& pass) {
     std::int64_t serving = 0;
-    for (const auto* list : {&sorted.keep, &canaries}) {
+    for (const auto* list : {&pass.sorted.keep, &pass.canaries}) {
         serving += std::ranges::count_if(*list, [&](const Alloc* a) { return counts(*a); });
     }
-    const auto needed = static_cast<std::int64_t>(count) - group.update->max_parallel;
+    const auto needed =
+        static_cast<std::int64_t>(pass.places.count) - pass.group.update->max_parallel;
     return static_cast<std::size_t>(std::max<std::int64_t>(serving - needed, 0));
 }
 
@@ -175,8 +170,7 @@ void Reconciler::stop_replaced_by_canaries(Sorted& sorted, GroupChanges& changes
         const bool replaced = promoted.contains(alloc->name_index) &&
                               !same_version(*alloc, *in_.job) && !is_finished(*alloc);
         if (replaced) {
-            stop(*alloc, kStoppedByUpdate);
-            ++changes.counts.stop;
+            stop_surplus(*alloc, changes);
         }
         return replaced;
     });

@@ -279,14 +279,8 @@ void Reconciler::look_again(const Alloc& alloc, WallTime at, std::string_view tr
     }
 }
 
-void Reconciler::keep_best(
-    const model::TaskGroup& group,
-    Allocs& allocs,
-    std::size_t count,
-    NameIndexes& names,
-    std::size_t& filled,
-    GroupChanges& changes
-) {
+void Reconciler::keep_best(GroupPass& pass, Allocs& allocs) {
+    const model::TaskGroup& group = pass.group;
     const std::string_view strategy =
         group.disconnect ? std::string_view(group.disconnect->reconcile) : "best_score";
     // Of two with one name (a disconnected node came back), the group's strategy chooses.
@@ -331,8 +325,7 @@ void Reconciler::keep_best(
     Allocs kept;
     Allocs surplus;
     for (const Alloc* alloc : allocs) {
-        if (filled < count && names.insert(alloc->name_index)) {
-            ++filled;
+        if (pass.places.claim(alloc->name_index)) {
             kept.push_back(alloc);
         } else {
             surplus.push_back(alloc);
@@ -343,12 +336,12 @@ void Reconciler::keep_best(
             continue;
         }
         const bool twin =
-            filled <= count && names.contains(alloc->name_index) &&
+            pass.places.names.contains(alloc->name_index) &&
             std::ranges::any_of(kept, [&](const Alloc* k) {
                 return k->name_index == alloc->name_index && (k->reconnected || alloc->reconnected);
             });
         stop(*alloc, twin ? kStoppedReconnect : kStoppedByUpdate);
-        ++changes.counts.stop;
+        ++pass.changes.counts.stop;
     }
     allocs = std::move(kept);
 }

@@ -7,6 +7,15 @@
 #include <algorithm>
 
 namespace nl::sched {
+namespace {
+
+/// It lives, is to go on, and is no canary.
+bool is_instance(const ExistingAlloc& alloc, const model::TaskGroup& group) {
+    return !model::is_terminal(alloc.client) && alloc.desired == model::AllocDesiredStatus::Run &&
+           !alloc.canary && find_group(*alloc.job, group.name) != nullptr;
+}
+
+}  // namespace
 
 StepGate gate_of(const model::Job& job, const model::TaskGroup& group, const model::RunStep* step) {
     const bool lasts = job.type == "service" && !model::runs_to_end(job, group);
@@ -56,6 +65,15 @@ std::size_t Reconciler::parallel_room(
     return static_cast<std::size_t>(std::max<std::int64_t>(group.max_parallel - live, 0));
 }
 
+bool Reconciler::end_group(const model::TaskGroup& group, const Allocs& all) {
+    // Of thousands of steps most are over, and nothing is to be said of them.
+    if (!std::ranges::all_of(all, [](const Alloc* a) { return is_finished(*a); })) {
+        stop_group(group.name, all);
+        out_.groups[group.name].group = &group;
+    }
+    return true;
+}
+
 bool Reconciler::hold_work(const model::TaskGroup& group, const Allocs& all) {
     if (all.empty()) {
         return true;
@@ -73,8 +91,7 @@ bool Reconciler::hold_work(const model::TaskGroup& group, const Allocs& all) {
             ++changes.counts.stop;
         } else if (alloc->desired == AllocDesiredStatus::Run &&
                    (alloc->migrate || own == nullptr || model::is_over(own->state))) {
-            stop(*alloc, kStoppedByUpdate);
-            ++changes.counts.stop;
+            stop_surplus(*alloc, changes);
         } else {
             ++changes.counts.ignore;
         }
@@ -82,34 +99,30 @@ bool Reconciler::hold_work(const model::TaskGroup& group, const Allocs& all) {
     return true;
 }
 
-bool Reconciler::hold_service(const model::TaskGroup& group, const Allocs& all) {
-    GroupChanges& changes = out_.groups[group.name];
-    changes.group = &group;
-    Sorted sorted = sort(group, all);
-    // The version that serves decides how many there are.
+const model::Job* Reconciler::serving_version(const GroupPass& pass) {
     const model::Job* serving = nullptr;
-    std::size_t outdated = 0;
-    for (const Alloc* alloc : all) {
-        const bool counts = !is_finished(*alloc) && alloc->desired == AllocDesiredStatus::Run &&
-                            !alloc->canary && find_group(*alloc->job, group.name) != nullptr;
-        if (counts && (serving == nullptr || alloc->job->version > serving->version)) {
+    for (const Alloc* alloc : pass.all) {
+        if (is_instance(*alloc, pass.group) &&
+            (serving == nullptr || alloc->job->version > serving->version)) {
             serving = alloc->job;
         }
-        outdated += counts && !same_version(*alloc, *in_.job) ? 1U : 0U;
     }
-    for (const auto* list : {&sorted.reschedule, &sorted.lost}) {
+    for (const auto* list : {&pass.sorted.reschedule, &pass.sorted.lost}) {
         for (const Alloc* alloc : *list) {
-            if (serving == nullptr && find_group(*alloc->job, group.name) != nullptr) {
+            if (serving == nullptr && find_group(*alloc->job, pass.group.name) != nullptr) {
                 serving = alloc->job;
             }
         }
     }
-    const std::int64_t wanted = serving == nullptr ? 0 : find_group(*serving, group.name)->count;
-    const auto count = static_cast<std::size_t>(std::max<std::int64_t>(wanted, 0));
-    NameIndexes names;
-    std::size_t filled = 0;
-    keep_best(group, sorted.keep, count, names, filled, changes);
-    keep_best(group, sorted.unknown, count, names, filled, changes);
+    return serving;
+}
+
+void Reconciler::keep_serving(GroupPass& pass, const model::Job* serving) {
+    const model::TaskGroup& group = pass.group;
+    GroupChanges& changes = pass.changes;
+    Sorted& sorted = pass.sorted;
+    keep_best(pass, sorted.keep);
+    keep_best(pass, sorted.unknown);
     changes.counts.ignore += static_cast<std::int64_t>(sorted.keep.size() + sorted.unknown.size());
     const auto replace = [&](const Alloc& alloc, PlaceRequest request) {
         request.job = find_group(*alloc.job, group.name) != nullptr ? alloc.job : serving;
@@ -117,37 +130,50 @@ bool Reconciler::hold_service(const model::TaskGroup& group, const Allocs& all) 
         ++changes.counts.place;
     };
     for (const Alloc* alloc : sorted.migrate) {
-        if (claim(*alloc, count, names, filled)) {
+        if (pass.places.claim(alloc->name_index)) {
             replace(*alloc, replacement(*alloc, group, true, kStoppedByMigration));
         } else {
             stop(*alloc, kStoppedByUpdate);
         }
     }
     for (const Alloc* alloc : sorted.reschedule) {
-        if (claim(*alloc, count, names, filled)) {
+        if (pass.places.claim(alloc->name_index)) {
             replace(*alloc, rescheduled(*alloc, group, true));
         }
     }
     for (const Alloc* alloc : sorted.lost) {
         mark_lost(*alloc);
-        if (claim(*alloc, count, names, filled)) {
+        if (pass.places.claim(alloc->name_index)) {
             PlaceRequest request = replacement(*alloc, group, true, {});
             request.stop_previous.reset();
             replace(*alloc, std::move(request));
         }
     }
-    stand_in(group, sorted, count, names, filled, changes, true);
-    for (std::uint32_t index = 0; filled < count; ++index) {
-        if (names.insert(index)) {
-            ++filled;
+    stand_in(pass);
+    for (std::uint32_t index = 0; pass.places.vacant() > 0; ++index) {
+        if (pass.places.claim(index)) {
             place(changes, {.group = group.name, .name_index = index, .job = serving});
             ++changes.counts.place;
         }
     }
+}
+
+bool Reconciler::hold_service(const model::TaskGroup& group, const Allocs& all) {
+    GroupPass pass = begin_group(group, all);
+    pass.keeps_older = true;
+    // The version that serves decides how many there are.
+    const model::Job* serving = serving_version(pass);
+    const std::int64_t wanted = serving == nullptr ? 0 : find_group(*serving, group.name)->count;
+    pass.places.count = static_cast<std::size_t>(std::max<std::int64_t>(wanted, 0));
+    keep_serving(pass, serving);
     // The update begins now, although nothing of it is placed yet: whoever follows the deployment
     // sees it wait for the steps before it, and fail with them.
     if (group.update && group.update->max_parallel > 0 && in_.job->type == "service" &&
         step_ != nullptr && step_->state == model::StepState::Waiting) {
+        const auto outdated =
+            static_cast<std::size_t>(std::ranges::count_if(all, [&](const Alloc* alloc) {
+                return is_instance(*alloc, group) && !same_version(*alloc, *in_.job);
+            }));
         open_deployment(group, all, outdated, 0, group.update->canary > 0 && outdated > 0);
     }
     // One that is passed over holds up nobody.

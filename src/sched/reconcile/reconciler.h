@@ -3,7 +3,7 @@
 // called once, on an object of its own. A group goes through it in this order: its allocations are
 // sorted by what has become of them (reconcile_sort.cc), canaries are set aside
 // (reconcile_deployment.cc), the best keep their places, and what is missing, moved or out of date
-// is placed as far as the deployment allows (reconcile.cc).
+// is placed as far as the deployment allows (reconcile_group.cc).
 
 #include "sched/causes.h"
 #include "sched/reconcile/name_indexes.h"
@@ -53,6 +53,46 @@ private:
         Allocs vacated;
     };
 
+    /// The places of a group's count, each with a name of its own.
+    struct Places {
+        std::size_t count{0};
+        std::size_t filled{0};
+        NameIndexes names{};
+
+        std::size_t vacant() const { return count - filled; }
+        /// Whether the name was free and there was room.
+        bool claim(std::uint32_t name_index) {
+            if (filled >= count || !names.insert(name_index)) {
+                return false;
+            }
+            ++filled;
+            return true;
+        }
+    };
+
+    /// What is known and decided of the group at hand.
+    struct GroupPass {
+        const model::TaskGroup& group;
+        const Allocs& all;
+        GroupChanges& changes;
+        Sorted sorted;
+        Places places{};
+        /// How many more may be placed beside those that run.
+        std::size_t parallel{0};
+        /// Its part in the deployment; may be null.
+        const model::DeploymentState* state{nullptr};
+        /// A deployment updates it a few at a time.
+        bool updates_in_steps{false};
+        /// Its canaries wait for their promotion.
+        bool canary_phase{false};
+        /// What takes the place of a lost or moved one must not let the new version spread by the
+        /// back door.
+        bool keeps_older{false};
+        Allocs canaries{};
+        /// Keep their places until they are replaced by the new version; in the order of that.
+        Allocs destructive{};
+    };
+
     static bool is_finished(const Alloc& alloc) { return model::is_terminal(alloc.client); }
     static bool same_version(const Alloc& alloc, const model::Job& job) {
         return alloc.job->version == job.version && alloc.job->create_index == job.create_index;
@@ -70,8 +110,8 @@ private:
     void stop_group(std::string_view name, const Allocs& allocs);
     void stop(const Alloc& alloc, std::string_view description);
     void mark_lost(const Alloc& alloc);
-    /// True if nothing is left to do for the group's deployment.
-    bool compute_group(const model::TaskGroup& group, const Allocs& all);
+    /// Stops one that the job does not need any more, and counts it.
+    void stop_surplus(const Alloc& alloc, GroupChanges& changes);
     PlaceRequest replacement(
         const Alloc& alloc,
         const model::TaskGroup& group,
@@ -81,39 +121,52 @@ private:
     PlaceRequest rescheduled(const Alloc& alloc, const model::TaskGroup& group, bool canary_phase)
         const;
     static void place(GroupChanges& changes, PlaceRequest request);
-    /// While canaries are unpromoted, missing ones of the old version are made of that version.
-    const model::Job* job_for_new(
-        const model::TaskGroup& group, bool canary_phase, const Allocs& all
-    ) const;
-    /// Notes what became unknown, and places what stands in for those that are out of sight.
-    void stand_in(
-        const model::TaskGroup& group,
-        const Sorted& sorted,
-        std::size_t count,
-        NameIndexes& names,
-        std::size_t& filled,
-        GroupChanges& changes,
-        bool canary_phase
-    );
     void follow_up(const Alloc& alloc, WallTime at, std::string_view triggered_by);
-    /// Whether the name was free and there was room.
-    static bool claim(
-        const Alloc& alloc, std::size_t count, NameIndexes& names, std::size_t& filled
-    ) {
-        if (filled >= count || !names.insert(alloc.name_index)) {
-            return false;
-        }
-        ++filled;
-        return true;
+    GroupPass begin_group(const model::TaskGroup& group, const Allocs& all);
+
+    // reconcile_group.cc, in the order in which a group goes through them
+    /// True if nothing is left to do for the group's deployment.
+    bool compute_group(const model::TaskGroup& group, const Allocs& all);
+    /// Notes the group's part in the deployment, and sets its canaries aside.
+    void look_at_deployment(GroupPass& pass);
+    /// Who keeps a place, best first; who is too many.
+    void keep_places(GroupPass& pass);
+    /// Which of those that keep their places are out of date, and how they are updated.
+    void find_updates(GroupPass& pass);
+    /// Replacements take their predecessor's name, while there is room.
+    void replace_moved(GroupPass& pass);
+    void replace_failed(GroupPass& pass);
+    void replace_lost(GroupPass& pass);
+    /// Notes what became unknown, and places what stands in for those that are out of sight.
+    void stand_in(GroupPass& pass);
+    /// New ones, canaries and updates, as far as the deployment allows at once.
+    void roll_out(GroupPass& pass);
+    /// Returns what is left of `limit`.
+    std::size_t place_missing(GroupPass& pass, std::size_t limit);
+    /// While canaries are unpromoted, missing ones of the old version are made of that version.
+    const model::Job* job_for_new(const GroupPass& pass) const;
+    /// `limit` counts only for a group that is updated in steps.
+    void replace_outdated(GroupPass& pass, std::size_t limit);
+    bool has_failed() const {
+        return deployment_ != nullptr && deployment_->status == DeploymentStatus::Failed;
+    }
+    bool is_paused() const {
+        return waits_for_turn_ ||
+               (deployment_ != nullptr && deployment_->status == DeploymentStatus::Paused);
     }
 
     // reconcile_steps.cc
     const model::RunStep* step_of(const model::Job& job, std::string_view group) const;
     /// Finished before the group's step was begun again.
     bool is_earlier_attempt(const Alloc& alloc) const;
-    /// Of a group whose step does not run, both as compute_group.
+    /// Of a group whose step does not run, all three as compute_group.
+    bool end_group(const model::TaskGroup& group, const Allocs& all);
     bool hold_work(const model::TaskGroup& group, const Allocs& all);
     bool hold_service(const model::TaskGroup& group, const Allocs& all);
+    /// The newest version that runs, else that of one that is to be replaced; may be null.
+    static const model::Job* serving_version(const GroupPass& pass);
+    /// Fills the places of a service that is held, each with the version that it had.
+    void keep_serving(GroupPass& pass, const model::Job* serving);
     /// How many more may be placed beside those that run, by the group's max_parallel.
     static std::size_t parallel_room(
         const model::TaskGroup& group, const Sorted& sorted, std::size_t count
@@ -165,16 +218,9 @@ private:
     bool is_due(const Alloc& alloc, WallTime at) const;
     /// Sees to it that it is looked at again then.
     void look_again(const Alloc& alloc, WallTime at, std::string_view triggered_by);
-    /// Leaves the best `count` in `allocs` (distinct names first, then low indexes) and stops the
-    /// rest.
-    void keep_best(
-        const model::TaskGroup& group,
-        Allocs& allocs,
-        std::size_t count,
-        NameIndexes& names,
-        std::size_t& filled,
-        GroupChanges& changes
-    );
+    /// Leaves in `allocs` the best that find a place (distinct names first, then low indexes) and
+    /// stops the rest.
+    void keep_best(GroupPass& pass, Allocs& allocs);
     UpdateKind update_kind(const Alloc& alloc, const model::TaskGroup& group) const;
 
     // reconcile_moves.cc
@@ -199,13 +245,7 @@ private:
     std::size_t step_limit(const model::TaskGroup& group, const Sorted& sorted) const;
     /// How many that serve may be taken away so that no more than max_parallel are missing,
     /// whatever an update that was given up has left behind. `counts`: who serves.
-    static std::size_t spare_ones(
-        bool (*counts)(const Alloc&),
-        const model::TaskGroup& group,
-        const Sorted& sorted,
-        const Allocs& canaries,
-        std::size_t count
-    );
+    static std::size_t spare_ones(bool (*counts)(const Alloc&), const GroupPass& pass);
     /// Removes from `sorted` what stands beside the group's count: live canaries of a running,
     /// unpromoted deployment, which are returned; and canaries nobody promoted, which are stopped.
     Allocs take_canaries(

@@ -1,0 +1,279 @@
+// What becomes of one group: who stays, who is replaced, and what is placed anew.
+
+#include "model/runs/steps.h"
+#include "sched/reconcile/reconciler.h"
+
+#include <algorithm>
+#include <set>
+#include <tuple>
+#include <utility>
+
+namespace nl::sched {
+
+bool Reconciler::compute_group(const model::TaskGroup& group, const Allocs& all) {
+    batch_ = model::runs_to_end(*in_.job, group);
+    if (in_.step_of) {
+        step_ = step_of(*in_.job, group.name);
+        switch (gate_of(*in_.job, group, step_)) {
+            case StepGate::Open:
+                break;
+            case StepGate::Closed:
+                return batch_ || in_.job->type != "service" ? hold_work(group, all)
+                                                            : hold_service(group, all);
+            case StepGate::Over:
+                return end_group(group, all);
+        }
+    }
+    GroupPass pass = begin_group(group, all);
+    look_at_deployment(pass);
+    keep_places(pass);
+    find_updates(pass);
+    replace_moved(pass);
+    start_beside(group, pass.sorted, pass.changes);
+    replace_failed(pass);
+    replace_lost(pass);
+    stand_in(pass);
+    roll_out(pass);
+    return pass.changes.place.empty() && pass.changes.in_place.empty() &&
+           pass.destructive.empty() && !waiting_;
+}
+
+void Reconciler::look_at_deployment(GroupPass& pass) {
+    const model::TaskGroup& group = pass.group;
+    pass.updates_in_steps =
+        group.update && group.update->max_parallel > 0 && !batch_ && in_.job->type == "service";
+    if (deployment_ != nullptr) {
+        const auto at = deployment_->task_groups.find(group.name);
+        pass.state = at == deployment_->task_groups.end() ? nullptr : &at->second;
+    }
+    pass.canaries = take_canaries(group, pass.state, pass.sorted, pass.changes);
+    pass.canary_phase =
+        pass.state != nullptr && pass.state->desired_canaries > 0 && !pass.state->promoted;
+    pass.keeps_older = pass.canary_phase || waits_for_turn_;
+}
+
+void Reconciler::keep_places(GroupPass& pass) {
+    Sorted& sorted = pass.sorted;
+    // How many there are of a step may be known only since it began.
+    const bool from_run = step_ != nullptr && pass.group.each.as_string() != nullptr;
+    const std::int64_t count = from_run ? step_->count : pass.group.count;
+    pass.places.count = static_cast<std::size_t>(std::max<std::int64_t>(count, 0));
+    pass.parallel = parallel_room(pass.group, sorted, pass.places.count);
+    const std::vector<Pair> pairs = take_pairs(sorted, pass.changes);
+    keep_best(pass, sorted.keep);
+    keep_pairs(pairs, sorted, pass.changes);
+    keep_best(pass, sorted.unknown);
+    for (const Alloc* alloc : sorted.vacated) {
+        if (alloc->desired == AllocDesiredStatus::Run) {
+            stop(*alloc, kStoppedByMigration);
+            ++pass.changes.counts.stop;
+        }
+        static_cast<void>(pass.places.claim(alloc->name_index));
+    }
+}
+
+void Reconciler::find_updates(GroupPass& pass) {
+    GroupChanges& changes = pass.changes;
+    for (const Alloc* alloc : pass.sorted.keep) {
+        switch (update_kind(*alloc, pass.group)) {
+            case UpdateKind::None:
+                ++changes.counts.ignore;
+                break;
+            case UpdateKind::InPlace:
+                changes.in_place.push_back(alloc);
+                ++changes.counts.in_place_update;
+                break;
+            case UpdateKind::Destructive:
+                pass.destructive.push_back(alloc);
+                break;
+        }
+    }
+    for (const Alloc* alloc : pass.sorted.unknown) {
+        // Whoever changes the job does not wait for a node that is out of sight.
+        const bool outdated = alloc->client == AllocClientStatus::Unknown &&
+                              update_kind(*alloc, pass.group) == UpdateKind::Destructive;
+        if (outdated && replaceable_at(Cause::Update, pass.group, *alloc, in_.now)) {
+            pass.destructive.push_back(alloc);
+        } else {
+            ++changes.counts.ignore;
+        }
+    }
+    // What does not serve is replaced first: that takes nothing away.
+    std::ranges::sort(pass.destructive, {}, [](const Alloc* a) {
+        const bool runs = a->client == AllocClientStatus::Running;
+        return std::tuple(serves(*a), surely_serves(*a), runs, a->name_index);
+    });
+}
+
+void Reconciler::replace_moved(GroupPass& pass) {
+    for (const Alloc* alloc : pass.sorted.migrate) {
+        if (!pass.places.claim(alloc->name_index)) {
+            stop_surplus(*alloc, pass.changes);
+            continue;
+        }
+        PlaceRequest request =
+            replacement(*alloc, pass.group, pass.keeps_older, kStoppedByMigration);
+        request.is_reschedule = alloc->may_reschedule;
+        request.only_node = alloc->move_to;
+        if (alloc->reschedule) {
+            // The deadline of its node's drain is over: it goes, with or without another.
+            stop(*alloc, kStoppedByMigration);
+            request.stop_previous.reset();
+        }
+        place(pass.changes, std::move(request));
+        ++pass.changes.counts.migrate;
+    }
+}
+
+void Reconciler::replace_failed(GroupPass& pass) {
+    GroupChanges& changes = pass.changes;
+    for (const Alloc* alloc : pass.sorted.reschedule) {
+        // An update that was given up is not tried again by itself, only when somebody asks.
+        const bool of_failed =
+            has_failed() && alloc->deployment_id == deployment_->id && !alloc->reschedule;
+        if (!pass.places.claim(alloc->name_index)) {
+            stop_surplus(*alloc, changes);
+        } else if (of_failed || pass.parallel == 0) {
+            ++changes.counts.ignore;
+        } else {
+            --pass.parallel;
+            place(changes, rescheduled(*alloc, pass.group, pass.keeps_older));
+            ++changes.counts.reschedule_now;
+            ++changes.counts.place;
+        }
+    }
+}
+
+void Reconciler::replace_lost(GroupPass& pass) {
+    for (const Alloc* alloc : pass.sorted.lost) {
+        mark_lost(*alloc);
+        ++pass.changes.counts.stop;
+        if (pass.parallel > 0 && pass.places.claim(alloc->name_index)) {
+            --pass.parallel;
+            PlaceRequest request = replacement(*alloc, pass.group, pass.keeps_older, {});
+            request.stop_previous.reset();
+            place(pass.changes, std::move(request));
+            ++pass.changes.counts.place;
+        }
+    }
+}
+
+void Reconciler::stand_in(GroupPass& pass) {
+    for (const Alloc* alloc : pass.sorted.replaced) {
+        if (pass.places.claim(alloc->name_index)) {
+            PlaceRequest request = rescheduled(*alloc, pass.group, pass.keeps_older);
+            request.stop_previous.reset();
+            place(pass.changes, std::move(request));
+            ++pass.changes.counts.place;
+        } else {
+            stop_surplus(*alloc, pass.changes);
+        }
+    }
+    if (pass.sorted.disconnecting.empty()) {
+        return;
+    }
+    std::set<const Alloc*> stopped;
+    for (const StopRequest& request : out_.stops) {
+        stopped.insert(request.alloc);
+    }
+    for (const Alloc* alloc : pass.sorted.disconnecting) {
+        if (!stopped.contains(alloc)) {
+            out_.stops.push_back(
+                {.alloc = alloc,
+                 .description = kUnknownDisconnected,
+                 .client_status = AllocClientStatus::Unknown,
+                 .stop = false}
+            );
+            ++pass.changes.counts.disconnect;
+        }
+    }
+}
+
+void Reconciler::roll_out(GroupPass& pass) {
+    const model::TaskGroup& group = pass.group;
+    GroupChanges& changes = pass.changes;
+    // What takes a place in this pass is part of the deployment's step, as the next pass counts it.
+    const auto already_replaced = static_cast<std::size_t>(std::ranges::count_if(
+        changes.place, [&](const PlaceRequest& request) { return request.job == in_.job; }
+    ));
+    const Allocs older = older_ones(pass.destructive, changes.place);
+    const bool wants_canaries = pass.updates_in_steps && group.update->canary > 0 &&
+                                !older.empty() && !(pass.state != nullptr && pass.state->promoted);
+    if (pass.canary_phase && older.empty() && pass.canaries.empty()) {
+        // Nodes were lost or drained until only the new version was left: there is nothing that
+        // a promotion could let go, nor a canary that could be promoted.
+        nothing_to_try_.insert(group.name);
+    }
+    const bool is_step = pass.updates_in_steps && !pass.destructive.empty();
+    std::size_t limit =
+        std::min(is_step ? step_limit(group, pass.sorted) : pass.places.count, pass.parallel);
+    const bool goes_on = !has_failed() && !is_paused();
+    if (goes_on) {
+        limit = place_missing(pass, limit);
+        if (wants_canaries) {
+            place_canaries(group, older, pass.canaries, changes);
+        }
+    }
+    limit -= std::min(limit, already_replaced);
+    replace_outdated(pass, goes_on && !pass.canary_phase && !wants_canaries ? limit : 0);
+    if (pass.updates_in_steps) {
+        open_deployment(
+            group, pass.all, pass.destructive.size(), changes.in_place.size(), wants_canaries
+        );
+        changes.in_deployment =
+            pass.state != nullptr ||
+            (out_.new_deployment && out_.new_deployment->task_groups.contains(group.name));
+    }
+}
+
+std::size_t Reconciler::place_missing(GroupPass& pass, std::size_t limit) {
+    GroupChanges& changes = pass.changes;
+    changes.place.reserve(changes.place.size() + std::min(pass.places.vacant(), limit));
+    for (std::uint32_t index = 0; limit > 0 && pass.places.vacant() > 0; ++index) {
+        if (pass.places.claim(index)) {
+            --limit;
+            place(
+                changes, {.group = pass.group.name, .name_index = index, .job = job_for_new(pass)}
+            );
+            ++changes.counts.place;
+        }
+    }
+    return limit;
+}
+
+const model::Job* Reconciler::job_for_new(const GroupPass& pass) const {
+    if (!pass.canary_phase) {
+        return in_.job;
+    }
+    for (const Alloc* alloc : pass.all) {
+        if (!alloc->canary && !same_version(*alloc, *in_.job) && !is_finished(*alloc) &&
+            find_group(*alloc->job, pass.group.name) != nullptr) {
+            return alloc->job;
+        }
+    }
+    return in_.job;
+}
+
+void Reconciler::replace_outdated(GroupPass& pass, std::size_t limit) {
+    // One that may serve goes while enough would be left if it did, so that a service of which
+    // nothing ever becomes healthy can be mended; one that does serve, only while enough others
+    // surely do.
+    std::size_t spare = pass.updates_in_steps ? spare_ones(serves, pass) : 0;
+    std::size_t surely_spare = pass.updates_in_steps ? spare_ones(surely_serves, pass) : 0;
+    for (const Alloc* alloc : pass.destructive) {
+        if (pass.updates_in_steps) {
+            const std::size_t room = surely_serves(*alloc) ? surely_spare : spare;
+            if (limit == 0 || (room == 0 && serves(*alloc))) {
+                ++pass.changes.counts.ignore;
+                continue;
+            }
+            --limit;
+            spare -= serves(*alloc) ? 1U : 0U;
+            surely_spare -= surely_serves(*alloc) ? 1U : 0U;
+        }
+        ++pass.changes.counts.destructive_update;
+        place(pass.changes, replacement(*alloc, pass.group, false, kStoppedForUpdate));
+    }
+}
+
+}  // namespace nl::sched
