@@ -54,9 +54,6 @@ auto of_owner(const T& table, const Uuid& owner) {
 
 using PoolByName = ByText<model::NodePool, &model::NodePool::name>;
 using NamespaceByName = ByText<model::Namespace, &model::Namespace::name>;
-using LaunchById = ByTexts<PeriodicLaunch, &PeriodicLaunch::namespace_, &PeriodicLaunch::job_id>;
-using EventsById =
-    ByTexts<ScalingEventsRow, &ScalingEventsRow::namespace_, &ScalingEventsRow::job_id>;
 using AclPolicyByName = ByText<model::ACLPolicy, &model::ACLPolicy::name>;
 using MethodByName = ByText<model::ACLAuthMethod, &model::ACLAuthMethod::name>;
 using OneTimeBySecret = ByText<model::OneTimeToken, &model::OneTimeToken::one_time_secret_id>;
@@ -457,10 +454,6 @@ Range<model::HostVolume> Snapshot::host_volumes() const {
 }
 Range<model::HostVolume> Snapshot::host_volumes(Text ns, Text id_prefix) const {
     return of_first<HostVolumeById>(tables().host_volumes, ns, id_prefix);
-}
-Range<model::HostVolume> Snapshot::host_volumes_of_node(const Uuid& node) const {
-    const std::string id = node.str();
-    return of_first<HostVolumeByNode>(tables().host_volumes, id);
 }
 Range<model::TaskGroupHostVolumeClaim> Snapshot::host_volume_claims() const {
     return tables().host_volume_claims.all<HostVolumeClaimById>();

@@ -178,7 +178,6 @@ public:
     const model::HostVolume* host_volume(Text ns, Text id) const;
     Range<model::HostVolume> host_volumes() const;
     Range<model::HostVolume> host_volumes(Text ns, Text id_prefix = {}) const;
-    Range<model::HostVolume> host_volumes_of_node(const Uuid& node) const;
     Range<model::TaskGroupHostVolumeClaim> host_volume_claims() const;
     const model::CSIVolume* csi_volume(Text ns, Text id) const;
     Range<model::CSIVolume> csi_volumes() const;

@@ -178,9 +178,9 @@ struct PolicyByJob {
     }
 };
 using ScalingPolicyTable = Table<model::ScalingPolicy, PolicyById, PolicyByJob>;
-using ScalingEventsTable = Table<
-    ScalingEventsRow,
-    ByTexts<ScalingEventsRow, &ScalingEventsRow::namespace_, &ScalingEventsRow::job_id>>;
+using EventsById =
+    ByTexts<ScalingEventsRow, &ScalingEventsRow::namespace_, &ScalingEventsRow::job_id>;
+using ScalingEventsTable = Table<ScalingEventsRow, EventsById>;
 
 struct VariableByPath {
     using Key = TextKey;
@@ -242,9 +242,7 @@ using OneTimeTokenTable = Table<
 
 using HostVolumeById =
     ByTexts<model::HostVolume, &model::HostVolume::namespace_, &model::HostVolume::id>;
-using HostVolumeByNode =
-    ByTexts<model::HostVolume, &model::HostVolume::node_id, &model::HostVolume::id>;
-using HostVolumeTable = Table<model::HostVolume, HostVolumeById, HostVolumeByNode>;
+using HostVolumeTable = Table<model::HostVolume, HostVolumeById>;
 using HostVolumeClaimById =
     ByText<model::TaskGroupHostVolumeClaim, &model::TaskGroupHostVolumeClaim::id>;
 using HostVolumeClaimTable = Table<model::TaskGroupHostVolumeClaim, HostVolumeClaimById>;
@@ -267,9 +265,8 @@ struct RootKeyById {
     static Key key(const RootKeyRow& row) { return {row.meta.key_id, {}, {}}; }
 };
 using RootKeyTable = Table<RootKeyRow, RootKeyById>;
-using PeriodicLaunchTable = Table<
-    PeriodicLaunch,
-    ByTexts<PeriodicLaunch, &PeriodicLaunch::namespace_, &PeriodicLaunch::job_id>>;
+using LaunchById = ByTexts<PeriodicLaunch, &PeriodicLaunch::namespace_, &PeriodicLaunch::job_id>;
+using PeriodicLaunchTable = Table<PeriodicLaunch, LaunchById>;
 
 using RunById = ById<model::Run, &model::Run::id>;
 using RunByJob = ByJob<model::Run>;

@@ -5,7 +5,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <memory>
+#include <utility>
 
 namespace nl::state {
 namespace {
@@ -26,12 +26,7 @@ void keep_use(Heap& heap, Table& table, Row row, bool empty) {
         }
         return;
     }
-    auto fresh = std::make_unique<const Row>(std::move(row));
-    if (slot == kNoSlot) {
-        table.insert(heap, std::move(fresh));
-    } else {
-        table.replace(heap, slot, std::move(fresh));
-    }
+    table.put(heap, slot, std::move(row));
 }
 
 }  // namespace

@@ -12,6 +12,15 @@ constexpr std::size_t kChangesUsual = 8;
 
 }  // namespace
 
+Uuid Applying::id_seed() const {
+    Uuid seed;
+    for (unsigned i = 0; i < 8; ++i) {
+        seed.bytes[i] = static_cast<std::uint8_t>(seed_ >> (8 * i));
+        seed.bytes[8 + i] = static_cast<std::uint8_t>(index().value >> (8 * i));
+    }
+    return seed;
+}
+
 void Applying::touch(TableId table) {
     tables_.changed[static_cast<std::size_t>(table)] = index();
 }
@@ -139,15 +148,9 @@ void Applying::put_eval(model::Evaluation eval) {
     change.deployment_id = eval.deployment_id;
     mark_job(eval.namespace_, eval.job_id);
 
-    auto row = row_of(std::move(eval));
-    const model::Evaluation& stored = *row;
+    const model::Evaluation& stored = tables_.evals.put(heap_, known, std::move(eval));
     if (tells_evals_) {
         effects_.evals.push_back(std::make_shared<const model::Evaluation>(stored));
-    }
-    if (known == kNoSlot) {
-        tables_.evals.insert(heap_, std::move(row));
-    } else {
-        tables_.evals.replace(heap_, known, std::move(row));
     }
     if (stored.status == model::EvalStatus::Complete && stored.failed_tg_allocs.empty()) {
         cancel_blocked(stored);
@@ -238,12 +241,8 @@ void Applying::mark_stable(const model::Deployment& deployment) {
 // ---- services
 
 void Applying::remove_services_of_alloc(const Uuid& alloc) {
-    std::vector<Slot> slots;
-    const auto range = tables_.services.range<ServiceByAlloc>({alloc, {}}, {alloc, kLastText});
-    for (auto it = range.begin(); it != range.end(); ++it) {
-        slots.push_back(it.slot());
-    }
-    for (const Slot slot : slots) {
+    for (const Slot slot :
+         tables_.services.range<ServiceByAlloc>({alloc, {}}, {alloc, kLastText}).slots()) {
         const model::ServiceRegistration& row = *tables_.services.at(slot);
         Change& change = note(TableId::Services, Change::Kind::Delete);
         change.namespace_ = row.namespace_;
@@ -290,11 +289,7 @@ void Applying::finish() {
             // A job whose deployment goes on is running.
             mark_job(deployment.namespace_, deployment.job_id);
         }
-        if (old == nullptr) {
-            tables_.deployments.insert(heap_, row_of(std::move(deployment)));
-        } else {
-            tables_.deployments.replace(heap_, slot, row_of(std::move(deployment)));
-        }
+        tables_.deployments.put(heap_, slot, std::move(deployment));
     }
     // Before the summaries: they move the counts of parents.
     for (const auto& [name, mark] : jobs_) {
@@ -312,11 +307,7 @@ void Applying::finish() {
         change.namespace_ = name.first;
         change.key = name.second;
         change.job_id = name.second;
-        if (slot == kNoSlot) {
-            tables_.job_summaries.insert(heap_, row_of(std::move(sums)));
-        } else {
-            tables_.job_summaries.replace(heap_, slot, row_of(std::move(sums)));
-        }
+        tables_.job_summaries.put(heap_, slot, std::move(sums));
     }
     uses_.flush();
 }

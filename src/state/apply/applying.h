@@ -39,7 +39,8 @@ public:
     Effects& effects() { return effects_; }
     Index index() const { return effects_.index; }
     WallTime time() const { return effects_.time; }
-    std::uint64_t seed() const { return seed_; }
+    /// From which the ids of rows that this command makes are derived: the same on every server.
+    Uuid id_seed() const;
 
     void touch(TableId table);
     Change& note(TableId table, Change::Kind kind);

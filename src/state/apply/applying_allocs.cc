@@ -1,7 +1,6 @@
 // Allocations, and what is counted with them: in their job's summary, in their deployment, and of
 // their node's resources.
 #include "state/apply/applying.h"
-#include "state/containers/row_of.h"
 
 #include <algorithm>
 #include <utility>
@@ -106,11 +105,7 @@ void Applying::put_alloc(AllocRow row, bool server_side) {
             remove_services_of_alloc(row.id);
         }
     }
-    if (known == kNoSlot) {
-        tables_.allocs.insert(heap_, row_of(std::move(row)));
-    } else {
-        tables_.allocs.replace(heap_, known, row_of(std::move(row)));
-    }
+    tables_.allocs.put(heap_, known, std::move(row));
 }
 
 void Applying::claim_volumes(const AllocView& alloc) {
@@ -144,12 +139,7 @@ void Applying::claim_volumes(const AllocView& alloc) {
             TableId::HostVolumeClaims, slot == kNoSlot ? Change::Kind::Create : Change::Kind::Update
         );
         change.key = claim.id;
-        auto row = std::make_unique<const model::TaskGroupHostVolumeClaim>(std::move(claim));
-        if (slot == kNoSlot) {
-            tables_.host_volume_claims.insert(heap_, std::move(row));
-        } else {
-            tables_.host_volume_claims.replace(heap_, slot, std::move(row));
-        }
+        tables_.host_volume_claims.put(heap_, slot, std::move(claim));
     }
 }
 

@@ -19,6 +19,71 @@ bool always_runs(const model::Job& job) {
     return job.type == "system" || job.periodic || (job.parameterized_job && !job.dispatched);
 }
 
+void remove_deployments_of(Applying& a, const model::Job& job) {
+    const auto owns = [&](const model::Deployment& row) {
+        return row.namespace_ == job.namespace_ && row.job_id == job.id;
+    };
+    std::vector<Uuid> deployments;
+    for (const model::Deployment& one : a.tables().deployments.owned<DeploymentByJob>(
+             JobOwnedKey::of(job.namespace_, job.id, Uuid{}),
+             JobOwnedKey::of(job.namespace_, job.id, kLastUuid),
+             owns
+         )) {
+        deployments.push_back(one.id);
+    }
+    for (const Uuid& deployment : deployments) {
+        a.remove_deployment(deployment);
+    }
+}
+
+/// Everything that is kept about a job goes with it.
+void remove_rows_about(Applying& a, const model::Job& job) {
+    Tables& t = a.tables();
+    const auto erase = [&a](TableId which, auto& table, Slot slot) {
+        if (slot != kNoSlot) {
+            a.touch(which);
+            table.erase(a.heap(), slot);
+        }
+    };
+    const std::string& ns = job.namespace_;
+    const JobKey first{ns, job.id, 0};
+    const JobKey last{ns, job.id, UINT64_MAX};
+    for (const Slot slot : t.job_versions.range<VersionById>(first, last).slots()) {
+        erase(TableId::JobVersions, t.job_versions, slot);
+    }
+    for (const Slot slot : t.job_submissions.range<SubmissionById>(first, last).slots()) {
+        erase(TableId::JobSubmissions, t.job_submissions, slot);
+    }
+    for (const Slot slot :
+         t.scaling_policies.range<PolicyByJob>({ns, job.id, {}}, {ns, job.id, kLastText}).slots()) {
+        Change& gone = a.note(TableId::ScalingPolicies, Change::Kind::Delete);
+        gone.namespace_ = ns;
+        gone.job_id = job.id;
+        gone.key = t.scaling_policies.at(slot)->id;
+        t.scaling_policies.erase(a.heap(), slot);
+    }
+    std::vector<Slot> own_claims;
+    const auto claims = t.host_volume_claims.all<HostVolumeClaimById>();
+    for (auto it = claims.begin(); it != claims.end(); ++it) {
+        if ((*it).namespace_ == ns && (*it).job_id == job.id) {
+            own_claims.push_back(it.slot());
+        }
+    }
+    for (const Slot slot : own_claims) {
+        a.note(TableId::HostVolumeClaims, Change::Kind::Delete).key =
+            t.host_volume_claims.at(slot)->id;
+        t.host_volume_claims.erase(a.heap(), slot);
+    }
+    const TextKey key{ns, job.id, {}};
+    erase(
+        TableId::JobSummaries, t.job_summaries, t.job_summaries.slot_of<SummaryById>({ns, job.id})
+    );
+    erase(TableId::ScalingEvents, t.scaling_events, t.scaling_events.slot_of<EventsById>(key));
+    erase(
+        TableId::PeriodicLaunches, t.periodic_launches, t.periodic_launches.slot_of<LaunchById>(key)
+    );
+}
+
 }  // namespace
 
 Applying::JobMark& Applying::mark_job(std::string_view ns, std::string_view id) {
@@ -65,17 +130,7 @@ void Applying::remove_job(std::string_view ns, std::string_view id) {
     if (job->status != kDead) {
         count_child(*job, job->status, kDead);
     }
-    std::vector<Uuid> deployments;
-    for (const model::Deployment& one : tables_.deployments.owned<DeploymentByJob>(
-             JobOwnedKey::of(ns, id, Uuid{}),
-             JobOwnedKey::of(ns, id, kLastUuid),
-             [&](const model::Deployment& row) { return row.namespace_ == ns && row.job_id == id; }
-         )) {
-        deployments.push_back(one.id);
-    }
-    for (const Uuid& deployment : deployments) {
-        remove_deployment(deployment);
-    }
+    remove_deployments_of(*this, *job);
     Change& change = note(TableId::Jobs, Change::Kind::Delete);
     change.namespace_ = job->namespace_;
     change.key = job->id;
@@ -85,68 +140,7 @@ void Applying::remove_job(std::string_view ns, std::string_view id) {
     alloc_job_ = {};
     jobs_.erase({job->namespace_, job->id});
     summaries_.erase({job->namespace_, job->id});
-
-    // Everything kept about the job goes with it; slots first, since erasing moves the indexes.
-    std::vector<Slot> slots;
-    const auto collect = [&slots](const auto& range) {
-        slots.clear();
-        for (auto it = range.begin(); it != range.end(); ++it) {
-            slots.push_back(it.slot());
-        }
-    };
-    collect(tables_.job_versions.range<VersionById>(
-        {job->namespace_, job->id, 0}, {job->namespace_, job->id, UINT64_MAX}
-    ));
-    for (const Slot version : slots) {
-        touch(TableId::JobVersions);
-        tables_.job_versions.erase(heap_, version);
-    }
-    collect(tables_.job_submissions.range<SubmissionById>(
-        {job->namespace_, job->id, 0}, {job->namespace_, job->id, UINT64_MAX}
-    ));
-    for (const Slot submission : slots) {
-        touch(TableId::JobSubmissions);
-        tables_.job_submissions.erase(heap_, submission);
-    }
-    collect(tables_.scaling_policies.range<PolicyByJob>(
-        {job->namespace_, job->id, {}}, {job->namespace_, job->id, kLastText}
-    ));
-    for (const Slot policy : slots) {
-        Change& gone = note(TableId::ScalingPolicies, Change::Kind::Delete);
-        gone.namespace_ = job->namespace_;
-        gone.job_id = job->id;
-        gone.key = tables_.scaling_policies.at(policy)->id;
-        tables_.scaling_policies.erase(heap_, policy);
-    }
-    slots.clear();
-    const auto claims = tables_.host_volume_claims.all<HostVolumeClaimById>();
-    for (auto it = claims.begin(); it != claims.end(); ++it) {
-        if ((*it).namespace_ == job->namespace_ && (*it).job_id == job->id) {
-            slots.push_back(it.slot());
-        }
-    }
-    for (const Slot claim : slots) {
-        note(TableId::HostVolumeClaims, Change::Kind::Delete).key =
-            tables_.host_volume_claims.at(claim)->id;
-        tables_.host_volume_claims.erase(heap_, claim);
-    }
-    const TextKey key{job->namespace_, job->id, {}};
-    using EventsKey =
-        ByTexts<ScalingEventsRow, &ScalingEventsRow::namespace_, &ScalingEventsRow::job_id>;
-    using LaunchKey = ByTexts<PeriodicLaunch, &PeriodicLaunch::namespace_, &PeriodicLaunch::job_id>;
-    if (const Slot s = tables_.job_summaries.slot_of<SummaryById>({job->namespace_, job->id});
-        s != kNoSlot) {
-        touch(TableId::JobSummaries);
-        tables_.job_summaries.erase(heap_, s);
-    }
-    if (const Slot s = tables_.scaling_events.slot_of<EventsKey>(key); s != kNoSlot) {
-        touch(TableId::ScalingEvents);
-        tables_.scaling_events.erase(heap_, s);
-    }
-    if (const Slot s = tables_.periodic_launches.slot_of<LaunchKey>(key); s != kNoSlot) {
-        touch(TableId::PeriodicLaunches);
-        tables_.periodic_launches.erase(heap_, s);
-    }
+    remove_rows_about(*this, *job);
 }
 
 void Applying::put_job_version(std::shared_ptr<const model::Job> job) {
@@ -161,11 +155,7 @@ void Applying::put_job_version(std::shared_ptr<const model::Job> job) {
     change.namespace_ = job->namespace_;
     change.key = job->id;
     change.job_id = job->id;
-    if (known == kNoSlot) {
-        tables_.job_versions.insert(heap_, row_of(std::move(row)));
-    } else {
-        tables_.job_versions.replace(heap_, known, row_of(std::move(row)));
-    }
+    tables_.job_versions.put(heap_, known, std::move(row));
 }
 
 std::shared_ptr<const GroupShare> Applying::share(

@@ -2,7 +2,6 @@
 #include "model/runs/steps.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
-#include "state/containers/row_of.h"
 
 #include <utility>
 #include <vector>
@@ -12,24 +11,6 @@ namespace {
 
 /// From which level on runs are kept (state/features.h).
 constexpr std::uint64_t kLevelOfRuns = 3;
-
-template <class Range>
-std::vector<Slot> slots_in(const Range& range) {
-    std::vector<Slot> slots;
-    for (auto it = range.begin(); it != range.end(); ++it) {
-        slots.push_back(it.slot());
-    }
-    return slots;
-}
-
-Uuid derived_id(const Applying& a) {
-    Uuid seed;
-    for (unsigned i = 0; i < 8; ++i) {
-        seed.bytes[i] = static_cast<std::uint8_t>(a.seed() >> (8 * i));
-        seed.bytes[8 + i] = static_cast<std::uint8_t>(a.index().value >> (8 * i));
-    }
-    return seed;
-}
 
 }  // namespace
 
@@ -42,7 +23,7 @@ void Applying::begin_run(const model::Job& job, bool resumes) {
     }
     model::Run run;
     // One command may register many jobs.
-    run.id = Uuid::derived(derived_id(*this), pair_hash(job.namespace_, job.id));
+    run.id = Uuid::derived(id_seed(), pair_hash(job.namespace_, job.id));
     run.namespace_ = job.namespace_;
     run.job_id = job.id;
     run.job_version = job.version;
@@ -72,22 +53,14 @@ void Applying::put_run(model::Run run) {
     change.job_id = run.job_id;
     // A job runs while its run does.
     mark_job(run.namespace_, run.job_id);
-    if (known == kNoSlot) {
-        tables_.runs.insert(heap_, row_of(std::move(run)));
-    } else {
-        tables_.runs.replace(heap_, known, row_of(std::move(run)));
-    }
+    tables_.runs.put(heap_, known, std::move(run));
 }
 
 void Applying::put_run_step(model::RunStep step) {
     const Slot known = tables_.run_steps.slot_of<StepByName>({step.run_id, step.name});
     stamp(step, known == kNoSlot ? nullptr : tables_.run_steps.at(known));
     touch(TableId::RunSteps);
-    if (known == kNoSlot) {
-        tables_.run_steps.insert(heap_, row_of(std::move(step)));
-    } else {
-        tables_.run_steps.replace(heap_, known, row_of(std::move(step)));
-    }
+    tables_.run_steps.put(heap_, known, std::move(step));
 }
 
 void Applying::put_step_values(model::StepValues values) {
@@ -95,11 +68,7 @@ void Applying::put_step_values(model::StepValues values) {
         tables_.step_values.slot_of<ValuesByCopy>({values.run_id, values.step, values.copy});
     stamp(values, known == kNoSlot ? nullptr : tables_.step_values.at(known));
     touch(TableId::StepValues);
-    if (known == kNoSlot) {
-        tables_.step_values.insert(heap_, row_of(std::move(values)));
-    } else {
-        tables_.step_values.replace(heap_, known, row_of(std::move(values)));
-    }
+    tables_.step_values.put(heap_, known, std::move(values));
 }
 
 void Applying::remove_run(const Uuid& id) {
@@ -113,13 +82,12 @@ void Applying::remove_run(const Uuid& id) {
     change.namespace_ = run.namespace_;
     change.job_id = run.job_id;
     tables_.runs.erase(heap_, slot);
-    for (const Slot step :
-         slots_in(tables_.run_steps.range<StepByName>({id, {}}, {id, kLastText}))) {
+    for (const Slot step : tables_.run_steps.range<StepByName>({id, {}}, {id, kLastText}).slots()) {
         touch(TableId::RunSteps);
         tables_.run_steps.erase(heap_, step);
     }
     for (const Slot values :
-         slots_in(tables_.step_values.range<ValuesByCopy>({id, {}, 0}, {id, kLastText, 0}))) {
+         tables_.step_values.range<ValuesByCopy>({id, {}, 0}, {id, kLastText, 0}).slots()) {
         touch(TableId::StepValues);
         tables_.step_values.erase(heap_, values);
     }

@@ -78,11 +78,7 @@ void prune_versions(Applying& a, const std::string& ns, const std::string& id, s
         untagged.erase(untagged.begin() + static_cast<std::ptrdiff_t>(victim));
     }
     auto& submissions = a.tables().job_submissions;
-    std::vector<Slot> slots;
-    const auto sources = submissions.range<SubmissionById>({ns, id, 0}, {ns, id, UINT64_MAX});
-    for (auto it = sources.begin(); it != sources.end(); ++it) {
-        slots.push_back(it.slot());
-    }
+    const auto slots = submissions.range<SubmissionById>({ns, id, 0}, {ns, id, UINT64_MAX}).slots();
     for (std::size_t i = 0; i + kept < slots.size(); ++i) {
         a.touch(TableId::JobSubmissions);
         submissions.erase(a.heap(), slots[i]);
@@ -101,12 +97,7 @@ void put_submission(Applying& a, const Box<model::JobSubmission>& submission, co
     auto& table = a.tables().job_submissions;
     const Slot slot = table.slot_of<SubmissionById>({job.namespace_, job.id, job.version});
     a.touch(TableId::JobSubmissions);
-    auto fresh = std::make_unique<const model::JobSubmission>(std::move(row));
-    if (slot == kNoSlot) {
-        table.insert(a.heap(), std::move(fresh));
-    } else {
-        table.replace(a.heap(), slot, std::move(fresh));
-    }
+    table.put(a.heap(), slot, std::move(row));
 }
 
 /// The policies of the job's groups and tasks replace those it had; a policy of the same target
@@ -143,12 +134,7 @@ void put_scaling_policies(Applying& a, const Job& job) {
                 policy.id = before->id;
                 old.erase(known);
             } else {
-                Uuid seed;
-                for (unsigned i = 0; i < 8; ++i) {
-                    seed.bytes[i] = static_cast<std::uint8_t>(a.seed() >> (8 * i));
-                    seed.bytes[8 + i] = static_cast<std::uint8_t>(a.index().value >> (8 * i));
-                }
-                policy.id = Uuid::derived(seed, number).str();
+                policy.id = Uuid::derived(a.id_seed(), number).str();
             }
             ++number;
             a.stamp(policy, before);
@@ -159,12 +145,7 @@ void put_scaling_policies(Applying& a, const Job& job) {
             change.namespace_ = job.namespace_;
             change.job_id = job.id;
             change.key = policy.id;
-            auto row = std::make_unique<const model::ScalingPolicy>(std::move(policy));
-            if (slot == kNoSlot) {
-                table.insert(a.heap(), std::move(row));
-            } else {
-                table.replace(a.heap(), slot, std::move(row));
-            }
+            table.put(a.heap(), slot, std::move(policy));
         };
     for (const model::TaskGroup& group : job.task_groups) {
         if (group.scaling) {
@@ -457,10 +438,8 @@ Result<void> apply(Applying& a, const JobScale& command) {
     if (command.registration) {
         NL_TRY_VOID(apply(a, *command.registration));
     }
-    using ById =
-        ByTexts<ScalingEventsRow, &ScalingEventsRow::namespace_, &ScalingEventsRow::job_id>;
     auto& table = a.tables().scaling_events;
-    const Slot slot = table.slot_of<ById>({command.namespace_, command.job_id, {}});
+    const Slot slot = table.slot_of<EventsById>({command.namespace_, command.job_id, {}});
     ScalingEventsRow row = slot == kNoSlot ? ScalingEventsRow{} : *table.at(slot);
     row.namespace_ = command.namespace_;
     row.job_id = command.job_id;
@@ -479,20 +458,14 @@ Result<void> apply(Applying& a, const JobScale& command) {
     change.namespace_ = command.namespace_;
     change.key = command.job_id;
     change.job_id = command.job_id;
-    auto fresh = std::make_unique<const ScalingEventsRow>(std::move(row));
-    if (slot == kNoSlot) {
-        table.insert(a.heap(), std::move(fresh));
-    } else {
-        table.replace(a.heap(), slot, std::move(fresh));
-    }
+    table.put(a.heap(), slot, std::move(row));
     return {};
 }
 
 Result<void> apply(Applying& a, const PeriodicLaunchUpsert& command) {
-    using ById = ByTexts<PeriodicLaunch, &PeriodicLaunch::namespace_, &PeriodicLaunch::job_id>;
     auto& table = a.tables().periodic_launches;
     PeriodicLaunch row = command.launch;
-    const Slot slot = table.slot_of<ById>({row.namespace_, row.job_id, {}});
+    const Slot slot = table.slot_of<LaunchById>({row.namespace_, row.job_id, {}});
     const PeriodicLaunch* known = slot == kNoSlot ? nullptr : table.at(slot);
     const bool follows = row.followed != Index{};
     const bool is_done = known != nullptr &&
@@ -515,12 +488,7 @@ Result<void> apply(Applying& a, const PeriodicLaunchUpsert& command) {
     );
     change.namespace_ = row.namespace_;
     change.key = row.job_id;
-    auto fresh = std::make_unique<const PeriodicLaunch>(std::move(row));
-    if (slot == kNoSlot) {
-        table.insert(a.heap(), std::move(fresh));
-    } else {
-        table.replace(a.heap(), slot, std::move(fresh));
-    }
+    table.put(a.heap(), slot, std::move(row));
     return {};
 }
 

@@ -3,7 +3,6 @@
 #include "state/apply/applying.h"
 #include "state/queries/rebalancing.h"
 
-#include <memory>
 #include <utility>
 
 namespace nl::state::commands {
@@ -26,12 +25,7 @@ void put(Applying& a, model::Rebalancing row) {
     auto& table = a.tables().rebalancing;
     const Slot slot = table.slot_of<OnlyRow>(TextKey{});
     a.note(TableId::SchedulerConfig, Change::Kind::Update);
-    auto fresh = std::make_unique<const model::Rebalancing>(std::move(row));
-    if (slot == kNoSlot) {
-        table.insert(a.heap(), std::move(fresh));
-    } else {
-        table.replace(a.heap(), slot, std::move(fresh));
-    }
+    table.put(a.heap(), slot, std::move(row));
 }
 
 Result<void> check(Applying& a, std::string_view what, Index stands, Index expected) {

@@ -24,12 +24,7 @@ void put(Applying& a, TableId id, Table& table, typename Table::Row row) {
     const auto name = I::key(row);
     change.namespace_ = name.second.empty() ? std::string_view() : name.first;
     change.key = name.second.empty() ? name.first : name.second;
-    auto fresh = std::make_unique<const typename Table::Row>(std::move(row));
-    if (slot == kNoSlot) {
-        table.insert(a.heap(), std::move(fresh));
-    } else {
-        table.replace(a.heap(), slot, std::move(fresh));
-    }
+    table.put(a.heap(), slot, std::move(row));
 }
 
 template <class I, class Table>
@@ -395,12 +390,7 @@ void put_key(Applying& a, RootKeyRow row) {
     a.stamp(row.meta, slot == kNoSlot ? nullptr : &table.at(slot)->meta);
     a.note(TableId::RootKeys, slot == kNoSlot ? Change::Kind::Create : Change::Kind::Update).key =
         row.meta.key_id;
-    auto fresh = std::make_unique<const RootKeyRow>(std::move(row));
-    if (slot == kNoSlot) {
-        table.insert(a.heap(), std::move(fresh));
-    } else {
-        table.replace(a.heap(), slot, std::move(fresh));
-    }
+    table.put(a.heap(), slot, std::move(row));
 }
 
 }  // namespace

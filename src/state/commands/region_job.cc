@@ -3,7 +3,6 @@
 #include "state/apply/applying.h"
 
 #include <algorithm>
-#include <memory>
 #include <utility>
 
 namespace nl::state::commands {
@@ -32,12 +31,7 @@ void put(Applying& a, model::RegionJob row) {
     const Slot slot = table.slot_of<RegionJobKey>({row.namespace_, row.job_id, {}});
     a.stamp(row, slot == kNoSlot ? nullptr : table.at(slot));
     a.touch(TableId::Jobs);
-    auto fresh = std::make_unique<const model::RegionJob>(std::move(row));
-    if (slot == kNoSlot) {
-        table.insert(a.heap(), std::move(fresh));
-    } else {
-        table.replace(a.heap(), slot, std::move(fresh));
-    }
+    table.put(a.heap(), slot, std::move(row));
 }
 
 /// What the row held before is kept, the newest first, if the job had a version of it here.

@@ -2,7 +2,7 @@
 
 #include "state/apply/applying.h"
 
-#include <memory>
+#include <utility>
 
 namespace nl::state::commands {
 namespace {
@@ -17,12 +17,7 @@ Result<void> apply(Applying& a, const SentinelPolicyUpsert& command) {
         const Slot slot = table.slot_of<SentinelByName>({row.name, {}, {}});
         a.stamp(row, slot == kNoSlot ? nullptr : table.at(slot));
         a.note(TableId::Namespaces, Change::Kind::Update).key = row.name;
-        auto fresh = std::make_unique<const model::SentinelPolicy>(std::move(row));
-        if (slot == kNoSlot) {
-            table.insert(a.heap(), std::move(fresh));
-        } else {
-            table.replace(a.heap(), slot, std::move(fresh));
-        }
+        table.put(a.heap(), slot, std::move(row));
     }
     return {};
 }

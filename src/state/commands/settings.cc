@@ -20,12 +20,7 @@ void put_only(Applying& a, TableId id, Table& table, Row row, bool is_first = fa
     const Slot slot = table.template slot_of<Only<Row>>(TextKey{});
     a.stamp(row, slot == kNoSlot || is_first ? nullptr : table.at(slot));
     a.note(id, Change::Kind::Update);
-    auto fresh = std::make_unique<const Row>(std::move(row));
-    if (slot == kNoSlot) {
-        table.insert(a.heap(), std::move(fresh));
-    } else {
-        table.replace(a.heap(), slot, std::move(fresh));
-    }
+    table.put(a.heap(), slot, std::move(row));
 }
 
 template <class Row, class Table, class SetCommand>
@@ -191,12 +186,7 @@ Result<void> apply(Applying& a, const VariableApply& command) {
         row.meta.create_time = old == nullptr ? a.time().unix_ns : old->meta.create_time;
         row.meta.modify_time = a.time().unix_ns;
     }
-    auto fresh = std::make_unique<const VariableRow>(std::move(row));
-    if (slot == kNoSlot) {
-        table.insert(a.heap(), std::move(fresh));
-    } else {
-        table.replace(a.heap(), slot, std::move(fresh));
-    }
+    table.put(a.heap(), slot, std::move(row));
     return {};
 }
 
@@ -216,12 +206,7 @@ Result<void> apply(Applying& a, const AclBootstrap& command) {
     a.stamp(token, static_cast<const model::ACLToken*>(nullptr));
     const Slot slot = table.slot_of<TokenByAccessor>({token.accessor_id, {}, {}});
     a.note(TableId::AclTokens, Change::Kind::Create).key = token.accessor_id;
-    auto row = std::make_unique<const model::ACLToken>(std::move(token));
-    if (slot == kNoSlot) {
-        table.insert(a.heap(), std::move(row));
-    } else {
-        table.replace(a.heap(), slot, std::move(row));
-    }
+    table.put(a.heap(), slot, std::move(token));
     meta.acl_bootstrap_index = a.index();
     put_only(a, TableId::ClusterMeta, a.tables().cluster_meta, std::move(meta));
     return {};

@@ -10,6 +10,7 @@
 
 #include <cstddef>
 #include <iterator>
+#include <vector>
 
 namespace nl::state {
 
@@ -100,6 +101,14 @@ public:
             ++n;
         }
         return n;
+    }
+    /// For whoever erases rows: that moves the index which the range goes through.
+    std::vector<Slot> slots() const {
+        std::vector<Slot> out;
+        for (auto it = begin(); it != end(); ++it) {
+            out.push_back(it.slot());
+        }
+        return out;
     }
 
 private:

@@ -107,6 +107,17 @@ public:
         ((moves[position<Indexes>()] ? add_entry<Indexes>(heap, fresh, slot) : void()), ...);
         heap.retire(const_cast<Row*>(&old), drop_row);
     }
+    /// In the place of the row in `slot`, or as a new row for kNoSlot. Returns it as it is stored.
+    const Row& put(Heap& heap, Slot slot, Row&& row) {
+        auto fresh = std::make_unique<const Row>(std::move(row));
+        const Row& stored = *fresh;
+        if (slot == kNoSlot) {
+            insert(heap, std::move(fresh));
+        } else {
+            replace(heap, slot, std::move(fresh));
+        }
+        return stored;
+    }
     void erase(Heap& heap, Slot slot) {
         const Row& old = *at(slot);
         (drop_entry<Indexes>(heap, old, true), ...);
