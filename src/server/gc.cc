@@ -225,6 +225,221 @@ private:
     std::map<std::pair<std::string, std::string>, std::set<Uuid>> allocs_;
 };
 
+/// One look at the state for what may go.
+class Collection {
+public:
+    Collection(const GcOptions& options, const state::Snapshot& snapshot, WallTime wall, bool force)
+        : options_(options),
+          snapshot_(snapshot),
+          wall_(wall),
+          force_(force),
+          may_expect_(state::commands_may_expect(snapshot)),
+          retention_(snapshot, wall) {}
+
+    std::vector<state::Command> run() {
+        // First: jobs and nodes go only when their evaluations and allocations do.
+        collect_evals();
+        collect_jobs();
+        collect_runs();
+        collect_deployments();
+        collect_nodes();
+        collect_tokens();
+        return std::move(commands_);
+    }
+    bool left_over() const { return left_over_; }
+
+private:
+    /// Whether a command with so many ids takes no more; the rest is then left over.
+    bool is_full(std::size_t ids) {
+        const bool full = ids >= options_.max_per_command;
+        left_over_ |= full;
+        return full;
+    }
+
+    void collect_evals() {
+        state::commands::EvalDelete evals;
+        for (const model::Evaluation& eval : snapshot_.evals()) {
+            if (is_full(evals.evals.size() + evals.allocs.size())) {
+                break;
+            }
+            if (!model::is_terminal(eval.status)) {
+                continue;
+            }
+            const auto job = snapshot_.job(eval.namespace_, eval.job_id);
+            const Keep keep = job == nullptr ? Keep{} : retention_.of(*job);
+            if (keep.always) {
+                continue;
+            }
+            const Duration usual =
+                is_batch(eval.type) ? options_.batch_eval_threshold : options_.eval_threshold;
+            const Duration age =
+                job == nullptr ? std::min(usual, kPurgedKept) : keep.age.value_or(usual);
+            const bool at_once = force_ || keep.never;
+            if (!at_once && !is_old(eval.modify_time, wall_, age)) {
+                continue;
+            }
+            bool all = true;
+            std::vector<Uuid> spent;
+            for (const state::AllocView alloc : snapshot_.allocs_of_eval(eval.id)) {
+                if (is_spent(alloc, job) && !retention_.keeps(alloc) &&
+                    (at_once || is_old(alloc.modify_time(), wall_, age))) {
+                    spent.push_back(alloc.id());
+                } else {
+                    all = false;
+                }
+            }
+            evals.allocs.insert(evals.allocs.end(), spent.begin(), spent.end());
+            if (all) {
+                evals.evals.push_back(eval.id);
+                going_evals_.insert(eval.id);
+            }
+        }
+        if (!evals.evals.empty() || !evals.allocs.empty()) {
+            commands_.push_back(state::make_command(evals, wall_));
+        }
+        going_allocs_.insert(evals.allocs.begin(), evals.allocs.end());
+    }
+
+    void collect_jobs() {
+        state::commands::JobsReap jobs;
+        for (const state::JobRow& row : snapshot_.jobs()) {
+            if (is_full(jobs.jobs.size())) {
+                break;
+            }
+            const model::Job& job = *row.job;
+            // These end only when somebody stops them, or their time to live does; a service that
+            // is scaled to 0 is dead and stays.
+            const bool lasting = (!is_batch(job.type) && !job.ttl) ||
+                                 (job.periodic && job.periodic->enabled) ||
+                                 (job.parameterized_job && !job.dispatched);
+            if (job.status != "dead" || (lasting && !job.stop)) {
+                continue;
+            }
+            const model::RegionJob* shared = state::region_job(snapshot_, job.namespace_, job.id);
+            if (shared != nullptr && !shared->stop && !shared->runs_in.empty()) {
+                continue;  // This region may have to run it.
+            }
+            const Keep keep = retention_.of(job);
+            const Duration threshold = keep.age.value_or(options_.job_threshold);
+            if (keep.always ||
+                (!force_ && !keep.never && !is_old(job.submit_time, wall_, threshold))) {
+                continue;
+            }
+            bool clean = !has_named_version(snapshot_, job);
+            for (const model::Evaluation& eval : snapshot_.evals_of_job(job.namespace_, job.id)) {
+                clean &= going_evals_.contains(eval.id);
+            }
+            for (const state::AllocView alloc : snapshot_.allocs_of_job(job.namespace_, job.id)) {
+                clean &= going_allocs_.contains(alloc.id());
+            }
+            if (clean) {
+                jobs.jobs.push_back(
+                    {job.namespace_, job.id, may_expect_ ? job.job_modify_index : Index(0)}
+                );
+            }
+        }
+        if (!jobs.jobs.empty()) {
+            commands_.push_back(state::make_command(jobs, wall_));
+        }
+    }
+
+    void collect_runs() {
+        if (auto runs = spent_runs(snapshot_, options_.max_per_command); !runs.runs.empty()) {
+            left_over_ = left_over_ || runs.runs.size() >= options_.max_per_command;
+            commands_.push_back(state::make_command(runs, wall_));
+        }
+    }
+
+    void collect_deployments() {
+        state::commands::DeploymentDelete deployments;
+        for (const model::Deployment& d : snapshot_.deployments()) {
+            if (is_full(deployments.deployments.size())) {
+                break;
+            }
+            if (model::is_active(d.status) ||
+                (!force_ && !is_old(d.modify_time, wall_, options_.deployment_threshold))) {
+                continue;
+            }
+            bool live = false;
+            for (const state::AllocView alloc : snapshot_.allocs_of_deployment(d.id)) {
+                live |= !alloc.terminal();
+            }
+            if (!live) {
+                deployments.deployments.push_back(d.id);
+            }
+        }
+        if (!deployments.deployments.empty()) {
+            commands_.push_back(state::make_command(deployments, wall_));
+        }
+    }
+
+    void collect_nodes() {
+        state::commands::NodeDeregister nodes;
+        nodes.only_down = may_expect_;
+        for (const model::Node& node : snapshot_.nodes()) {
+            if (nodes.nodes.size() >= options_.max_per_command) {
+                break;
+            }
+            const std::int64_t since = node.status_updated_at * 1'000'000'000;
+            if (node.status != model::NodeStatus::Down ||
+                (!force_ && !is_old(since, wall_, options_.node_threshold))) {
+                continue;
+            }
+            bool busy = false;
+            for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
+                busy |= !going_allocs_.contains(alloc.id());
+            }
+            if (!busy) {
+                nodes.nodes.push_back(node.id);
+            }
+        }
+        if (!nodes.nodes.empty()) {
+            commands_.push_back(state::make_command(nodes, wall_));
+        }
+    }
+
+    /// A token that has expired is refused anyway; it goes whoever asks.
+    void collect_tokens() {
+        state::commands::AclTokenDelete tokens;
+        for (const model::ACLToken& token : snapshot_.acl_tokens()) {
+            if (token.expiration_time && is_old(
+                                             token.expiration_time->unix_ns,
+                                             wall_,
+                                             force_ ? Duration{} : options_.acl_token_threshold
+                                         )) {
+                if (is_full(tokens.names.size())) {
+                    break;
+                }
+                tokens.names.push_back(token.accessor_id);
+            }
+        }
+        if (!tokens.names.empty()) {
+            commands_.push_back(state::make_command(tokens, wall_));
+        }
+        state::commands::OneTimeTokenDelete once;
+        for (const model::OneTimeToken& token : snapshot_.one_time_tokens()) {
+            if (token.expires_at <= wall_ && once.names.size() < options_.max_per_command) {
+                once.names.push_back(token.one_time_secret_id);
+            }
+        }
+        if (!once.names.empty()) {
+            commands_.push_back(state::make_command(once, wall_));
+        }
+    }
+
+    const GcOptions& options_;
+    const state::Snapshot& snapshot_;
+    WallTime wall_;
+    bool force_;
+    /// Between this look and the log a job may be registered again, and a node come back.
+    bool may_expect_;
+    Retention retention_;
+    std::set<Uuid> going_evals_;
+    std::set<Uuid> going_allocs_;
+    std::vector<state::Command> commands_;
+    bool left_over_{false};
+};
+
 }  // namespace
 
 std::vector<state::Command> Gc::tick(const state::Snapshot& snapshot, Instant now, WallTime wall) {
@@ -240,173 +455,9 @@ std::vector<state::Command> Gc::tick(const state::Snapshot& snapshot, Instant no
 std::vector<state::Command> Gc::collect(
     const state::Snapshot& snapshot, WallTime wall, bool force
 ) {
-    std::vector<state::Command> commands;
-    left_over_ = false;
-    Retention retention(snapshot, wall);
-    // Between this look and the log a job may be registered again, and a node come back.
-    const bool may_expect = state::commands_may_expect(snapshot);
-    state::commands::EvalDelete evals;
-    std::set<Uuid> going;
-    for (const model::Evaluation& eval : snapshot.evals()) {
-        if (evals.evals.size() + evals.allocs.size() >= options_.max_per_command) {
-            left_over_ = true;
-            break;
-        }
-        if (!model::is_terminal(eval.status)) {
-            continue;
-        }
-        const auto job = snapshot.job(eval.namespace_, eval.job_id);
-        const Keep keep = job == nullptr ? Keep{} : retention.of(*job);
-        if (keep.always) {
-            continue;
-        }
-        const Duration usual =
-            is_batch(eval.type) ? options_.batch_eval_threshold : options_.eval_threshold;
-        const Duration age =
-            job == nullptr ? std::min(usual, kPurgedKept) : keep.age.value_or(usual);
-        const bool at_once = force || keep.never;
-        if (!at_once && !is_old(eval.modify_time, wall, age)) {
-            continue;
-        }
-        bool all = true;
-        std::vector<Uuid> spent;
-        for (const state::AllocView alloc : snapshot.allocs_of_eval(eval.id)) {
-            if (is_spent(alloc, job) && !retention.keeps(alloc) &&
-                (at_once || is_old(alloc.modify_time(), wall, age))) {
-                spent.push_back(alloc.id());
-            } else {
-                all = false;
-            }
-        }
-        evals.allocs.insert(evals.allocs.end(), spent.begin(), spent.end());
-        if (all) {
-            evals.evals.push_back(eval.id);
-            going.insert(eval.id);
-        }
-    }
-    if (!evals.evals.empty() || !evals.allocs.empty()) {
-        commands.push_back(state::make_command(evals, wall));
-    }
-
-    state::commands::JobsReap jobs;
-    const std::set<Uuid> going_allocs(evals.allocs.begin(), evals.allocs.end());
-    for (const state::JobRow& row : snapshot.jobs()) {
-        if (jobs.jobs.size() >= options_.max_per_command) {
-            left_over_ = true;
-            break;
-        }
-        const model::Job& job = *row.job;
-        // These end only when somebody stops them, or their time to live does; a service that is
-        // scaled to 0 is dead and stays.
-        const bool lasting = (!is_batch(job.type) && !job.ttl) ||
-                             (job.periodic && job.periodic->enabled) ||
-                             (job.parameterized_job && !job.dispatched);
-        if (job.status != "dead" || (lasting && !job.stop)) {
-            continue;
-        }
-        const model::RegionJob* shared = state::region_job(snapshot, job.namespace_, job.id);
-        if (shared != nullptr && !shared->stop && !shared->runs_in.empty()) {
-            continue;  // This region may have to run it.
-        }
-        const Keep keep = retention.of(job);
-        const Duration threshold = keep.age.value_or(options_.job_threshold);
-        if (keep.always || (!force && !keep.never && !is_old(job.submit_time, wall, threshold))) {
-            continue;
-        }
-        bool clean = !has_named_version(snapshot, job);
-        for (const model::Evaluation& eval : snapshot.evals_of_job(job.namespace_, job.id)) {
-            clean &= going.contains(eval.id);
-        }
-        for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
-            clean &= going_allocs.contains(alloc.id());
-        }
-        if (clean) {
-            jobs.jobs.push_back(
-                {job.namespace_, job.id, may_expect ? job.job_modify_index : Index(0)}
-            );
-        }
-    }
-    if (!jobs.jobs.empty()) {
-        commands.push_back(state::make_command(jobs, wall));
-    }
-
-    if (auto runs = spent_runs(snapshot, options_.max_per_command); !runs.runs.empty()) {
-        left_over_ = left_over_ || runs.runs.size() >= options_.max_per_command;
-        commands.push_back(state::make_command(runs, wall));
-    }
-
-    state::commands::DeploymentDelete deployments;
-    for (const model::Deployment& d : snapshot.deployments()) {
-        if (deployments.deployments.size() >= options_.max_per_command) {
-            left_over_ = true;
-            break;
-        }
-        if (model::is_active(d.status) ||
-            (!force && !is_old(d.modify_time, wall, options_.deployment_threshold))) {
-            continue;
-        }
-        bool live = false;
-        for (const state::AllocView alloc : snapshot.allocs_of_deployment(d.id)) {
-            live |= !alloc.terminal();
-        }
-        if (!live) {
-            deployments.deployments.push_back(d.id);
-        }
-    }
-    if (!deployments.deployments.empty()) {
-        commands.push_back(state::make_command(deployments, wall));
-    }
-
-    state::commands::NodeDeregister nodes;
-    nodes.only_down = may_expect;
-    for (const model::Node& node : snapshot.nodes()) {
-        if (nodes.nodes.size() >= options_.max_per_command) {
-            break;
-        }
-        const std::int64_t since = node.status_updated_at * 1'000'000'000;
-        if (node.status != model::NodeStatus::Down ||
-            (!force && !is_old(since, wall, options_.node_threshold))) {
-            continue;
-        }
-        bool busy = false;
-        for (const state::AllocView alloc : snapshot.allocs_of_node(node.id)) {
-            busy |= !going_allocs.contains(alloc.id());
-        }
-        if (!busy) {
-            nodes.nodes.push_back(node.id);
-        }
-    }
-    if (!nodes.nodes.empty()) {
-        commands.push_back(state::make_command(nodes, wall));
-    }
-
-    // A token that has expired is refused anyway; it goes whoever asks.
-    state::commands::AclTokenDelete tokens;
-    for (const model::ACLToken& token : snapshot.acl_tokens()) {
-        if (token.expiration_time && is_old(
-                                         token.expiration_time->unix_ns,
-                                         wall,
-                                         force ? Duration{} : options_.acl_token_threshold
-                                     )) {
-            if (tokens.names.size() >= options_.max_per_command) {
-                left_over_ = true;
-                break;
-            }
-            tokens.names.push_back(token.accessor_id);
-        }
-    }
-    if (!tokens.names.empty()) {
-        commands.push_back(state::make_command(tokens, wall));
-    }
-    state::commands::OneTimeTokenDelete once;
-    for (const model::OneTimeToken& token : snapshot.one_time_tokens()) {
-        if (token.expires_at <= wall && once.names.size() < options_.max_per_command) {
-            once.names.push_back(token.one_time_secret_id);
-        }
-    }
-    if (!once.names.empty()) {
-        commands.push_back(state::make_command(once, wall));
-    }
+    Collection collection(options_, snapshot, wall, force);
+    std::vector<state::Command> commands = collection.run();
+    left_over_ = collection.left_over();
     return commands;
 }
 

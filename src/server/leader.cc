@@ -358,6 +358,20 @@ struct Leader::Duties {
             look_for_room(now);
         }
         on_missed(heartbeats.take_missed(now), now, wall);
+        tick_duties(now, wall);
+        settle_evals(now, wall);
+        commit_plans(now, wall);
+        broker.pause(snapshot.scheduler_config().pause_eval_broker);
+        delivery.feed(out.work, now, wall);
+        for (const state::commands::RunSteps& changes : step_plans.take_left(broker)) {
+            propose_steps(changes, wall);
+        }
+        // What an outcome gave back to the broker or the blocked list above.
+        settle_evals(now, wall);
+        serve_nodes(now, wall);
+    }
+
+    void tick_duties(Instant now, WallTime wall) {
         for (auto& command : deployments.tick(snapshot, now, wall, rng)) {
             deployment_tickets.insert(propose(std::move(command)));
         }
@@ -388,7 +402,9 @@ struct Leader::Duties {
         for (auto& command : gc.tick(snapshot, now, wall)) {
             propose(std::move(command));
         }
-        settle_evals(now, wall);
+    }
+
+    void commit_plans(Instant now, WallTime wall) {
         while (auto command = applier.take_command(
                    snapshot, Ticket{next_ticket}, wall, reach.missing(), &disruptions
                )) {
@@ -416,13 +432,9 @@ struct Leader::Duties {
             };
             propose(state::make_command(command, wall, rng.next()));
         }
-        broker.pause(snapshot.scheduler_config().pause_eval_broker);
-        delivery.feed(out.work, now, wall);
-        for (const state::commands::RunSteps& changes : step_plans.take_left(broker)) {
-            propose_steps(changes, wall);
-        }
-        // What an outcome gave back to the broker or the blocked list above.
-        settle_evals(now, wall);
+    }
+
+    void serve_nodes(Instant now, WallTime wall) {
         streams.tick(at(now, wall));
         NodeStreams::Output streamed = streams.take_output();
         for (auto& [tag, command] : streamed.commands) {
@@ -438,6 +450,40 @@ struct Leader::Duties {
         move_all(out.refuse, streamed.refuse);
         move_all(out.call_output, streamed.call_output);
         move_all(out.call_finished, streamed.call_finished);
+    }
+
+    // --- events
+
+    /// Answers of workers with tokens below `first_token` were asked for in an earlier term.
+    void take(LeaderEvent& event, std::uint64_t first_token, Instant now, WallTime wall) {
+        const auto eval_done = [&](EvalDone& e) {
+            if (e.token >= first_token) {
+                on_eval_done(std::move(e), now);
+            }
+        };
+        std::visit(
+            Overloaded{
+                [&](StateApplied& e) { work(e, now, wall); },
+                [&](CommandResult& e) { on_result(e, now, wall); },
+                [&](EvalDone& e) { eval_done(e); },
+                [&](EvalsDone& e) { std::ranges::for_each(e.all, eval_done); },
+                [&](NodeOpened& e) { streams.opened(e.session); },
+                [&](NodeFrame& e) { streams.frame(e.session, std::move(e.frame), at(now, wall)); },
+                [&](NodeMoreFrame& e) {
+                    streams.more(e.session, std::move(e.frame), at(now, wall));
+                },
+                [&](NodeClosed& e) { streams.closed(e.session); },
+                [&](CallOpen& e) { streams.call_open(std::move(e), at(now, wall)); },
+                [&](CallGrant& e) { streams.call_grant(e.call, e.bytes); },
+                [&](CallStop& e) { streams.call_stop(e.call); },
+                [&](CallSend& e) { streams.call_input(e.call, std::move(e.data)); },
+                [](BecameLeader&) {},
+                [](LostLeadership&) {},
+                [](WorkersChanged&) {},
+                [](Tick&) {},
+            },
+            event
+        );
     }
 
     void on_result(const CommandResult& event, Instant now, WallTime wall) {
@@ -556,84 +602,31 @@ LeaderEffects Leader::on(LeaderEvent event, Instant now, WallTime wall) {
                     );
                 }
             },
-            [&](StateApplied& e) {
-                if (duties_ != nullptr) {
-                    duties_->work(e, now, wall);
-                }
-            },
-            [&](CommandResult& e) {
-                if (duties_ != nullptr) {
-                    duties_->on_result(e, now, wall);
-                }
-            },
-            [&](EvalDone& e) {
-                if (duties_ != nullptr && e.token >= first_token_) {
-                    duties_->on_eval_done(std::move(e), now);
-                }
-            },
-            [&](EvalsDone& e) {
-                for (EvalDone& one : e.all) {
-                    if (duties_ != nullptr && one.token >= first_token_) {
-                        duties_->on_eval_done(std::move(one), now);
-                    }
-                }
-            },
             [&](NodeOpened& e) {
                 if (duties_ == nullptr) {
                     not_leading(e.session);
-                    return;
-                }
-                sessions_.push_back(e.session);
-                duties_->streams.opened(e.session);
-            },
-            [&](NodeFrame& e) {
-                if (duties_ != nullptr) {
-                    duties_->streams.frame(e.session, std::move(e.frame), duties_->at(now, wall));
+                } else {
+                    sessions_.push_back(e.session);
                 }
             },
-            [&](NodeMoreFrame& e) {
-                if (duties_ != nullptr) {
-                    duties_->streams.more(e.session, std::move(e.frame), duties_->at(now, wall));
-                }
-            },
-            [&](NodeClosed& e) {
-                std::erase(sessions_, e.session);
-                if (duties_ != nullptr) {
-                    duties_->streams.closed(e.session);
-                }
-            },
+            [&](NodeClosed& e) { std::erase(sessions_, e.session); },
             [&](CallOpen& e) {
                 if (duties_ == nullptr) {
                     effects.call_finished.push_back(
                         {e.call, fail(ErrorCode::NotLeader, "this server does not lead")}
                     );
-                    return;
-                }
-                calls_.insert(e.call);
-                duties_->streams.call_open(std::move(e), duties_->at(now, wall));
-            },
-            [&](CallGrant& e) {
-                if (duties_ != nullptr) {
-                    duties_->streams.call_grant(e.call, e.bytes);
+                } else {
+                    calls_.insert(e.call);
                 }
             },
-            [&](CallStop& e) {
-                calls_.erase(e.call);
-                if (duties_ != nullptr) {
-                    duties_->streams.call_stop(e.call);
-                }
-            },
-            [&](CallSend& e) {
-                if (duties_ != nullptr) {
-                    duties_->streams.call_input(e.call, std::move(e.data));
-                }
-            },
+            [&](CallStop& e) { calls_.erase(e.call); },
             [&](WorkersChanged& e) { options_.workers = e.workers; },
-            [&](Tick&) {},
+            [](auto&) {},  // The rest matters only while this server leads.
         },
         event
     );
     if (duties_ != nullptr) {
+        duties_->take(event, first_token_, now, wall);
         duties_->run(now, wall);
         effects.append(std::exchange(duties_->out, {}));
     }

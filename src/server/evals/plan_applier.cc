@@ -520,135 +520,147 @@ void add_preemption_evals(
     }
 }
 
+/// A replaced allocation runs on if its replacement was refused.
+void keep_unreplaced(
+    state::commands::AcceptedPlan& accepted,
+    const model::Plan& plan,
+    const std::vector<std::uint32_t>& refused
+) {
+    if (refused.empty()) {
+        return;
+    }
+    std::set<Uuid> keep;
+    for (const model::Placement& placement : plan.placements) {
+        if (std::ranges::binary_search(refused, placement.number)) {
+            keep.insert(placement.previous_allocation);
+        }
+    }
+    std::erase_if(accepted.stops, [&](const model::PlannedStop& stop) {
+        return stop.stop && !stop.client_status && keep.contains(stop.alloc_id);
+    });
+}
+
+bool changes_nothing(const state::commands::AcceptedPlan& accepted) {
+    return accepted.placements.empty() && accepted.stops.empty() && accepted.updates.empty() &&
+           accepted.evals.empty() && !accepted.deployment && accepted.deployment_updates.empty();
+}
+
 }  // namespace
 
-std::optional<state::commands::PlanResults> PlanApplier::take_command(
-    const state::Snapshot& snapshot,
-    Ticket ticket,
-    WallTime now,
-    const std::set<Uuid>& unreachable,
-    Disruptions* disruptions
-) {
-    if (queue_.empty() || in_flight_.size() >= options_.max_in_flight) {
-        return std::nullopt;
+struct PlanApplier::Draft {
+    const state::Snapshot& snapshot;
+    WallTime now;
+    const std::set<Uuid>& unreachable;
+    Disruptions* disruptions;
+    state::commands::PlanResults command{};
+    InFlight flight{};
+    std::size_t placements{0};
+};
+
+struct PlanApplier::Refused {
+    std::vector<std::uint32_t> all;
+    /// By a quota, or for what others took: that says nothing about their nodes.
+    std::vector<std::uint32_t> limited;
+
+    bool has(std::uint32_t number) const { return std::ranges::binary_search(all, number); }
+};
+
+PlanApplier::Refused PlanApplier::refused_of(
+    const Draft& draft, const Sorted& sorted, const Updates& updates
+) const {
+    const Reservation& pending = draft.flight.reservation;
+    Refused out;
+    out.all = rejected(draft.snapshot, sorted, pending, draft.unreachable);
+    out.limited = over_quota(draft.snapshot, sorted, in_flight_, pending, out.all);
+    for (const auto& [number, before] : updates) {
+        if (others_took_one(draft.snapshot, sorted.plan, before.task_group())) {
+            out.limited.push_back(number);
+        }
     }
-    state::commands::PlanResults command;
-    InFlight flight;
-    flight.ticket = ticket;
-    std::size_t placements = 0;
-    std::deque<Queued> waiting;
-    while (!queue_.empty() && command.plans.size() < options_.max_plans &&
-           (command.plans.empty() ||
-            placements + queue_.front().plan.placements.size() <= options_.max_placements)) {
-        Queued item = std::move(queue_.front());
-        queue_.pop_front();
-        const model::Plan& plan = item.plan;
-        const auto updates = disruptions == nullptr || plan.job == nullptr
-                                 ? decltype(updates_of(snapshot, plan)){}
-                                 : updates_of(snapshot, plan);
-        if (!updates.empty() && !disruptions->is_settled({plan.job->namespace_, plan.job->id})) {
-            waiting.push_back(std::move(item));
-            continue;
+    std::ranges::sort(out.limited);
+    out.all.insert(out.all.end(), out.limited.begin(), out.limited.end());
+    std::ranges::sort(out.all);
+    out.all.erase(std::ranges::unique(out.all).begin(), out.all.end());
+    return out;
+}
+
+std::vector<Uuid> PlanApplier::note_refusing_nodes(
+    const Draft& draft, const model::Plan& plan, const Refused& refused
+) {
+    std::set<Uuid> nodes;
+    for (const model::Placement& placement : plan.placements) {
+        if (refused.has(placement.number) &&
+            !std::ranges::binary_search(refused.limited, placement.number)) {
+            nodes.insert(placement.node_id);
         }
-        count(item.takes, -1);
-        const Sorted sorted(snapshot, plan);
-        std::vector<std::uint32_t> refused =
-            rejected(snapshot, sorted, flight.reservation, unreachable);
-        // A refusal by a quota says nothing about the nodes, nor does one for what others took.
-        std::vector<std::uint32_t> limited =
-            over_quota(snapshot, sorted, in_flight_, flight.reservation, refused);
-        for (const auto& [number, before] : updates) {
-            if (others_took_one(snapshot, plan, before.task_group())) {
-                limited.push_back(number);
-            }
+    }
+    for (const Uuid& node : nodes) {
+        if (!draft.unreachable.contains(node) &&
+            !others_were_faster(draft.snapshot, plan, draft.flight.reservation, node)) {
+            rejections_.rejected(node, draft.now);
         }
-        std::ranges::sort(limited);
-        refused.insert(refused.end(), limited.begin(), limited.end());
-        std::ranges::sort(refused);
-        refused.erase(std::ranges::unique(refused).begin(), refused.end());
-        const auto is_refused = [&](const model::Placement& placement) {
-            return std::ranges::binary_search(refused, placement.number);
-        };
-        PlanOutcome outcome;
-        outcome.token = item.token;
-        outcome.complete = refused.empty();
-        outcome.result.rejected_placements = refused;
-        outcome.result.deployment_id = plan.deployment_id;
-        if (item.steps && !refused.empty()) {
+    }
+    return {nodes.begin(), nodes.end()};
+}
+
+void PlanApplier::take_plan(Draft& draft, const Queued& item, const Updates& updates) {
+    const model::Plan& plan = item.plan;
+    InFlight& flight = draft.flight;
+    const Sorted sorted(draft.snapshot, plan);
+    const Refused refused = refused_of(draft, sorted, updates);
+    PlanOutcome outcome;
+    outcome.token = item.token;
+    outcome.complete = refused.all.empty();
+    outcome.result.rejected_placements = refused.all;
+    outcome.result.deployment_id = plan.deployment_id;
+    if (!outcome.complete) {
+        if (item.steps) {
             // Nothing of it is tried again as it is: the steps begin without it.
             outcomes_.push_back(std::move(outcome));
-            continue;
+            return;
         }
-        // A replaced allocation runs on if its replacement was refused.
-        std::set<Uuid> keep;
-        if (!refused.empty()) {
-            std::set<Uuid> nodes;
-            for (const model::Placement& placement : plan.placements) {
-                if (is_refused(placement)) {
-                    keep.insert(placement.previous_allocation);
-                    if (!std::ranges::binary_search(limited, placement.number)) {
-                        nodes.insert(placement.node_id);
-                    }
-                }
-            }
-            outcome.result.rejected_nodes.assign(nodes.begin(), nodes.end());
-            for (const Uuid& node : nodes) {
-                if (!unreachable.contains(node) &&
-                    !others_were_faster(snapshot, plan, flight.reservation, node)) {
-                    rejections_.rejected(node, now);
-                }
-            }
-        }
-        state::commands::AcceptedPlan accepted =
-            state::commands::accept(plan, is_refused, outcome.complete);
-        accepted.steps = item.steps;
-        if (accepted.steps) {
-            // The plan has their evaluation as it stands afterwards.
-            accepted.steps->evals.clear();
-        }
-        std::erase_if(accepted.stops, [&](const model::PlannedStop& stop) {
-            return stop.stop && !stop.client_status && keep.contains(stop.alloc_id);
-        });
-        if (std::ranges::any_of(updates, [&](const auto& update) {
-                return !std::ranges::binary_search(refused, update.first);
-            })) {
-            disruptions->begin({plan.job->namespace_, plan.job->id});
-        }
-        placements += accepted.placements.size();
-        reserve(snapshot, sorted, accepted, flight.reservation);
-        add_preemption_evals(snapshot, plan, accepted, now);
-        if (!accepted.placements.empty()) {
-            flight.marks.insert(Uuid::derived(plan.id_seed, accepted.placements.front().number));
-        }
-        for (const model::Evaluation& eval : accepted.evals) {
-            flight.marks.insert(eval.id);
-        }
-        placements_rejected_ += refused.size();
-        plans_accepted_ += outcome.complete ? 1 : 0;
-        outcome.placed = accepted.placements.size();
-        const bool nothing = accepted.placements.empty() && accepted.stops.empty() &&
-                             accepted.updates.empty() && accepted.evals.empty() &&
-                             !accepted.deployment && accepted.deployment_updates.empty();
-        if (nothing) {
-            // Refused whole: there is nothing to commit, only to try again.
-            outcome.result.refresh_index = snapshot.index();
-            flight.refused.push_back(std::move(outcome));
-            continue;
-        }
-        outcome.progress = !accepted.placements.empty() || !accepted.stops.empty();
-        command.plans.push_back(std::move(accepted));
-        flight.outcomes.push_back(std::move(outcome));
+        outcome.result.rejected_nodes = note_refusing_nodes(draft, plan, refused);
     }
-    queue_.insert(
-        queue_.begin(),
-        std::make_move_iterator(waiting.begin()),
-        std::make_move_iterator(waiting.end())
-    );
-    if (command.plans.empty()) {
-        auto& waits = in_flight_.empty() ? outcomes_ : in_flight_.back().refused;
-        std::ranges::move(flight.refused, std::back_inserter(waits));
-        return std::nullopt;
+    const auto is_refused = [&](const model::Placement& placement) {
+        return refused.has(placement.number);
+    };
+    state::commands::AcceptedPlan accepted =
+        state::commands::accept(plan, is_refused, outcome.complete);
+    accepted.steps = item.steps;
+    if (accepted.steps) {
+        // The plan has their evaluation as it stands afterwards.
+        accepted.steps->evals.clear();
     }
+    keep_unreplaced(accepted, plan, refused.all);
+    if (std::ranges::any_of(updates, [&](const auto& update) {
+            return !refused.has(update.first);
+        })) {
+        draft.disruptions->begin({plan.job->namespace_, plan.job->id});
+    }
+    draft.placements += accepted.placements.size();
+    reserve(draft.snapshot, sorted, accepted, flight.reservation);
+    add_preemption_evals(draft.snapshot, plan, accepted, draft.now);
+    if (!accepted.placements.empty()) {
+        flight.marks.insert(Uuid::derived(plan.id_seed, accepted.placements.front().number));
+    }
+    for (const model::Evaluation& eval : accepted.evals) {
+        flight.marks.insert(eval.id);
+    }
+    placements_rejected_ += refused.all.size();
+    plans_accepted_ += outcome.complete ? 1 : 0;
+    outcome.placed = accepted.placements.size();
+    if (changes_nothing(accepted)) {
+        // Refused whole: there is nothing to commit, only to try again.
+        outcome.result.refresh_index = draft.snapshot.index();
+        flight.refused.push_back(std::move(outcome));
+        return;
+    }
+    outcome.progress = !accepted.placements.empty() || !accepted.stops.empty();
+    draft.command.plans.push_back(std::move(accepted));
+    flight.outcomes.push_back(std::move(outcome));
+}
+
+void PlanApplier::send_off(InFlight&& flight) {
     for (const auto& [node, here] : flight.reservation) {
         // A quota's total places nothing.
         if (here.placed > 0) {
@@ -663,7 +675,49 @@ std::optional<state::commands::PlanResults> PlanApplier::take_command(
     }
     count(flight.takes, 1);
     in_flight_.push_back(std::move(flight));
-    return command;
+}
+
+std::optional<state::commands::PlanResults> PlanApplier::take_command(
+    const state::Snapshot& snapshot,
+    Ticket ticket,
+    WallTime now,
+    const std::set<Uuid>& unreachable,
+    Disruptions* disruptions
+) {
+    if (queue_.empty() || in_flight_.size() >= options_.max_in_flight) {
+        return std::nullopt;
+    }
+    Draft draft{snapshot, now, unreachable, disruptions};
+    draft.flight.ticket = ticket;
+    const auto& plans = draft.command.plans;
+    std::deque<Queued> waiting;
+    while (!queue_.empty() && plans.size() < options_.max_plans &&
+           (plans.empty() ||
+            draft.placements + queue_.front().plan.placements.size() <= options_.max_placements)) {
+        Queued item = std::move(queue_.front());
+        queue_.pop_front();
+        const model::Plan& plan = item.plan;
+        const Updates updates =
+            disruptions == nullptr || plan.job == nullptr ? Updates() : updates_of(snapshot, plan);
+        if (!updates.empty() && !disruptions->is_settled({plan.job->namespace_, plan.job->id})) {
+            waiting.push_back(std::move(item));
+            continue;
+        }
+        count(item.takes, -1);
+        take_plan(draft, item, updates);
+    }
+    queue_.insert(
+        queue_.begin(),
+        std::make_move_iterator(waiting.begin()),
+        std::make_move_iterator(waiting.end())
+    );
+    if (plans.empty()) {
+        auto& waits = in_flight_.empty() ? outcomes_ : in_flight_.back().refused;
+        std::ranges::move(draft.flight.refused, std::back_inserter(waits));
+        return std::nullopt;
+    }
+    send_off(std::move(draft.flight));
+    return std::move(draft.command);
 }
 
 void PlanApplier::applied(const state::Effects& effects) {

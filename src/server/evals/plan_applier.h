@@ -120,6 +120,22 @@ private:
     /// A plan with what it does on each node put together.
     struct Sorted;
     struct NodeCheck;
+    /// The command that is being made, with what it is checked against.
+    struct Draft;
+    /// Numbers of a plan's placements that are not taken, in order.
+    struct Refused;
+    /// By number of the placement: the allocation that an update replaces.
+    using Updates = std::vector<std::pair<std::uint32_t, state::AllocView>>;
+
+    Refused refused_of(const Draft& draft, const Sorted& plan, const Updates& updates) const;
+    /// Returns the nodes that refused placements, and counts it against those that are to blame.
+    std::vector<Uuid> note_refusing_nodes(
+        const Draft& draft, const model::Plan& plan, const Refused& refused
+    );
+    /// Adds what holds of the plan to the draft.
+    void take_plan(Draft& draft, const Queued& item, const Updates& updates);
+    /// What the command reserves counts as taken from now on.
+    void send_off(InFlight&& flight);
 
     /// Whether what the plan's scheduler saw of the node has changed since, or is about to: then
     /// that a placement was refused says nothing about the node.

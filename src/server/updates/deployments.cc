@@ -254,6 +254,108 @@ bool scheduler_can_go_on(const model::Job& job, const model::Deployment& d) {
            });
 }
 
+/// How far the groups of a deployment are, by their counts.
+struct Progress {
+    std::int64_t healthy{0};
+    /// A group is past its progress deadline, and whether such a one wants to go back.
+    bool overdue{false};
+    bool overdue_with_revert{false};
+    /// Of the groups whose canaries are not promoted yet.
+    bool promotes_itself{false};
+    bool waits_for_operator{false};
+    /// The next progress deadline.
+    Instant next = Instant::max();
+};
+
+Progress progress_of(
+    const state::Snapshot& snapshot,
+    const model::Deployment& d,
+    std::map<std::string, Deadline>& deadlines,
+    const Clocks& clocks
+) {
+    Progress out;
+    for (const auto& [name, state] : d.task_groups) {
+        out.healthy += state.healthy_allocs;
+        if (!has_what_it_needs(state) && state.progress_deadline.ns > 0 &&
+            !state.require_progress_by.is_zero()) {
+            const Instant by = progress_by(deadlines[name], state, clocks);
+            if (by <= clocks.now) {
+                out.overdue = true;
+                out.overdue_with_revert |= state.auto_revert;
+            } else {
+                out.next = std::min(out.next, by);
+            }
+        }
+        if (state.desired_canaries > 0 && !state.promoted) {
+            out.promotes_itself |= state.auto_promote;
+            out.waits_for_operator |= !state.auto_promote || !has_its_canaries(snapshot, state);
+        }
+    }
+    return out;
+}
+
+model::Evaluation watcher_evaluation(
+    const model::Job& job, const model::Deployment& d, WallTime wall, Rng& rng
+) {
+    model::Evaluation eval = job_evaluation(job, "deployment-watcher", wall, rng);
+    eval.deployment_id = d.id;
+    // It follows from the deployment, not from a change of the job.
+    eval.job_modify_index = Index(0);
+    eval.priority = d.eval_priority > 0 ? d.eval_priority : job.priority;
+    return eval;
+}
+
+state::commands::DeploymentAllocHealth verdicts(
+    const model::Deployment& d, const Look& look, model::Evaluation&& eval
+) {
+    state::commands::DeploymentAllocHealth command;
+    command.deployment_id = d.id;
+    command.healthy = look.healthy;
+    command.unhealthy = look.unhealthy;
+    command.eval = std::move(eval);
+    return command;
+}
+
+/// Adds the end of the deployment to its last verdicts, and the version to go back to.
+void make_it_fail(
+    state::commands::DeploymentAllocHealth& command,
+    const state::Snapshot& snapshot,
+    const model::Deployment& d,
+    const Look& look,
+    const Progress& progress,
+    std::uint32_t keep_versions
+) {
+    Rollback rollback = plan_rollback(
+        snapshot,
+        d,
+        look.fails ? "Failed due to unhealthy allocations" : "Failed due to progress deadline",
+        look.fails ? look.fails_with_revert : progress.overdue_with_revert
+    );
+    rollback.description += why_it_fails(snapshot, d);
+    if (rollback.job != nullptr) {
+        command.rollback = state::commands::JobRegister{
+            .job = std::move(rollback.job),
+            .enforce_index = true,
+            .check_index = rollback.check_index,
+            .keep_versions = keep_versions
+        };
+    }
+    command.update = model::DeploymentStatusUpdate{
+        d.id, DeploymentStatus::Failed, std::move(rollback.description)
+    };
+}
+
+state::commands::AllocDesiredTransition retries(const Look& look, model::Evaluation&& eval) {
+    state::commands::AllocDesiredTransition command;
+    for (const Uuid& alloc : look.may_retry) {
+        model::DesiredTransition transition;
+        transition.reschedule = true;
+        command.items.push_back({alloc, transition});
+    }
+    command.evals.push_back(std::move(eval));
+    return command;
+}
+
 }  // namespace
 
 void Deployments::rebuild(const state::Snapshot& snapshot, Instant now) {
@@ -387,87 +489,28 @@ std::optional<state::Command> Deployments::step(
             look.next, now + kFailingPause * static_cast<std::int64_t>(watch.judged.size())
         );
     }
-    model::Evaluation eval = job_evaluation(*job, "deployment-watcher", wall, rng);
-    eval.deployment_id = d.id;
-    // It follows from the deployment, not from a change of the job.
-    eval.job_modify_index = Index(0);
-    eval.priority = d.eval_priority > 0 ? d.eval_priority : job->priority;
-
-    bool overdue = false;
-    bool overdue_with_revert = false;
-    std::int64_t healthy = static_cast<std::int64_t>(look.healthy.size());
-    bool promotable = false;
-    bool waits_for_operator = false;
-    Instant next = watch.allocs_due;
-    for (const auto& [name, state] : d.task_groups) {
-        healthy += state.healthy_allocs;
-        if (!has_what_it_needs(state) && state.progress_deadline.ns > 0 &&
-            !state.require_progress_by.is_zero()) {
-            const Instant by = progress_by(watch.progress[name], state, clocks);
-            if (by <= now) {
-                overdue = true;
-                overdue_with_revert |= state.auto_revert;
-            } else {
-                next = std::min(next, by);
-            }
-        }
-        if (state.desired_canaries > 0 && !state.promoted) {
-            promotable |= state.auto_promote;
-            waits_for_operator |= !state.auto_promote || !has_its_canaries(snapshot, state);
-        }
-    }
-    due = next;
-    if (look.fails || overdue) {
+    model::Evaluation eval = watcher_evaluation(*job, d, wall, rng);
+    const Progress progress = progress_of(snapshot, d, watch.progress, clocks);
+    const std::int64_t healthy = progress.healthy + static_cast<std::int64_t>(look.healthy.size());
+    due = std::min(watch.allocs_due, progress.next);
+    if (look.fails || progress.overdue) {
         // Asked again only if the command is lost on its way.
         due = now + kRepeatAfter;
         watch.allocs_due = due;
-        Rollback rollback = plan_rollback(
-            snapshot,
-            d,
-            look.fails ? "Failed due to unhealthy allocations" : "Failed due to progress deadline",
-            look.fails ? look.fails_with_revert : overdue_with_revert
-        );
-        rollback.description += why_it_fails(snapshot, d);
-        state::commands::DeploymentAllocHealth command;
-        command.deployment_id = d.id;
-        command.healthy = look.healthy;
-        command.unhealthy = look.unhealthy;
-        if (rollback.job != nullptr) {
-            command.rollback = state::commands::JobRegister{
-                .job = std::move(rollback.job),
-                .enforce_index = true,
-                .check_index = rollback.check_index,
-                .keep_versions = options_.keep_versions
-            };
-        }
-        command.update = model::DeploymentStatusUpdate{
-            d.id, DeploymentStatus::Failed, std::move(rollback.description)
-        };
-        command.eval = std::move(eval);
+        auto command = verdicts(d, look, std::move(eval));
+        make_it_fail(command, snapshot, d, look, progress, options_.keep_versions);
         return state::make_command(command, wall, rng.next());
     }
     if (!look.healthy.empty() || !look.unhealthy.empty()) {
         again();
         watch.healthy_seen = healthy;
-        state::commands::DeploymentAllocHealth command;
-        command.deployment_id = d.id;
-        command.healthy = look.healthy;
-        command.unhealthy = look.unhealthy;
-        command.eval = std::move(eval);
-        return state::make_command(command, wall, rng.next());
+        return state::make_command(verdicts(d, look, std::move(eval)), wall, rng.next());
     }
     if (!look.may_retry.empty()) {
-        state::commands::AllocDesiredTransition command;
-        for (const Uuid& alloc : look.may_retry) {
-            model::DesiredTransition transition;
-            transition.reschedule = true;
-            command.items.push_back({alloc, transition});
-        }
-        command.evals.push_back(std::move(eval));
         again();
-        return state::make_command(command, wall, rng.next());
+        return state::make_command(retries(look, std::move(eval)), wall, rng.next());
     }
-    if (promotable && !waits_for_operator) {
+    if (progress.promotes_itself && !progress.waits_for_operator) {
         again();
         state::commands::DeploymentPromote command;
         command.deployment_id = d.id;

@@ -30,6 +30,126 @@ bool asked_to_go(const state::AllocView& alloc) {
     return wish.migrate.value_or(false) && wish.force_reschedule.value_or(false);
 }
 
+bool is_forced(const model::DrainStrategy& strategy, WallTime wall) {
+    return strategy.deadline.ns < 0 ||
+           (!strategy.force_deadline.is_zero() && strategy.force_deadline <= wall);
+}
+
+state::commands::NodeDrain drain_complete(const model::Node& node, WallTime wall) {
+    state::commands::NodeDrain done;
+    done.node_id = node.id;
+    done.complete = true;
+    done.event =
+        model::NodeEvent{.message = "Node drain complete", .subsystem = "Drain", .timestamp = wall};
+    if (is_forced(*node.drain_strategy, wall) && node.drain_strategy->deadline.ns > 0) {
+        done.event->details.emplace("deadline_reached", "true");
+    }
+    return done;
+}
+
+/// One look at all draining nodes: they share what each group can spare.
+class DrainRound {
+public:
+    DrainRound(
+        const DrainOptions& options,
+        const state::Snapshot& snapshot,
+        Disruptions& disruptions,
+        WallTime wall,
+        Rng& rng
+    )
+        : options_(options),
+          snapshot_(snapshot),
+          disruptions_(disruptions),
+          wall_(wall),
+          rng_(rng) {}
+
+    /// Moves what may go now, system jobs last. True if nothing is left to wait for.
+    bool drain(const model::Node& node) {
+        const bool forced = is_forced(*node.drain_strategy, wall_);
+        std::vector<state::AllocView> system;
+        bool others = false;
+        for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
+            if (alloc.client_terminal()) {
+                continue;
+            }
+            if (is_system(alloc.job())) {
+                system.push_back(alloc);
+                continue;
+            }
+            others = true;
+            if (forced) {
+                move(alloc, true);
+            } else if (alloc.job().type == "service") {
+                move_if_spare(alloc);
+            }
+            // Batch work may finish by itself until the deadline.
+        }
+        if (node.drain_strategy->ignore_system_jobs) {
+            system.clear();
+        }
+        if (!others || forced) {
+            for (const state::AllocView& alloc : system) {
+                move(alloc, forced);
+            }
+        }
+        return !others && system.empty();
+    }
+
+    /// The moves of all nodes; their jobs count as disrupted from now on.
+    const state::commands::AllocDesiredTransition& finish() {
+        for (const Disruptions::JobKey& job : woken_) {
+            disruptions_.begin(job);
+        }
+        return moves_;
+    }
+
+private:
+    void move_if_spare(const state::AllocView& alloc) {
+        const GroupKey key{alloc.namespace_(), alloc.job_id(), alloc.task_group()};
+        auto room = budget_.find(key);
+        if (room == budget_.end()) {
+            const bool is_settled = disruptions_.is_settled({alloc.namespace_(), alloc.job_id()});
+            const std::int64_t spare =
+                is_settled
+                    ? capacity_of(snapshot_, alloc, wall_).room(migrate_parallel(alloc.group()))
+                    : 0;
+            room = budget_.emplace(key, spare).first;
+        }
+        if (!asked_to_migrate(alloc) && !alloc.server_terminal() && room->second > 0) {
+            --room->second;
+            move(alloc, false);
+        }
+    }
+
+    void move(const state::AllocView& alloc, bool forced) {
+        if (moves_.items.size() >= options_.max_per_command ||
+            (forced ? asked_to_go(alloc) : asked_to_migrate(alloc)) || alloc.server_terminal()) {
+            return;
+        }
+        model::DesiredTransition transition;
+        transition.migrate = true;
+        if (forced) {
+            transition.force_reschedule = true;
+        }
+        moves_.items.push_back({alloc.id(), transition});
+        if (woken_.emplace(alloc.namespace_(), alloc.job_id()).second) {
+            const auto job = snapshot_.job(alloc.namespace_(), alloc.job_id());
+            moves_.evals.push_back(
+                job_evaluation(job == nullptr ? alloc.job() : *job, "node-drain", wall_, rng_)
+            );
+        }
+    }
+
+    const DrainOptions& options_;
+    const state::Snapshot& snapshot_;
+    Disruptions& disruptions_;
+    WallTime wall_;
+    Rng& rng_;
+    state::commands::AllocDesiredTransition moves_;
+    std::map<GroupKey, std::int64_t> budget_;
+    std::set<Disruptions::JobKey> woken_;
+};
+
 }  // namespace
 
 void Drainer::rebuild(const state::Snapshot& snapshot, Instant now) {
@@ -62,91 +182,14 @@ std::vector<state::Command> Drainer::tick(
         return commands;
     }
     due_ = now + options_.interval;
-    state::commands::AllocDesiredTransition moves;
-    std::map<GroupKey, std::int64_t> budget;
-    std::set<Disruptions::JobKey> woken;
-    const auto move = [&](const state::AllocView& alloc, bool forced) {
-        if (moves.items.size() >= options_.max_per_command ||
-            (forced ? asked_to_go(alloc) : asked_to_migrate(alloc)) || alloc.server_terminal()) {
-            return;
-        }
-        model::DesiredTransition transition;
-        transition.migrate = true;
-        if (forced) {
-            transition.force_reschedule = true;
-        }
-        moves.items.push_back({alloc.id(), transition});
-        if (woken.emplace(alloc.namespace_(), alloc.job_id()).second) {
-            const auto job = snapshot.job(alloc.namespace_(), alloc.job_id());
-            moves.evals.push_back(
-                job_evaluation(job == nullptr ? alloc.job() : *job, "node-drain", wall, rng)
-            );
-        }
-    };
+    DrainRound round(options_, snapshot, disruptions, wall, rng);
     for (const Uuid& id : nodes_) {
         const model::Node* node = snapshot.node(id);
-        if (node == nullptr || !node->drain_strategy) {
-            continue;
-        }
-        const model::DrainStrategy& strategy = *node->drain_strategy;
-        const bool forced = strategy.deadline.ns < 0 ||
-                            (!strategy.force_deadline.is_zero() && strategy.force_deadline <= wall);
-        std::vector<state::AllocView> system;
-        bool others = false;
-        for (const state::AllocView alloc : snapshot.allocs_of_node(id)) {
-            if (alloc.client_terminal()) {
-                continue;
-            }
-            if (is_system(alloc.job())) {
-                system.push_back(alloc);
-                continue;
-            }
-            others = true;
-            if (forced) {
-                move(alloc, true);
-            } else if (alloc.job().type == "service") {
-                const GroupKey key{alloc.namespace_(), alloc.job_id(), alloc.task_group()};
-                auto room = budget.find(key);
-                if (room == budget.end()) {
-                    const bool is_settled =
-                        disruptions.is_settled({alloc.namespace_(), alloc.job_id()});
-                    const std::int64_t spare = is_settled
-                                                   ? capacity_of(snapshot, alloc, wall)
-                                                         .room(migrate_parallel(alloc.group()))
-                                                   : 0;
-                    room = budget.emplace(key, spare).first;
-                }
-                if (!asked_to_migrate(alloc) && !alloc.server_terminal() && room->second > 0) {
-                    --room->second;
-                    move(alloc, false);
-                }
-            }
-            // Batch work may finish by itself until the deadline.
-        }
-        if (strategy.ignore_system_jobs) {
-            system.clear();
-        }
-        if (!others || forced) {
-            for (const state::AllocView& alloc : system) {
-                move(alloc, forced);
-            }
-        }
-        if (!others && system.empty()) {
-            state::commands::NodeDrain done;
-            done.node_id = id;
-            done.complete = true;
-            done.event = model::NodeEvent{
-                .message = "Node drain complete", .subsystem = "Drain", .timestamp = wall
-            };
-            if (forced && strategy.deadline.ns > 0) {
-                done.event->details.emplace("deadline_reached", "true");
-            }
-            commands.push_back(state::make_command(done, wall, rng.next()));
+        if (node != nullptr && node->drain_strategy && round.drain(*node)) {
+            commands.push_back(state::make_command(drain_complete(*node, wall), wall, rng.next()));
         }
     }
-    for (const Disruptions::JobKey& job : woken) {
-        disruptions.begin(job);
-    }
+    const state::commands::AllocDesiredTransition& moves = round.finish();
     if (!moves.items.empty()) {
         commands.push_back(state::make_command(moves, wall, rng.next()));
     }
