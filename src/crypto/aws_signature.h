@@ -31,10 +31,7 @@ struct AwsRequest {
     std::string region;
 };
 
-/// Longer ones are refused by Amazon.
-inline constexpr Duration kAwsUrlMax = hours(7 * 24);
-
-/// The request's URL, good from `at` for `lifetime`.
+/// The request's URL, good from `at` for `lifetime`. Amazon refuses more than seven days.
 std::string presigned_url(
     const AwsRequest& request, const AwsKeys& keys, WallTime at, Duration lifetime
 );

@@ -12,10 +12,6 @@
 
 namespace nl::policy {
 
-/// What a token request names this kind of proof.
-inline constexpr const char* kAssertionType =
-    "urn:ietf:params:oauth:client-assertion-type:jwt-bearer";
-
 struct AssertionKeys {
     /// For the source "nomad"; null if there is none.
     const RootKey* root = nullptr;

@@ -51,7 +51,6 @@ public:
     void truncate_from(Index first);
     /// Entries that were not given out for writing yet.
     std::vector<Entry> take_unwritten();
-    bool has_unwritten() const { return taken_ < last_; }
     Index taken() const { return taken_; }
     void stable_through(Index index);
 
