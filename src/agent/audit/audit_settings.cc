@@ -256,4 +256,8 @@ Result<std::optional<AuditSettings>> audit_settings(const Config& config) {
     return out;
 }
 
+std::vector<std::string_view> audit_keys() {
+    return {"enabled", "sink", "filter"};
+}
+
 }  // namespace nl::agent

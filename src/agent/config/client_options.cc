@@ -119,22 +119,13 @@ void read_user_rules(const StringMap& options, client::RunnerSettings& settings)
 
 namespace {
 
-/// `name { min = "5s" max = "4m" }`, however the block is held.
+/// `name { min = "5s" max = "4m" }`.
 model::WaitConfig wait_option(const ValueMap& block, const char* name) {
-    const auto at = block.find(name);
-    if (at == block.end()) {
-        return {};
-    }
-    const Value* held = &at->second;
-    if (const Value::List* list = held->as_list(); list != nullptr && !list->empty()) {
-        held = &list->front();
-    }
+    const ValueMap wait = first_block_option(block, name);
     model::WaitConfig out;
-    if (const Value::Map* map = held->as_map()) {
-        for (const auto& [key, field] : {std::pair("min", &out.min), std::pair("max", &out.max)}) {
-            if (const Duration given = time_option(*map, key, {}); given.ns > 0) {
-                *field = given;
-            }
+    for (const auto& [key, field] : {std::pair("min", &out.min), std::pair("max", &out.max)}) {
+        if (const Duration given = time_option(wait, key, {}); given.ns > 0) {
+            *field = given;
         }
     }
     return out;

@@ -3,6 +3,7 @@
 #include "agent/autoscaling/autoscaler_settings.h"
 #include "agent/config/config.h"
 #include "agent/config/server_settings.h"
+#include "agent/config/setting.h"
 #include "agent/config/ui_block.h"
 #include "agent/config/vault_config.h"
 #include "agent/dns/dns_settings.h"
@@ -11,9 +12,7 @@
 #include "agent/publishing/publish_settings.h"
 
 #include <algorithm>
-#include <array>
 #include <charconv>
-#include <span>
 #include <string_view>
 
 namespace nl::agent {
@@ -127,58 +126,38 @@ Result<void> check_client(const ClientConfig& client, bool enabled) {
     return {};
 }
 
-/// Times in blocks that are read key by key: what is none must not pass for the default.
-Result<void> check_times(
-    std::string_view name, const ValueMap& block, std::span<const std::string_view> keys
-) {
-    for (const std::string_view key : keys) {
-        const auto found = block.find(key);
-        const std::string* text = found == block.end() ? nullptr : found->second.as_string();
-        if (text != nullptr && !parse_duration(*text)) {
-            return fail(
-                ErrorCode::InvalidArgument,
-                "{}.{} = \"{}\" is no time such as \"30s\" or \"1h\"",
-                name,
-                key,
-                *text
-            );
+/// Times in the free-form blocks of one struct: what is none must not pass for the default.
+Result<void> check_times(SettingTable table, const void* block, std::string_view prefix) {
+    for (const Setting& setting : table) {
+        if (setting.kind != SettingKind::FreeForm) {
+            continue;
+        }
+        const ValueMap& given = *setting.field<ValueMap>(block);
+        for (const Setting& one : setting.notes.keys) {
+            const auto found = given.find(one.key);
+            const std::string* text = found == given.end() ? nullptr : found->second.as_string();
+            if (one.kind == SettingKind::Time && text != nullptr && !parse_duration(*text)) {
+                return fail(
+                    ErrorCode::InvalidArgument,
+                    "{}{}.{} = \"{}\" is no time such as \"30s\" or \"1h\"",
+                    prefix,
+                    setting.key,
+                    one.key,
+                    *text
+                );
+            }
         }
     }
     return {};
 }
 
 Result<void> check_blocks(const Config& config) {
-    constexpr std::array<std::string_view, 3> kTelemetry{
-        "collection_interval", "in_memory_collection_interval", "in_memory_retention_period"
+    const auto inside = [](std::string_view key) {
+        return find_setting(config_settings(), key)->inner.settings;
     };
-    constexpr std::array<std::string_view, 2> kAutopilot{
-        "server_stabilization_time", "last_contact_threshold"
-    };
-    constexpr std::array<std::string_view, 5> kRpc{
-        "keep_alive_interval",
-        "connection_write_timeout",
-        "stream_open_timeout",
-        "stream_close_timeout",
-        "dial_timeout"
-    };
-    constexpr std::array<std::string_view, 1> kTracker{"node_window"};
-    constexpr std::array<std::string_view, 2> kIntroduction{
-        "default_identity_ttl", "max_identity_ttl"
-    };
-    constexpr std::array<std::string_view, 5> kArtifact{
-        "http_read_timeout", "gcs_timeout", "git_timeout", "hg_timeout", "s3_timeout"
-    };
-    NL_TRY_VOID(check_times("telemetry", config.telemetry, kTelemetry));
-    NL_TRY_VOID(check_times("autopilot", config.autopilot, kAutopilot));
-    NL_TRY_VOID(check_times("rpc", config.rpc, kRpc));
+    NL_TRY_VOID(check_times(config_settings(), &config, ""));
     if (config.server) {
-        const ServerConfig& server = *config.server;
-        NL_TRY_VOID(
-            check_times("server.plan_rejection_tracker", server.plan_rejection_tracker, kTracker)
-        );
-        NL_TRY_VOID(
-            check_times("server.client_introduction", server.client_introduction, kIntroduction)
-        );
+        NL_TRY_VOID(check_times(inside("server"), config.server.get(), "server."));
     }
     if (config.client) {
         if (const auto& options = config.client->options; options.contains("outputs.patience")) {
@@ -196,7 +175,7 @@ Result<void> check_blocks(const Config& config) {
         NL_TRY_VOID(log_settings(config.client->logs));
         NL_TRY_VOID(dns_settings(config.client->dns));
         NL_TRY_VOID(publish_settings(config.client->publish));
-        NL_TRY_VOID(check_times("client.artifact", config.client->artifact, kArtifact));
+        NL_TRY_VOID(check_times(inside("client"), config.client.get(), "client."));
     }
     return {};
 }

@@ -1,5 +1,6 @@
 #include "agent/config/config_file.h"
 
+#include "agent/config/setting.h"
 #include "hcl/eval.h"
 #include "hcl/syntax/hcl1.h"
 #include "hcl/syntax/json.h"
@@ -8,26 +9,8 @@
 
 #include <sys/stat.h>
 
-#include <map>
-
 namespace nl::agent {
 namespace {
-
-/// Where each key was written, by its path.
-using Places = std::map<std::string, std::string, std::less<>>;
-
-std::string find_place(const void* context, const std::string& path) {
-    const auto& places = *static_cast<const Places*>(context);
-    // An element has no place of its own: its block has one.
-    for (std::string key = path;; key.resize(key.rfind('.'))) {
-        if (const auto found = places.find(key); found != places.end()) {
-            return found->second;
-        }
-        if (key.find('.') == std::string::npos) {
-            return {};
-        }
-    }
-}
 
 Value from_hcl(const hcl::Value& value) {
     if (!value.is_usable()) {
@@ -72,9 +55,18 @@ void merge_value(Value& into, Value value) {
     }
 }
 
+/// Several such blocks, as of `vault`, are not one block.
+bool is_told_apart_by_name(const std::string& type) {
+    const Setting* setting = find_setting(config_settings(), type);
+    return setting != nullptr && setting->key == type &&
+           setting->kind == SettingKind::NamedFreeForm;
+}
+
 class Reader {
 public:
-    Reader(const std::string& name, Places& places) : places_(places) { file_ = names_.add(name); }
+    Reader(const std::string& name, KeyPlaces& places) : places_(places) {
+        file_ = names_.add(name);
+    }
 
     Result<Value> read(std::string_view text) {
         const std::size_t first = text.find_first_not_of(" \t\r\n");
@@ -121,8 +113,7 @@ private:
                 inner = Value(Value::Map{{block.labels[i - 1], std::move(inner)}});
             }
             Value& held = (*out.as_map())[block.type];
-            if (prefix.empty() && block.type == "vault") {
-                // Each is a cluster of its own: its name tells them apart.
+            if (prefix.empty() && is_told_apart_by_name(block.type)) {
                 if (held.as_list() == nullptr) {
                     held = Value::List{};
                 }
@@ -155,7 +146,7 @@ private:
         }
     }
 
-    Places& places_;
+    KeyPlaces& places_;
     hcl::SourceNames names_;
     std::uint32_t file_{0};
     std::size_t steps_{0};
@@ -174,9 +165,9 @@ std::string base_name(const std::string& path) {
 }  // namespace
 
 Result<Config> parse_config(std::string_view text, const std::string& name) {
-    Places places;
+    KeyPlaces places;
     NL_TRY(const Value root, Reader(name, places).read(text));
-    return config_from_value(root, {.where = &find_place, .context = &places});
+    return config_from_value(root, places);
 }
 
 Result<Config> load_config(const std::vector<std::string>& paths) {

@@ -1,6 +1,6 @@
 #pragma once
 // The blocks of Nomad's configuration that clients look into without asking whether they are there,
-// as `GET /v1/agent/self` shows them where nothing is said. Source: JSON conventions, 1.
+// as `GET /v1/agent/self` shows them where nothing is said.
 
 #include <string_view>
 

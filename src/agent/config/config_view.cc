@@ -1,6 +1,7 @@
 #include "agent/config/config_view.h"
 
 #include "agent/config/config_frame.h"
+#include "agent/config/setting.h"
 #include "agent/config/ui_block.h"
 #include "agent/config/value_options.h"
 #include "agent/config/vault_config.h"
@@ -8,136 +9,106 @@
 #include "wire/names.h"
 #include "wire/value_json.h"
 
-#include <algorithm>
-#include <array>
-#include <type_traits>
 #include <utility>
 
 namespace nl::agent {
 namespace {
 
-constexpr std::string_view kRedacted = "<redacted>";
-
-/// Where Nomad's struct has another name than its configuration file.
-constexpr std::array<std::pair<std::string_view, std::string_view>, 21> kNames{{
-    {"name", "NodeName"},
-    {"tls", "TLSConfig"},
-    {"http_api_response_headers", "HTTPAPIResponseHeaders"},
-    {"leave_on_interrupt", "LeaveOnInt"},
-    {"leave_on_terminate", "LeaveOnTerm"},
-    {"encrypt", "EncryptKey"},
-    {"retry_max", "RetryMaxAttempts"},
-    {"cpu_total_compute", "CpuCompute"},
-    {"memory_total_mb", "MemoryMB"},
-    {"disk_total_mb", "DiskTotalMB"},
-    {"disk_free_mb", "DiskFreeMB"},
-    {"https_handshake_timeout", "HTTPSHandshakeTimeout"},
-    {"verify_https_client", "VerifyHTTPSClient"},
-    {"no_host_uuid", "NoHostUUID"},
-    {"max_heartbeats_per_second", "MaxHeartbeatsPerSecond"},
-    {"memory", "MemoryMB"},
-    {"disk", "DiskMB"},
-    {"log_json", "LogJson"},
-    {"cpu_disable_dmidecode", "CpuDisableDmidecode"},
-    {"deploy_query_rate_limit", "DeploymentQueryRateLimit"},
-    {"drain_on_shutdown", "Drain"},
-}};
-
-std::string name_of(std::string_view field) {
-    const auto known = std::ranges::find(kNames, field, &decltype(kNames)::value_type::first);
-    return known != kNames.end() ? std::string(known->second) : wire::json_name("", field);
-}
-
-/// Nomad keeps these as the text of the file.
-bool is_text_of_time(std::string_view field) {
-    return field.ends_with("_gc_threshold") || field == "job_gc_interval" ||
-           field == "max_kill_timeout";
-}
-
-template <class T>
-Value::Map shown_fields(const T& object);
-
-/// Nothing for what is not said, nor for free-form blocks: they may hold tokens.
-template <class T>
-std::optional<Value> shown(std::string_view name, const T& field) {
-    if constexpr (std::is_same_v<T, OptText>) {
-        const bool secret =
-            name == "encrypt" || name == "replication_token" || name == "intro_token";
-        return field ? std::optional(Value(secret ? std::string(kRedacted) : *field))
-                     : std::nullopt;
-    } else if constexpr (std::is_same_v<T, OptTime>) {
-        if (!field) {
-            return {};
-        }
-        return is_text_of_time(name) ? Value(to_string(*field)) : Value(field->ns);
-    } else if constexpr (std::is_same_v<T, OptInt> || std::is_same_v<T, OptBool> ||
-                         std::is_same_v<T, std::optional<double>>) {
-        return field ? std::optional(Value(*field)) : std::nullopt;
-    } else if constexpr (std::is_same_v<T, std::vector<std::string>>) {
-        return field.empty() ? Value() : Value(Value::List(field.begin(), field.end()));
-    } else if constexpr (std::is_same_v<T, StringMap>) {
-        return Value(Value::Map(field.begin(), field.end()));
-    } else if constexpr (kIsBox<T>) {
-        return field ? Value(shown_fields(*field)) : Value();
-    } else {
-        return {};
-    }
-}
-
-template <class T>
-Value::Map shown_fields(const T& object) {
+/// The keys of a free-form block that have a name in the view.
+Value::Map shown_keys(SettingTable keys, const ValueMap& block) {
     Value::Map out;
-    visit_fields(object, [&](FieldInfo info, const auto& field) {
-        if (auto value = shown(info.name, field)) {
-            out.insert_or_assign(name_of(info.name), std::move(*value));
+    for (const Setting& one : keys) {
+        const std::string name(one.notes.shown_as);
+        const std::string otherwise(one.notes.shown_default);
+        if (name.empty()) {
+            continue;
         }
-    });
+        if (one.kind == SettingKind::Flag) {
+            out[name] = flag_option(block, one.key, otherwise == "true");
+        } else {
+            out[name] = block.contains(one.key) ? text_option(block, one.key) : otherwise;
+        }
+    }
     return out;
 }
 
-/// What holds where a configuration says nothing. Clients look into these blocks without asking
-/// whether they are there.
-Config defaults() {
-    Config out;
-    out.syslog_facility = "LOCAL0";
-    out.tls.ensure();
-    AclConfig& acl = out.acl.ensure();
-    acl.token_ttl = acl.policy_ttl = acl.role_ttl = seconds(30);
-    LimitsConfig& limits = out.limits.ensure();
-    limits.https_handshake_timeout = "10s";
-    limits.http_max_conns_per_client = 100;
-    limits.rpc_handshake_timeout = "5s";
-    limits.rpc_max_conns_per_client = 100;
-    ServerConfig& server = out.server.ensure();
-    server.enable_event_broker = true;
-    server.event_buffer_size = 1024;
-    server.job_max_source_size = "1M";
-    server.raft_protocol = 3;
-    ClientConfig& client = out.client.ensure();
-    client.min_dynamic_port = 20'000;
-    client.max_dynamic_port = 32'000;
-    client.gc_interval = minutes(1);
-    client.cni_config_dir = "/opt/cni/config";
-    client.no_host_uuid = true;
-    client.nomad_service_discovery = true;
-    client.reserved.ensure();
-    return out;
-}
+Value::Map shown_block(SettingTable table, const void* block);
 
-Value::Map shown_telemetry(const ValueMap& telemetry) {
-    return {
-        {"CollectionInterval",
-         telemetry.contains("collection_interval") ? text_option(telemetry, "collection_interval")
-                                                   : "1s"},
-        {"DataDogAddr", text_option(telemetry, "datadog_address")},
-        {"DisableHostname", flag_option(telemetry, "disable_hostname", false)},
-        {"PrometheusMetrics", flag_option(telemetry, "prometheus_metrics", true)},
-        {"PublishAllocationMetrics", flag_option(telemetry, "publish_allocation_metrics", false)},
-        {"PublishNodeMetrics", flag_option(telemetry, "publish_node_metrics", false)},
-        {"StatsdAddr", text_option(telemetry, "statsd_address")},
-        {"StatsiteAddr", text_option(telemetry, "statsite_address")},
-        {"UseNodeName", flag_option(telemetry, "use_node_name", false)}
+/// Nothing for a scalar that is not said, and for what has a form of its own (shown_config).
+std::optional<Value> shown_setting(const Setting& setting, const void* block) {
+    const auto scalar = [](const auto* field) {
+        return *field ? std::optional(Value(**field)) : std::nullopt;
     };
+    const bool is_set = setting.is_set(block);
+    if (is_set && setting.notes.secret) {
+        return "<redacted>";
+    }
+    switch (setting.kind) {
+        case SettingKind::Text:
+            return scalar(setting.field<OptText>(block));
+        case SettingKind::Flag:
+            return scalar(setting.field<OptBool>(block));
+        case SettingKind::Whole:
+            return scalar(setting.field<OptInt>(block));
+        case SettingKind::Number:
+            return scalar(setting.field<OptNumber>(block));
+        case SettingKind::Time:
+            if (const OptTime& time = *setting.field<OptTime>(block)) {
+                return setting.notes.shown_as_text ? Value(to_string(*time)) : Value(time->ns);
+            }
+            break;
+        case SettingKind::List: {
+            const TextList& list = *setting.field<TextList>(block);
+            return is_set ? Value(Value::List(list.begin(), list.end())) : Value();
+        }
+        case SettingKind::TextMap: {
+            const StringMap& map = *setting.field<StringMap>(block);
+            return Value(Value::Map(map.begin(), map.end()));
+        }
+        case SettingKind::FreeForm:
+            if (auto keys = shown_keys(setting.notes.keys, *setting.field<ValueMap>(block));
+                !keys.empty()) {
+                return Value(std::move(keys));
+            }
+            break;
+        case SettingKind::Block:
+            if (is_set) {
+                const void* inner = setting.inner.held(setting.field(block)).front().block;
+                return Value(shown_block(setting.inner.settings, inner));
+            }
+            return Value();
+        case SettingKind::NamedFreeForm:
+        case SettingKind::Labelled:
+        case SettingKind::Any:
+            break;
+    }
+    return std::nullopt;
+}
+
+Value::Map shown_block(SettingTable table, const void* block) {
+    Value::Map out;
+    for (const Setting& setting : table) {
+        if (auto value = shown_setting(setting, block)) {
+            const std::string name(setting.notes.shown_as);
+            out[name.empty() ? wire::json_name("", setting.key) : name] = std::move(*value);
+        }
+    }
+    return out;
+}
+
+/// Every `shown_default`, as a file that says them.
+Value::Map shown_defaults(SettingTable table) {
+    Value::Map out;
+    for (const Setting& setting : table) {
+        if (!setting.notes.shown_default.empty()) {
+            out[std::string(setting.key)] = std::string(setting.notes.shown_default);
+        } else if (setting.kind == SettingKind::Block) {
+            if (Value::Map inner = shown_defaults(setting.inner.settings); !inner.empty()) {
+                out[std::string(setting.key)] = std::move(inner);
+            }
+        }
+    }
+    return out;
 }
 
 /// What is said, over what holds otherwise.
@@ -165,13 +136,27 @@ Value::List shown_host_volumes(const Map<HostVolumeConfig>& volumes) {
     return out;
 }
 
+Value::List shown_vaults(const Map<ValueMap>& vaults) {
+    const SettingTable keys = find_setting(config_settings(), "vault")->notes.keys;
+    Value::List out;
+    for (const auto& [name, block] : vaults) {
+        Value::Map shown = shown_vault(name, block);
+        shown.merge(shown_keys(keys, block));
+        out.emplace_back(std::move(shown));
+    }
+    return out;
+}
+
 }  // namespace
 
 Value::Map shown_config(const Config& config) {
     auto frame = wire::parse_json(kConfigFrame);
     NL_ASSERT(frame && frame->as_map() != nullptr);
     Value::Map out = std::move(*frame->as_map());
-    lay_over(out, shown_fields(merge(defaults(), config)));
+    const auto defaults = config_from_value(shown_defaults(config_settings()), {});
+    NL_ASSERT(defaults.has_value());
+    const Config whole = merge(*defaults, config);
+    lay_over(out, shown_block(config_settings(), &whole));
     if (config.client && !config.client->host_volume.empty()) {
         (*out["Client"].as_map())["HostVolumes"] = shown_host_volumes(config.client->host_volume);
     }
@@ -180,15 +165,14 @@ Value::Map shown_config(const Config& config) {
     for (const char* name : {"HTTP", "RPC"}) {
         out["TLSConfig"].as_map()->erase(name);
     }
-    // Both are always there. A Consul that is named is never spoken to, but what it means for
-    // services counts (api/jobs/job_intake.cc).
-    lay_over(*out["Telemetry"].as_map(), shown_telemetry(config.telemetry));
-    out["UI"] = shown_ui(config.ui);
+    lay_over(*out["UI"].as_map(), shown_ui(config.ui));
+    // A Consul that is named is never spoken to, but what it means for services counts
+    // (api/jobs/job_intake.cc).
     out["Consuls"] = Value::List{};
     if (!config.consul.empty()) {
         out["Consuls"].as_list()->push_back(Value::Map{{"Name", "default"}});
     }
-    out["Vaults"] = shown_vaults(config);
+    out["Vaults"] = shown_vaults(config.vault);
     return out;
 }
 

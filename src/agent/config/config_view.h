@@ -7,7 +7,7 @@
 
 namespace nl::agent {
 
-/// Every block that is a field list. What the agent decided itself (names, addresses, ports) is the
+/// As settings.def says. What the agent decided itself (names, addresses, ports) is the
 /// caller's to add.
 Value::Map shown_config(const Config& config);
 

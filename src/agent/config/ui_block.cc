@@ -112,7 +112,6 @@ Value::Map shown_ui(const ValueMap& block) {
         directives.emplace(shown, Value::List(sources.begin(), sources.end()));
     }
     return {
-        {"Enabled", flag_option(block, "enabled", true)},
         {"ContentSecurityPolicy", std::move(directives)},
         {"Consul", Value::Map{{"BaseUIURL", text_option(block_option(block, "consul"), "ui_url")}}},
         {"Vault", Value::Map{{"BaseUIURL", text_option(block_option(block, "vault"), "ui_url")}}},
@@ -122,8 +121,6 @@ Value::Map shown_ui(const ValueMap& block) {
              {"BackgroundColor", text_option(label, "background_color")},
              {"TextColor", text_option(label, "text_color")},
          }},
-        {"ShowCLIHints", flag_option(block, "show_cli_hints", true)},
-        {"Path", text_option(block, "path")},
     };
 }
 

@@ -11,7 +11,7 @@ namespace nl::agent {
 /// slash, and text that would end a header or a style.
 Result<api::UiSettings> ui_settings(const ValueMap& block);
 
-/// The block as `agent/self` shows it, with Nomad's names.
+/// The blocks in it as `agent/self` shows them, with Nomad's names.
 Value::Map shown_ui(const ValueMap& block);
 
 }  // namespace nl::agent

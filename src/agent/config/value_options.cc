@@ -1,10 +1,5 @@
 #include "agent/config/value_options.h"
 
-#include <algorithm>
-#include <array>
-#include <charconv>
-#include <utility>
-
 namespace nl::agent {
 namespace {
 
@@ -50,6 +45,14 @@ ValueMap block_option(const ValueMap& block, std::string_view key) {
     const Value* value = found(block, key);
     if (value != nullptr && value->as_list() != nullptr && !value->as_list()->empty()) {
         value = &value->as_list()->back();
+    }
+    return value != nullptr && value->as_map() != nullptr ? *value->as_map() : ValueMap();
+}
+
+ValueMap first_block_option(const ValueMap& block, std::string_view key) {
+    const Value* value = found(block, key);
+    if (value != nullptr && value->as_list() != nullptr && !value->as_list()->empty()) {
+        value = &value->as_list()->front();
     }
     return value != nullptr && value->as_map() != nullptr ? *value->as_map() : ValueMap();
 }

@@ -21,6 +21,8 @@ std::uint64_t size_option(const ValueMap& block, std::string_view key, std::uint
 Duration time_option(const ValueMap& block, std::string_view key, Duration otherwise);
 /// A block within the block (HCL gives a list of them, JSON may give one); empty if it is missing.
 ValueMap block_option(const ValueMap& block, std::string_view key);
+/// The same, but of several the first, not the last.
+ValueMap first_block_option(const ValueMap& block, std::string_view key);
 /// Nullopt where the key is missing.
 std::optional<std::vector<std::string>> list_option(const ValueMap& block, std::string_view key);
 

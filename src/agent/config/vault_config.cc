@@ -14,25 +14,6 @@ std::string or_else(std::string text, const char* otherwise) {
     return text.empty() ? otherwise : std::move(text);
 }
 
-/// A block within a free-form one, however it is held.
-ValueMap inner_block(const ValueMap& block, std::string_view key) {
-    const auto at = block.find(key);
-    if (at == block.end()) {
-        return {};
-    }
-    const Value* held = &at->second;
-    if (const Value::List* list = held->as_list(); list != nullptr && !list->empty()) {
-        held = &list->front();
-    }
-    ValueMap out;
-    if (const Value::Map* map = held->as_map()) {
-        for (const auto& [name, value] : *map) {
-            out.insert_or_assign(name, value);
-        }
-    }
-    return out;
-}
-
 std::string login_path(const ValueMap& block) {
     std::string path = or_else(text_option(block, "jwt_auth_backend_path"), kUsualLoginPath);
     // Vault shows its mounts with a slash, and so they are copied.
@@ -40,6 +21,18 @@ std::string login_path(const ValueMap& block) {
         path.pop_back();
     }
     return path;
+}
+
+Value shown_identity(const ValueMap& identity) {
+    const TextList audience = list_option(identity, "aud").value_or(TextList());
+    return Value::Map{
+        {"Audience", Value::List(audience.begin(), audience.end())},
+        {"Env", flag_option(identity, "env", false)},
+        {"File", flag_option(identity, "file", false)},
+        {"Filepath", text_option(identity, "filepath")},
+        {"TTL", time_option(identity, "ttl", {}).ns},
+        {"ExtraClaims", first_block_option(identity, "extra_claims")}
+    };
 }
 
 }  // namespace
@@ -86,7 +79,7 @@ client::VaultSettings vault_settings(const Config& config) {
         return out;
     }
     const ValueMap& rules = config.client->template_;
-    const ValueMap retry = inner_block(rules, "vault_retry");
+    const ValueMap retry = first_block_option(rules, "vault_retry");
     out.attempts = number_option(retry, "attempts", out.attempts);
     out.backoff = time_option(retry, "backoff", out.backoff);
     out.backoff_max = time_option(retry, "max_backoff", out.backoff_max);
@@ -115,48 +108,15 @@ Result<void> check_vaults(const Config& config) {
     return {};
 }
 
-Value::List shown_vaults(const Config& config) {
-    Value::List out;
-    for (const auto& [name, block] : config.vault) {
-        Value identity;
-        if (block.contains("default_identity")) {
-            const ValueMap given = inner_block(block, "default_identity");
-            Value::List audience;
-            for (std::string& one :
-                 list_option(given, "aud").value_or(std::vector<std::string>())) {
-                audience.emplace_back(std::move(one));
-            }
-            Value::Map claims;
-            for (const auto& [key, value] : inner_block(given, "extra_claims")) {
-                claims.emplace(key, value);
-            }
-            identity = Value::Map{
-                {"Audience", std::move(audience)},
-                {"Env", flag_option(given, "env", false)},
-                {"File", flag_option(given, "file", false)},
-                {"Filepath", text_option(given, "filepath")},
-                {"TTL", time_option(given, "ttl", {}).ns},
-                {"ExtraClaims", std::move(claims)}
-            };
-        }
-        Value::Map shown{
-            {"Name", name},
-            {"Enabled", flag_option(block, "enabled", false)},
-            {"Addr", or_else(text_option(block, "address"), kUsualAddress)},
-            {"Namespace", text_option(block, "namespace")},
-            {"Role", text_option(block, "create_from_role")},
-            {"JWTAuthBackendPath", login_path(block)},
-            {"TLSCaFile", text_option(block, "ca_file")},
-            {"TLSCaPath", text_option(block, "ca_path")},
-            {"TLSCertFile", text_option(block, "cert_file")},
-            {"TLSKeyFile", text_option(block, "key_file")},
-            {"TLSServerName", text_option(block, "tls_server_name")},
-            {"TLSSkipVerify", flag_option(block, "tls_skip_verify", false)},
-            {"DefaultIdentity", std::move(identity)}
-        };
-        out.emplace_back(std::move(shown));
-    }
-    return out;
+Value::Map shown_vault(const std::string& name, const ValueMap& block) {
+    const bool has_identity = block.contains("default_identity");
+    return {
+        {"Name", name},
+        {"Addr", or_else(text_option(block, "address"), kUsualAddress)},
+        {"JWTAuthBackendPath", login_path(block)},
+        {"DefaultIdentity",
+         has_identity ? shown_identity(first_block_option(block, "default_identity")) : Value()}
+    };
 }
 
 }  // namespace nl::agent

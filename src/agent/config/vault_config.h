@@ -31,7 +31,8 @@ std::vector<VaultOptions> enabled_vaults(const Config& config);
 client::VaultSettings vault_settings(const Config& config);
 /// Errors: InvalidArgument, naming the block.
 Result<void> check_vaults(const Config& config);
-/// In the form of agent/self; the API reads there what servers add to jobs (api/jobs/vault_use.h).
-Value::List shown_vaults(const Config& config);
+/// What agent/self shows of a block besides the keys that settings.def names; the API reads there
+/// what servers add to jobs (api/jobs/vault_use.h).
+Value::Map shown_vault(const std::string& name, const ValueMap& block);
 
 }  // namespace nl::agent

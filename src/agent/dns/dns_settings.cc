@@ -130,4 +130,20 @@ Result<DnsSettings> dns_settings(const ValueMap& dns) {
     return out;
 }
 
+std::vector<std::string_view> dns_keys() {
+    return {
+        "enabled",
+        "domain",
+        "alt_domain",
+        "addresses",
+        "port",
+        "bridge",
+        "forward",
+        "recursors",
+        "ttl",
+        "max_stale",
+        "all_namespaces"
+    };
+}
+
 }  // namespace nl::agent

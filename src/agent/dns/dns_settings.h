@@ -8,6 +8,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace nl::agent {
@@ -35,5 +36,7 @@ struct DnsSettings {
 
 /// Errors: InvalidArgument, naming the setting.
 Result<DnsSettings> dns_settings(const ValueMap& dns);
+/// What the block may hold.
+std::vector<std::string_view> dns_keys();
 
 }  // namespace nl::agent

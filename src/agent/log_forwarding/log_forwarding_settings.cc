@@ -285,4 +285,8 @@ Result<LogSettings> log_settings(const ValueMap& logs) {
     return out;
 }
 
+std::vector<std::string_view> log_keys() {
+    return {"keep_for", "keep_runs", "keep_size", "unsent_size", "forward"};
+}
+
 }  // namespace nl::agent

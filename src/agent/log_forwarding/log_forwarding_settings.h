@@ -9,6 +9,7 @@
 
 #include <cstddef>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace nl::agent {
@@ -53,5 +54,7 @@ struct LogSettings {
 
 /// Errors: InvalidArgument, naming the setting.
 Result<LogSettings> log_settings(const ValueMap& logs);
+/// What the block may hold.
+std::vector<std::string_view> log_keys();
 
 }  // namespace nl::agent

@@ -192,4 +192,29 @@ Result<PublishSettings> publish_settings(const ValueMap& publish) {
     return out;
 }
 
+std::vector<std::string_view> publish_keys() {
+    return {
+        "http",
+        "https",
+        "tcp",
+        "redirect",
+        "threads",
+        "trusted_proxies",
+        "allow",
+        "certificate",
+        "certificate_variables",
+        "certificate_namespace",
+        "token_file",
+        "max_connections",
+        "max_connections_per_client",
+        "max_header_size",
+        "header_timeout",
+        "idle_timeout",
+        "body_timeout",
+        "connect_timeout",
+        "response_timeout",
+        "instance_wait"
+    };
+}
+
 }  // namespace nl::agent

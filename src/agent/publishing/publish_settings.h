@@ -8,6 +8,7 @@
 #include "routing/table.h"
 
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace nl::agent {
@@ -34,8 +35,9 @@ struct PublishSettings {
     bool is_on() const { return !proxy.http.empty() || !proxy.https.empty() || !proxy.tcp.empty(); }
 };
 
-/// The configuration has refused unknown keys (agent/config/known_settings.h). Errors:
-/// InvalidArgument, naming the setting.
+/// Errors: InvalidArgument, naming the setting.
 Result<PublishSettings> publish_settings(const ValueMap& publish);
+/// What the block may hold.
+std::vector<std::string_view> publish_keys();
 
 }  // namespace nl::agent

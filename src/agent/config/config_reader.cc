@@ -1,0 +1,305 @@
+// A decoded configuration file into the structs of config.h, by their tables.
+#include "agent/config/config.h"
+#include "agent/config/setting.h"
+#include "agent/config/value_options.h"
+#include "base/letters.h"
+
+#include <algorithm>
+
+namespace nl::agent {
+namespace {
+
+std::size_t edit_distance(std::string_view a, std::string_view b) {
+    std::vector<std::size_t> row(b.size() + 1);
+    for (std::size_t j = 0; j <= b.size(); ++j) {
+        row[j] = j;
+    }
+    for (std::size_t i = 1; i <= a.size(); ++i) {
+        std::size_t diagonal = row[0];
+        row[0] = i;
+        for (std::size_t j = 1; j <= b.size(); ++j) {
+            const std::size_t above = row[j];
+            row[j] =
+                std::min({above + 1, row[j - 1] + 1, diagonal + (a[i - 1] == b[j - 1] ? 0 : 1)});
+            diagonal = above;
+        }
+    }
+    return row[b.size()];
+}
+
+/// Empty if none is near enough to be meant.
+std::string_view nearest_key(std::string_view key, const std::vector<std::string_view>& known) {
+    std::string_view nearest;
+    std::size_t best = 1 + std::max<std::size_t>(2, key.size() / 3);
+    for (const std::string_view candidate : known) {
+        const std::size_t distance = edit_distance(key, candidate);
+        if (distance < best) {
+            best = distance;
+            nearest = candidate;
+        }
+    }
+    return nearest;
+}
+
+// Each of these gives nothing for a value of another kind.
+
+OptText as_text(const Value& value) {
+    if (const std::int64_t* number = value.as_int()) {
+        return std::to_string(*number);
+    }
+    return value.as_string() == nullptr ? OptText() : *value.as_string();
+}
+
+OptBool as_flag(const Value& value) {
+    if (const bool* flag = value.as_bool()) {
+        return *flag;
+    }
+    // HCL 1 takes all of these.
+    const std::string text = as_text(value).value_or("");
+    if (text == "true" || text == "True" || text == "TRUE" || text == "1") {
+        return true;
+    }
+    if (text == "false" || text == "False" || text == "FALSE" || text == "0") {
+        return false;
+    }
+    return std::nullopt;
+}
+
+OptInt as_whole(const Value& value) {
+    const std::string* text = value.as_string();
+    if (text == nullptr || text->empty()) {
+        return value.as_int() == nullptr ? OptInt() : *value.as_int();
+    }
+    std::int64_t number = 0;
+    for (const char c : *text) {
+        if (c < '0' || c > '9' || number > INT64_MAX / 100) {
+            return std::nullopt;
+        }
+        number = number * 10 + (c - '0');
+    }
+    return number;
+}
+
+OptNumber as_number(const Value& value) {
+    if (const std::int64_t* number = value.as_int()) {
+        return static_cast<double>(*number);
+    }
+    return value.as_double() == nullptr ? OptNumber() : *value.as_double();
+}
+
+OptTime as_time(const Value& value) {
+    if (const std::int64_t* number = value.as_int()) {
+        return Duration{*number};
+    }
+    if (value.as_string() == nullptr) {
+        return std::nullopt;
+    }
+    const auto parsed = parse_duration(*value.as_string());
+    return parsed ? *parsed : OptTime();
+}
+
+/// In `meta` and the like every scalar is a text.
+OptText as_map_text(const Value& value) {
+    if (const bool* flag = value.as_bool()) {
+        return *flag ? "true" : "false";
+    }
+    return value.as_double() == nullptr ? as_text(value) : fmt::format("{}", *value.as_double());
+}
+
+/// Whether it is a list of strings.
+bool append_texts(const Value& value, TextList& out) {
+    if (value.as_list() == nullptr) {
+        return false;
+    }
+    for (const Value& item : *value.as_list()) {
+        if (item.as_string() == nullptr) {
+            return false;
+        }
+        out.push_back(*item.as_string());
+    }
+    return true;
+}
+
+/// Paths are as the file spells them.
+class ConfigReader {
+public:
+    explicit ConfigReader(const KeyPlaces& places) : places_(places) {}
+
+    Result<void> read_block(
+        SettingTable table, const Value& value, void* block, const std::string& path
+    ) const {
+        NL_TRY(const ValueMap map, as_block(value, path));
+        for (const auto& [key, item] : map) {
+            const std::string child = path.empty() ? key : path + "." + key;
+            const Setting* setting = find_setting(table, key);
+            if (setting == nullptr) {
+                return unknown_key(child, nearest_key(key, keys_of(table)));
+            }
+            NL_TRY_VOID(read_setting(*setting, item, block, child));
+        }
+        return {};
+    }
+
+private:
+    Result<void> read_setting(
+        const Setting& setting, const Value& value, void* block, const std::string& path
+    ) const {
+        const auto must_be = [&](bool is, std::string_view wanted) {
+            return is ? Result<void>() : wrong(path, wanted);
+        };
+        const auto store = [&]<class T>(T given, std::string_view wanted) {
+            *setting.field<T>(block) = given;
+            return must_be(given.has_value(), wanted);
+        };
+        switch (setting.kind) {
+            case SettingKind::Text:
+                return store(as_text(value), "a string");
+            case SettingKind::Flag:
+                return store(as_flag(value), "true or false");
+            case SettingKind::Whole:
+                return store(as_whole(value), "a whole number");
+            case SettingKind::Number:
+                return store(as_number(value), "a number");
+            case SettingKind::Time:
+                return store(as_time(value), "a duration such as \"30s\" or \"1h\"");
+            case SettingKind::List:
+                return must_be(
+                    append_texts(value, *setting.field<TextList>(block)), "a list of strings"
+                );
+            case SettingKind::TextMap:
+                return read_text_map(value, *setting.field<StringMap>(block), path);
+            case SettingKind::FreeForm:
+                return read_free_form(setting, value, *setting.field<ValueMap>(block), path);
+            case SettingKind::NamedFreeForm:
+                return read_named(setting, value, *setting.field<Map<ValueMap>>(block), path);
+            case SettingKind::Block:
+                return read_block(
+                    setting.inner.settings,
+                    value,
+                    setting.inner.ensure(setting.field(block), ""),
+                    path
+                );
+            case SettingKind::Labelled:
+                return read_labelled(setting.inner, value, setting.field(block), path);
+            case SettingKind::Any:
+                break;
+        }
+        return {};
+    }
+
+    Result<void> read_text_map(const Value& value, StringMap& out, const std::string& path) const {
+        NL_TRY(const ValueMap map, as_block(value, path));
+        for (const auto& [key, item] : map) {
+            const OptText text = as_map_text(item);
+            if (!text) {
+                return wrong(path + "." + key, "a string");
+            }
+            out[key] = *text;
+        }
+        return {};
+    }
+
+    Result<void> read_free_form(
+        const Setting& setting, const Value& value, ValueMap& out, const std::string& path
+    ) const {
+        NL_TRY(const ValueMap map, as_block(value, path));
+        // Under a name with capitals any key is accepted, and such configurations must go on
+        // running.
+        const auto known =
+            path == lower_case(path) ? setting.known_keys() : std::vector<std::string_view>();
+        for (const auto& [key, item] : map) {
+            if (std::ranges::find(known, lower_case(key)) != known.end()) {
+                out[lower_case(key)] = item;
+                continue;
+            }
+            const std::string_view nearest = nearest_key(key, known);
+            if (!known.empty() && (!nearest.empty() || !setting.notes.tolerant)) {
+                return unknown_key(path + "." + key, nearest);
+            }
+            out[key] = item;
+        }
+        return {};
+    }
+
+    Result<void> read_named(
+        const Setting& setting, const Value& value, Map<ValueMap>& out, const std::string& path
+    ) const {
+        const Value::List one{value};
+        for (const Value& item : value.as_list() != nullptr ? *value.as_list() : one) {
+            ValueMap block;
+            NL_TRY_VOID(read_free_form(setting, item, block, path));
+            const std::string name = text_option(block, "name");
+            ValueMap& named = out[name.empty() ? "default" : name];
+            // What the later block says wins.
+            block.merge(named);
+            named = std::move(block);
+        }
+        return {};
+    }
+
+    Result<void> read_labelled(
+        const InnerBlocks& inner, const Value& value, void* field, const std::string& path
+    ) const {
+        NL_TRY(const ValueMap map, as_block(value, path));
+        for (const auto& [label, item] : map) {
+            NL_TRY_VOID(
+                read_block(inner.settings, item, inner.ensure(field, label), path + "." + label)
+            );
+        }
+        return {};
+    }
+
+    /// A block comes as a map, or as a list of maps if it was written several times.
+    Result<ValueMap> as_block(const Value& value, const std::string& path) const {
+        if (const ValueMap* map = value.as_map()) {
+            return *map;
+        }
+        if (value.as_list() == nullptr) {
+            return wrong(path, "a block");
+        }
+        ValueMap merged;
+        for (const Value& item : *value.as_list()) {
+            NL_TRY(ValueMap later, as_block(item, path));
+            later.merge(merged);
+            merged = std::move(later);
+        }
+        return merged;
+    }
+
+    /// "agent.hcl:3,5: ", or "". An element has no place of its own: its block has one.
+    std::string place(std::string path) const {
+        while (!places_.contains(path)) {
+            if (!path.contains('.')) {
+                return {};
+            }
+            path.resize(path.rfind('.'));
+        }
+        return places_.at(path) + ": ";
+    }
+
+    std::unexpected<Error> unknown_key(const std::string& path, std::string_view nearest) const {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "{}unknown configuration key \"{}\"{}",
+            place(path),
+            path,
+            nearest.empty() ? "" : fmt::format("; did you mean \"{}\"?", nearest)
+        );
+    }
+
+    std::unexpected<Error> wrong(const std::string& path, std::string_view wanted) const {
+        return fail(ErrorCode::InvalidArgument, "{}\"{}\" must be {}", place(path), path, wanted);
+    }
+
+    const KeyPlaces& places_;
+};
+
+}  // namespace
+
+Result<Config> config_from_value(const Value& root, const KeyPlaces& places) {
+    Config config;
+    NL_TRY_VOID(ConfigReader(places).read_block(config_settings(), root, &config, ""));
+    return config;
+}
+
+}  // namespace nl::agent
