@@ -7,7 +7,6 @@
 
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace nl::agent {
@@ -30,6 +29,6 @@ struct AuditSettings {
 /// Nullopt where nothing is recorded. Errors: InvalidArgument.
 Result<std::optional<AuditSettings>> audit_settings(const Config& config);
 /// What the block may hold.
-std::vector<std::string_view> audit_keys();
+std::vector<std::string> audit_keys();
 
 }  // namespace nl::agent

@@ -1,103 +1,57 @@
 #include "agent/autoscaling/autoscaler_settings.h"
 
-#include "agent/config/value_options.h"
-
-#include <fmt/ranges.h>
+#include "agent/config/block_reader.h"
 
 #include <algorithm>
-#include <string_view>
 #include <utility>
 
 namespace nl::agent {
 namespace {
 
 constexpr std::string_view kPrometheus = "prometheus";
-constexpr Duration kTimeoutMax = minutes(1);
 
-template <class... Args>
-std::unexpected<Error> wrong(
-    std::string_view where, fmt::format_string<Args...> format, Args&&... args
-) {
-    return fail(
-        ErrorCode::InvalidArgument,
-        "{}: {}",
-        where,
-        fmt::format(format, std::forward<Args>(args)...)
-    );
+void allow_scaling_keys(BlockReader& in, const Words& keys) {
+    in.allow_only(keys, "", " is unknown");
 }
 
-Result<void> check_keys(
-    std::string_view where, const ValueMap& block, std::initializer_list<std::string_view> known
-) {
-    for (const auto& [key, value] : block) {
-        if (std::ranges::find(known, key) == known.end()) {
-            return wrong(where, "{} is unknown; there are {}", key, fmt::join(known, ", "));
-        }
-    }
-    return {};
-}
-
-Result<void> read_time(
-    std::string_view where, const ValueMap& block, std::string_view key, Duration most, Duration& to
-) {
-    if (!block.contains(key)) {
-        return {};
-    }
-    const std::string text = text_option(block, key);
-    const auto parsed = parse_duration(text);
-    if (!parsed || parsed->ns <= 0 || *parsed > most) {
-        return wrong(
-            where,
-            "{} = \"{}\" is no time such as \"30s\", or is more than {}",
-            key,
-            text,
-            to_string(most)
-        );
-    }
-    to = *parsed;
-    return {};
+void read_scaling_time(BlockReader& in, std::string_view key, Duration most, Duration& out) {
+    const std::string complaint = "is no time such as \"30s\", or is more than " + to_string(most);
+    in.time(key, out, nanoseconds(1), most, complaint);
 }
 
 /// Words and truth values alike: that block's values are texts where it comes from.
-Result<bool> read_flag(std::string_view where, const ValueMap& block, std::string_view key) {
-    const std::string text = text_option(block, key);
-    if (text.empty() || text == "true" || text == "false") {
-        return text == "true" || flag_option(block, key, false);
+bool read_scaling_flag(BlockReader& in, std::string_view key) {
+    if (const std::string text = in.text(key); !text.empty() && text != "true" && text != "false") {
+        in.refuse_text(key, "must be true or false");
     }
-    return wrong(where, "{} = \"{}\" must be true or false", key, text);
+    return in.flag(key, false);
 }
 
-Result<void> add_header(
-    std::string_view where, std::string_view name, const Value& value, StringMap& to
-) {
-    const std::string* text = value.as_string();
-    const bool is_name = !name.empty() && std::ranges::all_of(name, [](char c) {
-        return (c >= '0' && c <= '9') || (c >= 'A' && c <= 'Z') || (c >= 'a' && c <= 'z') ||
-               c == '-' || c == '_';
-    });
-    if (text == nullptr || !is_name || text->find_first_of("\r\n") != std::string::npos) {
-        return wrong(where, "header_{} is no header with one line of text", name);
-    }
-    to[std::string(name)] = *text;
-    return {};
-}
-
-Result<PrometheusSettings> read_prometheus(
-    std::string_view name, const std::string& where, const ValueMap& config
-) {
-    PrometheusSettings out;
-    out.name = name;
+/// Takes the keys `header_NAME` out of `config`.
+StringMap take_headers(BlockReader& apm, ValueMap& config) {
     constexpr std::string_view kHeader = "header_";
-    ValueMap rest = config;
-    for (const auto& [key, value] : config) {
-        if (key.starts_with(kHeader)) {
-            NL_TRY_VOID(add_header(where, key.substr(kHeader.size()), value, out.headers));
-            rest.erase(key);
+    StringMap out;
+    for (auto at = config.lower_bound(kHeader);
+         at != config.end() && at->first.starts_with(kHeader);
+         at = config.erase(at)) {
+        const std::string name = at->first.substr(kHeader.size());
+        if (is_header_line(name, at->second)) {
+            out[name] = *at->second.as_string();
+        } else {
+            apm.refuse("header_{} is no header with one line of text", name);
         }
     }
-    NL_TRY_VOID(check_keys(
-        where,
-        rest,
+    return out;
+}
+
+PrometheusSettings read_prometheus(BlockReader& apm, std::string_view name) {
+    PrometheusSettings out;
+    out.name = name;
+    ValueMap config = apm.block("config");
+    out.headers = take_headers(apm, config);
+    BlockReader in(apm, std::move(config));
+    allow_scaling_keys(
+        in,
         {"address",
          "basic_auth_user",
          "basic_auth_password",
@@ -106,91 +60,77 @@ Result<PrometheusSettings> read_prometheus(
          "skip_verify",
          "timeout",
          "header_*"}
-    ));
-    out.address = text_option(config, "address");
+    );
+    out.address = in.text("address");
     while (out.address.ends_with('/')) {
         out.address.pop_back();
     }
     if (!out.address.starts_with("http://") && !out.address.starts_with("https://")) {
-        return wrong(where, "address must be set, such as \"http://127.0.0.1:9090\"");
+        in.refuse("address must be set, such as \"http://127.0.0.1:9090\"");
     }
     if (out.address.find_first_of("@?# \r\n") != std::string::npos) {
-        return wrong(
-            where,
-            "address must be scheme, host, port and path: use basic_auth_user for credentials"
+        in.refuse("address must be scheme, host, port and path: use basic_auth_user for credentials"
         );
     }
-    out.user = text_option(config, "basic_auth_user");
-    out.password = text_option(config, "basic_auth_password");
-    out.password_file = text_option(config, "basic_auth_password_file");
+    out.user = in.text("basic_auth_user");
+    out.password = in.text("basic_auth_password");
+    out.password_file = in.text("basic_auth_password_file");
     if (!out.password.empty() && !out.password_file.empty()) {
-        return wrong(where, "set one of basic_auth_password and basic_auth_password_file");
+        in.refuse("set one of basic_auth_password and basic_auth_password_file");
     }
-    out.ca_file = text_option(config, "ca_cert");
-    NL_TRY(const bool skips, read_flag(where, config, "skip_verify"));
-    out.verifies = !skips;
-    NL_TRY_VOID(read_time(where, config, "timeout", kTimeoutMax, out.timeout));
+    out.ca_file = in.text("ca_cert");
+    out.verifies = !read_scaling_flag(in, "skip_verify");
+    read_scaling_time(in, "timeout", minutes(1), out.timeout);
     return out;
 }
 
-Result<void> read_apm(const jobspec::LabelledBlock& apm, AutoscalerSettings& out) {
-    const std::string where = fmt::format("autoscaler apm \"{}\"", apm.label);
+void read_apm(BlockReader& autoscaler, const jobspec::LabelledBlock& apm, AutoscalerSettings& out) {
     if (apm.content == nullptr) {
-        return wrong("autoscaler", "apm must be blocks with names: apm \"prometheus\" {{ ... }}");
+        autoscaler.refuse("apm must be blocks with names: apm \"prometheus\" {{ ... }}");
+        return;
     }
-    NL_TRY_VOID(check_keys(where, *apm.content, {"driver", "config", "args"}));
-    std::string driver = text_option(*apm.content, "driver");
+    BlockReader in(autoscaler, *apm.content, fmt::format("autoscaler apm \"{}\"", apm.label));
+    allow_scaling_keys(in, {"driver", "config", "args"});
+    std::string driver = in.text("driver");
     if (driver.empty()) {
         driver = apm.label;
     }
     if (driver == jobspec::kNomadSource) {
         // The servers measure that themselves.
-        return {};
+        return;
     }
     if (driver != kPrometheus) {
-        return wrong(where, "driver \"{}\" is not supported; there is {}", driver, kPrometheus);
+        in.refuse("driver \"{}\" is not supported; there is {}", driver, kPrometheus);
     }
-    NL_TRY(
-        PrometheusSettings one,
-        read_prometheus(apm.label, where, block_option(*apm.content, "config"))
-    );
+    PrometheusSettings one = read_prometheus(in, apm.label);
     if (std::ranges::find(out.options.sources, one.name) != out.options.sources.end()) {
-        return wrong(where, "there are two of that name");
+        in.refuse("there are two of that name");
     }
     out.options.sources.push_back(one.name);
     out.sources.push_back(std::move(one));
-    return {};
 }
 
 }  // namespace
 
 Result<AutoscalerSettings> autoscaler_settings(const ValueMap& block) {
-    constexpr std::string_view kWhere = "autoscaler";
-    constexpr Duration kDay = hours(24);
+    BlockReader in("autoscaler", block);
     AutoscalerSettings out;
-    NL_TRY_VOID(check_keys(kWhere, block, {"enabled", "dry_run", "apm", "policy"}));
-    NL_TRY(out.options.enabled, read_flag(kWhere, block, "enabled"));
-    NL_TRY(out.options.dry_run, read_flag(kWhere, block, "dry_run"));
-    if (const auto apms = block.find("apm"); apms != block.end()) {
-        for (const jobspec::LabelledBlock& apm : jobspec::labelled_blocks(&apms->second)) {
-            NL_TRY_VOID(read_apm(apm, out));
-        }
+    allow_scaling_keys(in, {"enabled", "dry_run", "apm", "policy"});
+    out.options.enabled = read_scaling_flag(in, "enabled");
+    out.options.dry_run = read_scaling_flag(in, "dry_run");
+    for (const jobspec::LabelledBlock& apm : jobspec::labelled_blocks(in.value("apm"))) {
+        read_apm(in, apm, out);
     }
     if (out.sources.size() > kScalingSourcesMax) {
-        return wrong(
-            kWhere,
-            "{} apm blocks are given, and {} are allowed",
-            out.sources.size(),
-            kScalingSourcesMax
+        in.refuse(
+            "{} apm blocks are given, and {} are allowed", out.sources.size(), kScalingSourcesMax
         );
     }
-    const ValueMap policy = block_option(block, "policy");
-    constexpr std::string_view kPolicy = "autoscaler policy";
-    NL_TRY_VOID(check_keys(kPolicy, policy, {"default_cooldown", "default_evaluation_interval"}));
-    NL_TRY_VOID(read_time(kPolicy, policy, "default_cooldown", kDay, out.options.cooldown));
-    NL_TRY_VOID(
-        read_time(kPolicy, policy, "default_evaluation_interval", kDay, out.options.interval)
-    );
+    BlockReader policy(in, in.block("policy"), "autoscaler policy");
+    allow_scaling_keys(policy, {"default_cooldown", "default_evaluation_interval"});
+    read_scaling_time(policy, "default_cooldown", hours(24), out.options.cooldown);
+    read_scaling_time(policy, "default_evaluation_interval", hours(24), out.options.interval);
+    NL_TRY_VOID(in.verdict());
     return out;
 }
 

@@ -28,7 +28,7 @@ std::size_t edit_distance(std::string_view a, std::string_view b) {
 }
 
 /// Empty if none is near enough to be meant.
-std::string_view nearest_key(std::string_view key, const std::vector<std::string_view>& known) {
+std::string_view nearest_key(std::string_view key, const TextList& known) {
     std::string_view nearest;
     std::size_t best = 1 + std::max<std::size_t>(2, key.size() / 3);
     for (const std::string_view candidate : known) {
@@ -205,8 +205,7 @@ private:
         NL_TRY(const ValueMap map, as_block(value, path));
         // Under a name with capitals any key is accepted, and such configurations must go on
         // running.
-        const auto known =
-            path == lower_case(path) ? setting.known_keys() : std::vector<std::string_view>();
+        const auto known = path == lower_case(path) ? setting.known_keys() : TextList();
         for (const auto& [key, item] : map) {
             if (std::ranges::find(known, lower_case(key)) != known.end()) {
                 out[lower_case(key)] = item;

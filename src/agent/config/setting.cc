@@ -107,10 +107,10 @@ SettingTable config_settings() {
     return SettingsOf<Config>::kSettings;
 }
 
-std::vector<std::string_view> keys_of(SettingTable table) {
-    std::vector<std::string_view> out;
+TextList keys_of(SettingTable table) {
+    TextList out;
     for (const Setting& setting : table) {
-        out.push_back(setting.key);
+        out.emplace_back(setting.key);
     }
     return out;
 }
@@ -154,7 +154,7 @@ bool Setting::is_set(const void* block) const {
     return false;
 }
 
-std::vector<std::string_view> Setting::known_keys() const {
+TextList Setting::known_keys() const {
     return notes.asked_keys != nullptr ? notes.asked_keys() : keys_of(notes.keys);
 }
 

@@ -48,7 +48,7 @@ struct SettingNotes {
     /// What a free-form block may hold; with neither this nor `asked_keys`, anything.
     SettingTable keys;
     /// The same for a block with a reader of its own: the keys that it asks for (block_reader.h).
-    std::vector<std::string_view> (*asked_keys)() = nullptr;
+    TextList (*asked_keys)() = nullptr;
     /// Nomad passes over keys of this block that it does not know, so configurations that run have
     /// some. What is no typo of a known one is named in the log in place of being refused.
     bool tolerant = false;
@@ -90,13 +90,13 @@ struct Setting {
     /// Whether `block` says anything of it.
     bool is_set(const void* block) const;
     /// What a free-form block may hold; empty for anything.
-    std::vector<std::string_view> known_keys() const;
+    TextList known_keys() const;
 };
 
 /// The fields of Config.
 SettingTable config_settings();
 
-std::vector<std::string_view> keys_of(SettingTable table);
+TextList keys_of(SettingTable table);
 
 /// Null if there is none. HCL 1 takes keys whatever their case.
 const Setting* find_setting(SettingTable table, std::string_view key);

@@ -1,5 +1,7 @@
 // What the configuration sets, in the forms that the parts of the agent take.
+#include "agent/config/block_reader.h"
 #include "agent/config/client_options.h"
+#include "agent/config/config_view.h"
 #include "agent/config/server_settings.h"
 #include "agent/config/ui_block.h"
 #include "agent/config/unused_settings.h"
@@ -125,6 +127,36 @@ TEST(UnusedSettings, KeysOfTelemetryAreNamedOneByOne) {
             HasSubstr("keyring has no effect")
         )
     );
+}
+
+TEST(BlockReader, TellsTheFirstMistakeAlsoOfAnInnerBlock) {
+    BlockReader in("outer", {{"wait", "5s"}, {"kind", "c"}, {"inner", Value::Map{{"x", 1}}}});
+    Duration wait;
+    in.time("wait", wait, seconds(1), seconds(5), "is out of bounds");
+    EXPECT_EQ(wait, seconds(5));
+    EXPECT_TRUE(in.verdict());
+    BlockReader(in, in.block("inner"), "inner").allow_only({"y", "z"}, "no key ", " here");
+    in.word("kind", {"a", "b"});
+    EXPECT_EQ(in.verdict().error().message, "inner: no key x here; there are y, z");
+    EXPECT_THAT(in.asked_keys(), ElementsAre("wait", "inner", "kind"));
+}
+
+TEST(ConfigView, FollowsTheNotesOfEachSetting) {
+    Config config;
+    config.server.ensure().encrypt = "a key";
+    config.server->job_gc_interval = minutes(2);
+    config.server->heartbeat_grace = seconds(1);
+    config.telemetry = {{"statsd_address", "x:1"}, {"circonus_api_token", "a token"}};
+    Value::Map shown = shown_config(config);
+    const Value::Map& server = *shown["Server"].as_map();
+    EXPECT_EQ(server.at("EncryptKey"), Value("<redacted>"));
+    EXPECT_EQ(server.at("JobGCInterval"), Value("2m0s"));
+    EXPECT_EQ(server.at("HeartbeatGrace"), Value(1'000'000'000));
+    EXPECT_EQ(server.at("EventBufferSize"), Value(1024));
+    const Value::Map& telemetry = *shown["Telemetry"].as_map();
+    EXPECT_EQ(telemetry.at("StatsdAddr"), Value("x:1"));
+    EXPECT_EQ(telemetry.at("CollectionInterval"), Value("1s"));
+    EXPECT_EQ(telemetry.at("CirconusAPIToken"), Value(""));
 }
 
 TEST(UiBlock, IsReadAndShown) {

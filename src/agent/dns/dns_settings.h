@@ -8,7 +8,6 @@
 #include <cstdint>
 #include <optional>
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace nl::agent {
@@ -37,6 +36,6 @@ struct DnsSettings {
 /// Errors: InvalidArgument, naming the setting.
 Result<DnsSettings> dns_settings(const ValueMap& dns);
 /// What the block may hold.
-std::vector<std::string_view> dns_keys();
+std::vector<std::string> dns_keys();
 
 }  // namespace nl::agent

@@ -1,15 +1,10 @@
 #include "agent/log_forwarding/log_forwarding_settings.h"
 
+#include "agent/config/block_reader.h"
 #include "agent/config/value_options.h"
-
-#include <fmt/format.h>
-#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <array>
-#include <optional>
-#include <set>
-#include <string_view>
 #include <utility>
 
 namespace nl::agent {
@@ -17,22 +12,6 @@ namespace {
 
 using Type = LogReceiverSettings::Type;
 
-constexpr std::array<std::string_view, 14> kForwardKeys{
-    "type",
-    "address",
-    "headers",
-    "headers_file",
-    "ca_file",
-    "cert_file",
-    "key_file",
-    "facility",
-    "labels",
-    "timeout",
-    "interval",
-    "batch_size",
-    "line_size",
-    "name"
-};
 constexpr std::array<std::pair<std::string_view, Type>, 4> kForwardTypes{
     {{"syslog", Type::Syslog},
      {"journald", Type::Journald},
@@ -47,78 +26,35 @@ constexpr std::array<std::string_view, 24> kSyslogFacilities{
 };
 constexpr std::size_t kLogReceiversMax = 16;
 
-struct ForwardBlock {
-    std::string name;
-    ValueMap block;
-};
-
-/// `forward "central" { ... }` is a map of maps; JSON may have lists at each step.
-void add_forwards(const Value& value, const std::string& name, std::vector<ForwardBlock>& out) {
-    if (const Value::List* list = value.as_list()) {
-        for (const Value& item : *list) {
-            add_forwards(item, name, out);
-        }
-        return;
-    }
-    const Value::Map* map = value.as_map();
-    if (map == nullptr) {
-        return;
-    }
-    // A block without a name has its settings at once.
-    if (!name.empty() || map->contains("type")) {
-        out.push_back({name.empty() ? text_option(*map, "type") : name, *map});
-        return;
-    }
-    for (const auto& [label, inner] : *map) {
-        add_forwards(inner, label, out);
-    }
+void read_log_time(BlockReader& in, std::string_view key, Duration& out) {
+    in.time(key, out, {}, kAnyLength, "is no time such as \"30s\" or \"72h\"");
 }
 
-template <class... Args>
-std::unexpected<Error> wrong_setting(fmt::format_string<Args...> text, Args&&... args) {
-    return std::unexpected(Error{
-        ErrorCode::InvalidArgument, "client.logs: " + fmt::format(text, std::forward<Args>(args)...)
-    });
-}
-
-Result<Duration> log_time(const ValueMap& block, std::string_view key, Duration otherwise) {
-    const std::string text = text_option(block, key);
-    if (!block.contains(key)) {
-        return otherwise;
-    }
-    const auto given = parse_duration(text);
-    if (!given || given->ns < 0) {
-        return wrong_setting("{} = \"{}\" is no time such as \"30s\" or \"72h\"", key, text);
-    }
-    return *given;
-}
-
-Result<std::int64_t> log_size(
-    const ValueMap& block, std::string_view key, std::int64_t otherwise, std::int64_t least
+std::int64_t read_log_size(
+    BlockReader& in, std::string_view key, std::int64_t otherwise, std::int64_t least
 ) {
-    if (!block.contains(key)) {
+    if (!in.has(key)) {
         return otherwise;
     }
-    constexpr std::uint64_t kNone = UINT64_MAX;
-    const std::uint64_t given = size_option(block, key, kNone);
-    if (given == kNone || given > INT64_MAX || static_cast<std::int64_t>(given) < least) {
-        return wrong_setting("{} must be a size from {} bytes on, such as \"1GiB\"", key, least);
+    // What is no size, or too large a one, comes out below 0.
+    const auto given = static_cast<std::int64_t>(in.size(key, UINT64_MAX));
+    if (given < least) {
+        in.refuse("{} must be a size from {} bytes on, such as \"1GiB\"", key, least);
     }
-    return static_cast<std::int64_t>(given);
+    return given;
 }
 
-StringMap text_block(const ValueMap& block, std::string_view key) {
+StringMap read_text_block(BlockReader& in, std::string_view key) {
     StringMap out;
-    const ValueMap inner = block_option(block, key);
+    const ValueMap inner = in.block(key);
     for (const auto& [name, value] : inner) {
         out[name] = text_option(inner, name);
     }
     return out;
 }
 
-/// Splits "tcp://10.0.0.9:601" as the type takes it.
-Result<void> read_address(const std::string& given, LogReceiverSettings& out) {
-    std::string address = given;
+/// Splits "tcp://10.0.0.9:601" as the type takes it. Gives what it must be if it is not, else "".
+std::string split_receiver_address(std::string address, LogReceiverSettings& out) {
     if (address.empty() && out.type == Type::Syslog) {
         address = "unix:///dev/log";
     } else if (address.empty() && out.type == Type::Journald) {
@@ -129,12 +65,7 @@ Result<void> read_address(const std::string& given, LogReceiverSettings& out) {
     const std::string rest = colon == std::string::npos ? "" : address.substr(colon + 3);
     if (out.type == Type::Loki || out.type == Type::Otlp) {
         if ((scheme != "http" && scheme != "https") || rest.empty() || rest.starts_with('/')) {
-            return wrong_setting(
-                "forward \"{}\": address = \"{}\" must be like \"http://10.0.0.9:{}\"",
-                out.name,
-                given,
-                out.type == Type::Loki ? 3100 : 4318
-            );
+            return fmt::format("like \"http://10.0.0.9:{}\"", out.type == Type::Loki ? 3100 : 4318);
         }
         const std::size_t slash = rest.find('/');
         out.transport = "http";
@@ -142,7 +73,7 @@ Result<void> read_address(const std::string& given, LogReceiverSettings& out) {
         out.path = slash == std::string::npos || slash + 1 == rest.size()
                        ? out.type == Type::Loki ? "/loki/api/v1/push" : "/v1/logs"
                        : rest.substr(slash);
-        return {};
+        return "";
     }
     out.transport = scheme;
     out.address = rest;
@@ -152,141 +83,145 @@ Result<void> read_address(const std::string& given, LogReceiverSettings& out) {
                         port != std::string::npos && port > 0 && port + 1 < rest.size() &&
                         rest.find_first_not_of("0123456789", port + 1) == std::string::npos;
     if (out.type == Type::Journald && !local) {
-        return wrong_setting(
-            "forward \"{}\": address = \"{}\" must be a socket's path such as "
-            "\"unix:///run/systemd/journal/socket\"",
-            out.name,
-            given
-        );
+        return "a socket's path such as \"unix:///run/systemd/journal/socket\"";
     }
     if (!local && !remote) {
-        return wrong_setting(
-            "forward \"{}\": address = \"{}\" must be like \"unix:///dev/log\", "
-            "\"udp://10.0.0.9:514\", \"tcp://10.0.0.9:601\" or \"tls://10.0.0.9:6514\"",
-            out.name,
-            given
-        );
+        return "like \"unix:///dev/log\", \"udp://10.0.0.9:514\", \"tcp://10.0.0.9:601\" or "
+               "\"tls://10.0.0.9:6514\"";
     }
-    return {};
+    return "";
 }
 
-Result<LogReceiverSettings> read_forward(const ForwardBlock& one) {
-    for (const auto& [key, value] : one.block) {
-        if (std::ranges::find(kForwardKeys, key) == kForwardKeys.end()) {
-            return wrong_setting(
-                "forward \"{}\" has an unknown key \"{}\"; there are {}",
-                one.name,
-                key,
-                fmt::join(kForwardKeys, ", ")
-            );
-        }
-    }
-    LogReceiverSettings out;
-    out.name = one.name;
-    const bool fits = !one.name.empty() && one.name.size() <= 64 &&
-                      one.name.find_first_not_of(
-                          "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
-                      ) == std::string::npos;
-    if (!fits) {
-        return wrong_setting(
-            "forward \"{}\": a name has up to 64 letters, digits, - and _", one.name
-        );
-    }
-    const std::string type = text_option(one.block, "type");
+/// Where the lines go. `what` names the block.
+void read_destination(BlockReader& in, const std::string& what, LogReceiverSettings& out) {
+    const std::string type = in.text("type");
     const auto known =
         std::ranges::find(kForwardTypes, type, &std::pair<std::string_view, Type>::first);
     if (known == kForwardTypes.end()) {
-        return wrong_setting(
-            "forward \"{}\": type = \"{}\" is unknown: use syslog, journald, loki or otlp",
-            one.name,
-            type
-        );
+        in.refuse("{}: type = \"{}\" is unknown: use syslog, journald, loki or otlp", what, type);
+        return;
     }
     out.type = known->second;
-    NL_TRY_VOID(read_address(text_option(one.block, "address"), out));
-    out.headers = text_block(one.block, "headers");
-    out.headers_file = text_option(one.block, "headers_file");
-    out.labels = text_block(one.block, "labels");
-    out.ca_file = text_option(one.block, "ca_file");
-    out.cert_file = text_option(one.block, "cert_file");
-    out.key_file = text_option(one.block, "key_file");
-    if (out.cert_file.empty() != out.key_file.empty()) {
-        return wrong_setting("forward \"{}\": cert_file and key_file go together", one.name);
+    const std::string address = in.text("address");
+    if (const std::string wanted = split_receiver_address(address, out); !wanted.empty()) {
+        in.refuse("{}: address = \"{}\" must be {}", what, address, wanted);
     }
-    if (const std::string name = text_option(one.block, "facility"); !name.empty()) {
+    out.headers = read_text_block(in, "headers");
+    out.headers_file = in.text("headers_file");
+    out.labels = read_text_block(in, "labels");
+    out.ca_file = in.text("ca_file");
+    out.cert_file = in.text("cert_file");
+    out.key_file = in.text("key_file");
+    if (out.cert_file.empty() != out.key_file.empty()) {
+        in.refuse("{}: cert_file and key_file go together", what);
+    }
+    if (const std::string name = in.text("facility"); !name.empty()) {
         const auto facility = std::ranges::find(kSyslogFacilities, name);
         if (facility == kSyslogFacilities.end()) {
-            return wrong_setting(
-                "forward \"{}\": facility = \"{}\" is unknown: use user, daemon or local0 to "
-                "local7",
-                one.name,
-                name
+            in.refuse(
+                "{}: facility = \"{}\" is unknown: use user, daemon or local0 to local7", what, name
             );
         }
         out.facility = static_cast<int>(facility - kSyslogFacilities.begin());
     }
-    NL_TRY(out.timeout, log_time(one.block, "timeout", out.timeout));
-    NL_TRY(out.interval, log_time(one.block, "interval", out.interval));
+}
+
+/// How often and in which pieces they go.
+void read_batching(BlockReader& in, const std::string& what, LogReceiverSettings& out) {
+    read_log_time(in, "timeout", out.timeout);
+    read_log_time(in, "interval", out.interval);
     if (out.timeout < seconds(1) || out.interval < milliseconds(10)) {
-        return wrong_setting(
-            "forward \"{}\": timeout must be 1s at least, and interval 10ms", one.name
-        );
+        in.refuse("{}: timeout must be 1s at least, and interval 10ms", what);
     }
     // What most syslog servers take of a message, and what Loki takes of a line.
     constexpr std::int64_t kSyslogLine = 7 << 10;
     constexpr std::int64_t kOtherLine = 128 << 10;
     constexpr std::int64_t kJournalLine = 48 << 10;
-    NL_TRY(
-        const std::int64_t line,
-        log_size(
-            one.block,
-            "line_size",
-            out.type == Type::Syslog     ? kSyslogLine
-            : out.type == Type::Journald ? kJournalLine
-                                         : kOtherLine,
-            256
-        )
-    );
-    NL_TRY(const std::int64_t batch, log_size(one.block, "batch_size", 1 << 20, 4096));
+    const std::int64_t usual = out.type == Type::Syslog     ? kSyslogLine
+                               : out.type == Type::Journald ? kJournalLine
+                                                            : kOtherLine;
+    const std::int64_t line = read_log_size(in, "line_size", usual, 256);
+    const std::int64_t batch = read_log_size(in, "batch_size", 1 << 20, 4096);
     out.line_bytes = static_cast<std::size_t>(std::min<std::int64_t>(line, 16 << 20));
     out.batch_bytes = static_cast<std::size_t>(std::min<std::int64_t>(batch, 64 << 20));
+}
+
+LogReceiverSettings read_forward(BlockReader& logs, const BlockReader::Labelled& forward) {
+    BlockReader in(logs, forward.block);
+    LogReceiverSettings out;
+    out.name = forward.label.empty() ? in.text("type") : forward.label;
+    const std::string what = "forward \"" + out.name + "\"";
+    in.allow_only(
+        {"type",
+         "address",
+         "headers",
+         "headers_file",
+         "ca_file",
+         "cert_file",
+         "key_file",
+         "facility",
+         "labels",
+         "timeout",
+         "interval",
+         "batch_size",
+         "line_size",
+         "name"},
+        what + " has an unknown key \"",
+        "\""
+    );
+    const bool fits = !out.name.empty() && out.name.size() <= 64 &&
+                      out.name.find_first_not_of(
+                          "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+                      ) == std::string::npos;
+    if (!fits) {
+        in.refuse("{}: a name has up to 64 letters, digits, - and _", what);
+    }
+    read_destination(in, what, out);
+    read_batching(in, what, out);
     return out;
 }
 
-}  // namespace
-
-Result<LogSettings> log_settings(const ValueMap& logs) {
+LogSettings read_logs(BlockReader& in) {
     LogSettings out;
     drivers::LogCatalog::Rules& rules = out.rules;
-    NL_TRY(rules.keep_for, log_time(logs, "keep_for", rules.keep_for));
-    if (logs.contains("keep_runs")) {
-        rules.keep_runs = number_option(logs, "keep_runs", -1);
+    read_log_time(in, "keep_for", rules.keep_for);
+    if (in.has("keep_runs")) {
+        rules.keep_runs = in.number("keep_runs", -1);
         if (rules.keep_runs < 0) {
-            return wrong_setting("keep_runs must be a number from 0 on");
+            in.refuse("keep_runs must be a number from 0 on");
         }
     }
-    NL_TRY(rules.keep_bytes, log_size(logs, "keep_size", rules.keep_bytes, 0));
-    NL_TRY(rules.unsent_bytes, log_size(logs, "unsent_size", rules.unsent_bytes, 0));
-    std::vector<ForwardBlock> blocks;
-    if (const auto found = logs.find("forward"); found != logs.end()) {
-        add_forwards(found->second, "", blocks);
+    rules.keep_bytes = read_log_size(in, "keep_size", rules.keep_bytes, 0);
+    rules.unsent_bytes = read_log_size(in, "unsent_size", rules.unsent_bytes, 0);
+    const auto has_type = [](const ValueMap& block) { return block.contains("type"); };
+    const auto forwards = in.labelled("forward", has_type);
+    if (forwards.size() > kLogReceiversMax) {
+        in.refuse("there may be {} forward blocks at most", kLogReceiversMax);
+        return out;
     }
-    if (blocks.size() > kLogReceiversMax) {
-        return wrong_setting("there may be {} forward blocks at most", kLogReceiversMax);
-    }
-    std::set<std::string> names;
-    for (const ForwardBlock& one : blocks) {
-        NL_TRY(LogReceiverSettings receiver, read_forward(one));
-        if (!names.insert(receiver.name).second) {
-            return wrong_setting("two forward blocks are called \"{}\"", receiver.name);
+    for (const BlockReader::Labelled& forward : forwards) {
+        LogReceiverSettings receiver = read_forward(in, forward);
+        if (std::ranges::count(out.receivers, receiver.name, &LogReceiverSettings::name) > 0) {
+            in.refuse("two forward blocks are called \"{}\"", receiver.name);
         }
         out.receivers.push_back(std::move(receiver));
     }
     return out;
 }
 
-std::vector<std::string_view> log_keys() {
-    return {"keep_for", "keep_runs", "keep_size", "unsent_size", "forward"};
+}  // namespace
+
+Result<LogSettings> log_settings(const ValueMap& logs) {
+    BlockReader in("client.logs", logs);
+    LogSettings out = read_logs(in);
+    NL_TRY_VOID(in.verdict());
+    return out;
+}
+
+std::vector<std::string> log_keys() {
+    BlockReader in("", {});
+    read_logs(in);
+    return in.asked_keys();
 }
 
 }  // namespace nl::agent

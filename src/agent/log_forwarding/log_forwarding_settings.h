@@ -9,7 +9,6 @@
 
 #include <cstddef>
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace nl::agent {
@@ -55,6 +54,6 @@ struct LogSettings {
 /// Errors: InvalidArgument, naming the setting.
 Result<LogSettings> log_settings(const ValueMap& logs);
 /// What the block may hold.
-std::vector<std::string_view> log_keys();
+std::vector<std::string> log_keys();
 
 }  // namespace nl::agent

@@ -8,7 +8,6 @@
 #include "routing/table.h"
 
 #include <string>
-#include <string_view>
 #include <vector>
 
 namespace nl::agent {
@@ -38,6 +37,6 @@ struct PublishSettings {
 /// Errors: InvalidArgument, naming the setting.
 Result<PublishSettings> publish_settings(const ValueMap& publish);
 /// What the block may hold.
-std::vector<std::string_view> publish_keys();
+std::vector<std::string> publish_keys();
 
 }  // namespace nl::agent
