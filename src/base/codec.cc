@@ -69,6 +69,8 @@ T& as(void* value) {
 template <class T>
 constexpr Type kZigzag{
     Kind::Varint,
+    Category::Signed,
+    sizeof(T),
     [](const Type&, Writer& w, const void* value) { w.varint(zigzag(as<T>(value))); },
     [](const Type&, Reader& r, void* value) {
         as<T>(value) = static_cast<T>(unzigzag(r.varint()));
@@ -76,16 +78,32 @@ constexpr Type kZigzag{
     [](const Type&, const void* value) { return as<T>(value) == 0; },
 };
 
-/// A number as it stands, a negative one sign extended.
 template <class T>
 constexpr Type kPlain{
     Kind::Varint,
+    Category::Unsigned,
+    sizeof(T),
     [](const Type&, Writer& w, const void* value) {
         w.varint(static_cast<std::uint64_t>(as<T>(value)));
     },
     [](const Type&, Reader& r, void* value) { as<T>(value) = static_cast<T>(r.varint()); },
     [](const Type&, const void* value) { return as<T>(value) == 0; },
 };
+
+constexpr Type kString{
+    Kind::Sized,
+    Category::Text,
+    0,
+    [](const Type&, Writer& w, const void* value) { w.sized(as<std::string>(value)); },
+    [](const Type&, Reader& r, void* value) { as<std::string>(value) = r.sized(); },
+    [](const Type&, const void* value) { return as<std::string>(value).empty(); },
+};
+
+/// For a class whose only member is of `type`.
+constexpr Type wrapper_of(Type type, Category category) {
+    type.category = category;
+    return type;
+}
 
 const Type& by_size(
     std::size_t size, const Type& one, const Type& two, const Type& four, const Type& eight
@@ -204,9 +222,11 @@ void read_value(Reader& r, Value& v) {
     r.fail();
 }
 
-StructType::StructType(const std::vector<Seed>& seeds)
+StructType::StructType(std::string_view name, bool as_written, void (*add_fields)(StructType& self))
     : Type{
           Kind::Sized,
+          Category::Struct,
+          0,
           [](const Type& self, Writer& w, const void* value) {
               write_sized(w, [&] { write_fields(static_cast<const StructType&>(self), w, value); });
           },
@@ -217,19 +237,20 @@ StructType::StructType(const std::vector<Seed>& seeds)
           },
           // A struct inside a struct is always written.
           [](const Type&, const void*) { return false; },
-      } {
-    for (const Seed& seed : seeds) {
-        const auto number = static_cast<std::size_t>(seed.number);
-        NL_ASSERT(seed.number > 0 && fields.size() < std::numeric_limits<std::uint16_t>::max());
-        by_number.resize(std::max(by_number.size(), number + 1));
-        NL_ASSERT(by_number[number] == 0);
-        fields.push_back({
-            number << 2 | static_cast<std::uint64_t>(seed.type->kind),
-            seed.offset,
-            seed.type,
-        });
-        by_number[number] = static_cast<std::uint16_t>(fields.size());
-    }
+      },
+      noun(name),
+      written(as_written) {
+    add_fields(*this);
+}
+
+void StructType::add(FieldInfo info, std::size_t offset, const Type& type) {
+    const auto number = static_cast<std::size_t>(info.number);
+    NL_ASSERT(info.number > 0 && fields.size() < std::numeric_limits<std::uint16_t>::max());
+    by_number.resize(std::max(by_number.size(), number + 1));
+    NL_ASSERT(by_number[number] == 0);
+    fields.push_back({number << 2 | static_cast<std::uint64_t>(type.kind), offset, &type, info.name}
+    );
+    by_number[number] = static_cast<std::uint16_t>(fields.size());
 }
 
 void write_fields(const StructType& type, Writer& w, const void* object) {
@@ -266,6 +287,8 @@ namespace detail {
 
 constinit const Type kBool{
     Kind::Varint,
+    Category::Bool,
+    0,
     [](const Type&, Writer& w, const void* value) { w.varint(as<bool>(value) ? 1 : 0); },
     [](const Type&, Reader& r, void* value) { as<bool>(value) = r.varint() != 0; },
     [](const Type&, const void* value) { return !as<bool>(value); },
@@ -273,6 +296,8 @@ constinit const Type kBool{
 
 constinit const Type kDouble{
     Kind::Fixed64,
+    Category::Double,
+    0,
     [](const Type&, Writer& w, const void* value) {
         w.fixed64(std::bit_cast<std::uint64_t>(as<double>(value)));
     },
@@ -282,15 +307,17 @@ constinit const Type kDouble{
     [](const Type&, const void* value) { return as<double>(value) == 0.0; },
 };
 
-constinit const Type kText{
-    Kind::Sized,
-    [](const Type&, Writer& w, const void* value) { w.sized(as<std::string>(value)); },
-    [](const Type&, Reader& r, void* value) { as<std::string>(value) = r.sized(); },
-    [](const Type&, const void* value) { return as<std::string>(value).empty(); },
-};
+static_assert(sizeof(Duration) == sizeof(std::int64_t) && sizeof(WallTime) == sizeof(std::int64_t));
+static_assert(sizeof(Blob) == sizeof(std::string));
+constinit const Type kDuration = wrapper_of(kZigzag<std::int64_t>, Category::Duration);
+constinit const Type kTime = wrapper_of(kZigzag<std::int64_t>, Category::Time);
+constinit const Type kText = kString;
+constinit const Type kBlob = wrapper_of(kString, Category::Blob);
 
 constinit const Type kUuid{
     Kind::Sized,
+    Category::Uuid,
+    0,
     [](const Type&, Writer& w, const void* value) {
         const Uuid& id = as<Uuid>(value);
         w.sized(BytesView(reinterpret_cast<const char*>(id.bytes.data()), id.is_nil() ? 0 : 16));
@@ -310,6 +337,8 @@ constinit const Type kUuid{
 
 constinit const Type kValue{
     Kind::Sized,
+    Category::Value,
+    0,
     [](const Type&, Writer& w, const void* value) {
         write_sized(w, [&] { write_value(w, as<Value>(value)); });
     },
@@ -320,34 +349,11 @@ constinit const Type kValue{
 };
 
 const Type& zigzag_type(std::size_t size) {
-    return by_size(
-        size,
-        kZigzag<std::int8_t>,
-        kZigzag<std::int16_t>,
-        kZigzag<std::int32_t>,
-        kZigzag<std::int64_t>
-    );
+    return by_size(size, kZigzag<std::int8_t>, kZigzag<std::int16_t>, kZigzag<std::int32_t>, kZigzag<std::int64_t>);
 }
 
 const Type& unsigned_type(std::size_t size) {
-    return by_size(
-        size,
-        kPlain<std::uint8_t>,
-        kPlain<std::uint16_t>,
-        kPlain<std::uint32_t>,
-        kPlain<std::uint64_t>
-    );
-}
-
-const Type& enum_type(std::size_t size, bool is_signed) {
-    return is_signed ? by_size(
-                           size,
-                           kPlain<std::int8_t>,
-                           kPlain<std::int16_t>,
-                           kPlain<std::int32_t>,
-                           kPlain<std::int64_t>
-                       )
-                     : unsigned_type(size);
+    return by_size(size, kPlain<std::uint8_t>, kPlain<std::uint16_t>, kPlain<std::uint32_t>, kPlain<std::uint64_t>);
 }
 
 void write_list(const Type& self, Writer& w, const void* value) {

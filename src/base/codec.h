@@ -18,6 +18,7 @@
 #include <cstdint>
 #include <cstring>
 #include <memory>
+#include <span>
 #include <string>
 #include <string_view>
 #include <type_traits>
@@ -134,18 +135,44 @@ struct IsStrong : std::false_type {};
 template <class Tag, class Rep>
 struct IsStrong<StrongInt<Tag, Rep>> : std::true_type {};
 
-/// How a C++ type is written and read, without its type: one object for each type that occurs in a
-/// field list, found through `type_of<T>()`. Structs are tables of fields with offsets, so that one
-/// loop serves them all; this keeps the compiled code small and the compile time of what encodes
-/// bounded. Objects live for the whole program and hold no state that changes.
+/// What a value is in C++, for forms that tell apart what the binary form does not.
+enum class Category : unsigned char {
+    Bool,
+    Signed,
+    Unsigned,  ///< also StrongInt
+    Double,
+    Duration,
+    Time,
+    Text,
+    Blob,
+    Uuid,
+    Value,
+    Enum,      ///< an EnumType
+    List,      ///< a ListType
+    Map,       ///< a MapType
+    Nullable,  ///< a NullableType
+    Struct,    ///< a StructType
+};
+
+/// A C++ type described at run time: one object for each type that occurs in a field list, found
+/// through `type_of<T>()`. Structs are tables of fields with offsets, so that one loop serves them
+/// all, for the binary form here and for JSON in wire/; this keeps the compiled code small and the
+/// compile time bounded. Objects live for the whole program and hold no state that changes.
 struct Type {
     Kind kind;
+    Category category;
+    std::uint8_t width;  ///< bytes of an integer or enum, else 0
     /// Writes a value without its field number.
     void (*write)(const Type& self, Writer& w, const void* value);
     /// Reads into a value; damage fails the reader.
     void (*read)(const Type& self, Reader& r, void* value);
     /// Whether a struct leaves the value out.
     bool (*is_default)(const Type& self, const void* value);
+};
+
+/// An enum. Its values have names if its namespace declares `value_names(E)`.
+struct EnumType : Type {
+    std::span<const std::string_view> (*names)();  ///< by number; null if there are none
 };
 
 /// std::vector<X>.
@@ -181,15 +208,15 @@ struct StructType : Type {
         std::uint64_t tag;  ///< number << 2 | kind
         std::size_t offset;
         const Type* type;
+        std::string_view name;
     };
-    /// What the field list says of one field.
-    struct Seed {
-        int number;
-        std::size_t offset;
-        const Type* type;
-    };
-    explicit StructType(const std::vector<Seed>& seeds);
+    /// `add_fields` calls `add` for each field. `noun` lives for ever.
+    StructType(std::string_view noun, bool written, void (*add_fields)(StructType& self));
+    void add(FieldInfo info, std::size_t offset, const Type& type);
 
+    std::string_view noun;
+    /// Whether it is the form of its noun that users write, with optional scalars.
+    bool written;
     std::vector<Field> fields;
     /// Field number to its place in `fields` plus one, 0 for a number that is not used.
     std::vector<std::uint16_t> by_number;
@@ -203,14 +230,15 @@ void read_value(Reader& r, Value& v);
 namespace detail {
 extern const Type kBool;
 extern const Type kDouble;
+extern const Type kDuration;
+extern const Type kTime;
 extern const Type kText;
+extern const Type kBlob;
 extern const Type kUuid;
 extern const Type kValue;
-/// Integers by size (1, 2, 4, 8 bytes) and how they are written.
+/// Integers by size: 1, 2, 4 or 8 bytes.
 const Type& zigzag_type(std::size_t size);
 const Type& unsigned_type(std::size_t size);
-/// Enums: their number as an unsigned one, sign extended.
-const Type& enum_type(std::size_t size, bool is_signed);
 
 void write_list(const Type& self, Writer& w, const void* value);
 void read_list(const Type& self, Reader& r, void* value);
@@ -230,8 +258,39 @@ const Type& type_of();
 namespace detail {
 
 template <class T>
+inline constexpr bool kIsWritten = false;
+template <template <template <class> class> class Noun>
+inline constexpr bool kIsWritten<Noun<Opt>> = true;
+
+template <class T>
+constexpr auto enum_names() -> std::span<const std::string_view> (*)() {
+    if constexpr (requires { value_names(T{}); }) {
+        return [] { return value_names(T{}); };
+    } else {
+        return nullptr;
+    }
+}
+
+/// Written as its number, a negative one sign extended.
+template <class T>
+inline constexpr EnumType kEnum{
+    {Kind::Varint,
+     Category::Enum,
+     sizeof(T),
+     [](const Type&, Writer& w, const void* value) {
+         w.varint(static_cast<std::uint64_t>(*static_cast<const T*>(value)));
+     },
+     [](const Type&, Reader& r, void* value) {
+         *static_cast<T*>(value) =
+             static_cast<T>(static_cast<std::underlying_type_t<T>>(r.varint()));
+     },
+     [](const Type&, const void* value) { return *static_cast<const T*>(value) == T{}; }},
+    enum_names<T>(),
+};
+
+template <class T>
 inline constexpr ListType kList{
-    {Kind::Sized, write_list, read_list, list_is_default},
+    {Kind::Sized, Category::List, 0, write_list, read_list, list_is_default},
     type_of<typename T::value_type>,
     sizeof(typename T::value_type),
     [](const void* list, std::size_t& count) -> const void* {
@@ -249,7 +308,7 @@ inline constexpr ListType kList{
 
 template <class T>
 inline constexpr MapType kMap{
-    {Kind::Sized, write_map, read_map, map_is_default},
+    {Kind::Sized, Category::Map, 0, write_map, read_map, map_is_default},
     type_of<typename T::mapped_type>,
     [](const void* map) { return static_cast<const T*>(map)->size(); },
     [](const void* map, void* context, MapType::Visit visit) {
@@ -267,7 +326,7 @@ inline constexpr MapType kMap{
 
 template <class T>
 inline constexpr NullableType kNullable{
-    {Kind::Sized, write_nullable, read_nullable, nullable_is_default},
+    {Kind::Sized, Category::Nullable, 0, write_nullable, read_nullable, nullable_is_default},
     type_of<std::remove_cvref_t<decltype(*std::declval<T&>())>>,
     [](const void* nullable) -> const void* {
         const T& v = *static_cast<const T*>(nullable);
@@ -287,24 +346,32 @@ inline constexpr NullableType kNullable{
     },
 };
 
+/// Takes the offsets of an object's fields. One class for all structs, so that its call is compiled
+/// once for each type of field.
+struct FieldAdder {
+    StructType& type;
+    const void* object;
+
+    template <class Member>
+    void operator()(FieldInfo info, const Member& member) const {
+        const auto offset =
+            reinterpret_cast<const char*>(&member) - static_cast<const char*>(object);
+        type.add(info, static_cast<std::size_t>(offset), type_of<Member>());
+    }
+};
+
 }  // namespace detail
 
-/// The field list as a table. Offsets are taken from a live object, so that any layout works.
+/// The field list as a table. It needs no registration. Nouns that many files encode name it at the
+/// end of their header (`extern template`) and in their module's codec.cc, so that it is compiled
+/// once.
 template <HasFields T>
 const StructType& struct_type() {
-    static const StructType kType([] {
-        std::vector<StructType::Seed> seeds;
-        const T probe{};
-        visit_fields(probe, [&](FieldInfo info, const auto& member) {
-            const auto offset = static_cast<std::size_t>(
-                reinterpret_cast<const char*>(&member) - reinterpret_cast<const char*>(&probe)
-            );
-            seeds.push_back(
-                {info.number, offset, &type_of<std::remove_cvref_t<decltype(member)>>()}
-            );
-        });
-        return seeds;
-    }());
+    static const StructType kType(T::kNlTypeName, detail::kIsWritten<T>, [](StructType& self) {
+        // Only addresses of members are taken. Making and destroying a T would be most of the code.
+        alignas(T) unsigned char room[sizeof(T)];
+        visit_fields(*reinterpret_cast<const T*>(room), detail::FieldAdder{self, room});
+    });
     return kType;
 }
 
@@ -313,25 +380,23 @@ const Type& type_of() {
     if constexpr (std::is_same_v<T, bool>) {
         return detail::kBool;
     } else if constexpr (std::is_enum_v<T>) {
-        return detail::enum_type(sizeof(T), std::is_signed_v<std::underlying_type_t<T>>);
+        return detail::kEnum<T>;
     } else if constexpr (std::is_integral_v<T>) {
         return std::is_signed_v<T> ? detail::zigzag_type(sizeof(T))
                                    : detail::unsigned_type(sizeof(T));
     } else if constexpr (IsStrong<T>::value) {
-        static_assert(
-            sizeof(T) == sizeof(decltype(T::value)) && std::is_unsigned_v<decltype(T::value)>
-        );
+        static_assert(sizeof(T) == sizeof(decltype(T::value)) && std::is_unsigned_v<decltype(T::value)>);
         return detail::unsigned_type(sizeof(T));
     } else if constexpr (std::is_same_v<T, double>) {
         return detail::kDouble;
-    } else if constexpr (std::is_same_v<T, Duration> || std::is_same_v<T, WallTime>) {
-        static_assert(sizeof(T) == sizeof(std::int64_t));
-        return detail::zigzag_type(sizeof(T));
+    } else if constexpr (std::is_same_v<T, Duration>) {
+        return detail::kDuration;
+    } else if constexpr (std::is_same_v<T, WallTime>) {
+        return detail::kTime;
     } else if constexpr (std::is_same_v<T, std::string>) {
         return detail::kText;
     } else if constexpr (std::is_same_v<T, Blob>) {
-        static_assert(sizeof(T) == sizeof(std::string));
-        return detail::kText;
+        return detail::kBlob;
     } else if constexpr (std::is_same_v<T, Uuid>) {
         return detail::kUuid;
     } else if constexpr (std::is_same_v<T, Value>) {
@@ -388,8 +453,7 @@ Bytes encode(const T& object) {
 template <HasFields T>
 Result<T> decode(BytesView bytes) {
     T object{};
-    NL_TRY_VOID(
-        codec::detail::decode_into(codec::struct_type<T>(), &object, bytes, T::kNlTypeName)
+    NL_TRY_VOID(codec::detail::decode_into(codec::struct_type<T>(), &object, bytes, T::kNlTypeName)
     );
     return object;
 }

@@ -47,10 +47,12 @@ struct std::hash<nl::StrongInt<Tag, Rep>> {
     }
 };
 
+/// Takes no options. Calls the library, since fmt's code for writing numbers would be compiled in
+/// each file otherwise.
 template <class Tag, class Rep>
-struct fmt::formatter<nl::StrongInt<Tag, Rep>> : fmt::formatter<Rep> {
-    template <class Context>
-    auto format(const nl::StrongInt<Tag, Rep>& v, Context& context) const {
-        return fmt::formatter<Rep>::format(v.value, context);
+struct fmt::formatter<nl::StrongInt<Tag, Rep>> {
+    static constexpr auto parse(format_parse_context& context) { return context.begin(); }
+    static auto format(const nl::StrongInt<Tag, Rep>& v, format_context& context) {
+        return fmt::format_to(context.out(), "{}", v.value);
     }
 };

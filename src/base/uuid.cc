@@ -1,5 +1,7 @@
 #include "base/uuid.h"
 
+#include <algorithm>
+
 namespace nl {
 namespace {
 
@@ -97,3 +99,10 @@ Result<Uuid> Uuid::parse(std::string_view text) {
 }
 
 }  // namespace nl
+
+fmt::format_context::iterator fmt::formatter<nl::Uuid>::format(
+    const nl::Uuid& id, format_context& context
+) {
+    const std::string text = id.str();
+    return std::copy(text.begin(), text.end(), context.out());
+}

@@ -47,10 +47,9 @@ struct std::hash<nl::Uuid> {
     }
 };
 
+/// Takes no options. Not inline, since fmt's code for writing text would come with it.
 template <>
-struct fmt::formatter<nl::Uuid> : fmt::formatter<std::string> {
-    template <class Context>
-    auto format(const nl::Uuid& id, Context& context) const {
-        return fmt::formatter<std::string>::format(id.str(), context);
-    }
+struct fmt::formatter<nl::Uuid> {
+    static constexpr auto parse(format_parse_context& context) { return context.begin(); }
+    static format_context::iterator format(const nl::Uuid& id, format_context& context);
 };

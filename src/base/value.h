@@ -18,6 +18,13 @@ public:
     using Variant =
         std::variant<std::monostate, bool, std::int64_t, double, std::string, List, Map>;
 
+    // Not inline: these call themselves through lists and maps, which is much code for each file.
+    Value(const Value& other);
+    Value(Value&& other) noexcept;
+    Value& operator=(const Value& other);
+    Value& operator=(Value&& other) noexcept;
+    ~Value();
+
     Value() = default;
     Value(bool v) : data_(v) {}                            // NOLINT(google-explicit-constructor)
     Value(std::int64_t v) : data_(v) {}                    // NOLINT(google-explicit-constructor)
@@ -40,7 +47,7 @@ public:
 
     const Variant& data() const { return data_; }
 
-    friend bool operator==(const Value&, const Value&) = default;
+    friend bool operator==(const Value& a, const Value& b);
 
 private:
     Variant data_;

@@ -95,8 +95,8 @@ struct SecretItems {
     NL_FIELDS(SecretItems, (1, items))
 };
 
-/// Downloads something into the task's directory (client artifact configuration, job specification
-/// "artifact"). All of it is interpolated.
+/// Downloads something into the task's directory (an `artifact` block).
+/// All of it is interpolated.
 struct FetchArtifact {
     Uuid alloc;
     std::string task;

@@ -1,7 +1,6 @@
 #include "model/enums.h"
 
-#include "base/check.h"
-
+#include <algorithm>
 #include <array>
 
 namespace nl::model {
@@ -28,70 +27,35 @@ constexpr std::array<std::string_view, 9> kDeployment{
     "unblocking"
 };
 
-template <class E, std::size_t N>
-std::string_view name(const std::array<std::string_view, N>& names, E value) {
-    const auto at = static_cast<std::size_t>(value);
-    NL_ASSERT(at < N);
-    return names[at];
-}
-
-template <class E, std::size_t N>
-std::optional<E> find(const std::array<std::string_view, N>& names, std::string_view text) {
-    if (text.empty()) {
-        return E{};
-    }
-    for (std::size_t i = 0; i < N; ++i) {
-        if (names[i] == text) {
-            return static_cast<E>(i);
-        }
-    }
-    return std::nullopt;
-}
-
 }  // namespace
 
-std::string_view to_string(AllocDesiredStatus s) {
-    return name(kAllocDesired, s);
+std::span<const std::string_view> value_names(AllocDesiredStatus) {
+    return kAllocDesired;
 }
-std::string_view to_string(AllocClientStatus s) {
-    return name(kAllocClient, s);
+std::span<const std::string_view> value_names(AllocClientStatus) {
+    return kAllocClient;
 }
-std::string_view to_string(EvalStatus s) {
-    return name(kEval, s);
+std::span<const std::string_view> value_names(EvalStatus) {
+    return kEval;
 }
-std::string_view to_string(NodeStatus s) {
-    return name(kNode, s);
+std::span<const std::string_view> value_names(NodeStatus) {
+    return kNode;
 }
-std::string_view to_string(NodeEligibility s) {
-    return name(kEligibility, s);
+std::span<const std::string_view> value_names(NodeEligibility) {
+    return kEligibility;
 }
-std::string_view to_string(DeploymentStatus s) {
-    return name(kDeployment, s);
+std::span<const std::string_view> value_names(DeploymentStatus) {
+    return kDeployment;
 }
 
-template <>
-std::optional<AllocDesiredStatus> parse_enum(std::string_view text) {
-    return find<AllocDesiredStatus>(kAllocDesired, text);
-}
-template <>
-std::optional<AllocClientStatus> parse_enum(std::string_view text) {
-    return find<AllocClientStatus>(kAllocClient, text);
-}
-template <>
-std::optional<EvalStatus> parse_enum(std::string_view text) {
-    return find<EvalStatus>(kEval, text);
-}
-template <>
-std::optional<NodeStatus> parse_enum(std::string_view text) {
-    return find<NodeStatus>(kNode, text);
-}
-template <>
-std::optional<NodeEligibility> parse_enum(std::string_view text) {
-    return find<NodeEligibility>(kEligibility, text);
-}
-template <>
-std::optional<DeploymentStatus> parse_enum(std::string_view text) {
-    return find<DeploymentStatus>(kDeployment, text);
+std::optional<std::size_t> state_number(
+    std::span<const std::string_view> names, std::string_view text
+) {
+    const auto found = text.empty() ? names.begin() : std::ranges::find(names, text);
+    if (found == names.end()) {
+        return std::nullopt;
+    }
+    return static_cast<std::size_t>(found - names.begin());
 }
 
 }  // namespace nl::model

@@ -1,9 +1,11 @@
 #pragma once
-// Closed lists of states that the servers themselves set. Text forms are Nomad's (JSON conventions,
-// section 3). States that users write in job files stay text, so that a wrong one can be shown back
-// to them.
+// Closed lists of states that the servers themselves set. Text forms are Nomad's. States that users
+// write in job files stay text, so that a wrong one can be shown back to them.
+
+#include "base/check.h"
 
 #include <optional>
+#include <span>
 #include <string_view>
 
 namespace nl::model {
@@ -38,28 +40,34 @@ enum class DeploymentStatus : unsigned char {
     Unblocking = 8,
 };
 
-std::string_view to_string(AllocDesiredStatus s);
-std::string_view to_string(AllocClientStatus s);
-std::string_view to_string(EvalStatus s);
-std::string_view to_string(NodeStatus s);
-std::string_view to_string(NodeEligibility s);
-std::string_view to_string(DeploymentStatus s);
+/// The names of the states, by their numbers.
+std::span<const std::string_view> value_names(AllocDesiredStatus);
+std::span<const std::string_view> value_names(AllocClientStatus);
+std::span<const std::string_view> value_names(EvalStatus);
+std::span<const std::string_view> value_names(NodeStatus);
+std::span<const std::string_view> value_names(NodeEligibility);
+std::span<const std::string_view> value_names(DeploymentStatus);
 
-/// The state of that name; nullopt for any other text. "" gives the first state.
 template <class E>
-std::optional<E> parse_enum(std::string_view text);
-template <>
-std::optional<AllocDesiredStatus> parse_enum(std::string_view text);
-template <>
-std::optional<AllocClientStatus> parse_enum(std::string_view text);
-template <>
-std::optional<EvalStatus> parse_enum(std::string_view text);
-template <>
-std::optional<NodeStatus> parse_enum(std::string_view text);
-template <>
-std::optional<NodeEligibility> parse_enum(std::string_view text);
-template <>
-std::optional<DeploymentStatus> parse_enum(std::string_view text);
+concept NamedState = requires { value_names(E{}); };
+
+template <NamedState E>
+std::string_view to_string(E state) {
+    const auto names = value_names(state);
+    NL_ASSERT(static_cast<std::size_t>(state) < names.size());
+    return names[static_cast<std::size_t>(state)];
+}
+
+/// The number of the state called `text`; nullopt for any other text. "" gives the first state.
+std::optional<std::size_t> state_number(
+    std::span<const std::string_view> names, std::string_view text
+);
+
+template <NamedState E>
+std::optional<E> parse_enum(std::string_view text) {
+    const auto number = state_number(value_names(E{}), text);
+    return number ? std::optional(static_cast<E>(*number)) : std::nullopt;
+}
 
 /// Whether the node side is finished with the allocation for good.
 constexpr bool is_terminal(AllocClientStatus s) {

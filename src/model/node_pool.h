@@ -48,8 +48,3 @@ struct NodePool {
 };
 
 }  // namespace nl::model
-
-namespace nl::codec {
-extern template const StructType& struct_type<model::NodePoolSchedulerConfiguration>();
-extern template const StructType& struct_type<model::NodePool>();
-}  // namespace nl::codec

@@ -108,10 +108,5 @@ struct QuotaUsage {
 }  // namespace nl::model
 
 namespace nl::codec {
-extern template const StructType& struct_type<model::QuotaStorageResources>();
-extern template const StructType& struct_type<model::NodePoolLimit>();
-extern template const StructType& struct_type<model::QuotaResources>();
-extern template const StructType& struct_type<model::QuotaLimit>();
 extern template const StructType& struct_type<model::QuotaSpec>();
-extern template const StructType& struct_type<model::QuotaUsage>();
 }  // namespace nl::codec

@@ -184,14 +184,3 @@ struct Rebalancing {
 };
 
 }  // namespace nl::model
-
-namespace nl::codec {
-extern template const StructType& struct_type<model::AllocMove>();
-extern template const StructType& struct_type<model::RebalanceConfiguration>();
-extern template const StructType& struct_type<model::RebalanceMove>();
-extern template const StructType& struct_type<model::RebalancePlan>();
-extern template const StructType& struct_type<model::RebalanceStep>();
-extern template const StructType& struct_type<model::RebalanceRun>();
-extern template const StructType& struct_type<model::RebalanceProgress>();
-extern template const StructType& struct_type<model::Rebalancing>();
-}  // namespace nl::codec

@@ -56,8 +56,3 @@ struct SentinelPolicyListStub {
 };
 
 }  // namespace nl::model
-
-namespace nl::codec {
-extern template const StructType& struct_type<model::SentinelPolicy>();
-extern template const StructType& struct_type<model::SentinelPolicyListStub>();
-}  // namespace nl::codec

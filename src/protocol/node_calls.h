@@ -241,19 +241,3 @@ struct CallEnd {
 };
 
 }  // namespace nl::protocol
-
-namespace nl::codec {
-extern template const StructType& struct_type<protocol::CallData>();
-extern template const StructType& struct_type<protocol::CallEnd>();
-extern template const StructType& struct_type<protocol::CallRequest>();
-extern template const StructType& struct_type<protocol::FileFrame>();
-extern template const StructType& struct_type<protocol::ExecOutput>();
-extern template const StructType& struct_type<protocol::ExecInput>();
-extern template const StructType& struct_type<protocol::Call>();
-extern template const StructType& struct_type<protocol::Credit>();
-extern template const StructType& struct_type<protocol::CallInput>();
-extern template const StructType& struct_type<protocol::CallCancel>();
-extern template const StructType& struct_type<protocol::VolumeAnswer>();
-extern template const StructType& struct_type<protocol::ExecRoom>();
-extern template const StructType& struct_type<protocol::KeptLogs>();
-}  // namespace nl::codec

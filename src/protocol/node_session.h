@@ -145,14 +145,8 @@ struct ServerToNode {
 }  // namespace nl::protocol
 
 namespace nl::codec {
-extern template const StructType& struct_type<protocol::NodeHello>();
-extern template const StructType& struct_type<protocol::NodeHeartbeat>();
-extern template const StructType& struct_type<protocol::StatusBatch>();
 extern template const StructType& struct_type<protocol::NodeToServer>();
-extern template const StructType& struct_type<protocol::Registered>();
-extern template const StructType& struct_type<protocol::HeartbeatAck>();
 extern template const StructType& struct_type<protocol::PushedAlloc>();
 extern template const StructType& struct_type<protocol::AllocChanges>();
-extern template const StructType& struct_type<protocol::StatusAck>();
 extern template const StructType& struct_type<protocol::ServerToNode>();
 }  // namespace nl::codec

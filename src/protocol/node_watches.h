@@ -129,18 +129,3 @@ struct ServerMore {
 };
 
 }  // namespace nl::protocol
-
-namespace nl::codec {
-extern template const StructType& struct_type<protocol::ServiceBatch>();
-extern template const StructType& struct_type<protocol::WatchRequest>();
-extern template const StructType& struct_type<protocol::NodeMore>();
-extern template const StructType& struct_type<protocol::ServiceAck>();
-extern template const StructType& struct_type<protocol::VariableAnswer>();
-extern template const StructType& struct_type<protocol::VariableListAnswer>();
-extern template const StructType& struct_type<protocol::ServiceAnswer>();
-extern template const StructType& struct_type<protocol::ServiceNamesAnswer>();
-extern template const StructType& struct_type<protocol::AllocAnswer>();
-extern template const StructType& struct_type<protocol::IdentityAnswer>();
-extern template const StructType& struct_type<protocol::WatchUpdate>();
-extern template const StructType& struct_type<protocol::ServerMore>();
-}  // namespace nl::codec

@@ -71,10 +71,3 @@ struct CatalogueUpdate {
 };
 
 }  // namespace nl::protocol
-
-namespace nl::codec {
-extern template const StructType& struct_type<protocol::CatalogueRequest>();
-extern template const StructType& struct_type<protocol::CataloguePart>();
-extern template const StructType& struct_type<protocol::CatalogueNews>();
-extern template const StructType& struct_type<protocol::CatalogueUpdate>();
-}  // namespace nl::codec

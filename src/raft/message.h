@@ -101,7 +101,8 @@ enum class MessageKind : unsigned char {
     AppendRequest = 5,    // index and log_term of the entry before `entries`; commit
     AppendResponse =
         6,  // index: the last entry that matches; or reject, index asked about, hint and hint_term
-    HeartbeatRequest = 7,   // index: what the follower is known to hold; commit (never beyond it); round
+    HeartbeatRequest =
+        7,  // index: what the follower is known to hold; commit (never beyond it); round
     HeartbeatResponse = 8,  // round
     InstallSnapshot =
         9,  // index, log_term, membership; the content is already in the receiver's snapshot store
@@ -191,11 +192,3 @@ struct Describe {
 using Change = std::variant<AddLearner, Promote, Demote, Remove, Describe>;
 
 }  // namespace nl::raft
-
-namespace nl::codec {
-extern template const StructType& struct_type<raft::Member>();
-extern template const StructType& struct_type<raft::Membership>();
-extern template const StructType& struct_type<raft::Entry>();
-extern template const StructType& struct_type<raft::HardState>();
-extern template const StructType& struct_type<raft::Message>();
-}  // namespace nl::codec

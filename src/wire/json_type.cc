@@ -1,5 +1,9 @@
 #include "wire/json_type.h"
 
+#include "base/check.h"
+#include "base/letters.h"
+#include "model/job/task.h"
+#include "wire/json.h"
 #include "wire/names.h"
 #include "wire/partial.h"
 #include "wire/value_json.h"
@@ -30,11 +34,8 @@ std::string_view json_kind(const Value& v) {
     return v.as_list() != nullptr ? "array" : "object";
 }
 
-char lower(char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-}
-
 bool less_fold(std::string_view a, std::string_view b) {
+    const auto lower = [](char c) { return lower_case(c); };
     return std::ranges::lexicographical_compare(a, b, {}, lower, lower);
 }
 
@@ -59,7 +60,7 @@ std::string selector_name(std::string_view name) {
         if (begins) {
             out += '_';
         }
-        out += upper ? static_cast<char>(name[i] - 'A' + 'a') : name[i];
+        out += lower_case(name[i]);
     }
     return out;
 }
@@ -108,45 +109,83 @@ private:
     const JsonType& duration_;
 };
 
-const JsonType& number_as_bool_type() {
-    static const NumberAsBool kType;
-    return kType;
-}
+/// Box, std::optional and std::shared_ptr: null or what they hold.
+class JsonNullable final : public JsonType {
+public:
+    JsonNullable(const codec::NullableType& shape, const JsonType& held)
+        : shape_(shape), held_(held) {}
 
-}  // namespace
+    void append(std::string& out, const void* object, bool written, const JsonField* how)
+        const override;
+    Result<void> read(const Value& value, void* object, std::string_view where) const override;
+    bool is_default(const void* object) const override;
+    std::string schema(JsonSchemas& all, bool duration_text) const override;
 
-OnlyFields::OnlyFields(std::span<const std::string> fields) : fields_(fields) {
-    only_fields = &fields_;
-}
+private:
+    const codec::NullableType& shape_;
+    const JsonType& held_;
+};
 
-OnlyFields::~OnlyFields() {
-    only_fields = nullptr;
-}
+/// std::vector; an empty one is null unless its field says otherwise.
+class JsonList final : public JsonType {
+public:
+    JsonList(const codec::ListType& shape, const JsonType& item) : shape_(shape), item_(item) {}
 
-SelectorNames::SelectorNames() {
-    selector_names = true;
-}
+    void append(std::string& out, const void* object, bool written, const JsonField* how)
+        const override;
+    Result<void> read(const Value& value, void* object, std::string_view where) const override;
+    bool is_default(const void* object) const override;
+    std::string schema(JsonSchemas& all, bool duration_text) const override;
 
-SelectorNames::~SelectorNames() {
-    selector_names = false;
-}
+private:
+    const codec::ListType& shape_;
+    const JsonType& item_;
+};
 
-std::unexpected<Error> json_mismatch(
-    const Value& value, std::string_view where, std::string_view wanted
-) {
-    return fail(
-        ErrorCode::InvalidArgument,
-        "json: cannot unmarshal {} into Go struct field {} of type {}",
-        json_kind(value),
-        where,
-        wanted
-    );
-}
+/// std::map by text; an empty one is null unless its field says otherwise.
+class JsonMap : public JsonType {
+public:
+    JsonMap(const codec::MapType& shape, const JsonType& item) : shape_(shape), item_(item) {}
+
+    void append(std::string& out, const void* object, bool written, const JsonField* how)
+        const override;
+    Result<void> read(const Value& value, void* object, std::string_view where) const override;
+    bool is_default(const void* object) const override;
+    std::string schema(JsonSchemas& all, bool duration_text) const override;
+
+private:
+    const codec::MapType& shape_;
+    const JsonType& item_;
+};
+
+/// A struct with a field list.
+class JsonStruct final : public JsonType {
+public:
+    explicit JsonStruct(const codec::StructType& type) : noun_(type.noun), written_(type.written) {}
+
+    /// A step of its own, because a struct may hold itself.
+    void add_fields(const codec::StructType& type, JsonTypes& types);
+
+    void append(std::string& out, const void* object, bool written, const JsonField* how)
+        const override;
+    Result<void> read(const Value& value, void* object, std::string_view where) const override;
+    bool is_default(const void* object) const override;
+    std::string schema(JsonSchemas& all, bool duration_text) const override;
+
+private:
+    std::string_view name_of(std::size_t field) const { return fields_[field].name; }
+
+    std::string_view noun_;
+    bool written_;
+    std::vector<JsonField> fields_;
+    /// Positions in `fields_`, in the order of their names in lower case.
+    std::vector<std::size_t> by_name_;
+};
 
 void JsonNullable::append(std::string& out, const void* object, bool written, const JsonField* how)
     const {
     if (const void* held = shape_.get(object); held != nullptr) {
-        held_().append(out, held, written, how);
+        held_.append(out, held, written, how);
     } else {
         out += "null";
     }
@@ -157,7 +196,7 @@ Result<void> JsonNullable::read(const Value& value, void* object, std::string_vi
     if (value.is_null()) {
         return {};
     }
-    return held_().read(value, shape_.make(object), where);
+    return held_.read(value, shape_.make(object), where);
 }
 
 bool JsonNullable::is_default(const void* object) const {
@@ -173,7 +212,7 @@ void JsonList::append(std::string& out, const void* object, bool written, const 
         out += "null";
         return;
     }
-    const JsonType& type = item_();
+    const JsonType& type = item_;
     out += '[';
     for (std::size_t i = 0; i < count; ++i, at += shape_.stride) {
         if (i > 0) {
@@ -190,7 +229,7 @@ Result<void> JsonList::read(const Value& value, void* object, std::string_view w
         return json_mismatch(value, where, "[]");
     }
     shape_.start(object, list->size());
-    const JsonType& type = item_();
+    const JsonType& type = item_;
     for (const Value& from : *list) {
         void* item = shape_.add(object);
         if (!from.is_null()) {
@@ -217,7 +256,7 @@ void JsonMap::append(std::string& out, const void* object, bool written, const J
         const JsonType& type;
         bool written;
         bool first;
-    } context{out, item_(), written, true};
+    } context{out, item_, written, true};
     out += '{';
     shape_.each(object, &context, [](void* raw, std::string_view key, const void* item) {
         Context& at = *static_cast<Context*>(raw);
@@ -238,7 +277,7 @@ Result<void> JsonMap::read(const Value& value, void* object, std::string_view wh
         return json_mismatch(value, where, "map[string]");
     }
     shape_.clear(object);
-    const JsonType& type = item_();
+    const JsonType& type = item_;
     for (const auto& [key, from] : *map) {
         void* item = shape_.put(object, std::string(key));
         if (!from.is_null()) {
@@ -252,39 +291,36 @@ bool JsonMap::is_default(const void* object) const {
     return shape_.size(object) == 0;
 }
 
-namespace {
-
 /// Whose durations as text are "" instead of "0s" while they are zero.
 bool has_empty_durations(std::string_view noun) {
     return noun.starts_with("ACL") || noun == "VariableLock";
 }
 
-}  // namespace
-
-JsonStruct::JsonStruct(std::string_view noun, bool written, const std::vector<Seed>& seeds)
-    : noun_(noun), written_(written) {
-    fields_.reserve(seeds.size());
-    for (const Seed& seed : seeds) {
+void JsonStruct::add_fields(const codec::StructType& type, JsonTypes& types) {
+    const std::string_view noun = type.noun;
+    fields_.reserve(type.fields.size());
+    for (const codec::StructType::Field& member : type.fields) {
         JsonField field;
-        field.name = json_name(noun, seed.name);
+        field.name = json_name(noun, member.name);
         append_json_string(field.key, field.name);
         field.key += ':';
-        if (const std::string name = written_name(noun, seed.name); !name.empty()) {
+        if (const std::string name = written_name(noun, member.name); !name.empty()) {
             append_json_string(field.written_key, name);
             field.written_key += ':';
         }
         field.where = fmt::format("{}.{}", noun, field.name);
-        field.offset = seed.offset;
-        field.type = number_as_bool(noun, seed.name) ? &number_as_bool_type() : &seed.type();
-        field.omit_empty = omits_empty(noun, seed.name);
-        field.addition = is_addition(noun, seed.name);
-        field.only_as_written = only_as_written(noun, seed.name);
-        field.duration_text = duration_as_text(noun, seed.name);
+        field.offset = member.offset;
+        field.type = number_as_bool(noun, member.name)
+                         ? &types.keep(std::make_unique<NumberAsBool>())
+                         : &types.of(*member.type);
+        field.omit_empty = omits_empty(noun, member.name);
+        field.addition = is_addition(noun, member.name);
+        field.only_as_written = only_as_written(noun, member.name);
+        field.duration_text = duration_as_text(noun, member.name);
         if (field.duration_text && noun == "ACLAuthMethodConfig") {
-            static const TextOrNothing kType(seed.type());
-            field.type = &kType;
+            field.type = &types.keep(std::make_unique<TextOrNothing>(*field.type));
         }
-        field.empty_not_null = empty_not_null(noun, seed.name);
+        field.empty_not_null = empty_not_null(noun, member.name);
         fields_.push_back(std::move(field));
     }
     by_name_.resize(fields_.size());
@@ -370,16 +406,16 @@ bool JsonStruct::is_default(const void* /*object*/) const {
 }
 
 std::string JsonNullable::schema(JsonSchemas& all, bool duration_text) const {
-    return "{\"nullable\":true,\"allOf\":[" + held_().schema(all, duration_text) + "]}";
+    return "{\"nullable\":true,\"allOf\":[" + held_.schema(all, duration_text) + "]}";
 }
 
 std::string JsonList::schema(JsonSchemas& all, bool /*duration_text*/) const {
-    return "{\"type\":\"array\",\"nullable\":true,\"items\":" + item_().schema(all, false) + "}";
+    return "{\"type\":\"array\",\"nullable\":true,\"items\":" + item_.schema(all, false) + "}";
 }
 
 std::string JsonMap::schema(JsonSchemas& all, bool /*duration_text*/) const {
     return "{\"type\":\"object\",\"nullable\":true,\"additionalProperties\":" +
-           item_().schema(all, false) + "}";
+           item_.schema(all, false) + "}";
 }
 
 std::string JsonStruct::schema(JsonSchemas& all, bool /*duration_text*/) const {
@@ -397,4 +433,144 @@ std::string JsonStruct::schema(JsonSchemas& all, bool /*duration_text*/) const {
     return fmt::format("{{\"$ref\":\"#/components/schemas/{}\"}}", noun_);
 }
 
+/// The lifecycles of an allocation's tasks: Nomad names each task, and writes null for one that has
+/// none.
+class LifecyclesByTask final : public JsonMap {
+public:
+    LifecyclesByTask(const codec::MapType& shape, const JsonType& item)
+        : JsonMap(shape, item), lifecycle_(item) {}
+
+    void append(std::string& out, const void* object, bool written, const JsonField* how)
+        const override {
+        const auto& lifecycles = *static_cast<const Map<model::TaskLifecycleConfig>*>(object);
+        if (lifecycles.empty()) {
+            JsonMap::append(out, object, written, how);
+            return;
+        }
+        char before = '{';
+        for (const auto& [task, lifecycle] : lifecycles) {
+            out += std::exchange(before, ',');
+            append_json_string(out, task);
+            out += ':';
+            if (lifecycle.hook.empty()) {
+                out += "null";
+            } else {
+                lifecycle_.append(out, &lifecycle, written, nullptr);
+            }
+        }
+        out += '}';
+    }
+    std::string schema(JsonSchemas& all, bool duration_text) const override {
+        return "{\"type\":\"object\",\"nullable\":true,\"additionalProperties\":{\"nullable\":true,"
+               "\"allOf\":[" +
+               lifecycle_.schema(all, duration_text) + "]}}";
+    }
+
+private:
+    const JsonType& lifecycle_;
+};
+
+/// The form of all but structs.
+std::unique_ptr<JsonType> make_form(const codec::Type& type, JsonTypes& types) {
+    if (type.category == codec::Category::List) {
+        const auto& list = static_cast<const codec::ListType&>(type);
+        return std::make_unique<JsonList>(list, types.of(list.item()));
+    }
+    if (type.category == codec::Category::Map) {
+        const auto& map = static_cast<const codec::MapType&>(type);
+        if (&map.item() == &codec::struct_type<model::TaskLifecycleConfig>()) {
+            return std::make_unique<LifecyclesByTask>(map, types.of(map.item()));
+        }
+        return std::make_unique<JsonMap>(map, types.of(map.item()));
+    }
+    if (type.category == codec::Category::Nullable) {
+        const auto& nullable = static_cast<const codec::NullableType&>(type);
+        return std::make_unique<JsonNullable>(nullable, types.of(nullable.held()));
+    }
+    return json_scalar(type);
+}
+
+}  // namespace
+
+OnlyFields::OnlyFields(std::span<const std::string> fields) : fields_(fields) {
+    only_fields = &fields_;
+}
+
+OnlyFields::~OnlyFields() {
+    only_fields = nullptr;
+}
+
+SelectorNames::SelectorNames() {
+    selector_names = true;
+}
+
+SelectorNames::~SelectorNames() {
+    selector_names = false;
+}
+
+std::unexpected<Error> json_mismatch(
+    const Value& value, std::string_view where, std::string_view wanted
+) {
+    return fail(
+        ErrorCode::InvalidArgument,
+        "json: cannot unmarshal {} into Go struct field {} of type {}",
+        json_kind(value),
+        where,
+        wanted
+    );
+}
+
+const JsonType& JsonTypes::of(const codec::Type& type) {
+    if (const auto found = made_.find(&type); found != made_.end()) {
+        return *found->second;
+    }
+    if (type.category != codec::Category::Struct) {
+        const JsonType& form = keep(make_form(type, *this));
+        made_[&type] = &form;
+        return form;
+    }
+    const auto& fields = static_cast<const codec::StructType&>(type);
+    auto owned = std::make_unique<JsonStruct>(fields);
+    JsonStruct& form = *owned;
+    made_[&type] = &keep(std::move(owned));
+    form.add_fields(fields, *this);
+    return form;
+}
+
+const JsonType& JsonTypes::keep(std::unique_ptr<JsonType> type) {
+    return *owned_.emplace_back(std::move(type));
+}
+
+namespace detail {
+
+Forms make_forms(const codec::Type& type) {
+    auto* owner = new JsonTypes;
+    return {owner, &owner->of(type)};
+}
+
+void append(std::string& out, const JsonType& type, const void* object) {
+    type.append(out, object, false, nullptr);
+}
+
+Value to_value(const JsonType& type, const void* object) {
+    // One spelling for text and tree: what is read back is exactly what was written.
+    std::string text;
+    append(text, type, object);
+    auto parsed = parse_json(text);
+    NL_ASSERT(parsed.has_value());
+    return std::move(*parsed);
+}
+
+Result<void> read(const Value& value, const JsonType& type, void* object, std::string_view noun) {
+    return type.read(value, object, noun);
+}
+
+Result<void> read(
+    std::string_view text, const JsonType& type, void* object, std::string_view noun
+) {
+    NL_TRY(const Value value, parse_json(text));
+    return type.read(value, object, noun);
+}
+
+}  // namespace detail
 }  // namespace nl::wire

@@ -3,7 +3,6 @@
 // A field's JSON name is made from its snake_case name by joining the words, each capitalised or,
 // if it is an acronym of the table, as Nomad writes it
 // (`kill_timeout` is KillTimeout, `job_id` is JobID); the exceptions are listed by type and field.
-// Source: Nomad API 2.0, JSON conventions.
 
 #include <string>
 #include <string_view>

@@ -30,16 +30,15 @@
 
 namespace nl::wire {
 
-// Compiled with each noun (json_*.cc).
-template <class T>
-const JsonType& json_type();
-
 namespace {
 
 template <class... T>
 JsonSchemas make() {
     JsonSchemas all;
-    (static_cast<void>(json_type<T>().schema(all, false)), ...);
+    JsonTypes types;
+    for (const codec::Type* type : {&codec::type_of<T>()...}) {
+        static_cast<void>(types.of(*type).schema(all, false));
+    }
     return all;
 }
 

@@ -6,7 +6,7 @@
 #include "api/status.h"
 #include "api/volumes/csi_volumes.h"
 #include "model/host_volume.h"
-#include "wire/json_codec.h"
+#include "wire/json.h"
 
 namespace nl::api {
 namespace {

@@ -43,7 +43,3 @@ struct AllocStatus {
 };
 
 }  // namespace nl::model
-
-namespace nl::codec {
-extern template const StructType& struct_type<model::AllocStatus>();
-}  // namespace nl::codec

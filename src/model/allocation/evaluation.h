@@ -136,6 +136,5 @@ struct Evaluation {
 }  // namespace nl::model
 
 namespace nl::codec {
-extern template const StructType& struct_type<model::EvaluationStub>();
 extern template const StructType& struct_type<model::Evaluation>();
 }  // namespace nl::codec

@@ -54,7 +54,3 @@ inline bool has_failed(const AllocRollout& rollout) {
 }
 
 }  // namespace nl::model
-
-namespace nl::codec {
-extern template const StructType& struct_type<model::AllocRollout>();
-}  // namespace nl::codec

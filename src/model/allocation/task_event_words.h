@@ -1,7 +1,6 @@
 #pragma once
 // What a task event says to a reader: Nomad's DisplayMessage, made when an event is read, so that
-// nobody stores it; and which of them is the reason for a failure. Source: JSON conventions,
-// section 4.
+// nobody stores it; and which of them is the reason for a failure.
 
 #include "model/allocation/task_state.h"
 

@@ -19,7 +19,3 @@ struct Dependency {
 };
 
 }  // namespace nl::model
-
-namespace nl::codec {
-extern template const StructType& struct_type<model::Dependency>();
-}  // namespace nl::codec

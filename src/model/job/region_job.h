@@ -144,6 +144,5 @@ struct RegionJobStatus {
 }  // namespace nl::model
 
 namespace nl::codec {
-extern template const StructType& struct_type<model::EarlierRegionJob>();
 extern template const StructType& struct_type<model::RegionJob>();
 }  // namespace nl::codec

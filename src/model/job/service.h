@@ -168,9 +168,5 @@ using ServiceSpec = ServiceOf<Opt>;
 }  // namespace nl::model
 
 namespace nl::codec {
-extern template const StructType& struct_type<model::CheckRestart>();
-extern template const StructType& struct_type<model::ServiceCheck>();
-extern template const StructType& struct_type<model::ServiceWeights>();
-extern template const StructType& struct_type<model::ServicePublish>();
 extern template const StructType& struct_type<model::Service>();
 }  // namespace nl::codec

@@ -187,10 +187,3 @@ struct StepValues {
 };
 
 }  // namespace nl::model
-
-namespace nl::codec {
-extern template const StructType& struct_type<model::Run>();
-extern template const StructType& struct_type<model::StepAttempt>();
-extern template const StructType& struct_type<model::RunStep>();
-extern template const StructType& struct_type<model::StepValues>();
-}  // namespace nl::codec

@@ -47,6 +47,5 @@ Result<void> apply(Applying& a, const AllocDesiredTransition& command);
 
 namespace nl::codec {
 extern template const StructType& struct_type<state::commands::AllocClientUpdate>();
-extern template const StructType& struct_type<state::commands::TransitionItem>();
 extern template const StructType& struct_type<state::commands::AllocDesiredTransition>();
 }  // namespace nl::codec

@@ -71,5 +71,4 @@ namespace nl::codec {
 extern template const StructType& struct_type<state::commands::DeploymentStatusSet>();
 extern template const StructType& struct_type<state::commands::DeploymentPromote>();
 extern template const StructType& struct_type<state::commands::DeploymentAllocHealth>();
-extern template const StructType& struct_type<state::commands::DeploymentDelete>();
 }  // namespace nl::codec

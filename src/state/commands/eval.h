@@ -34,5 +34,4 @@ Result<void> apply(Applying& a, const EvalDelete& command);
 
 namespace nl::codec {
 extern template const StructType& struct_type<state::commands::EvalUpsert>();
-extern template const StructType& struct_type<state::commands::EvalDelete>();
 }  // namespace nl::codec

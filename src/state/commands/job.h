@@ -171,10 +171,6 @@ namespace nl::codec {
 extern template const StructType& struct_type<state::commands::JobRegister>();
 extern template const StructType& struct_type<state::commands::JobBatchRegister>();
 extern template const StructType& struct_type<state::commands::JobDeregister>();
-extern template const StructType& struct_type<state::commands::JobRef>();
-extern template const StructType& struct_type<state::commands::JobsReap>();
-extern template const StructType& struct_type<state::commands::JobStability>();
-extern template const StructType& struct_type<state::commands::JobVersionTagSet>();
 extern template const StructType& struct_type<state::commands::JobScale>();
 extern template const StructType& struct_type<state::commands::PeriodicLaunchUpsert>();
 }  // namespace nl::codec

@@ -110,7 +110,6 @@ Result<void> apply(Applying& a, PlanResults&& command);
 }  // namespace nl::state::commands
 
 namespace nl::codec {
-extern template const StructType& struct_type<state::commands::AcceptedPlacement>();
 extern template const StructType& struct_type<state::commands::AcceptedPlan>();
 extern template const StructType& struct_type<state::commands::PlanResults>();
 }  // namespace nl::codec

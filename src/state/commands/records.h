@@ -102,8 +102,3 @@ struct RootKeyDelete {
 };
 
 }  // namespace nl::state::commands
-
-namespace nl::codec {
-extern template const StructType& struct_type<state::commands::NamespacedName>();
-extern template const StructType& struct_type<state::commands::RootKeyDelete>();
-}  // namespace nl::codec

@@ -33,8 +33,3 @@ struct RolloutTurns {
 Result<void> apply(Applying& a, const RolloutTurns& command);
 
 }  // namespace nl::state::commands
-
-namespace nl::codec {
-extern template const StructType& struct_type<state::commands::RolloutTurn>();
-extern template const StructType& struct_type<state::commands::RolloutTurns>();
-}  // namespace nl::codec

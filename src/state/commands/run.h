@@ -116,10 +116,5 @@ Result<void> apply(Applying& a, const RunOutputsAt& command);
 }  // namespace nl::state::commands
 
 namespace nl::codec {
-extern template const StructType& struct_type<state::commands::StepChange>();
 extern template const StructType& struct_type<state::commands::RunSteps>();
-extern template const StructType& struct_type<state::commands::StepAgain>();
-extern template const StructType& struct_type<state::commands::RunControl>();
-extern template const StructType& struct_type<state::commands::RunsReap>();
-extern template const StructType& struct_type<state::commands::RunOutputsAt>();
 }  // namespace nl::codec
