@@ -4,7 +4,6 @@ project(nomad_lite VERSION 0.1.0 LANGUAGES CXX C)
 set(CMAKE_CXX_STANDARD 23)
 set(CMAKE_CXX_STANDARD_REQUIRED ON)
 set(CMAKE_CXX_EXTENSIONS OFF)
-set(CMAKE_POSITION_INDEPENDENT_CODE ON)
 
 set(NL_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize= takes them; empty for none")
 option(NL_PURE_ONLY "Build only the modules that need no third-party runtime (the check tree)" OFF)
@@ -35,6 +34,15 @@ if(NL_MOLD)
   add_link_options(-fuse-ld=mold)
 endif()
 
+# A group of files takes GCC up to 1.5 GB. More compilers than cores would only take more memory.
+cmake_host_system_information(RESULT nl_cores QUERY NUMBER_OF_LOGICAL_CORES)
+set_property(GLOBAL PROPERTY JOB_POOLS compile=${nl_cores})
+set(CMAKE_JOB_POOL_COMPILE compile)
+# GCC's own garbage collector waits until it has 800 MB, which saves a twentieth of the time.
+add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=800000>)
+
+# Everything ends in a program. As code for a shared library (-fPIC), no function with a public name could be inlined.
+add_compile_options(-fPIE)
 add_compile_options(-ffp-contract=off -fno-omit-frame-pointer -ffile-prefix-map=${CMAKE_SOURCE_DIR}=.)
 if(NL_SANITIZE)
   add_compile_options(-fsanitize=${NL_SANITIZE} -fno-sanitize-recover=all)

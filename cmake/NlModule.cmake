@@ -1,14 +1,19 @@
-# nl_module(NAME KIND DEPS ... LIBS ... TEST_DEPS ...): one room of the house.
+# nl_module(NAME KIND DEPS ... LIBS ... TEST_DEPS ...): a module of src/ as a library, and its tests.
 #
-# Sources are every *.cc of the folder; *_test.cc make one test binary, *_fuzz.cc belong to the fuzz binary, *_main.cc and files in
+# Sources are every *.cc of the folder and those below; *_test.cc make one test binary, *_fuzz.cc belong to the fuzz binary, *_main.cc and files in
 # excluded folders are listed by hand. KIND is pure, test or os. DEPS are modules (checked by NlIncludes against the order),
-# LIBS are third-party targets, TEST_DEPS further modules or libraries of the test binary. BRIEF_OPTIMISING: a room that waits for
-# others (people, files, sockets, engines) is compiled at -O1, which takes a fifth less time; so are tests.
+# LIBS are third-party targets, TEST_DEPS further modules or libraries of the test binary.
+# BRIEF_OPTIMISING: a module that mostly waits for others (people, files, sockets, engines) is compiled at -O1, which takes a fifth less time; so are tests.
+# EXCEPTIONS: it uses a library that throws. All others are compiled without the code that cleans up after an exception, a sixth of their time.
 function(nl_warnings target)
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wconversion -Wsign-conversion -Wshadow -Wold-style-cast
-    -Wnon-virtual-dtor -Woverloaded-virtual -Wswitch-enum -Wduplicated-cond -Wlogical-op -Wextra-semi -Wno-missing-field-initializers)
+    -Wnon-virtual-dtor -Woverloaded-virtual -Wswitch-enum -Wduplicated-cond -Wlogical-op -Wextra-semi -Wno-missing-field-initializers
+    # GCC 12 takes variants and what was moved out of a std::expected for uninitialised (its bug 105562).
+    -Wno-maybe-uninitialized)
   if(NL_WERROR)
-    target_compile_options(${target} PRIVATE -Werror)
+    # The others come from the optimiser, so they come and go with the files that are compiled together.
+    target_compile_options(${target} PRIVATE -Werror
+      -Wno-error=restrict -Wno-error=array-bounds -Wno-error=stringop-overflow -Wno-error=stringop-overread -Wno-error=free-nonheap-object)
   endif()
 endfunction()
 
@@ -21,7 +26,7 @@ function(nl_unity target)
   string(REGEX MATCHALL "[^\n]+" rows "${rows}")
   while(rows)
     list(POP_FRONT rows file group)
-    set_source_files_properties(${file} PROPERTIES UNITY_GROUP "group_${group}")
+    set_source_files_properties(${file} PROPERTIES UNITY_GROUP "${group}")
   endwhile()
   set_target_properties(${target} PROPERTIES UNITY_BUILD ON UNITY_BUILD_MODE GROUP)
   # In a group GCC cannot tell a source from a header, nor a name of the next file from one that is meant.
@@ -29,7 +34,7 @@ function(nl_unity target)
 endfunction()
 
 function(nl_module name kind)
-  cmake_parse_arguments(M "BRIEF_OPTIMISING" "" "DEPS;LIBS;TEST_DEPS;EXCLUDE" ${ARGN})
+  cmake_parse_arguments(M "BRIEF_OPTIMISING;EXCEPTIONS" "" "DEPS;LIBS;TEST_DEPS;EXCLUDE" ${ARGN})
   file(GLOB_RECURSE all CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
   set(sources ${all})
   set(tests ${all})
@@ -44,12 +49,17 @@ function(nl_module name kind)
       message(FATAL_ERROR "module '${name}' depends on '${d}', which is unknown or comes later in the module order")
     endif()
   endforeach()
+  set(exceptions -fno-exceptions)
+  if(M_EXCEPTIONS)
+    set(exceptions "")
+  endif()
   list(TRANSFORM M_DEPS PREPEND nl_)
   if(sources)
     add_library(nl_${name} STATIC ${sources})
     target_include_directories(nl_${name} PUBLIC ${CMAKE_SOURCE_DIR}/src)
     target_link_libraries(nl_${name} PUBLIC ${M_DEPS} ${M_LIBS} fmt::fmt)
     nl_warnings(nl_${name})
+    target_compile_options(nl_${name} PRIVATE ${exceptions})
     if(NL_UNITY)
       nl_unity(nl_${name} ${sources})
     endif()
@@ -64,8 +74,10 @@ function(nl_module name kind)
   if(tests)
     add_executable(${name}_test ${tests})
     nl_warnings(${name}_test)
-    # At -O1 GCC 12 takes temporaries that were moved from for uninitialised.
-    target_compile_options(${name}_test PRIVATE $<$<CONFIG:Release>:-O1> -Wno-maybe-uninitialized)
+    target_compile_options(${name}_test PRIVATE $<$<CONFIG:Release>:-O1> ${exceptions})
+    if(NL_UNITY)
+      nl_unity(${name}_test ${tests})
+    endif()
     set(extra "")
     foreach(t IN LISTS M_TEST_DEPS)
       if(TARGET nl_${t})

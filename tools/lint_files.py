@@ -21,7 +21,7 @@ BUILD = ROOT / "build" / "release"
 BIN = Path(sys.executable).parent
 CPP = (".cc", ".h")
 # Options of GCC that clang does not know, and a compiler launcher that would only be in the way.
-TIDY_FLAGS = ["-Wno-unknown-warning-option", "-Wno-everything"]
+TIDY_FLAGS = ["-Qunused-arguments", "-Wno-unknown-warning-option", "-Wno-everything"]
 
 
 def lines_of(*command: str) -> list[str]:
@@ -36,6 +36,9 @@ def new_files() -> list[str]:
         print(f"lint: commit {SINCE} is not in this clone, so new files cannot be told from old ones: nothing checked")
         return []
     old = set(lines_of("git", "ls-tree", "-r", "--name-only", SINCE))
+    # A file that was moved is no new one.
+    moves = lines_of("git", "diff", "--name-status", "--find-renames", "-l0", "--diff-filter=R", SINCE)
+    old |= {line.split("\t")[2] for line in moves}
     return [name for name in lines_of("git", "ls-files") if name not in old and (ROOT / name).is_file()]
 
 

@@ -1,71 +1,81 @@
 #!/usr/bin/env python3
 """Puts the sources of a module into groups that are compiled as one file each.
 
-Most of what a small file costs is its headers, so files that share them are compiled together. Names of anonymous namespaces (and
-aliases) that two files have in common keep them in different groups, so nobody has to think of it while writing.
+Most of what a small file costs is its headers and the templates that its neighbours instantiate too, so files are compiled together. Names of anonymous
+namespaces (and aliases) that two files define differently keep them in different groups, so nobody has to think of it while writing.
 
-A new file must not move all files behind it into other groups, which would compile the rest of its module again. So the list is cut into sections after
-names that have a certain checksum, and files are grouped within their section: a new file changes the groups of one section. Groups are named after the file
-that ended the section before theirs.
+A new file must not move all files behind it into other groups, which would compile the rest of its module again. So each folder is grouped by itself first,
+and then the groups that are small are joined. A group is named after its first file.
 
-usage: unity_groups.py FILE...    prints one "FILE;GROUP" a line, in the order given; the same input always gives the same groups
+usage: unity_groups.py FILE...    prints one "FILE;GROUP" a line; the same input always gives the same groups
 """
 
 import re
 import sys
-import zlib
+from dataclasses import dataclass
 from pathlib import PurePath
 
-FILES_MAX = 10
-# One changed file compiles its whole group again: this keeps that under some ten seconds.
-LINES_MAX = 2600
-SECTION_FILES = 24  # on average
+# One changed file compiles its whole group again: this keeps that under some twenty seconds.
+LINES_MAX = 5000
 
 TEMPLATE_ARGUMENTS = re.compile(r"<[^<>]*>")
 DEFINES = re.compile(r"([A-Za-z_]\w*)\s*(?:final\b[^({=\[;]*|:\s[^({=\[;]*)?(?:[({=\[;]|$)")
+ALIAS = re.compile(r"(using|namespace) [^{]*;$")
 KEYWORDS = {"namespace", "template", "return", "if", "else", "for", "while", "switch", "case", "default", "public", "private", "extern"}
 
 
-def local_names(text):
-    """Names that the file defines at the beginning of a line inside an anonymous namespace, and every alias outside one."""
-    names = set()
+@dataclass
+class Group:
+    files: list[str]
+    lines: int
+    names: dict[str, str]  # what each local name means
+
+    def fits(self, other: "Group") -> bool:
+        return self.lines + other.lines <= LINES_MAX and all(self.names.get(name, meaning) == meaning for name, meaning in other.names.items())
+
+
+def local_names(file: str, text: str) -> dict[str, str]:
+    """Names that the file defines at the beginning of a line inside an anonymous namespace, and every alias. Only an alias can mean the same in two files."""
+    names = {}
     anonymous = False
     for line in text.splitlines():
         if line.startswith("namespace {"):
             anonymous = True
-        elif line.startswith("}  // namespace") and line.strip() == "}  // namespace":
+        elif line.strip() == "}  // namespace":
             anonymous = False
-        elif line[:1].isalpha() and (anonymous or line.startswith(("using ", "static "))):
+        elif line[:1].isalpha() and not line.startswith("TEST") and (anonymous or line.startswith(("using ", "static ")) or ALIAS.match(line)):
+            meaning = line if ALIAS.match(line) else file
             while (shorter := TEMPLATE_ARGUMENTS.sub("", line)) != line:
                 line = shorter
             found = DEFINES.search(line.removeprefix("namespace "))
             if found and found[1] not in KEYWORDS:
-                names.add(found[1])
+                names[found[1]] = meaning
     return names
 
 
-def main(files):
-    groups = []  # [names, lines, files]
-    first_of_section = 0
-    section = "first"
+def joined(parts: list[Group]) -> list[Group]:
+    """Each part goes into the first group that has room for it."""
+    groups: list[Group] = []
+    for part in parts:
+        if group := next((group for group in groups if group.fits(part)), None):
+            group.files += part.files
+            group.lines += part.lines
+            group.names |= part.names
+        else:
+            groups.append(part)
+    return groups
+
+
+def main(files: list[str]) -> None:
+    folders: dict[PurePath, list[Group]] = {}
     for file in files:
         with open(file, encoding="utf-8") as source:
             text = source.read()
-        names, lines = local_names(text), text.count("\n")
-        for number, group in enumerate(groups[first_of_section:], first_of_section):
-            if group[2] < FILES_MAX and group[1] + lines <= LINES_MAX and not names & group[0]:
-                break
-        else:
-            number = len(groups)
-            groups.append([set(), 0, 0])
-            group = groups[number]
-        group[0] |= names
-        group[1] += lines
-        group[2] += 1
-        print(f"{file};{section}_{number - first_of_section}")
-        if zlib.crc32(PurePath(file).name.encode()) % SECTION_FILES == 0:
-            first_of_section = len(groups)
-            section = PurePath(file).stem
+        folders.setdefault(PurePath(file).parent, []).append(Group([file], text.count("\n"), local_names(file, text)))
+    for group in joined([group for alone in folders.values() for group in joined(alone)]):
+        first = PurePath(group.files[0])
+        for file in group.files:
+            print(f"{file};{first.parent.name}_{first.stem}")
 
 
 if __name__ == "__main__":

@@ -1,11 +1,4 @@
-# Listed bottom to top; what this tree does not hold is left out.
-set(NL_API_DEPS "")
-foreach(dep base crypto env hcl expr model wire jobspec policy audit request protocol raft state sched storage server)
-  if(TARGET nl_${dep})
-    list(APPEND NL_API_DEPS ${dep})
-  endif()
-endforeach()
-nl_module(api pure DEPS ${NL_API_DEPS})
+nl_module(api pure BRIEF_OPTIMISING DEPS base crypto env hcl expr model wire jobspec policy audit request protocol raft state sched storage server)
 
 # The web interface becomes a source of this module.
 set(NL_UI "$ENV{NL_UI}" CACHE STRING "Build the web interface: ON, OFF (a single plain page), or AUTO (the plain page where Node or its packages are missing)")

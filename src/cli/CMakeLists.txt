@@ -3,11 +3,10 @@ nl_module(cli os BRIEF_OPTIMISING
   DEPS base hcl expr model wire jobspec compose io agent
   LIBS nl_io_http
   TEST_DEPS)
-# GCC 12 takes a variant inside std::expected for uninitialised (its bug 105562); the modules below are built with the warning on.
-target_compile_options(nl_cli PRIVATE -Wno-maybe-uninitialized)
 if(NOT NL_CLI_NO_BINARY)
   add_executable(nomad-lite main_main.cc)
   nl_warnings(nomad-lite)
+  target_compile_options(nomad-lite PRIVATE $<$<CONFIG:Release>:-O1> -fno-exceptions)
   target_link_libraries(nomad-lite PRIVATE nl_cli nl_agent)
   set_target_properties(nomad-lite PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
   # The name by which Nomad's users and scripts call it.

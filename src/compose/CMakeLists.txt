@@ -1,2 +1,2 @@
 find_library(NL_YAML yaml REQUIRED)
-nl_module(compose pure DEPS base hcl LIBS ${NL_YAML} TEST_DEPS jobspec wire)
+nl_module(compose pure BRIEF_OPTIMISING DEPS base hcl LIBS ${NL_YAML} TEST_DEPS jobspec wire)

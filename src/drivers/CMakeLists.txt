@@ -24,22 +24,13 @@ add_custom_command(
 add_library(nl_containerd_proto STATIC ${ctr_proto}/containerd.pb.cc)
 target_include_directories(nl_containerd_proto SYSTEM PUBLIC ${ctr_proto})
 target_link_libraries(nl_containerd_proto PUBLIC protobuf::libprotobuf)
-target_compile_options(nl_containerd_proto PRIVATE $<$<CONFIG:Release>:-O1>)
+target_compile_options(nl_containerd_proto PRIVATE $<$<CONFIG:Release>:-O1> -fno-exceptions)
 
 nl_module(drivers os BRIEF_OPTIMISING DEPS base crypto env model wire protocol server client api io supervisor LIBS nl_containerd_proto Threads::Threads ${CMAKE_DL_LIBS} CURL::libcurl LibArchive::LibArchive EXCLUDE "/programs/")
 
-target_compile_definitions(nl_drivers PRIVATE NL_SHIM_FILE="${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-shim")
-set_source_files_properties(oci/shim.cc PROPERTIES OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-shim")
-target_compile_definitions(nl_drivers PRIVATE NL_HTTP_FILE="$<TARGET_FILE:nomad-lite-http>")
-set_source_files_properties(builtin/http_program.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-http")
+# These two take a program in, so they are compiled by themselves, and again when it changes.
+set_source_files_properties(oci/shim.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-shim"
+  COMPILE_DEFINITIONS NL_SHIM_FILE="${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-shim")
+set_source_files_properties(builtin/http_program.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-http"
+  COMPILE_DEFINITIONS NL_HTTP_FILE="${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-http")
 add_dependencies(nl_drivers nomad-lite-shim nomad-lite-http)
-
-# GCC 12 sees uninitialised memory in variants that are moved (Value::Map literals, copies of Result); there is none.
-target_compile_options(nl_drivers PRIVATE -Wno-maybe-uninitialized)
-
-# Most of what these files cost is their headers: they are compiled in groups even where others are not. The shim's file follows the program it carries.
-if(NOT NL_UNITY)
-  get_target_property(driver_sources nl_drivers SOURCES)
-  nl_unity(nl_drivers ${driver_sources})
-endif()
-set_source_files_properties(oci/shim.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -26,10 +26,11 @@ foreach(name nomad_lite scheduler)
   list(APPEND sources ${generated}/${name}.pb.cc ${generated}/${name}.grpc.pb.cc)
 endforeach()
 add_library(nl_proto STATIC ${sources})
+target_compile_options(nl_proto PRIVATE $<$<CONFIG:Release>:-O1> -fno-exceptions)
 target_include_directories(nl_proto SYSTEM PUBLIC ${generated})
 target_link_libraries(nl_proto PUBLIC protobuf::libprotobuf gRPC::grpc++)
 
-nl_module(io os
+nl_module(io os EXCEPTIONS
   DEPS base env expr dns routing request
   LIBS nl_proto spdlog::spdlog RocksDB::rocksdb-shared OpenSSL::SSL OpenSSL::Crypto CURL::libcurl ZLIB::ZLIB date::date-tz Threads::Threads
   EXCLUDE "/src/io/http/")

@@ -1,7 +1,1 @@
-set(deps base routing model wire)
-foreach(m hcl expr crypto)
-  if(TARGET nl_${m})
-    list(APPEND deps ${m})
-  endif()
-endforeach()
-nl_module(jobspec pure DEPS ${deps})
+nl_module(jobspec pure DEPS base routing model wire hcl expr crypto)
