@@ -1,5 +1,6 @@
 #include "agent/config/address_template.h"
 
+#include "base/letters.h"
 #include "expr/template/template.h"
 #include "expr/template/template_functions.h"
 
@@ -103,13 +104,6 @@ std::vector<std::string> split(std::string_view text, char at) {
         }
         text.remove_prefix(end + 1);
     }
-}
-
-std::string lower(std::string text) {
-    std::ranges::transform(text, text.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
-    return text;
 }
 
 /// "10.0.0.1/24", and "10.0.0.1" where the network is the address alone.
@@ -279,7 +273,7 @@ Result<Address> changed(Address address, const std::string& what, const std::str
 }
 
 Result<std::string> attribute(const Address& address, const std::string& wanted) {
-    const std::string name = lower(wanted);
+    const std::string name = lower_case(wanted);
     const int host_bits = static_cast<int>(address.bytes.size()) * 8 - address.prefix;
     if (name == "name") {
         return address.interface;
@@ -359,7 +353,7 @@ Result<bool> has_flags(const Address& address, const std::string& wanted) {
         asks_interface = true;
         interface |= bit;
     };
-    for (const std::string& name : split(lower(wanted), '|')) {
+    for (const std::string& name : split(lower_case(wanted), '|')) {
         if (name == "up") {
             flag(IFF_UP);
         } else if (name == "down") {
@@ -396,7 +390,7 @@ Result<bool> has_flags(const Address& address, const std::string& wanted) {
 }
 
 Result<bool> fits(const Address& address, const std::string& by, const std::string& wanted) {
-    const std::string selector = lower(by);
+    const std::string selector = lower_case(by);
     if (selector == "name") {
         return expr::regex_matches(wanted, address.interface);
     }
@@ -432,7 +426,7 @@ Result<bool> fits(const Address& address, const std::string& by, const std::stri
     }
     if (selector == "type") {
         for (const std::string& type : choices) {
-            const std::string name = lower(type);
+            const std::string name = lower_case(type);
             if (name != "ip" && name != "ipv4" && name != "ipv6" && name != "unix") {
                 return fail(ErrorCode::InvalidArgument, "unsupported type \"{}\"", type);
             }
@@ -517,7 +511,7 @@ Result<InterfaceAddresses> sorted(
     InterfaceAddresses list, const std::string& order, const HostInterfaces& host
 ) {
     std::vector<Compare> steps;
-    for (const std::string& clause : split(lower(order), ',')) {
+    for (const std::string& clause : split(lower_case(order), ',')) {
         const std::size_t first = clause.find_first_not_of(' ');
         const std::string name =
             first == std::string::npos
@@ -596,8 +590,8 @@ expr::TemplateFunction on_list(std::size_t texts, Work work) {
     };
 }
 
-expr::TemplateFunctions functions(const HostInterfaces& host) {
-    expr::TemplateFunctions out = expr::builtin_functions();
+/// What a pipeline begins with.
+void add_sources(const HostInterfaces& host, expr::TemplateFunctions& out) {
     const auto source = [&](const char* name, std::function<Result<Dyn>()> get) {
         out[name] = [get](TemplateArguments&) { return get(); };
     };
@@ -628,6 +622,10 @@ expr::TemplateFunctions functions(const HostInterfaces& host) {
         NL_TRY(const InterfaceAddresses list, of_interface(host, name));
         return Dyn(all_addresses(list));
     };
+}
+
+/// From a list to a list.
+void add_filters(const HostInterfaces& host, expr::TemplateFunctions& out) {
     for (const bool keep : {true, false}) {
         out[keep ? "include" : "exclude"] = on_list(
             2,
@@ -668,10 +666,10 @@ expr::TemplateFunctions functions(const HostInterfaces& host) {
     out["unique"] =
         on_list(1, [](const TemplateArguments& arguments, InterfaceAddresses list) -> Result<Dyn> {
             NL_TRY(const std::string by, text_at(arguments, 0));
-            if (lower(by) != "name" && lower(by) != "address") {
+            if (lower_case(by) != "name" && lower_case(by) != "address") {
                 return fail(ErrorCode::InvalidArgument, "unsupported unique constraint \"{}\"", by);
             }
-            const bool names = lower(by) == "name";
+            const bool names = lower_case(by) == "name";
             const auto same = [&](const Address& a, const Address& b) {
                 return names ? a.interface == b.interface : a.bytes == b.bytes;
             };
@@ -683,10 +681,14 @@ expr::TemplateFunctions functions(const HostInterfaces& host) {
             NL_TRY(const std::string what, text_at(arguments, 0));
             NL_TRY(const std::string value, text_at(arguments, 1));
             for (Address& address : list) {
-                NL_TRY(address, changed(std::move(address), lower(what), value));
+                NL_TRY(address, changed(std::move(address), lower_case(what), value));
             }
             return to_dyn(list);
         });
+}
+
+/// From a list to a text.
+void add_endings(expr::TemplateFunctions& out) {
     const auto attr = on_list(
         1,
         [](const TemplateArguments& arguments, const InterfaceAddresses& list) -> Result<Dyn> {
@@ -713,13 +715,15 @@ expr::TemplateFunctions functions(const HostInterfaces& host) {
             return Dyn(std::move(all));
         }
     );
-    return out;
 }
 
 }  // namespace
 
 Result<std::string> render_address_template(std::string_view text, const HostInterfaces& host) {
-    const expr::TemplateFunctions known = functions(host);
+    expr::TemplateFunctions known = expr::builtin_functions();
+    add_sources(host, known);
+    add_filters(host, known);
+    add_endings(known);
     NL_TRY(
         const expr::Template parsed,
         expr::Template::parse(text, known, {.name = "address", .left = {}, .right = {}})
