@@ -1,11 +1,9 @@
 #include "cli/command.h"
 
 #include "base/check.h"
-
-#include <fmt/format.h>
+#include "cli/context.h"
 
 #include <algorithm>
-#include <array>
 #include <set>
 #include <utility>
 
@@ -13,210 +11,27 @@ namespace nl::cli {
 
 namespace {
 
-constexpr std::size_t kSynopsisColumn = 24;
-constexpr std::size_t kHelpWidth = 92;
-
-// What people type all day stands first in the list of everything.
-constexpr std::array<std::string_view, 7> kCommon{
-    "run", "stop", "status", "alloc", "job", "node", "agent"
-};
-
-constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_view>>({
-    {"acl", "Work with ACL tokens, policies and roles"},
-    {"acl auth-method", "Work with auth methods"},
-    {"acl binding-rule", "Work with binding rules"},
-    {"acl policy", "Work with ACL policies"},
-    {"acl role", "Work with ACL roles"},
-    {"acl token", "Work with ACL tokens"},
-    {"alloc", "Look at allocations and act on them"},
-    {"bench", "Put load on a cluster"},
-    {"cluster",
-     "Rebalance nodes; look at the batch queue's servers, hand over leadership, drain one"},
-    {"config", "Check configurations"},
-    {"completion", "Print shell completion scripts"},
-    {"deployment", "Look at deployments and steer them"},
-    {"eval", "Look at evaluations"},
-    {"job", "Submit, look at, change and stop jobs"},
-    {"job import", "Turn files of other systems into job files"},
-    {"job periodic", "Work with periodic jobs"},
-    {"job tag", "Name versions of a job"},
-    {"license", "Nomad's licence: there is none here"},
-    {"log", "Read the replicated log of the batch queue"},
-    {"monitor", "Follow an agent's log, or copy what is written"},
-    {"namespace", "Work with namespaces"},
-    {"node", "Look at nodes, drain them, set their eligibility"},
-    {"node identity", "Show and renew a node's identity"},
-    {"node intro", "Introduce new nodes"},
-    {"node meta", "Read and change a node's metadata while it runs"},
-    {"node pool", "Work with node pools"},
-    {"operator", "Look after the servers"},
-    {"operator audit", "Check the record of who did what"},
-    {"operator autopilot", "Read and change autopilot's settings"},
-    {"operator gossip", "Work with the gossip keyring"},
-    {"operator gossip keyring", "List, install, choose and remove gossip keys"},
-    {"operator notify", "See and try who is told of failures"},
-    {"operator raft", "Look at Raft's peers and move leadership"},
-    {"operator rebalance", "Read and change how the cluster rebalances by itself"},
-    {"operator root", "Work with the root keyring"},
-    {"operator root keyring", "List, rotate and remove root keys"},
-    {"operator scheduler", "Read and change the scheduler's settings"},
-    {"operator snapshot", "Save, restore and look into the servers' whole state"},
-    {"plugin", "Look at CSI plugins"},
-    {"quota", "Work with quotas"},
-    {"recommendation", "Recommendations of Nomad's Enterprise edition"},
-    {"scaling", "Look at scaling policies"},
-    {"sentinel", "Work with admission policies"},
-    {"server", "Look at servers, join them, remove them"},
-    {"service", "Look at registered services"},
-    {"setup", "Prepare Vault for tasks; say what takes Consul's place"},
-    {"system", "Clean up and repair the cluster's records"},
-    {"system reconcile", "Repair counts that the servers keep"},
-    {"tls", "Make certificates for servers, clients and the command line"},
-    {"tls ca", "Make and look at certificate authorities"},
-    {"tls cert", "Make and look at certificates"},
-    {"var", "Work with variables"},
-    {"volume", "Work with volumes"},
-    {"volume claim", "Work with claims to sticky host volumes"},
-    {"volume snapshot", "Work with snapshots of CSI volumes"},
-});
-
-std::string indented(std::string_view text, std::string_view by) {
-    std::string out;
-    std::size_t start = 0;
-    while (start <= text.size()) {
-        const std::size_t end = std::min(text.find('\n', start), text.size());
-        const std::string_view line = text.substr(start, end - start);
-        if (!line.empty()) {
-            out += by;
-            out += line;
-        }
-        out += '\n';
-        start = end + 1;
-    }
-    return out;
-}
-
-std::string wrapped(std::string_view text, std::size_t width) {
-    std::string out;
-    std::size_t column = 0;
-    std::size_t start = 0;
-    while (start < text.size()) {
-        const std::size_t end = std::min(text.find(' ', start), text.size());
-        const std::size_t length = end - start;
-        if (column > 0 && column + 1 + length > width) {
-            out += '\n';
-            column = 0;
-        } else if (column > 0) {
-            out += ' ';
-            ++column;
-        }
-        out += text.substr(start, length);
-        column += length;
-        start = end + 1;
-    }
-    return out;
-}
-
-/// Paragraphs are filled to the width; examples, which begin with a space, stay as one types them.
-std::string filled(std::string_view text) {
-    std::string out;
-    std::string paragraph;
-    const auto end_paragraph = [&] {
-        if (!paragraph.empty()) {
-            out += wrapped(paragraph, kHelpWidth) + '\n';
-            paragraph.clear();
-        }
-    };
-    for (std::size_t start = 0; start < text.size();) {
-        const std::size_t end = std::min(text.find('\n', start), text.size());
-        const std::string_view line = text.substr(start, end - start);
-        if (line.empty() || line.starts_with(' ')) {
-            end_paragraph();
-            out += line;
-            out += '\n';
-        } else {
-            paragraph += paragraph.empty() ? "" : " ";
-            paragraph += line;
-        }
-        start = end + 1;
-    }
-    end_paragraph();
-    if (!out.empty()) {
-        out.pop_back();  // the last line's end
-    }
-    return out;
-}
-
-std::string flag_help(const std::vector<FlagSpec>& flags) {
-    std::string out;
-    for (const FlagSpec& spec : flags) {
-        if (spec.hidden) {
-            continue;
-        }
-        std::string_view value;
-        switch (spec.kind) {
-            case FlagKind::Bool:
-                break;
-            case FlagKind::Text:
-            case FlagKind::List:
-                value = "=<value>";
-                break;
-            case FlagKind::Integer:
-                value = "=<number>";
-                break;
-            case FlagKind::Duration:
-                value = "=<duration>";
-                break;
-        }
-        const std::string alias =
-            spec.alias.empty() ? "" : fmt::format(", -{}{}", spec.alias, value);
-        std::string text = spec.help;
-        if (!spec.fallback.empty()) {
-            text += fmt::format(" Default: {}.", spec.fallback);
-        }
-        if (spec.kind == FlagKind::List) {
-            text += " May be given several times.";
-        }
-        out += fmt::format(
-            "\n  -{}{}{}\n{}", spec.name, value, alias, indented(wrapped(text, kHelpWidth), "    ")
-        );
-    }
-    return out;
-}
-
 std::vector<FlagSpec> make_http_flags() {
-    const auto text = [](std::string name, std::string help) {
-        return FlagSpec{.name = std::move(name), .kind = FlagKind::Text, .help = std::move(help)};
-    };
-    const auto toggle = [](std::string name, std::string help, std::string alias = "") {
-        return FlagSpec{
-            .name = std::move(name),
-            .kind = FlagKind::Bool,
-            .help = std::move(help),
-            .fallback = {},
-            .alias = std::move(alias)
-        };
-    };
+    FlagSpec skip_verify = bool_flag(
+        "tls-skip-verify", "Do not verify the server's certificate; else NOMAD_SKIP_VERIFY."
+    );
+    skip_verify.alias = "insecure";
     return {
-        text("address", "The server's address; else NOMAD_ADDR, else http://127.0.0.1:4646."),
-        text("region", "The region to ask; else NOMAD_REGION, else the agent's own."),
-        text("namespace", "The namespace to work in; else NOMAD_NAMESPACE, else default."),
-        text("token", "The ACL token's secret; else NOMAD_TOKEN."),
-        text("ca-cert", "A file with the authority's certificate (PEM); else NOMAD_CACERT."),
-        text("ca-path", "A folder of such certificates; else NOMAD_CAPATH."),
-        text("client-cert", "The client certificate (PEM); else NOMAD_CLIENT_CERT."),
-        text("client-key", "Its private key (PEM); else NOMAD_CLIENT_KEY."),
-        text(
+        text_flag("address", "The server's address; else NOMAD_ADDR, else http://127.0.0.1:4646."),
+        text_flag("region", "The region to ask; else NOMAD_REGION, else the agent's own."),
+        text_flag("namespace", "The namespace to work in; else NOMAD_NAMESPACE, else default."),
+        text_flag("token", "The ACL token's secret; else NOMAD_TOKEN."),
+        text_flag("ca-cert", "A file with the authority's certificate (PEM); else NOMAD_CACERT."),
+        text_flag("ca-path", "A folder of such certificates; else NOMAD_CAPATH."),
+        text_flag("client-cert", "The client certificate (PEM); else NOMAD_CLIENT_CERT."),
+        text_flag("client-key", "Its private key (PEM); else NOMAD_CLIENT_KEY."),
+        text_flag(
             "tls-server-name",
             "The name to expect in the server's certificate; else NOMAD_TLS_SERVER_NAME."
         ),
-        toggle(
-            "tls-skip-verify",
-            "Do not verify the server's certificate; else NOMAD_SKIP_VERIFY.",
-            "insecure"
-        ),
-        toggle("no-color", "Print without colours; else NOMAD_CLI_NO_COLOR or NO_COLOR."),
-        toggle(
+        skip_verify,
+        bool_flag("no-color", "Print without colours; else NOMAD_CLI_NO_COLOR or NO_COLOR."),
+        bool_flag(
             "force-color",
             "Print colours even when the output is no terminal; else NOMAD_CLI_FORCE_COLOR."
         ),
@@ -235,31 +50,162 @@ std::vector<FlagSpec> make_batch_queue_flags() {
          .help = "The form of the answer: table or json.",
          .fallback = "table",
          .alias = "o"},
-        {.name = "ca-cert", .kind = FlagKind::Text, .help = "The authority's certificate (PEM)."},
-        {.name = "cert", .kind = FlagKind::Text, .help = "The client certificate (PEM)."},
-        {.name = "key", .kind = FlagKind::Text, .help = "Its private key (PEM)."},
+        text_flag("ca-cert", "The authority's certificate (PEM)."),
+        text_flag("cert", "The client certificate (PEM)."),
+        text_flag("key", "Its private key (PEM)."),
     };
 }
 
 }  // namespace
 
-void Registry::add(Command command) {
-    NL_ASSERT(!command.path.empty());
-    NL_ASSERT(!commands_.contains(command.path));
-    for (const std::string& alias : command.aliases) {
-        NL_ASSERT(!aliases_.contains(alias));
-        aliases_.emplace(alias, command.path);
-    }
-    std::string path = command.path;
-    commands_.emplace(std::move(path), std::move(command));
+CommandBuilder& CommandBuilder::argument(std::string_view name) {
+    command_->usage += fmt::format(" <{}>", name);
+    return arguments(1, 1, fmt::format("one argument: <{}>", name));
+}
+
+CommandBuilder& CommandBuilder::usage(std::string_view usage) {
+    command_->usage = usage;
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::arguments(
+    std::size_t least, std::size_t most, std::string_view words
+) {
+    command_->arguments = {.least = least, .most = most, .words = std::string(words)};
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::ignores_surplus_arguments() {
+    command_->arguments.surplus_ignored = true;
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::help(std::string_view paragraphs) {
+    command_->help = paragraphs;
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::example(std::string_view words) {
+    command_->examples.emplace_back(words);
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::flag(FlagSpec flag) {
+    command_->flags.push_back(std::move(flag));
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::flags(const std::vector<FlagSpec>& flags) {
+    command_->flags.insert(command_->flags.end(), flags.begin(), flags.end());
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::bool_flag(
+    std::string_view name, std::string_view help, std::string_view fallback
+) {
+    return flag(cli::bool_flag(name, help, fallback));
+}
+
+CommandBuilder& CommandBuilder::text_flag(
+    std::string_view name, std::string_view help, std::string_view fallback
+) {
+    return flag(cli::text_flag(name, help, fallback));
+}
+
+CommandBuilder& CommandBuilder::integer_flag(
+    std::string_view name, std::string_view help, std::string_view fallback
+) {
+    return flag(cli::integer_flag(name, help, fallback));
+}
+
+CommandBuilder& CommandBuilder::duration_flag(
+    std::string_view name, std::string_view help, std::string_view fallback
+) {
+    return flag(cli::duration_flag(name, help, fallback));
+}
+
+CommandBuilder& CommandBuilder::list_flag(std::string_view name, std::string_view help) {
+    return flag(cli::list_flag(name, help));
+}
+
+CommandBuilder& CommandBuilder::family(Family family) {
+    command_->family = family;
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::alias(std::string_view path) {
+    command_->aliases.emplace_back(path);
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::hidden() {
+    command_->hidden = true;
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::runs_a_program() {
+    command_->runs_a_program = true;
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::help_path(std::string_view path) {
+    command_->help_path = path;
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::from_batch_queue() {
+    command_->from_batch_queue = true;
+    return *this;
+}
+
+CommandBuilder& CommandBuilder::misuse(int exit_code) {
+    command_->misuse = exit_code;
+    return *this;
+}
+
+CommandBuilder Registry::add(
+    std::string_view path, std::string_view synopsis, CommandFunction run
+) {
+    NL_ASSERT(!path.empty());
+    NL_ASSERT(!commands_.contains(path));
+    Command& command = commands_[std::string(path)];
+    command.path = path;
+    command.synopsis = synopsis;
+    command.run = std::move(run);
+    return CommandBuilder(command);
+}
+
+CommandBuilder Registry::add(
+    std::string_view path, std::string_view synopsis, ConnectedFunction run
+) {
+    return add(path, synopsis, [run = std::move(run)](Context& context) -> Result<int> {
+        NL_TRY(const auto api, context.api());
+        return run(context, *api);
+    });
+}
+
+CommandBuilder Registry::add_batch_queue_form(
+    std::string_view path, std::string_view synopsis, CommandFunction run
+) {
+    const auto found = commands_.find(path);
+    NL_ASSERT(found != commands_.end());
+    found->second.batch_queue_form = std::make_shared<Command>(Command{
+        .path = std::string(path),
+        .synopsis = std::string(synopsis),
+        .run = std::move(run),
+        .family = Family::BatchQueue,
+    });
+    return CommandBuilder(*found->second.batch_queue_form);
 }
 
 const Command* Registry::find(std::string_view path) const {
     if (const auto found = commands_.find(path); found != commands_.end()) {
         return &found->second;
     }
-    if (const auto alias = aliases_.find(path); alias != aliases_.end()) {
-        return find(alias->second);
+    for (const auto& [name, command] : commands_) {
+        if (std::ranges::find(command.aliases, path) != command.aliases.end()) {
+            return &command;
+        }
     }
     return nullptr;
 }
@@ -296,94 +242,6 @@ const std::vector<FlagSpec>& general_flags(Family family) {
             return none;
     }
     NL_UNREACHABLE();
-}
-
-std::string group_synopsis(std::string_view path) {
-    for (const auto& [name, synopsis] : kGroups) {
-        if (name == path) {
-            return std::string(synopsis);
-        }
-    }
-    return "";
-}
-
-std::string called_as(std::string text, std::string_view program) {
-    constexpr std::string_view kWritten = "nomad-lite ";
-    std::size_t at = program == "nomad-lite" ? std::string::npos : text.find(kWritten);
-    while (at != std::string::npos) {
-        text.replace(at, kWritten.size() - 1, program);
-        at = text.find(kWritten, at + program.size());
-    }
-    return text;
-}
-
-std::string command_help(const Command& command, std::string_view program) {
-    std::string out = fmt::format(
-        "Usage: {} {}{}{}\n", program, command.path, command.usage.empty() ? "" : " ", command.usage
-    );
-    if (!command.aliases.empty()) {
-        out += "Also:";
-        for (const std::string& alias : command.aliases) {
-            out += fmt::format(" {} {}", program, alias);
-        }
-        out += '\n';
-    }
-    out += '\n';
-    out += indented(filled(called_as(command.help, program)), "  ");
-    const auto& general = general_flags(command.family);
-    if (!command.flags.empty()) {
-        out += fmt::format("\nOptions:\n{}", flag_help(command.flags));
-    }
-    if (!general.empty()) {
-        out += fmt::format("\nGeneral options:\n{}", flag_help(general));
-    }
-    if (command.batch_queue_form != nullptr) {
-        out += "\nWith -a or -o the command talks to the batch queue over gRPC:\n";
-        out += flag_help(general_flags(Family::BatchQueue));
-    }
-    while (out.ends_with("\n\n")) {
-        out.pop_back();
-    }
-    return out;
-}
-
-std::string group_help(const Registry& registry, std::string_view path, std::string_view program) {
-    std::string out = path.empty()
-                          ? fmt::format("Usage: {} <command> [options] [arguments]\n\n", program)
-                          : fmt::format(
-                                "Usage: {} {} <subcommand> [options] [arguments]\n\n  {}.\n\n",
-                                program,
-                                path,
-                                group_synopsis(path)
-                            );
-    const auto add = [&](const std::string& word) {
-        const std::string full = path.empty() ? word : fmt::format("{} {}", path, word);
-        const Command* command = registry.find(full);
-        const std::string synopsis = registry.is_group(full) && !group_synopsis(full).empty()
-                                         ? group_synopsis(full)
-                                     : command != nullptr ? command->synopsis
-                                                          : group_synopsis(full);
-        out += fmt::format("    {:<{}}{}\n", word, kSynopsisColumn, synopsis);
-    };
-    if (path.empty()) {
-        out += "Common commands:\n";
-        for (const std::string_view word : kCommon) {
-            add(std::string(word));
-        }
-    }
-    out += path.empty() ? "\nOther commands:\n" : "Subcommands:\n";
-    for (const std::string& word : registry.next_words(path)) {
-        if (!path.empty() || std::ranges::find(kCommon, word) == kCommon.end()) {
-            add(word);
-        }
-    }
-    out += fmt::format(
-        "\nHelp for one of them: {} {}<{}> -help\n",
-        program,
-        path.empty() ? "" : fmt::format("{} ", path),
-        path.empty() ? "command" : "subcommand"
-    );
-    return out;
 }
 
 }  // namespace nl::cli

@@ -1,8 +1,8 @@
 #pragma once
-// What a command is, and the table of all of them. A command file makes one `Command` value: its
-// path, its help page, its flags and the function that runs it; `registry.cc` lists them. The same
-// values make the help pages, the flag parser, the suggestions for typing mistakes and the shell
-// completion, so none of them can disagree with another.
+// What a command is, and the table of all of them. A file of commands adds its own to the table,
+// each with its path, its help page, its flags and the function that runs it; `registry.cc` names
+// the files. The same values make the help pages, the flag parser, the suggestions for typing
+// mistakes and the shell completion, so none of them can disagree with another.
 
 #include "cli/flags.h"
 
@@ -15,6 +15,7 @@
 
 namespace nl::cli {
 
+class Api;
 class Context;
 
 enum class Family : unsigned char {
@@ -40,18 +41,25 @@ struct ArgumentRule {
 /// No upper bound on arguments.
 constexpr std::size_t kManyArguments = 100'000;
 
+/// What runs a command: its exit code, or a failure, which is printed and exits with 1.
+using CommandFunction = std::function<Result<int>(Context&)>;
+/// The same for a command that needs the HTTP API before anything else.
+using ConnectedFunction = std::function<Result<int>(Context&, Api&)>;
+
 struct Command {
     /// "job run".
     std::string path;
     /// What follows the path in the usage line: "[options] <path>".
-    std::string usage;
+    std::string usage{"[options]"};
     /// One line for lists of commands.
     std::string synopsis;
-    /// Paragraphs and examples; the flags are added from `flags`.
+    /// Paragraphs; examples and flags are added.
     std::string help;
+    /// What follows the program's name.
+    std::vector<std::string> examples;
     std::vector<FlagSpec> flags;
     ArgumentRule arguments;
-    std::function<int(Context&)> run;
+    CommandFunction run;
 
     Family family{Family::Http};
     /// Words after the first argument belong to another program and are not searched for -help.
@@ -61,7 +69,7 @@ struct Command {
     /// Names the help page in the hint after an argument error where Nomad names another one.
     std::string help_path{};
     /// The same words in the batch queue's form: taken when its flags (-a, -o) are given.
-    std::shared_ptr<const Command> batch_queue_form{};
+    std::shared_ptr<Command> batch_queue_form{};
     /// A local command that belongs to the batch queue: its flags stand anywhere, wrong usage exits
     /// with 2.
     bool from_batch_queue{false};
@@ -72,10 +80,60 @@ struct Command {
     int usage_exit() const { return is_batch_queue() ? 2 : misuse; }
 };
 
+/// Fills in a command of the table, one fact a call. Flags are shown in the order of the calls.
+class CommandBuilder {
+public:
+    explicit CommandBuilder(Command& command) : command_(&command) {}
+
+    /// Exactly one argument, which the usage line and the error call <name>.
+    CommandBuilder& argument(std::string_view name);
+    /// What follows the path in the usage line, where that is not "[options]" and the argument.
+    CommandBuilder& usage(std::string_view usage);
+    /// See ArgumentRule. A command takes none unless it says so.
+    CommandBuilder& arguments(std::size_t least, std::size_t most, std::string_view words);
+    CommandBuilder& ignores_surplus_arguments();
+
+    CommandBuilder& help(std::string_view paragraphs);
+    CommandBuilder& example(std::string_view words);
+
+    CommandBuilder& flag(FlagSpec flag);
+    CommandBuilder& flags(const std::vector<FlagSpec>& flags);
+    CommandBuilder& bool_flag(
+        std::string_view name, std::string_view help, std::string_view fallback = {}
+    );
+    CommandBuilder& text_flag(
+        std::string_view name, std::string_view help, std::string_view fallback = {}
+    );
+    CommandBuilder& integer_flag(
+        std::string_view name, std::string_view help, std::string_view fallback = {}
+    );
+    CommandBuilder& duration_flag(
+        std::string_view name, std::string_view help, std::string_view fallback = {}
+    );
+    CommandBuilder& list_flag(std::string_view name, std::string_view help);
+
+    // What is rarely needed: see the fields of Command.
+    CommandBuilder& family(Family family);
+    CommandBuilder& alias(std::string_view path);
+    CommandBuilder& hidden();
+    CommandBuilder& runs_a_program();
+    CommandBuilder& help_path(std::string_view path);
+    CommandBuilder& from_batch_queue();
+    CommandBuilder& misuse(int exit_code);
+
+private:
+    Command* command_;
+};
+
 class Registry {
 public:
     /// Two commands with one path are our own mistake.
-    void add(Command command);
+    CommandBuilder add(std::string_view path, std::string_view synopsis, CommandFunction run);
+    CommandBuilder add(std::string_view path, std::string_view synopsis, ConnectedFunction run);
+    /// Command::batch_queue_form of a command that is there already.
+    CommandBuilder add_batch_queue_form(
+        std::string_view path, std::string_view synopsis, CommandFunction run
+    );
 
     /// The command at exactly that path or alias, or null.
     const Command* find(std::string_view path) const;
@@ -87,7 +145,6 @@ public:
 
 private:
     std::map<std::string, Command, std::less<>> commands_;
-    std::map<std::string, std::string, std::less<>> aliases_;
 };
 
 /// Every command of the binary.
@@ -95,15 +152,5 @@ Registry make_registry();
 
 /// The flags that every command of that family takes.
 const std::vector<FlagSpec>& general_flags(Family family);
-
-/// A text written for "nomad-lite", with the name the program was called by.
-std::string called_as(std::string text, std::string_view program);
-
-/// The help page of one command, as `-help` prints it. `program` is the name it was called by.
-std::string command_help(const Command& command, std::string_view program);
-/// The list of commands below a path; "" for the top.
-std::string group_help(const Registry& registry, std::string_view path, std::string_view program);
-/// What a group of commands is for, one line.
-std::string group_synopsis(std::string_view path);
 
 }  // namespace nl::cli

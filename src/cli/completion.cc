@@ -41,8 +41,8 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 12> kArgumen
     {"plugin", "plugins"},
 }};
 
-/// Ids that the cluster has for the command's first argument; none when it cannot be asked, and then
-/// quietly: a shell waits.
+/// Ids that the cluster has for the command's first argument; none when it cannot be asked, and
+/// then quietly: a shell waits.
 std::vector<std::string> complete_argument(Context& context, const std::string& unfinished) {
     std::string path;
     for (const std::string& word : context.arguments()) {
@@ -57,17 +57,21 @@ std::vector<std::string> complete_argument(Context& context, const std::string& 
     }
     const std::string_view noun =
         std::string_view(command->usage).substr(open + 1, command->usage.find('>') - open - 1);
-    const auto known = std::ranges::find(kArgumentNouns, noun, [](const auto& one) { return one.first; });
-    const std::unique_ptr<Api> api = known == kArgumentNouns.end() ? nullptr : context.open_api();
-    if (api == nullptr) {
+    const auto known =
+        std::ranges::find(kArgumentNouns, noun, [](const auto& one) { return one.first; });
+    if (known == kArgumentNouns.end()) {
         return {};
     }
-    const auto answer = api->post(
-        api_path({"search"}),
-        {},
-        Value::Map{{"Prefix", unfinished}, {"Context", std::string(known->second)}}
+    const auto api = context.api();
+    if (!api) {
+        context.ui().error(api.error().message);
+        return {};
+    }
+    const auto answer = (*api)->post(
+        {"search"}, {}, Value::Map{{"Prefix", unfinished}, {"Context", std::string(known->second)}}
     );
-    return answer ? texts(Doc(*answer)["Matches"][known->second].list()) : std::vector<std::string>();
+    return answer ? texts(Doc(*answer)["Matches"][known->second].list())
+                  : std::vector<std::string>();
 }
 
 std::string source_line(std::string_view shell, const std::string& program) {
@@ -237,58 +241,50 @@ int run_autocomplete_setup(
     return 0;
 }
 
-Command completion_command() {
-    return {
-        .path = "completion",
-        .usage = "<bash|zsh|fish>",
-        .synopsis = "Print a shell's completion script",
-        .help =
+namespace {
+
+Result<int> print_script(Context& context) {
+    const std::string script = completion_script(context.argument(0), context.program());
+    if (script.empty()) {
+        return context.usage_error(fmt::format(
+            "no completion for shell \"{}\"; there is bash, zsh and fish", context.argument(0)
+        ));
+    }
+    context.ui().raw(script);
+    return 0;
+}
+
+Result<int> print_completions(Context& context) {
+    std::vector<std::string> found = complete(context.registry(), context.arguments());
+    const std::string unfinished = context.arguments().empty() ? "" : context.arguments().back();
+    if (found.empty() && !unfinished.starts_with('-')) {
+        found = complete_argument(context, unfinished);
+    }
+    for (const std::string& word : found) {
+        context.ui().line(word);
+    }
+    return 0;
+}
+
+}  // namespace
+
+void add_completion_commands(Registry& registry) {
+    registry.add("completion", "Print a shell's completion script", print_script)
+        .usage("<bash|zsh|fish>")
+        .arguments(1, 1, "one argument: bash, zsh or fish")
+        .help(
             "Prints a script that completes commands and flags in that shell.\n\n"
             "Examples:\n\n"
             "  $ eval \"$(nomad-lite completion bash)\"\n"
-            "  $ nomad-lite completion fish | source",
-        .flags = {},
-        .arguments = {.least = 1, .most = 1, .words = "one argument: bash, zsh or fish"},
-        .run =
-            [](Context& context) {
-                const std::string script =
-                    completion_script(context.argument(0), context.program());
-                if (script.empty()) {
-                    return context.usage_error(fmt::format(
-                        "no completion for shell \"{}\"; there is bash, zsh and fish",
-                        context.argument(0)
-                    ));
-                }
-                context.ui().raw(script);
-                return 0;
-            },
-        .family = Family::Local,
-    };
-}
+            "  $ nomad-lite completion fish | source"
+        )
+        .family(Family::Local);
 
-Command complete_command() {
-    return {
-        .path = "complete",
-        .usage = "-- <words>",
-        .synopsis = "Answer a shell's completion script",
-        .help = "Prints what may stand next, one word a line.",
-        .flags = {},
-        .arguments = {.least = 0, .most = kManyArguments, .words = "words"},
-        .run =
-            [](Context& context) {
-                std::vector<std::string> found = complete(context.registry(), context.arguments());
-                const std::string unfinished =
-                    context.arguments().empty() ? "" : context.arguments().back();
-                if (found.empty() && !unfinished.starts_with('-')) {
-                    found = complete_argument(context, unfinished);
-                }
-                for (const std::string& word : found) {
-                    context.ui().line(word);
-                }
-                return 0;
-            },
-        .hidden = true,
-    };
+    registry.add("complete", "Answer a shell's completion script", print_completions)
+        .usage("-- <words>")
+        .arguments(0, kManyArguments, "words")
+        .help("Prints what may stand next, one word a line.")
+        .hidden();
 }
 
 }  // namespace nl::cli

@@ -30,7 +30,4 @@ int run_autocomplete_setup(
     const std::string& program
 );
 
-Command completion_command();
-Command complete_command();
-
 }  // namespace nl::cli

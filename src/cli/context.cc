@@ -85,18 +85,52 @@ std::string Context::argument(std::size_t index) const {
     return index < line_.arguments.size() ? line_.arguments[index] : std::string();
 }
 
+Query Context::query(FlagNames names) const {
+    Query out;
+    for (const auto& [flag, name] : names) {
+        const FlagKind kind = flags().kind(flag);
+        if (kind == FlagKind::Bool && on(flag)) {
+            out.emplace_back(name, "true");
+        } else if (kind == FlagKind::Integer && flags().given(flag)) {
+            out.emplace_back(name, std::to_string(flags().integer(flag)));
+        } else if (kind == FlagKind::Text && !text(flag).empty()) {
+            out.emplace_back(name, text(flag));
+        }
+    }
+    return out;
+}
+
+void Context::set_given(Value::Map& body, FlagNames names) const {
+    for (const auto& [flag, field] : names) {
+        if (flags().given(flag)) {
+            body.insert_or_assign(std::string(field), text(flag));
+        }
+    }
+}
+
+std::function<std::string(Doc)> Context::id_cell() const {
+    return [length = id_length()](Doc id) { return short_id(id.text(), length); };
+}
+
 IdLength Context::id_length() const {
     return has_flag(*command_, "verbose") && on("verbose") ? IdLength::Full : IdLength::Short;
 }
 
-Api* Context::api() {
+int Context::exit_code(const Result<int>& outcome) const {
+    if (!outcome && !outcome.error().message.empty()) {
+        ui_.error(outcome.error().message);
+    }
+    return outcome.value_or(1);
+}
+
+Result<Api*> Context::api() {
     if (api_ == nullptr) {
-        api_ = open_api();
+        NL_TRY(api_, open_api());
     }
     return api_.get();
 }
 
-std::unique_ptr<Api> Context::open_api() const {
+Result<std::unique_ptr<Api>> Context::open_api() const {
     const auto [options, settings] = connection_of(*this);
     // Said even where the address is plain HTTP: whoever names a certificate expects it to count.
     for (const auto& [path, setting] :
@@ -105,21 +139,16 @@ std::unique_ptr<Api> Context::open_api() const {
           std::pair(options.client_cert, "-client-cert or NOMAD_CLIENT_CERT"),
           std::pair(options.client_key, "-client-key or NOMAD_CLIENT_KEY")}) {
         if (!path.empty() && !environment_->file_exists(path)) {
-            ui_.error(fmt::format(
+            return failure(
                 "Error initializing client: {}, which {} names, does not exist", path, setting
-            ));
-            return nullptr;
+            );
         }
     }
-    auto http = environment_->connect_http(options);
-    if (!http) {
-        ui_.error(fmt::format("Error initializing client: {}", http.error().message));
-        return nullptr;
-    }
-    return std::make_unique<Api>(std::move(*http), std::move(settings));
+    NL_TRY_OR(auto http, environment_->connect_http(options), "Error initializing client");
+    return std::make_unique<Api>(std::move(http), settings);
 }
 
-io::BatchQueueClient* Context::batch_queue() {
+Result<io::BatchQueueClient*> Context::batch_queue() {
     if (batch_queue_ != nullptr) {
         return batch_queue_.get();
     }
@@ -138,12 +167,7 @@ io::BatchQueueClient* Context::batch_queue() {
             };
         }
     }
-    auto client = environment_->connect_batch_queue(std::move(options));
-    if (!client) {
-        ui_.error(fmt::format("Error: {}", client.error().message));
-        return nullptr;
-    }
-    batch_queue_ = std::move(*client);
+    NL_TRY_OR(batch_queue_, environment_->connect_batch_queue(std::move(options)), "Error");
     return batch_queue_.get();
 }
 
@@ -168,29 +192,27 @@ bool Context::wants_object() const {
            (has_flag(*command_, "t") && !text("t").empty());
 }
 
-bool Context::refuses_two_forms() const {
-    const bool both =
-        has_flag(*command_, "json") && on("json") && has_flag(*command_, "t") && !text("t").empty();
-    if (both) {
-        fail("Both json and template formatting are not allowed");
+Result<void> Context::check_one_form() const {
+    if (has_flag(*command_, "json") && on("json") && has_flag(*command_, "t") &&
+        !text("t").empty()) {
+        return failure("Both json and template formatting are not allowed");
     }
-    return both;
+    return {};
 }
 
-int Context::print_object(const Value& value, std::string_view shape) const {
-    if (refuses_two_forms()) {
-        return 1;
-    }
+Result<int> Context::print_object(const Value& value, std::string_view shape) const {
+    NL_TRY_VOID(check_one_form());
     const std::string form = has_flag(*command_, "t") ? text("t") : std::string();
     if (form.empty()) {
         ui_.line(shaped_json(shaped(value, shape), shape));
         return 0;
     }
-    const auto text = expand_template(form, shaped_for_template(value, shape));
-    if (!text) {
-        return fail("Error formatting the data using the template: {}", text.error().message);
-    }
-    ui_.line(*text);
+    NL_TRY_OR(
+        const std::string text,
+        expand_template(form, shaped_for_template(value, shape)),
+        "Error formatting the data using the template"
+    );
+    ui_.line(text);
     return 0;
 }
 
@@ -222,10 +244,11 @@ std::optional<int> Context::declined(std::string_view question, std::string_view
     ui_.raw(fmt::format("{} [y/N] ", question));
     const auto answer = environment_->read_line();
     if (!answer) {
-        return fail(
+        error(
             "Failed to parse answer: EOF{}",
             has_flag(*command_, "yes") ? " (-yes asks nothing)" : ""
         );
+        return 1;
     }
     if (answer->empty() || (*answer)[0] == 'n' || (*answer)[0] == 'N') {
         ui_.line(cancelled);
@@ -242,22 +265,35 @@ std::optional<int> Context::declined(std::string_view question, std::string_view
     return 1;
 }
 
-Context Context::routed(const Command& command, ParsedLine line) const {
-    return {*environment_, *registry_, command, std::move(line), program_};
+Result<Context> Context::routed(
+    std::string_view path, const std::vector<std::string>& words, const Environment* environment
+) const {
+    const Command* command = registry_->find(path);
+    NL_ASSERT(command != nullptr);
+    NL_TRY(
+        ParsedLine line,
+        parse_flags(command->flags + general_flags(command->family), words, FlagOrder::First)
+    );
+    return Context(
+        environment != nullptr ? *environment : *environment_,
+        *registry_,
+        *command,
+        std::move(line),
+        program_
+    );
 }
 
-std::vector<FlagSpec> object_flags() {
-    return {
-        {.name = "json", .kind = FlagKind::Bool, .help = "Print the object as JSON."},
-        {.name = "t",
-         .kind = FlagKind::Text,
-         .help = "Print the object through a Go template, for example '{{.ID}}'."},
-    };
-}
-
-std::vector<FlagSpec> operator+(std::vector<FlagSpec> a, const std::vector<FlagSpec>& b) {
-    a.insert(a.end(), b.begin(), b.end());
-    return a;
+std::vector<std::string> Context::general_words() const {
+    std::vector<std::string> words;
+    for (const FlagSpec& spec : general_flags(Family::Http)) {
+        if (flags().given(spec.name)) {
+            words.push_back(
+                spec.kind == FlagKind::Bool ? fmt::format("-{}={}", spec.name, on(spec.name))
+                                            : fmt::format("-{}={}", spec.name, text(spec.name))
+            );
+        }
+    }
+    return words;
 }
 
 }  // namespace nl::cli

@@ -3,10 +3,14 @@
 // first use, so that a command without need for a server works without one.
 
 #include "cli/command.h"
+#include "cli/common_flags.h"
 #include "cli/output/format.h"
 #include "cli/output/ui.h"
 #include "cli/requests/api.h"
+#include "cli/result.h"
 
+#include <functional>
+#include <initializer_list>
 #include <memory>
 #include <optional>
 #include <string>
@@ -38,24 +42,37 @@ public:
     bool on(std::string_view flag) const { return line_.flags.on(flag); }
     std::string text(std::string_view flag) const { return line_.flags.text(flag); }
 
+    /// Pairs of a flag and the API's name for it.
+    using FlagNames = std::initializer_list<std::pair<std::string_view, std::string_view>>;
+    /// A query of those that say something: texts that are not empty, numbers that were given,
+    /// switches that are on (as "true").
+    Query query(FlagNames names) const;
+    /// Sets the fields whose flags, all texts, were given.
+    void set_given(Value::Map& body, FlagNames names) const;
+
     /// Full with -verbose, else short.
     IdLength id_length() const;
+    /// For a Column of ids of that length.
+    std::function<std::string(Doc)> id_cell() const;
 
-    /// The HTTP API; prints the failure and returns null when no connection can be made.
-    Api* api();
-    /// A connection of its own, for a second stream at the same time; null as above.
-    std::unique_ptr<Api> open_api() const;
-    /// The batch queue's gRPC API, likewise.
-    io::BatchQueueClient* batch_queue();
+    /// Runs the command and returns its exit code.
+    int run() { return exit_code(command_->run(*this)); }
+    /// The code itself; or 1, after the failure was printed.
+    int exit_code(const Result<int>& outcome) const;
 
-    /// Prints to standard error and returns 1, so that a command can end with
-    /// `return context.fail("Error querying job: {}", …)`.
+    /// The HTTP API; never null. Errors: what keeps a connection from being made.
+    Result<Api*> api();
+    /// A connection of its own, for a second stream at the same time.
+    Result<std::unique_ptr<Api>> open_api() const;
+    /// The batch queue's gRPC API, as `api`.
+    Result<io::BatchQueueClient*> batch_queue();
+
+    /// A line to standard error, for a failure after which the command goes on.
     template <class... Args>
-    int fail(fmt::format_string<Args...> format, Args&&... args) const {
+    void error(fmt::format_string<Args...> format, Args&&... args) const {
         ui_.error(fmt::format(format, std::forward<Args>(args)...));
-        return 1;
     }
-    /// As `fail`, followed by the hint where help is.
+    /// Prints the sentence and the hint where help is; returns what wrong usage exits with.
     int usage_error(std::string_view sentence) const;
 
     template <class... Args>
@@ -71,10 +88,10 @@ public:
 
     /// For -json and -t: prints the value and returns the exit code. Both set is a usage error.
     /// `shape` is Nomad's struct for it (answer_shape.h), "" where Nomad has none.
-    int print_object(const Value& value, std::string_view shape = {}) const;
+    Result<int> print_object(const Value& value, std::string_view shape = {}) const;
     bool wants_object() const;
-    /// True when both are asked for; says so.
-    bool refuses_two_forms() const;
+    /// Errors: both are asked for.
+    Result<void> check_one_form() const;
 
     /// Says how to get the next page of a list, if there is one: the same command with its token.
     void tell_next_page(const std::string& token) const;
@@ -83,8 +100,15 @@ public:
     /// to end with, after having said why: only an exact "y" agrees, as scripts of Nomad know it.
     std::optional<int> declined(std::string_view question, std::string_view cancelled) const;
 
-    /// The same connections and flags for another command's function (aliases and routed commands).
-    Context routed(const Command& command, ParsedLine line) const;
+    /// For running another command, as if these words had followed its path. `environment` takes
+    /// the place of this one's and outlives the result. Errors: those of parse_flags.
+    Result<Context> routed(
+        std::string_view path,
+        const std::vector<std::string>& words,
+        const Environment* environment = nullptr
+    ) const;
+    /// The general flags that were given, as words for `routed`.
+    std::vector<std::string> general_words() const;
 
 private:
     const Environment* environment_;
@@ -96,11 +120,5 @@ private:
     std::unique_ptr<Api> api_;
     std::unique_ptr<io::BatchQueueClient> batch_queue_;
 };
-
-/// -json and -t, as most reading commands take them.
-std::vector<FlagSpec> object_flags();
-
-/// Joins lists of flags.
-std::vector<FlagSpec> operator+(std::vector<FlagSpec> a, const std::vector<FlagSpec>& b);
 
 }  // namespace nl::cli

@@ -36,7 +36,9 @@ Error unknown_flag(std::span<const FlagSpec> specs, std::string_view name) {
     }
     const std::string near = nearest(name, names);
     if (near.empty()) {
-        return {ErrorCode::InvalidArgument, fmt::format("flag provided but not defined: -{}", name)};
+        return {
+            ErrorCode::InvalidArgument, fmt::format("flag provided but not defined: -{}", name)
+        };
     }
     return {
         ErrorCode::InvalidArgument,
@@ -102,7 +104,43 @@ Word split_word(std::string_view word) {
     };
 }
 
+FlagSpec flag_of(
+    FlagKind kind, std::string_view name, std::string_view help, std::string_view fallback
+) {
+    return {
+        .name = std::string(name),
+        .kind = kind,
+        .help = std::string(help),
+        .fallback = std::string(fallback)
+    };
+}
+
 }  // namespace
+
+FlagSpec bool_flag(std::string_view name, std::string_view help, std::string_view fallback) {
+    return flag_of(FlagKind::Bool, name, help, fallback);
+}
+
+FlagSpec text_flag(std::string_view name, std::string_view help, std::string_view fallback) {
+    return flag_of(FlagKind::Text, name, help, fallback);
+}
+
+FlagSpec integer_flag(std::string_view name, std::string_view help, std::string_view fallback) {
+    return flag_of(FlagKind::Integer, name, help, fallback);
+}
+
+FlagSpec duration_flag(std::string_view name, std::string_view help, std::string_view fallback) {
+    return flag_of(FlagKind::Duration, name, help, fallback);
+}
+
+FlagSpec list_flag(std::string_view name, std::string_view help) {
+    return flag_of(FlagKind::List, name, help, {});
+}
+
+std::vector<FlagSpec> operator+(std::vector<FlagSpec> a, const std::vector<FlagSpec>& b) {
+    a.insert(a.end(), b.begin(), b.end());
+    return a;
+}
 
 Result<bool> parse_bool(std::string_view text) {
     constexpr std::array<std::string_view, 6> kTrue{"1", "t", "T", "TRUE", "true", "True"};
@@ -258,6 +296,12 @@ const FlagValues::Slot& FlagValues::slot(std::string_view name, FlagKind kind) c
     return found->second;
 }
 
+FlagKind FlagValues::kind(std::string_view name) const {
+    const auto found = slots_.find(name);
+    NL_ASSERT(found != slots_.end());
+    return found->second.kind;
+}
+
 bool FlagValues::given(std::string_view name) const {
     const auto found = slots_.find(name);
     NL_ASSERT(found != slots_.end());
@@ -287,6 +331,19 @@ Duration FlagValues::duration(std::string_view name) const {
 
 const std::vector<std::string>& FlagValues::list(std::string_view name) const {
     return slot(name, FlagKind::List).values;
+}
+
+std::vector<std::string> comma_list(const std::string& text) {
+    std::vector<std::string> out;
+    std::size_t start = 0;
+    while (start <= text.size()) {
+        const std::size_t end = std::min(text.find(',', start), text.size());
+        if (end > start) {
+            out.push_back(text.substr(start, end - start));
+        }
+        start = end + 1;
+    }
+    return out;
 }
 
 }  // namespace nl::cli

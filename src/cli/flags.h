@@ -31,6 +31,17 @@ struct FlagSpec {
     bool hidden{false};
 };
 
+FlagSpec bool_flag(std::string_view name, std::string_view help, std::string_view fallback = {});
+FlagSpec text_flag(std::string_view name, std::string_view help, std::string_view fallback = {});
+FlagSpec integer_flag(std::string_view name, std::string_view help, std::string_view fallback = {});
+FlagSpec duration_flag(
+    std::string_view name, std::string_view help, std::string_view fallback = {}
+);
+FlagSpec list_flag(std::string_view name, std::string_view help);
+
+/// Joins lists of flags.
+std::vector<FlagSpec> operator+(std::vector<FlagSpec> a, const std::vector<FlagSpec>& b);
+
 enum class FlagOrder : unsigned char {
     /// Flags stand before the arguments, as in Nomad.
     First,
@@ -45,6 +56,7 @@ class FlagValues {
 public:
     FlagValues() = default;
 
+    FlagKind kind(std::string_view name) const;
     bool given(std::string_view name) const;
     bool on(std::string_view name) const;
     std::string text(std::string_view name) const;
@@ -85,6 +97,9 @@ bool is_flag_word(std::string_view word, std::string_view name);
 Result<bool> parse_bool(std::string_view text);
 /// A whole decimal number. Errors: InvalidArgument.
 Result<std::int64_t> parse_integer(std::string_view text);
+
+/// The parts between commas, without empty ones.
+std::vector<std::string> comma_list(const std::string& text);
 
 /// The candidate that was probably meant: at most a third of its letters differ. "" when none.
 std::string nearest(std::string_view word, std::span<const std::string> candidates);

@@ -19,6 +19,11 @@ Result<ParsedLine> parse(std::vector<std::string> words, FlagOrder order = FlagO
     return parse_flags(kSpecs, words, order);
 }
 
+TEST(Flags, AListWithCommasHasNoEmptyParts) {
+    EXPECT_EQ(comma_list(",a,,b c,"), (std::vector<std::string>{"a", "b c"}));
+    EXPECT_TRUE(comma_list("").empty());
+}
+
 TEST(Flags, OneAndTwoDashesAreTheSame) {
     for (const char* word : {"-detach", "--detach", "-detach=true", "--detach=1"}) {
         const auto line = parse({word, "job"});

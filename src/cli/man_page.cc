@@ -1,8 +1,8 @@
 // man-page: the manual page of the program in man's own format, from the table of commands. The
 // installation writes it to share/man; nobody has to type this command.
 
-#include "cli/commands.h"
 #include "cli/context.h"
+#include "cli/help.h"
 
 namespace nl::cli {
 
@@ -92,7 +92,7 @@ std::string man_page(const Registry& registry) {
             man_line(path),
             command.usage.empty() ? "" : " ",
             man_line(command.usage),
-            man_text(command.help),
+            man_text(description(command)),
             man_flags(command.flags)
         );
     }
@@ -110,24 +110,19 @@ std::string man_page(const Registry& registry) {
     return out;
 }
 
+Result<int> print_man_page(Context& context) {
+    context.ui().raw(man_page(context.registry()));
+    return 0;
+}
+
 }  // namespace
 
-Command man_page_command() {
-    return {
-        .path = "man-page",
-        .usage = "",
-        .synopsis = "Print the manual page",
-        .help = "Prints the manual page in man's format, as it is installed.",
-        .flags = {},
-        .arguments = {},
-        .run =
-            [](Context& context) {
-                context.ui().raw(man_page(context.registry()));
-                return 0;
-            },
-        .family = Family::Local,
-        .hidden = true,
-    };
+void add_man_page_commands(Registry& registry) {
+    registry.add("man-page", "Print the manual page", print_man_page)
+        .usage("")
+        .help("Prints the manual page in man's format, as it is installed.")
+        .family(Family::Local)
+        .hidden();
 }
 
 }  // namespace nl::cli

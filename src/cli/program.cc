@@ -2,6 +2,7 @@
 
 #include "cli/completion.h"
 #include "cli/context.h"
+#include "cli/help.h"
 #include "cli/requests/command_trace.h"
 
 #include <algorithm>
@@ -216,7 +217,7 @@ int run_command(
         );
     }
     CommandTrace trace(environment, command.path);
-    return trace.ended(command.run(context));
+    return trace.ended(context.run());
 }
 
 }  // namespace

@@ -1,202 +1,116 @@
-#include "cli/commands.h"
-#include "cli/completion.h"
+// The files that have commands. They are called by name because a linker drops what nobody calls
+// from a static library; their order says nothing about the order of help pages.
+#include "cli/command.h"
 
-#include <utility>
+/// Declares a file's function and calls it.
+#define NL_COMMANDS(add_commands) \
+    void add_commands(Registry&); \
+    add_commands(registry)
 
 namespace nl::cli {
 
 Registry make_registry() {
     Registry registry;
-    for (const auto make : {
-             agent_command,
-             bench_nodes_command,
-             acl_bootstrap_command,
-             acl_token_create_command,
-             acl_token_list_command,
-             acl_token_info_command,
-             acl_token_self_command,
-             acl_token_update_command,
-             acl_token_delete_command,
-             acl_policy_list_command,
-             acl_policy_info_command,
-             acl_policy_apply_command,
-             acl_policy_delete_command,
-             acl_policy_self_command,
-             acl_role_list_command,
-             acl_role_info_command,
-             acl_role_create_command,
-             acl_role_update_command,
-             acl_role_delete_command,
-             acl_auth_method_list_command,
-             acl_auth_method_info_command,
-             acl_auth_method_create_command,
-             acl_auth_method_update_command,
-             acl_auth_method_delete_command,
-             acl_binding_rule_list_command,
-             acl_binding_rule_info_command,
-             acl_binding_rule_create_command,
-             acl_binding_rule_update_command,
-             acl_binding_rule_delete_command,
-             var_get_command,
-             var_list_command,
-             var_purge_command,
-             var_init_command,
-             var_put_command,
-             var_lock_command,
-             operator_root_keyring_list_command,
-             operator_root_keyring_rotate_command,
-             operator_root_keyring_remove_command,
-             operator_gossip_keyring_list_command,
-             operator_gossip_keyring_install_command,
-             operator_gossip_keyring_use_command,
-             operator_gossip_keyring_remove_command,
-             operator_gossip_keyring_generate_command,
-             node_pool_list_command,
-             node_pool_info_command,
-             node_pool_apply_command,
-             node_pool_delete_command,
-             node_pool_nodes_command,
-             node_pool_jobs_command,
-             node_pool_init_command,
-             server_command,
-             alloc_stop_command,
-             alloc_restart_command,
-             alloc_signal_command,
-             alloc_checks_command,
-             alloc_exec_command,
-             alloc_pause_command,
-             eval_delete_command,
-             node_config_command,
-             node_meta_apply_command,
-             node_meta_read_command,
-             scaling_policy_info_command,
-             scaling_policy_list_command,
-             scaling_policy_status_command,
-             service_delete_command,
-             service_info_command,
-             service_list_command,
-             alloc_fs_command,
-             alloc_logs_command,
-             alloc_status_command,
-             cluster_status_command,
-             cluster_transfer_leader_command,
-             cluster_drain_command,
-             cluster_rebalance_command,
-             operator_rebalance_get_config_command,
-             operator_rebalance_set_config_command,
-             deployment_list_command,
-             deployment_status_command,
-             deployment_fail_command,
-             deployment_pause_command,
-             deployment_resume_command,
-             deployment_unblock_command,
-             deployment_promote_command,
-             eval_list_command,
-             eval_status_command,
-             fmt_command,
-             job_cancel_command,
-             job_action_command,
-             job_revert_command,
-             job_start_command,
-             job_dispatch_command,
-             job_eval_command,
-             job_periodic_force_command,
-             job_scale_command,
-             job_promote_command,
-             job_init_command,
-             job_import_compose_command,
-             job_list_command,
-             job_plan_command,
-             job_validate_command,
-             job_inspect_command,
-             job_history_command,
-             job_deployments_command,
-             job_allocs_command,
-             job_scaling_events_command,
-             job_run_command,
-             job_runs_command,
-             job_again_command,
-             job_backfill_command,
-             job_pause_command,
-             job_graph_command,
-             job_logs_command,
-             job_outputs_command,
-             alloc_keep_command,
-             operator_store_apply_command,
-             operator_store_info_command,
-             job_status_command,
-             job_stop_command,
-             job_restart_command,
-             job_tag_apply_command,
-             job_tag_unset_command,
-             job_submit_command,
-             log_list_command,
-             namespace_list_command,
-             namespace_status_command,
-             namespace_inspect_command,
-             namespace_apply_command,
-             namespace_delete_command,
-             node_eligibility_command,
-             node_drain_command,
-             node_status_command,
-             operator_raft_list_peers_command,
-             operator_raft_remove_peer_command,
-             operator_raft_transfer_leadership_command,
-             operator_scheduler_get_config_command,
-             operator_scheduler_set_config_command,
-             operator_autopilot_get_config_command,
-             operator_autopilot_set_config_command,
-             operator_autopilot_health_command,
-             operator_snapshot_save_command,
-             operator_snapshot_restore_command,
-             operator_snapshot_inspect_command,
-             operator_snapshot_state_command,
-             operator_metrics_command,
-             operator_import_command,
-             operator_audit_verify_command,
-             operator_notify_status_command,
-             operator_notify_test_command,
-             system_gc_command,
-             system_reconcile_summaries_command,
-             monitor_command,
-             monitor_export_command,
-             node_identity_get_command,
-             node_identity_renew_command,
-             operator_snapshot_redact_command,
-             setup_consul_command,
-             setup_vault_command,
-             operator_api_command,
-             server_members_command,
-             server_join_command,
-             server_force_leave_command,
-             agent_info_command,
-             check_command,
-             status_command,
-             explain_command,
-             ui_command,
-             version_command,
-             man_page_command,
-             login_command,
-             node_intro_create_command,
-             config_validate_command,
-             operator_debug_command,
-             volume_create_command,
-             volume_register_command,
-             volume_init_command,
-             completion_command,
-             complete_command,
-         }) {
-        registry.add(make());
-    }
-    for (const auto make : {enterprise_commands,
-                            tls_commands,
-                            data_file_commands,
-                            volume_commands,
-                            volume_snapshot_commands}) {
-        for (Command& command : make()) {
-            registry.add(std::move(command));
-        }
-    }
+    NL_COMMANDS(add_completion_commands);
+    NL_COMMANDS(add_man_page_commands);
+    NL_COMMANDS(add_version_commands);
+
+    // acl/
+    NL_COMMANDS(add_acl_auth_commands);
+    NL_COMMANDS(add_acl_policy_commands);
+    NL_COMMANDS(add_acl_token_commands);
+    NL_COMMANDS(add_login_commands);
+    NL_COMMANDS(add_sentinel_commands);
+
+    // agent/
+    NL_COMMANDS(add_agent_commands);
+    NL_COMMANDS(add_bench_nodes_commands);
+    NL_COMMANDS(add_config_validate_commands);
+    NL_COMMANDS(add_setup_commands);
+    NL_COMMANDS(add_setup_vault_commands);
+    NL_COMMANDS(add_tls_commands);
+
+    // alloc/
+    NL_COMMANDS(add_alloc_change_commands);
+    NL_COMMANDS(add_alloc_exec_commands);
+    NL_COMMANDS(add_alloc_fs_commands);
+    NL_COMMANDS(add_alloc_logs_commands);
+    NL_COMMANDS(add_alloc_status_commands);
+    NL_COMMANDS(add_log_list_commands);
+
+    // cluster/
+    NL_COMMANDS(add_cluster_commands);
+    NL_COMMANDS(add_cluster_rebalance_commands);
+    NL_COMMANDS(add_deployment_commands);
+    NL_COMMANDS(add_enterprise_commands);
+    NL_COMMANDS(add_eval_commands);
+    NL_COMMANDS(add_explain_commands);
+    NL_COMMANDS(add_namespace_commands);
+    NL_COMMANDS(add_ui_commands);
+    NL_COMMANDS(add_quota_commands);
+    NL_COMMANDS(add_scaling_status_commands);
+    NL_COMMANDS(add_server_commands);
+    NL_COMMANDS(add_service_commands);
+    NL_COMMANDS(add_status_commands);
+
+    // job/
+    NL_COMMANDS(add_fmt_commands);
+    NL_COMMANDS(add_job_change_commands);
+    NL_COMMANDS(add_job_import_compose_commands);
+    NL_COMMANDS(add_job_init_commands);
+    NL_COMMANDS(add_job_plan_commands);
+    NL_COMMANDS(add_job_read_commands);
+    NL_COMMANDS(add_job_restart_commands);
+    NL_COMMANDS(add_job_run_commands);
+    NL_COMMANDS(add_job_status_commands);
+    NL_COMMANDS(add_job_stop_commands);
+    NL_COMMANDS(add_job_tag_commands);
+
+    // node/
+    NL_COMMANDS(add_node_change_commands);
+    NL_COMMANDS(add_node_identity_commands);
+    NL_COMMANDS(add_node_meta_commands);
+    NL_COMMANDS(add_node_pool_commands);
+    NL_COMMANDS(add_node_status_commands);
+
+    // operator/
+    NL_COMMANDS(add_keyring_commands);
+    NL_COMMANDS(add_operator_commands);
+    NL_COMMANDS(add_operator_api_commands);
+    NL_COMMANDS(add_operator_audit_commands);
+    NL_COMMANDS(add_operator_autopilot_commands);
+    NL_COMMANDS(add_operator_debug_commands);
+    NL_COMMANDS(add_operator_import_commands);
+    NL_COMMANDS(add_operator_notify_commands);
+    NL_COMMANDS(add_operator_rebalance_commands);
+    NL_COMMANDS(add_operator_store_commands);
+
+    // runs/
+    NL_COMMANDS(add_job_backfill_commands);
+    NL_COMMANDS(add_job_cancel_commands);
+    NL_COMMANDS(add_job_logs_commands);
+    NL_COMMANDS(add_job_outputs_commands);
+    NL_COMMANDS(add_job_runs_commands);
+
+    // snapshot/
+    NL_COMMANDS(add_data_file_commands);
+    NL_COMMANDS(add_operator_snapshot_commands);
+    NL_COMMANDS(add_operator_snapshot_state_commands);
+    NL_COMMANDS(add_snapshot_agent_commands);
+
+    // var/
+    NL_COMMANDS(add_var_commands);
+    NL_COMMANDS(add_var_put_commands);
+
+    // volume/
+    NL_COMMANDS(add_volume_commands);
+    NL_COMMANDS(add_volume_snapshot_commands);
+    NL_COMMANDS(add_volume_write_commands);
+
+    // batch_queue/: after job/, to whose `job status` it adds a form
+    NL_COMMANDS(add_batch_queue_commands);
+    NL_COMMANDS(add_job_list_commands);
+    NL_COMMANDS(add_job_submit_commands);
     return registry;
 }
 

@@ -12,6 +12,7 @@
 // NL_REWRITE=1 writes what came instead; the difference is to be read.
 
 #include "base/testing/source_dir.h"
+#include "cli/help.h"
 #include "cli/program.h"
 #include "cli/testing/fake_environment.h"
 
@@ -243,6 +244,15 @@ TEST(Help, EveryCommandHasAnExampleUnderTheNameItWasCalledBy) {
     }
 }
 
+TEST(Registry, EveryAliasLeadsToItsOwnCommand) {
+    const Registry registry = make_registry();
+    for (const auto& [path, command] : registry.all()) {
+        for (const std::string& alias : command.aliases) {
+            EXPECT_EQ(registry.find(alias), &command) << alias;
+        }
+    }
+}
+
 TEST(Help, EveryTextSaysWhatTheCommandDoesAndThenShowsIt) {
     const Registry registry = make_registry();
     for (const auto& [path, command] : registry.all()) {
@@ -250,7 +260,7 @@ TEST(Help, EveryTextSaysWhatTheCommandDoesAndThenShowsIt) {
             continue;
         }
         SCOPED_TRACE(path);
-        const std::string& help = command.help;
+        const std::string help = description(command);
         const std::string verb = help.substr(0, help.find_first_of(" ,."));
         EXPECT_TRUE(verb.ends_with('s')) << "\"" << verb << "\" is no verb such as Shows";
         std::size_t shown = 0;

@@ -1,3 +1,4 @@
+#include "base/letters.h"
 #include "cli/environment.h"
 #include "io/files.h"
 #include "io/http/client.h"
@@ -8,7 +9,6 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
-#include <cctype>
 #include <cerrno>
 #include <chrono>
 #include <cstdio>
@@ -32,7 +32,7 @@ constexpr Duration kRequestTimeout = minutes(6);
 // directory".
 std::string inside_sentence(std::string text, std::size_t at = 0) {
     if (at + 1 < text.size() && text[at + 1] >= 'a' && text[at + 1] <= 'z') {
-        text[at] = static_cast<char>(std::tolower(static_cast<unsigned char>(text[at])));
+        text[at] = lower_case(text[at]);
     }
     return text;
 }

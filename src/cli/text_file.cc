@@ -1,5 +1,6 @@
 #include "cli/text_file.h"
 
+#include "base/letters.h"
 #include "hcl/syntax/json.h"
 #include "hcl/user_text.h"
 #include "jobspec/canonicalize.h"
@@ -7,7 +8,6 @@
 #include "wire/json.h"
 
 #include <algorithm>
-#include <optional>
 
 namespace nl::cli {
 namespace {
@@ -148,12 +148,7 @@ std::vector<std::string> unknown_keys(const Value& job) {
 }
 
 bool same_letters(std::string_view a, std::string_view b) {
-    return std::ranges::equal(a, b, [](char x, char y) {
-        const auto lower = [](char c) {
-            return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-        };
-        return lower(x) == lower(y);
-    });
+    return std::ranges::equal(a, b, [](char x, char y) { return lower_case(x) == lower_case(y); });
 }
 
 Result<std::string> read_text(const Context& context, const std::string& path) {

@@ -29,11 +29,11 @@ void show_token(const Context& context, Doc token) {
         {"Secret ID", token["SecretID"].text()},
         {"Name", token["Name"].text_or("<none>")},
         {"Type", token["Type"].text()},
-        {"Global", token["Global"].flag() ? "true" : "false"},
+        {"Global", token["Global"].flag_text()},
         {"Create Time", go_time(token["CreateTime"])},
         {"Expiry Time", go_time(token["ExpirationTime"])},
-        {"Create Index", fmt::format("{}", token["CreateIndex"].integer())},
-        {"Modify Index", fmt::format("{}", token["ModifyIndex"].integer())},
+        {"Create Index", token["CreateIndex"].integer_text()},
+        {"Modify Index", token["ModifyIndex"].integer_text()},
     };
     if (token["Type"].text() == "management") {
         pairs.emplace_back("Policies", "n/a");
@@ -48,37 +48,7 @@ void show_token(const Context& context, Doc token) {
         context.ui().line("<none>");
         return;
     }
-    std::vector<Row> rows{{"ID", "Name"}};
-    for (const Value& role : token["Roles"].list()) {
-        rows.push_back({Doc(role)["ID"].text(), Doc(role)["Name"].text()});
-    }
-    context.ui().line(table(rows));
-}
-
-ArgumentRule one_argument(std::string_view name) {
-    return {.least = 1, .most = 1, .words = fmt::format("one argument: <{}>", name)};
-}
-
-FlagSpec text_flag(std::string name, std::string help) {
-    return {.name = std::move(name), .kind = FlagKind::Text, .help = std::move(help)};
-}
-
-FlagSpec list_flag(std::string name, std::string help) {
-    return {.name = std::move(name), .kind = FlagKind::List, .help = std::move(help)};
-}
-
-int delete_object(
-    Context& context, const std::string& path, std::string_view noun, const std::string& done
-) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    if (const auto answer = api->remove(path); !answer) {
-        return context.fail("Error deleting {}: {}", noun, answer.error().message);
-    }
-    context.ui().line(done);
-    return 0;
+    context.ui().line(table_of(token["Roles"].list(), {{"ID", "ID"}, {"Name", "Name"}}));
 }
 
 }  // namespace nl::cli

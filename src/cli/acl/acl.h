@@ -14,14 +14,4 @@ std::string go_list(Doc list);
 /// The whole of a token, as `acl token info` prints it.
 void show_token(const Context& context, Doc token);
 
-/// One command that reads an object, changes nothing and prints it.
-ArgumentRule one_argument(std::string_view name);
-FlagSpec text_flag(std::string name, std::string help);
-FlagSpec list_flag(std::string name, std::string help);
-
-/// Deletes the object at the path and says so. `noun` as in "Error deleting <noun>: …".
-int delete_object(
-    Context& context, const std::string& path, std::string_view noun, const std::string& done
-);
-
 }  // namespace nl::cli

@@ -1,53 +1,35 @@
 #include "cli/acl/acl.h"
-#include "cli/commands.h"
+#include "cli/context.h"
+#include "cli/objects.h"
 #include "cli/text_file.h"
-
-#include <algorithm>
 
 namespace nl::cli {
 
 namespace {
 
-int run_policy_list(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"acl", "policies"}));
-    if (!answer) {
-        return context.fail("Error listing ACL policies: {}", answer.error().message);
-    }
-    if (context.wants_object()) {
-        return context.print_object(*answer, "[]ACLPolicyListStub");
-    }
-    const Value::List& policies = Doc(*answer).list();
-    if (policies.empty()) {
-        context.ui().line("No policies found");
-        return 0;
-    }
-    std::vector<Row> rows{{"Name", "Description"}};
-    for (const Value& item : policies) {
-        rows.push_back({Doc(item)["Name"].text(), Doc(item)["Description"].text()});
-    }
-    context.ui().line(table(rows));
-    return 0;
+Result<int> run_policy_list(Context& context, Api& api) {
+    const Listing listing{
+        .path = {"acl", "policies"},
+        .trouble = "Error listing ACL policies",
+        .shape = "[]ACLPolicyListStub",
+        .none = "No policies found",
+        .columns = name_and_description(),
+    };
+    return list_objects(context, api, listing);
 }
 
-int run_policy_info(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"acl", "policy", context.argument(0)}));
-    if (!answer) {
-        return context.fail("Error fetching info on ACL policy: {}", answer.error().message);
-    }
-    const Doc policy(*answer);
+Result<int> run_policy_info(Context& context, Api& api) {
+    NL_TRY_OR(
+        const Value answer,
+        api.get({"acl", "policy", context.argument(0)}),
+        "Error fetching info on ACL policy"
+    );
+    const Doc policy(answer);
     context.ui().line(key_values({
         {"Name", policy["Name"].text()},
         {"Description", policy["Description"].text_or("<none>")},
-        {"CreateIndex", fmt::format("{}", policy["CreateIndex"].integer())},
-        {"ModifyIndex", fmt::format("{}", policy["ModifyIndex"].integer())},
+        {"CreateIndex", policy["CreateIndex"].integer_text()},
+        {"ModifyIndex", policy["ModifyIndex"].integer_text()},
     }));
     if (const Doc bound = policy["JobACL"]; !bound.is_null()) {
         context.ui().section("Associated Workload");
@@ -64,31 +46,24 @@ int run_policy_info(Context& context) {
     return 0;
 }
 
-int run_policy_apply(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_policy_apply(Context& context, Api& api) {
     const std::string name = context.argument(0);
-    const auto rules = read_text(context, context.argument(1));
-    if (!rules) {
-        return context.fail("Failed to read file: {}", rules.error().message);
-    }
-    Value::Map body{
-        {"Name", name}, {"Description", context.text("description")}, {"Rules", *rules}
-    };
+    NL_TRY_OR(
+        const std::string rules, read_text(context, context.argument(1)), "Failed to read file"
+    );
+    Value::Map body{{"Name", name}, {"Description", context.text("description")}, {"Rules", rules}};
     const std::string job = context.text("job");
     const std::string group = context.text("group");
     const std::string task = context.text("task");
     if (!group.empty() && job.empty()) {
-        return context.fail("-job is required if -group is set");
+        return failure("-job is required if -group is set");
     }
     if (!task.empty() && group.empty()) {
-        return context.fail("-group is required if -task is set");
+        return failure("-group is required if -task is set");
     }
     // The flag binds the policy; the environment only says where jobs are looked for.
     if (!job.empty() || !context.text("namespace").empty()) {
-        const std::string ns = api->settings().namespace_;
+        const std::string ns = api.settings().namespace_;
         body.emplace(
             "JobACL",
             Value::Map{
@@ -99,45 +74,34 @@ int run_policy_apply(Context& context) {
             }
         );
     }
-    const auto answer = api->put(api_path({"acl", "policy", name}), {}, Value(std::move(body)));
-    if (!answer) {
-        return context.fail("Error writing ACL policy: {}", answer.error().message);
-    }
+    NL_TRY_VOID_OR(
+        api.put({"acl", "policy", name}, {}, Value(std::move(body))), "Error writing ACL policy"
+    );
     context.line("Successfully wrote \"{}\" ACL policy!", name);
     return 0;
 }
 
-int run_policy_delete(Context& context) {
+Result<int> run_policy_delete(Context& context, Api& api) {
     const std::string name = context.argument(0);
-    return delete_object(
-        context,
-        api_path({"acl", "policy", name}),
-        "ACL policy",
-        fmt::format("Successfully deleted {} policy!", name)
-    );
+    NL_TRY_VOID_OR(api.remove({"acl", "policy", name}), "Error deleting ACL policy");
+    context.line("Successfully deleted {} policy!", name);
+    return 0;
 }
 
-int run_policy_self(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto token = api->get(api_path({"acl", "token", "self"}));
+Result<int> run_policy_self(Context& context, Api& api) {
+    const auto token = api.get({"acl", "token", "self"});
     if (token && Doc(*token)["Type"].text() == "management") {
         context.ui().line("This is a management token. No individual policies are assigned.");
         return 0;
     }
-    const auto answer = api->get(api_path({"acl", "policy", "self"}));
-    if (!answer) {
-        return context.fail("Error fetching WI policies: {}", answer.error().message);
-    }
-    const Value::List& policies = Doc(*answer).list();
+    NL_TRY_OR(const Value answer, api.get({"acl", "policy", "self"}), "Error fetching WI policies");
+    const Value::List& policies = Doc(answer).list();
     if (policies.empty()) {
         context.ui().line("No policies found.");
         return 0;
     }
     if (context.wants_object()) {
-        return context.print_object(*answer, "[]ACLPolicy");
+        return context.print_object(answer, "[]ACLPolicy");
     }
     std::vector<Row> rows{{"Name", "Job ID", "Group Name", "Task Name"}};
     for (const Value& item : policies) {
@@ -156,15 +120,15 @@ int run_policy_self(Context& context) {
 
 // ---- roles
 
-std::string policy_list(Doc role) {
+std::string policy_list(Doc links) {
     std::vector<std::string> names;
-    for (const Value& link : role["Policies"].list()) {
+    for (const Value& link : links.list()) {
         names.push_back(Doc(link)["Name"].text());
     }
     return join(names, ",");
 }
 
-int show_role(Context& context, const Value& role) {
+Result<int> show_role(Context& context, const Value& role) {
     if (context.wants_object()) {
         return context.print_object(role, "ACLRole");
     }
@@ -173,9 +137,9 @@ int show_role(Context& context, const Value& role) {
         {"ID", doc["ID"].text()},
         {"Name", doc["Name"].text()},
         {"Description", doc["Description"].text_or("<none>")},
-        {"Policies", policy_list(doc)},
-        {"Create Index", fmt::format("{}", doc["CreateIndex"].integer())},
-        {"Modify Index", fmt::format("{}", doc["ModifyIndex"].integer())},
+        {"Policies", policy_list(doc["Policies"])},
+        {"Create Index", doc["CreateIndex"].integer_text()},
+        {"Modify Index", doc["ModifyIndex"].integer_text()},
     }));
     return 0;
 }
@@ -188,305 +152,177 @@ Value::List policy_links(const Context& context) {
     return out;
 }
 
-int run_role_list(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"acl", "roles"}));
-    if (!answer) {
-        return context.fail("Error listing ACL roles: {}", answer.error().message);
-    }
-    if (context.wants_object()) {
-        return context.print_object(*answer, "[]ACLRoleListStub");
-    }
-    const Value::List& roles = Doc(*answer).list();
-    if (roles.empty()) {
-        context.ui().line("No ACL roles found");
-        return 0;
-    }
-    std::vector<Row> rows{{"ID", "Name", "Description", "Policies"}};
-    for (const Value& item : roles) {
-        const Doc role(item);
-        rows.push_back(
-            {role["ID"].text(), role["Name"].text(), role["Description"].text(), policy_list(role)}
-        );
-    }
-    context.ui().line(table(rows));
-    return 0;
+Result<int> run_role_list(Context& context, Api& api) {
+    const Listing listing{
+        .path = {"acl", "roles"},
+        .trouble = "Error listing ACL roles",
+        .shape = "[]ACLRoleListStub",
+        .none = "No ACL roles found",
+        .columns =
+            {{"ID", "ID"},
+             {"Name", "Name"},
+             {"Description", "Description"},
+             {"Policies", "Policies", policy_list}},
+    };
+    return list_objects(context, api, listing);
 }
 
-int run_role_info(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_role_info(Context& context, Api& api) {
     const std::string name = context.argument(0);
-    const auto answer = api->get(
-        context.on("by-name") ? api_path({"acl", "role", "name", name})
-                              : api_path({"acl", "role", name})
+    NL_TRY_OR(
+        const Value answer,
+        api.get(
+            context.on("by-name") ? api_path({"acl", "role", "name", name})
+                                  : api_path({"acl", "role", name})
+        ),
+        "Error reading ACL role"
     );
-    if (!answer) {
-        return context.fail("Error reading ACL role: {}", answer.error().message);
-    }
-    return show_role(context, *answer);
+    return show_role(context, answer);
 }
 
-int run_role_create(Context& context) {
+Result<int> run_role_create(Context& context) {
     if (context.text("name").empty()) {
-        return context.fail("ACL role name must be specified using the -name flag");
+        return failure("ACL role name must be specified using the -name flag");
     }
     if (context.flags().list("policy").empty()) {
-        return context.fail("At least one policy name must be specified using the -policy flag");
+        return failure("At least one policy name must be specified using the -policy flag");
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->put(
-        api_path({"acl", "role"}),
-        {},
-        Value::Map{
-            {"Name", context.text("name")},
-            {"Description", context.text("description")},
-            {"Policies", policy_links(context)}
-        }
+    NL_TRY(const auto api, context.api());
+    NL_TRY_OR(
+        const Value answer,
+        api->put(
+            {"acl", "role"},
+            {},
+            Value::Map{
+                {"Name", context.text("name")},
+                {"Description", context.text("description")},
+                {"Policies", policy_links(context)}
+            }
+        ),
+        "Error creating ACL role"
     );
-    if (!answer) {
-        return context.fail("Error creating ACL role: {}", answer.error().message);
-    }
-    return show_role(context, *answer);
+    return show_role(context, answer);
 }
 
-int run_role_update(Context& context, int tries = 1) {
+Result<int> update_role(Context& context, Api& api, int tries) {
     const FlagValues& flags = context.flags();
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const std::string id = context.argument(0);
-    const auto present = api->get(api_path({"acl", "role", id}));
-    if (!present || present->as_map() == nullptr) {
-        return context.fail(
-            "Error when retrieving ACL role: {}", present ? "no such role" : present.error().message
-        );
-    }
-    Value::Map body = *present->as_map();
+    const std::string path = api_path({"acl", "role", context.argument(0)});
+    NL_TRY(
+        const Value present,
+        read_fields(api, path, "Error when retrieving ACL role", "no such role")
+    );
+    Value::Map body = Doc(present).map();
     if (context.on("no-merge")) {
         if (!flags.given("name")) {
-            return context.fail("ACL role name must be specified using the -name flag");
+            return failure("ACL role name must be specified using the -name flag");
         }
         if (!flags.given("policy")) {
-            return context.fail("At least one policy name must be specified using the -policy flag"
-            );
+            return failure("At least one policy name must be specified using the -policy flag");
         }
         body = {{"ID", body.at("ID")}};
     } else if (!flags.given("name") && !flags.given("description") && !flags.given("policy")) {
-        return context.fail("Please provide at least one flag to update the ACL role");
+        return failure("Please provide at least one flag to update the ACL role");
     }
-    if (flags.given("name")) {
-        body.insert_or_assign("Name", context.text("name"));
-    }
-    if (flags.given("description")) {
-        body.insert_or_assign("Description", context.text("description"));
-    }
+    context.set_given(body, {{"name", "Name"}, {"description", "Description"}});
     if (flags.given("policy")) {
         Value::List links = policy_links(context);
         // Merging adds to what the role has.
-        for (const Value& link : Doc(*present)["Policies"].list()) {
+        for (const Value& link : Doc(present)["Policies"].list()) {
             if (!context.on("no-merge")) {
                 links.push_back(link);
             }
         }
         body.insert_or_assign("Policies", std::move(links));
     }
-    const auto answer = api->put(
-        api_path({"acl", "role", id}),
-        {{"cas", Doc(*present)["ModifyIndex"].text()}},
-        Value(std::move(body))
-    );
+    const auto answer =
+        api.put(path, {{"cas", Doc(present)["ModifyIndex"].text()}}, Value(std::move(body)));
     if (!answer && answer.error().code == ErrorCode::Conflict && tries < kMergeTries) {
-        return run_role_update(context, tries + 1);
+        return update_role(context, api, tries + 1);
     }
     if (!answer) {
-        return context.fail("Error updating ACL role: {}", answer.error().message);
+        return failure("Error updating ACL role: {}", answer.error().message);
     }
     return show_role(context, *answer);
 }
 
-int run_role_delete(Context& context) {
+Result<int> run_role_update(Context& context, Api& api) {
+    return update_role(context, api, 1);
+}
+
+Result<int> run_role_delete(Context& context, Api& api) {
     const std::string id = context.argument(0);
-    return delete_object(
-        context,
-        api_path({"acl", "role", id}),
-        "ACL role",
-        fmt::format("ACL role {} successfully deleted", id)
-    );
+    NL_TRY_VOID_OR(api.remove({"acl", "role", id}), "Error deleting ACL role");
+    context.line("ACL role {} successfully deleted", id);
+    return 0;
 }
 
 }  // namespace
 
-Command acl_policy_list_command() {
-    return {
-        .path = "acl policy list",
-        .usage = "[options]",
-        .synopsis = "List ACL policies",
-        .help =
-            "Lists the policies: all of them for a management token, its own for another."
-            "\n\nExample:\n\n  $ nomad-lite acl policy list",
-        .flags = object_flags(),
-        .arguments = {},
-        .run = run_policy_list,
-    };
-}
+void add_acl_policy_commands(Registry& registry) {
+    registry.add("acl policy list", "List ACL policies", run_policy_list)
+        .help("Lists the policies: all of them for a management token, its own for another.")
+        .example("acl policy list")
+        .flags(object_flags());
 
-Command acl_policy_info_command() {
-    return {
-        .path = "acl policy info",
-        .usage = "[options] <name>",
-        .synopsis = "Show an ACL policy",
-        .help =
-            "Shows a policy and its rules."
-            "\n\nExample:\n\n  $ nomad-lite acl policy info dev",
-        .flags = {},
-        .arguments = one_argument("name"),
-        .run = run_policy_info,
-    };
-}
+    registry.add("acl policy info", "Show an ACL policy", run_policy_info)
+        .argument("name")
+        .help("Shows a policy and its rules.")
+        .example("acl policy info dev");
 
-Command acl_policy_apply_command() {
-    return {
-        .path = "acl policy apply",
-        .usage = "[options] <name> <path>",
-        .synopsis = "Make or change an ACL policy",
-        .help =
-            "Writes a policy with the rules of a file, or of standard input with -.\n\n"
-            "Example:\n\n  $ nomad-lite acl policy apply -description 'deploy to dev' dev "
-            "dev.policy.hcl",
-        .flags =
-            {
-                text_flag("description", "What it is for."),
-                text_flag("job", "The policy is for the tasks of this job."),
-                text_flag("group", "Only for this group of the job."),
-                text_flag("task", "Only for this task of the group."),
-            },
-        .arguments = {.least = 2, .most = 2, .words = "two arguments: <name> and <path>"},
-        .run = run_policy_apply,
-    };
-}
+    registry.add("acl policy apply", "Make or change an ACL policy", run_policy_apply)
+        .usage("[options] <name> <path>")
+        .arguments(2, 2, "two arguments: <name> and <path>")
+        .help("Writes a policy with the rules of a file, or of standard input with -.")
+        .example("acl policy apply -description 'deploy to dev' dev dev.policy.hcl")
+        .text_flag("description", "What it is for.")
+        .text_flag("job", "The policy is for the tasks of this job.")
+        .text_flag("group", "Only for this group of the job.")
+        .text_flag("task", "Only for this task of the group.");
 
-Command acl_policy_delete_command() {
-    return {
-        .path = "acl policy delete",
-        .usage = "[options] <name>",
-        .synopsis = "Delete an ACL policy",
-        .help =
-            "Deletes a policy; tokens that name it lose what it allows."
-            "\n\nExample:\n\n  $ nomad-lite acl policy delete dev",
-        .flags = {},
-        .arguments = one_argument("name"),
-        .run = run_policy_delete,
-    };
-}
+    registry.add("acl policy delete", "Delete an ACL policy", run_policy_delete)
+        .argument("name")
+        .help("Deletes a policy; tokens that name it lose what it allows.")
+        .example("acl policy delete dev");
 
-Command acl_policy_self_command() {
-    return {
-        .path = "acl policy self",
-        .usage = "[options]",
-        .synopsis = "List the policies of the token in use",
-        .help =
-            "Lists the policies of the token or workload identity that this call is made with."
-            "\n\nExample:\n\n  $ nomad-lite acl policy self",
-        .flags = object_flags(),
-        .arguments = {},
-        .run = run_policy_self,
-    };
-}
+    registry.add("acl policy self", "List the policies of the token in use", run_policy_self)
+        .help("Lists the policies of the token or workload identity that this call is made with.")
+        .example("acl policy self")
+        .flags(object_flags());
 
-Command acl_role_list_command() {
-    return {
-        .path = "acl role list",
-        .usage = "[options]",
-        .synopsis = "List ACL roles",
-        .help =
-            "Lists the roles."
-            "\n\nExample:\n\n  $ nomad-lite acl role list",
-        .flags = object_flags(),
-        .arguments = {},
-        .run = run_role_list,
-    };
-}
+    registry.add("acl role list", "List ACL roles", run_role_list)
+        .help("Lists the roles.")
+        .example("acl role list")
+        .flags(object_flags());
 
-Command acl_role_info_command() {
-    return {
-        .path = "acl role info",
-        .usage = "[options] <acl_role_id>",
-        .synopsis = "Show an ACL role",
-        .help =
-            "Shows a role, found by its id or, with -by-name, by its name."
-            "\n\nExample:\n\n  $ nomad-lite acl role info -by-name deployer",
-        .flags = object_flags() +
-                 std::vector<FlagSpec>{
-                     {.name = "by-name", .kind = FlagKind::Bool, .help = "The argument is a name."}
-                 },
-        .arguments = one_argument("acl_role_id"),
-        .run = run_role_info,
-    };
-}
+    registry.add("acl role info", "Show an ACL role", run_role_info)
+        .argument("acl_role_id")
+        .help("Shows a role, found by its id or, with -by-name, by its name.")
+        .example("acl role info -by-name deployer")
+        .flags(object_flags())
+        .bool_flag("by-name", "The argument is a name.");
 
-Command acl_role_create_command() {
-    return {
-        .path = "acl role create",
-        .usage = "[options]",
-        .synopsis = "Make an ACL role",
-        .help =
-            "Makes a role: a name for a set of policies.\n\nExample:\n\n"
-            "  $ nomad-lite acl role create -name deployer -policy dev -policy staging",
-        .flags = object_flags() +
-                 std::vector<FlagSpec>{
-                     text_flag("name", "The name of the role."),
-                     text_flag("description", "What it is for."),
-                     list_flag("policy", "A policy of the role."),
-                 },
-        .arguments = {},
-        .run = run_role_create,
-    };
-}
+    registry.add("acl role create", "Make an ACL role", run_role_create)
+        .help("Makes a role: a name for a set of policies.")
+        .example("acl role create -name deployer -policy dev -policy staging")
+        .flags(object_flags())
+        .text_flag("name", "The name of the role.")
+        .text_flag("description", "What it is for.")
+        .list_flag("policy", "A policy of the role.");
 
-Command acl_role_update_command() {
-    return {
-        .path = "acl role update",
-        .usage = "[options] <acl_role_id>",
-        .synopsis = "Change an ACL role",
-        .help =
-            "Changes a role. What is not given stays, unless -no-merge is given."
-            "\n\nExample:\n\n  $ nomad-lite acl role update -policy dev -policy staging 6cb4ff5a",
-        .flags = object_flags() +
-                 std::vector<FlagSpec>{
-                     text_flag("name", "The name of the role."),
-                     text_flag("description", "What it is for."),
-                     list_flag("policy", "A policy of the role."),
-                     {.name = "no-merge",
-                      .kind = FlagKind::Bool,
-                      .help = "Replace the whole role by what is given."},
-                 },
-        .arguments = one_argument("acl_role_id"),
-        .run = [](Context& context) { return run_role_update(context); },
-    };
-}
+    registry.add("acl role update", "Change an ACL role", run_role_update)
+        .argument("acl_role_id")
+        .help("Changes a role. What is not given stays, unless -no-merge is given.")
+        .example("acl role update -policy dev -policy staging 6cb4ff5a")
+        .flags(object_flags())
+        .text_flag("name", "The name of the role.")
+        .text_flag("description", "What it is for.")
+        .list_flag("policy", "A policy of the role.")
+        .bool_flag("no-merge", "Replace the whole role by what is given.");
 
-Command acl_role_delete_command() {
-    return {
-        .path = "acl role delete",
-        .usage = "[options] <acl_role_id>",
-        .synopsis = "Delete an ACL role",
-        .help =
-            "Deletes a role; tokens that have it lose its policies."
-            "\n\nExample:\n\n  $ nomad-lite acl role delete 6cb4ff5a",
-        .flags = {},
-        .arguments = one_argument("acl_role_id"),
-        .run = run_role_delete,
-    };
+    registry.add("acl role delete", "Delete an ACL role", run_role_delete)
+        .argument("acl_role_id")
+        .help("Deletes a role; tokens that have it lose its policies.")
+        .example("acl role delete 6cb4ff5a");
 }
 
 }  // namespace nl::cli

@@ -1,38 +1,30 @@
 #include "cli/acl/acl.h"
-#include "cli/commands.h"
-
-#include <algorithm>
+#include "cli/context.h"
+#include "cli/objects.h"
 
 namespace nl::cli {
 
 namespace {
 
-int run_bootstrap(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
+Result<int> print_token(const Context& context, const Value& token) {
+    if (context.wants_object()) {
+        return context.print_object(token, "ACLToken");
     }
+    show_token(context, token);
+    return 0;
+}
+
+Result<int> run_bootstrap(Context& context, Api& api) {
     Value body;
     if (const std::string file = context.argument(0); !file.empty()) {
-        const auto text = context.env().read_file(file);
-        if (!text) {
-            return context.fail("Error reading bootstrap token: {}", text.error().message);
-        }
-        std::string secret = *text;
+        NL_TRY_OR(auto secret, context.env().read_file(file), "Error reading bootstrap token");
         while (!secret.empty() && (secret.back() == '\n' || secret.back() == '\r')) {
             secret.pop_back();
         }
         body = Value::Map{{"BootstrapSecret", std::move(secret)}};
     }
-    const auto answer = api->put(api_path({"acl", "bootstrap"}), {}, body);
-    if (!answer) {
-        return context.fail("Error bootstrapping: {}", answer.error().message);
-    }
-    if (context.wants_object()) {
-        return context.print_object(*answer, "ACLToken");
-    }
-    show_token(context, *answer);
-    return 0;
+    NL_TRY_OR(const Value answer, api.put({"acl", "bootstrap"}, {}, body), "Error bootstrapping");
+    return print_token(context, answer);
 }
 
 Value::List role_links(const Context& context) {
@@ -54,28 +46,21 @@ Value::List policy_names(const Context& context) {
     return out;
 }
 
-int run_acl_token_create(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_acl_token_create(Context& context, Api& api) {
     Value::Map body;
     std::string path = api_path({"acl", "token"});
     if (const std::string file = context.argument(0); !file.empty()) {
         // A token with its secret, made elsewhere.
-        const auto text = context.env().read_file(file);
-        if (!text) {
-            return context.fail("Error reading token: {}", text.error().message);
-        }
-        const auto parsed = parse_json(*text);
+        NL_TRY_OR(const auto text, context.env().read_file(file), "Error reading token");
+        const auto parsed = parse_json(text);
         if (!parsed || parsed->as_map() == nullptr) {
-            return context.fail("Error parsing token: a token in JSON is an object");
+            return failure("Error parsing token: a token in JSON is an object");
         }
         body = *parsed->as_map();
     } else {
         const std::string type = context.text("type");
         for (const std::string& name : context.flags().list("policy")) {
-            const auto found = api->get(api_path({"acl", "policy", name}));
+            const auto found = api.get({"acl", "policy", name});
             if (!found && found.error().code == ErrorCode::NotFound) {
                 context.ui().warn(fmt::format("Warning: ACL policy \"{}\" does not exist", name));
             }
@@ -88,148 +73,89 @@ int run_acl_token_create(Context& context) {
             {"Global", context.on("global")},
         };
         if (const std::string ttl = context.text("ttl"); !ttl.empty()) {
-            if (const auto parsed = parse_duration(ttl); !parsed) {
-                return context.fail(
-                    "Failed to parse TTL as time duration: {}", parsed.error().message
-                );
-            }
+            NL_TRY_VOID_OR(parse_duration(ttl), "Failed to parse TTL as time duration");
             body.emplace("ExpirationTTL", ttl);
         }
         if (const std::string accessor = context.text("accessor"); !accessor.empty()) {
             body.emplace("AccessorID", accessor);
         }
     }
-    const auto answer = api->put(path, {}, Value(std::move(body)));
-    if (!answer) {
-        return context.fail("Error creating token: {}", answer.error().message);
-    }
-    if (context.wants_object()) {
-        return context.print_object(*answer, "ACLToken");
-    }
-    show_token(context, *answer);
-    return 0;
+    NL_TRY_OR(
+        const Value answer, api.put(path, {}, Value(std::move(body))), "Error creating token"
+    );
+    return print_token(context, answer);
 }
 
-int run_acl_token_list(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"acl", "tokens"}));
-    if (!answer) {
-        return context.fail("Error listing ACL tokens: {}", answer.error().message);
-    }
-    if (context.wants_object()) {
-        return context.print_object(*answer, "[]ACLTokenListStub");
-    }
-    const Value::List& tokens = Doc(*answer).list();
-    if (tokens.empty()) {
-        context.ui().line("No tokens found");
-        return 0;
-    }
-    std::vector<Row> rows{{"Name", "Type", "Global", "Accessor ID", "Expired"}};
-    for (const Value& item : tokens) {
-        const Doc token(item);
-        const WallTime expires = read_time(token["ExpirationTime"]);
-        const bool expired = !expires.is_zero() && expires < context.env().now();
-        rows.push_back(
-            {token["Name"].text(),
-             token["Type"].text(),
-             token["Global"].flag() ? "true" : "false",
-             token["AccessorID"].text(),
-             expired ? "true" : "false"}
-        );
-    }
-    context.ui().line(table(rows));
-    return 0;
+Result<int> run_acl_token_list(Context& context, Api& api) {
+    const auto expired = [&context](Doc time) {
+        const WallTime expires = read_time(time);
+        return !expires.is_zero() && expires < context.env().now() ? "true" : "false";
+    };
+    const Listing listing{
+        .path = {"acl", "tokens"},
+        .trouble = "Error listing ACL tokens",
+        .shape = "[]ACLTokenListStub",
+        .none = "No tokens found",
+        .columns =
+            {{"Name", "Name"},
+             {"Type", "Type"},
+             {"Global", "Global", &Doc::flag_text},
+             {"Accessor ID", "AccessorID"},
+             {"Expired", "ExpirationTime", expired}},
+    };
+    return list_objects(context, api, listing);
 }
 
-int run_acl_token_info(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"acl", "token", context.argument(0)}));
-    if (!answer) {
-        return context.fail("Error fetching token: {}", answer.error().message);
-    }
-    if (context.wants_object()) {
-        return context.print_object(*answer, "ACLToken");
-    }
-    show_token(context, *answer);
-    return 0;
+Result<int> run_acl_token_info(Context& context, Api& api) {
+    NL_TRY_OR(
+        const Value answer, api.get({"acl", "token", context.argument(0)}), "Error fetching token"
+    );
+    return print_token(context, answer);
 }
 
-int run_self(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    if (api->settings().token.empty()) {
-        return context.fail(
+Result<int> run_self(Context& context, Api& api) {
+    if (api.settings().token.empty()) {
+        return failure(
             "No token present in the environment or set via the CLI flag (NOMAD_TOKEN, -token)"
         );
     }
-    const auto answer = api->get(api_path({"acl", "token", "self"}));
-    if (!answer) {
-        return context.fail("Error fetching self token: {}", answer.error().message);
-    }
-    if (context.wants_object()) {
-        return context.print_object(*answer, "ACLToken");
-    }
-    show_token(context, *answer);
-    return 0;
+    NL_TRY_OR(const Value answer, api.get({"acl", "token", "self"}), "Error fetching self token");
+    return print_token(context, answer);
 }
 
-int run_update(Context& context, int tries = 1) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const std::string accessor = context.argument(0);
-    const auto present = api->get(api_path({"acl", "token", accessor}));
-    if (!present || present->as_map() == nullptr) {
-        return context.fail(
-            "Error fetching token: {}", present ? "no such token" : present.error().message
-        );
-    }
-    Value::Map body = *present->as_map();
+Result<int> update_token(Context& context, Api& api, int tries) {
+    const std::string path = api_path({"acl", "token", context.argument(0)});
+    NL_TRY(const Value present, read_fields(api, path, "Error fetching token", "no such token"));
+    Value::Map body = Doc(present).map();
     const FlagValues& flags = context.flags();
-    if (flags.given("name")) {
-        body.insert_or_assign("Name", context.text("name"));
-    }
-    if (flags.given("type")) {
-        body.insert_or_assign("Type", context.text("type"));
-    }
+    context.set_given(body, {{"name", "Name"}, {"type", "Type"}});
     if (flags.given("policy")) {
         body.insert_or_assign("Policies", policy_names(context));
     }
     if (flags.given("role-name") || flags.given("role-id")) {
         body.insert_or_assign("Roles", role_links(context));
     }
-    const auto answer = api->put(
-        api_path({"acl", "token", accessor}),
-        {{"cas", Doc(*present)["ModifyIndex"].text()}},
-        Value(std::move(body))
-    );
+    const auto answer =
+        api.put(path, {{"cas", Doc(present)["ModifyIndex"].text()}}, Value(std::move(body)));
     if (!answer && answer.error().code == ErrorCode::Conflict && tries < kMergeTries) {
-        return run_update(context, tries + 1);
+        return update_token(context, api, tries + 1);
     }
     if (!answer) {
-        return context.fail("Error updating token: {}", answer.error().message);
+        return failure("Error updating token: {}", answer.error().message);
     }
     show_token(context, *answer);
     return 0;
 }
 
-int run_acl_token_delete(Context& context) {
+Result<int> run_update(Context& context, Api& api) {
+    return update_token(context, api, 1);
+}
+
+Result<int> run_acl_token_delete(Context& context, Api& api) {
     const std::string accessor = context.argument(0);
-    return delete_object(
-        context,
-        api_path({"acl", "token", accessor}),
-        "token",
-        fmt::format("Token {} successfully deleted", accessor)
-    );
+    NL_TRY_VOID_OR(api.remove({"acl", "token", accessor}), "Error deleting token");
+    context.line("Token {} successfully deleted", accessor);
+    return 0;
 }
 
 std::vector<FlagSpec> link_flags() {
@@ -242,119 +168,63 @@ std::vector<FlagSpec> link_flags() {
 
 }  // namespace
 
-Command acl_bootstrap_command() {
-    return {
-        .path = "acl bootstrap",
-        .usage = "[options] [<path>]",
-        .synopsis = "Make the first management token",
-        .help =
-            "Makes the first management token of a cluster, once. With a path (or - for "
-            "standard input) the\nsecret is read from there.\n\nExample:\n\n"
-            "  $ nomad-lite acl bootstrap",
-        .flags = object_flags(),
-        .arguments = {.least = 0, .most = 1, .words = "either no arguments or one: <path>"},
-        .run = run_bootstrap,
-    };
-}
+void add_acl_token_commands(Registry& registry) {
+    registry.add("acl bootstrap", "Make the first management token", run_bootstrap)
+        .usage("[options] [<path>]")
+        .arguments(0, 1, "either no arguments or one: <path>")
+        .help(
+            "Makes the first management token of a cluster, once. With a path (or - for standard "
+            "input) the\n"
+            "secret is read from there."
+        )
+        .example("acl bootstrap")
+        .flags(object_flags());
 
-Command acl_token_create_command() {
-    return {
-        .path = "acl token create",
-        .usage = "[options] [<path>]",
-        .synopsis = "Make an ACL token",
-        .help =
+    registry.add("acl token create", "Make an ACL token", run_acl_token_create)
+        .usage("[options] [<path>]")
+        .arguments(0, 1, "either no arguments or one: <path>")
+        .help(
             "Makes a token with the rights of policies and roles. With a path the token is read "
-            "from a JSON\nfile, its secret included.\n\nExample:\n\n"
-            "  $ nomad-lite acl token create -name ci -policy deploy -ttl 8h",
-        .flags = object_flags() + link_flags() +
-                 std::vector<FlagSpec>{
-                     text_flag("name", "A name for people."),
-                     {.name = "type",
-                      .kind = FlagKind::Text,
-                      .help = "client or management.",
-                      .fallback = "client"},
-                     {.name = "global", .kind = FlagKind::Bool, .help = "Valid in every region."},
-                     text_flag("ttl", "How long the token is valid, for example 8h."),
-                     text_flag("accessor", "The accessor id to give it."),
-                 },
-        .arguments = {.least = 0, .most = 1, .words = "either no arguments or one: <path>"},
-        .run = run_acl_token_create,
-    };
-}
+            "from a JSON\n"
+            "file, its secret included."
+        )
+        .example("acl token create -name ci -policy deploy -ttl 8h")
+        .flags(object_flags())
+        .flags(link_flags())
+        .text_flag("name", "A name for people.")
+        .text_flag("type", "client or management.", "client")
+        .bool_flag("global", "Valid in every region.")
+        .text_flag("ttl", "How long the token is valid, for example 8h.")
+        .text_flag("accessor", "The accessor id to give it.");
 
-Command acl_token_list_command() {
-    return {
-        .path = "acl token list",
-        .usage = "[options]",
-        .synopsis = "List ACL tokens",
-        .help =
-            "Lists the tokens without their secrets."
-            "\n\nExample:\n\n  $ nomad-lite acl token list -json",
-        .flags = object_flags(),
-        .arguments = {},
-        .run = run_acl_token_list,
-    };
-}
+    registry.add("acl token list", "List ACL tokens", run_acl_token_list)
+        .help("Lists the tokens without their secrets.")
+        .example("acl token list -json")
+        .flags(object_flags());
 
-Command acl_token_info_command() {
-    return {
-        .path = "acl token info",
-        .usage = "[options] <token_accessor_id>",
-        .synopsis = "Show an ACL token",
-        .help =
-            "Shows a token, found by its accessor id."
-            "\n\nExample:\n\n  $ nomad-lite acl token info ef851ca0-b331-da5d-bbeb-7ede8f7c9151",
-        .flags = object_flags(),
-        .arguments = one_argument("token_accessor_id"),
-        .run = run_acl_token_info,
-    };
-}
+    registry.add("acl token info", "Show an ACL token", run_acl_token_info)
+        .argument("token_accessor_id")
+        .help("Shows a token, found by its accessor id.")
+        .example("acl token info ef851ca0-b331-da5d-bbeb-7ede8f7c9151")
+        .flags(object_flags());
 
-Command acl_token_self_command() {
-    return {
-        .path = "acl token self",
-        .usage = "[options]",
-        .synopsis = "Show the token in use",
-        .help =
-            "Shows the token that this call is made with."
-            "\n\nExample:\n\n  $ nomad-lite acl token self",
-        .flags = object_flags(),
-        .arguments = {},
-        .run = run_self,
-    };
-}
+    registry.add("acl token self", "Show the token in use", run_self)
+        .help("Shows the token that this call is made with.")
+        .example("acl token self")
+        .flags(object_flags());
 
-Command acl_token_update_command() {
-    return {
-        .path = "acl token update",
-        .usage = "[options] <token_accessor_id>",
-        .synopsis = "Change an ACL token",
-        .help =
-            "Changes a token's name, type, policies or roles; what is not given stays."
-            "\n\nExample:\n\n  $ nomad-lite acl token update -policy dev "
-            "ef851ca0-b331-da5d-bbeb-7ede8f7c9151",
-        .flags = link_flags() +
-                 std::vector<FlagSpec>{
-                     text_flag("name", "A name for people."),
-                     text_flag("type", "client or management."),
-                 },
-        .arguments = one_argument("token_accessor_id"),
-        .run = [](Context& context) { return run_update(context); },
-    };
-}
+    registry.add("acl token update", "Change an ACL token", run_update)
+        .argument("token_accessor_id")
+        .help("Changes a token's name, type, policies or roles; what is not given stays.")
+        .example("acl token update -policy dev ef851ca0-b331-da5d-bbeb-7ede8f7c9151")
+        .flags(link_flags())
+        .text_flag("name", "A name for people.")
+        .text_flag("type", "client or management.");
 
-Command acl_token_delete_command() {
-    return {
-        .path = "acl token delete",
-        .usage = "[options] <token_accessor_id>",
-        .synopsis = "Delete an ACL token",
-        .help =
-            "Deletes a token; whoever uses it is refused from then on."
-            "\n\nExample:\n\n  $ nomad-lite acl token delete ef851ca0-b331-da5d-bbeb-7ede8f7c9151",
-        .flags = {},
-        .arguments = one_argument("token_accessor_id"),
-        .run = run_acl_token_delete,
-    };
+    registry.add("acl token delete", "Delete an ACL token", run_acl_token_delete)
+        .argument("token_accessor_id")
+        .help("Deletes a token; whoever uses it is refused from then on.")
+        .example("acl token delete ef851ca0-b331-da5d-bbeb-7ede8f7c9151");
 }
 
 }  // namespace nl::cli

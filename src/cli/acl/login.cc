@@ -3,12 +3,9 @@
 #include "base/bytes.h"
 #include "cli/acl/acl.h"
 #include "cli/acl/oidc_callback.h"
-#include "cli/commands.h"
 #include "cli/context.h"
 #include "io/entropy.h"
 #include "io/http/url.h"
-
-#include <optional>
 
 namespace nl::cli {
 
@@ -17,15 +14,13 @@ namespace {
 /// The servers forget a login before that.
 constexpr Duration kBrowserPatience = minutes(10);
 
-/// The method that is named, or the default one of that type. Nothing after saying why.
-std::optional<std::string> method_of(Context& context, Api& api, std::string& type) {
-    const auto answer = api.get(api_path({"acl", "auth-methods"}));
-    if (!answer) {
-        context.fail("Error listing ACL auth methods: {}", answer.error().message);
-        return {};
-    }
+/// The method that is named, or the default one of that type.
+Result<std::string> method_of(Context& context, Api& api, std::string& type) {
+    NL_TRY_OR(
+        const Value answer, api.get({"acl", "auth-methods"}), "Error listing ACL auth methods"
+    );
     const std::string wanted = context.text("method");
-    for (const Value& item : Doc(*answer).list()) {
+    for (const Value& item : Doc(answer).list()) {
         const Doc method(item);
         const bool fits = wanted.empty() ? method["Default"].flag() &&
                                                (type.empty() || method["Type"].text() == type)
@@ -36,11 +31,9 @@ std::optional<std::string> method_of(Context& context, Api& api, std::string& ty
         }
     }
     if (wanted.empty()) {
-        context.fail("Must specify an auth method name, no default found");
-    } else {
-        context.fail("Error: method {} not found in the state store. ", wanted);
+        return failure("Must specify an auth method name, no default found");
     }
-    return {};
+    return failure("Error: method {} not found in the state store. ", wanted);
 }
 
 /// What the provider's address says of the login, so that a stray visitor does not end it.
@@ -64,7 +57,7 @@ Result<Value> login_in_browser(Context& context, Api& api, const std::string& me
     NL_TRY(
         const Value begun,
         api.put(
-            api_path({"acl", "oidc", "auth-url"}),
+            {"acl", "oidc", "auth-url"},
             {},
             Value(Value::Map{
                 {"AuthMethodName", method},
@@ -75,9 +68,7 @@ Result<Value> login_in_browser(Context& context, Api& api, const std::string& me
     );
     const std::string address = Doc(begun)["AuthURL"].text();
     if (const auto opened = context.env().open_url(address); !opened) {
-        context.ui().error(
-            fmt::format("Error opening OIDC provider URL: {}\n", opened.error().message)
-        );
+        context.error("Error opening OIDC provider URL: {}\n", opened.error().message);
         context.line(
             "Automatic opening of the OIDC provider for login has failed. To complete the\n"
             "authentication, please visit your provider using the URL below:\n\n{}\n",
@@ -91,7 +82,7 @@ Result<Value> login_in_browser(Context& context, Api& api, const std::string& me
     }
     NL_TRY(const OidcCallback back, callback->wait(state_of(address), kBrowserPatience));
     return api.put(
-        api_path({"acl", "oidc", "complete-auth"}),
+        {"acl", "oidc", "complete-auth"},
         {},
         Value(Value::Map{
             {"AuthMethodName", method},
@@ -106,131 +97,95 @@ Result<Value> login_in_browser(Context& context, Api& api, const std::string& me
 
 Result<Value> login_with_token(Context& context, Api& api, const std::string& method) {
     return api.post(
-        api_path({"acl", "login"}),
+        {"acl", "login"},
         {},
         Value(Value::Map{{"AuthMethodName", method}, {"LoginToken", context.text("login-token")}})
     );
 }
 
-int run_login(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_login(Context& context, Api& api) {
     std::string type = context.text("type");
     for (char& c : type) {
         c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
     }
     if (!type.empty() && type != "OIDC" && type != "JWT") {
-        return context.fail("Unsupported authentication type \"{}\"", type);
+        return failure("Unsupported authentication type \"{}\"", type);
     }
-    const auto method = method_of(context, *api, type);
-    if (!method) {
-        return 1;
-    }
+    NL_TRY(const auto method, method_of(context, api, type));
     if (type != "OIDC" && context.text("login-token").empty()) {
         return context.usage_error("You need to provide a login token. Flag -login-token takes it."
         );
     }
-    const auto answer = type == "OIDC" ? login_in_browser(context, *api, *method)
-                                       : login_with_token(context, *api, *method);
-    if (!answer) {
-        return context.fail("Error performing login: {}", answer.error().message);
-    }
+    NL_TRY_OR(
+        const auto answer,
+        type == "OIDC" ? login_in_browser(context, api, method)
+                       : login_with_token(context, api, method),
+        "Error performing login"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer, "ACLToken");
+        return context.print_object(answer, "ACLToken");
     }
     context.line(
-        "{}\n",
-        context.ui().bold(fmt::format("Successfully logged in via {} and {}", type, *method))
+        "{}\n", context.ui().bold(fmt::format("Successfully logged in via {} and {}", type, method))
     );
-    show_token(context, *answer);
+    show_token(context, answer);
     return 0;
 }
 
-int create_introduction(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> create_introduction(Context& context, Api& api) {
     Value::Map body{
         {"NodeName", context.text("node-name")}, {"NodePool", context.text("node-pool")}
     };
     if (const std::string life = context.text("ttl"); !life.empty()) {
-        const auto parsed = parse_duration(life);
-        if (!parsed) {
-            return context.fail("Error parsing TTL: {}", parsed.error().message);
-        }
-        body.insert_or_assign("TTL", parsed->ns);
+        NL_TRY_OR(const auto parsed, parse_duration(life), "Error parsing TTL");
+        body.insert_or_assign("TTL", parsed.ns);
     }
-    const auto answer = api->put(
-        api_path({"acl", "identity", "client-introduction-token"}), {}, Value(std::move(body))
+    NL_TRY_OR(
+        const Value answer,
+        api.put({"acl", "identity", "client-introduction-token"}, {}, Value(std::move(body))),
+        "Error generating introduction token"
     );
-    if (!answer) {
-        return context.fail("Error generating introduction token: {}", answer.error().message);
-    }
     if (context.wants_object()) {
-        return context.print_object(*answer);
+        return context.print_object(answer);
     }
     context.line("Successfully generated client introduction token:\n");
-    context.line("{}", Doc(*answer)["JWT"].text());
+    context.line("{}", Doc(answer)["JWT"].text());
     return 0;
-}
-
-FlagSpec text(const char* name, const char* help) {
-    return {.name = name, .kind = FlagKind::Text, .help = help};
 }
 
 }  // namespace
 
-Command login_command() {
-    return {
-        .path = "login",
-        .usage = "[options]",
-        .synopsis = "Log in with an account at an identity provider",
-        .help =
+void add_login_commands(Registry& registry) {
+    registry.add("login", "Log in with an account at an identity provider", run_login)
+        .help(
             "Exchanges an account or token of an identity provider for an ACL token, as the auth "
             "method and its binding rules say. A method of type OIDC opens the provider's page in "
-            "a browser; one of type JWT takes -login-token.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite login\n"
-            "  $ nomad-lite login -method ci -login-token \"$CI_JOB_JWT\"",
-        .flags =
-            std::vector<FlagSpec>{
-                text("method", "The auth method; else the default one."),
-                text("type", "The method's type, JWT or OIDC, to choose a default by."),
-                text("login-token", "The JWT."),
-                {.name = "oidc-callback-addr",
-                 .kind = FlagKind::Text,
-                 .help = "Where this command listens for the browser to come back, <host>:<port>; "
-                         "the provider must allow http://<host>:<port>/oidc/callback.",
-                 .fallback = "localhost:4649"},
-            } +
-            object_flags(),
-        .arguments = {},
-        .run = run_login,
-    };
-}
+            "a browser; one of type JWT takes -login-token."
+        )
+        .example("login")
+        .example("login -method ci -login-token \"$CI_JOB_JWT\"")
+        .text_flag("method", "The auth method; else the default one.")
+        .text_flag("type", "The method's type, JWT or OIDC, to choose a default by.")
+        .text_flag("login-token", "The JWT.")
+        .text_flag(
+            "oidc-callback-addr",
+            "Where this command listens for the browser to come back, <host>:<port>; the provider "
+            "must allow http://<host>:<port>/oidc/callback.",
+            "localhost:4649"
+        )
+        .flags(object_flags());
 
-Command node_intro_create_command() {
-    return {
-        .path = "node intro create",
-        .usage = "[options]",
-        .synopsis = "Make a token that introduces a new node",
-        .help =
+    registry
+        .add("node intro create", "Make a token that introduces a new node", create_introduction)
+        .help(
             "Makes a token with which a node may register; it is good for one name and pool if "
-            "they are given.\n\n"
-            "Example:\n\n  $ nomad-lite node intro create -node-pool gpu -ttl 10m",
-        .flags =
-            std::vector<FlagSpec>{
-                text("ttl", "How long it is good for, such as 5m."),
-                text("node-name", "The only node that may use it."),
-                text("node-pool", "The pool the node joins."),
-            } +
-            object_flags(),
-        .arguments = {},
-        .run = create_introduction,
-    };
+            "they are given."
+        )
+        .example("node intro create -node-pool gpu -ttl 10m")
+        .text_flag("ttl", "How long it is good for, such as 5m.")
+        .text_flag("node-name", "The only node that may use it.")
+        .text_flag("node-pool", "The pool the node joins.")
+        .flags(object_flags());
 }
 
 }  // namespace nl::cli

@@ -6,13 +6,11 @@
 namespace nl::cli {
 
 inline FlagSpec policy_override_flag() {
-    return {
-        .name = "policy-override",
-        .kind = FlagKind::Bool,
-        .help =
-            "Do it although a soft-mandatory admission policy refuses. Takes the capability "
-            "sentinel-override."
-    };
+    return bool_flag(
+        "policy-override",
+        "Do it although a soft-mandatory admission policy refuses. Takes the capability "
+        "sentinel-override."
+    );
 }
 
 /// The body of a request, with what the flag says.

@@ -1,7 +1,6 @@
 // `sentinel ...`: admission policies, on the servers and tried out here.
-#include "cli/acl/sentinel.h"
-
-#include "cli/commands.h"
+#include "cli/context.h"
+#include "cli/objects.h"
 #include "cli/output/tables.h"
 #include "cli/text_file.h"
 #include "hcl/user_text.h"
@@ -10,98 +9,72 @@
 #include "wire/json.h"
 #include "wire/value_json.h"
 
-#include <algorithm>
-
 namespace nl::cli {
 namespace {
 
-int run_sentinel_apply(Context& context) {
+Result<int> run_sentinel_apply(Context& context) {
     const std::string scope = context.text("scope");
     if (scope.empty()) {
-        return context.fail("-scope flag is required");
+        return failure("-scope flag is required");
     }
     if (policy::admission_globals(scope).empty()) {
-        return context.fail("Error: invalid -scope value: \"{}\"", scope);
+        return failure("Error: invalid -scope value: \"{}\"", scope);
     }
     const std::string name = context.argument(0);
-    const auto text = read_text(context, context.argument(1));
-    if (!text) {
-        return context.fail("Failed to read file: {}", text.error().message);
-    }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto done = api->put(
-        api_path({"sentinel", "policy", name}),
-        {},
-        Value::Map{
-            {"Name", name},
-            {"Description", context.text("description")},
-            {"Scope", scope},
-            {"EnforcementLevel", context.text("level")},
-            {"Policy", *text},
-        }
+    NL_TRY_OR(
+        const std::string text, read_text(context, context.argument(1)), "Failed to read file"
     );
-    if (!done) {
-        return context.fail("Error writing Sentinel policy: {}", done.error().message);
-    }
+    NL_TRY(const auto api, context.api());
+    NL_TRY_VOID_OR(
+        api->put(
+            {"sentinel", "policy", name},
+            {},
+            Value::Map{
+                {"Name", name},
+                {"Description", context.text("description")},
+                {"Scope", scope},
+                {"EnforcementLevel", context.text("level")},
+                {"Policy", text},
+            }
+        ),
+        "Error writing Sentinel policy"
+    );
     context.line("Successfully wrote \"{}\" Sentinel policy!", name);
     return 0;
 }
 
-int run_sentinel_delete(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto done = api->remove(api_path({"sentinel", "policy", context.argument(0)}));
-    if (!done) {
-        return context.fail("Error deleting Sentinel policy: {}", done.error().message);
-    }
+Result<int> run_sentinel_delete(Context& context, Api& api) {
+    NL_TRY_VOID_OR(
+        api.remove({"sentinel", "policy", context.argument(0)}), "Error deleting Sentinel policy"
+    );
     context.line("Successfully deleted \"{}\" Sentinel policy!", context.argument(0));
     return 0;
 }
 
-int run_sentinel_list(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"sentinel", "policies"}));
-    if (!answer) {
-        return context.fail("Error listing Sentinel policies: {}", answer.error().message);
-    }
-    if (context.wants_object()) {
-        return context.print_object(*answer);
-    }
-    std::vector<Row> rows{{"Name", "Scope", "Enforcement Level", "Description"}};
-    for (const Value& item : Doc(*answer).list()) {
-        const Doc one(item);
-        rows.push_back(
-            {one["Name"].text(),
-             one["Scope"].text(),
-             one["EnforcementLevel"].text(),
-             one["Description"].text()}
-        );
-    }
-    context.ui().line(rows.size() == 1 ? std::string("No policies found") : table(rows));
-    return 0;
+Result<int> run_sentinel_list(Context& context, Api& api) {
+    const Listing listing{
+        .path = {"sentinel", "policies"},
+        .trouble = "Error listing Sentinel policies",
+        .none = "No policies found",
+        .columns =
+            {{"Name", "Name"},
+             {"Scope", "Scope"},
+             {"Enforcement Level", "EnforcementLevel"},
+             {"Description", "Description"}},
+    };
+    return list_objects(context, api, listing);
 }
 
-int run_sentinel_read(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"sentinel", "policy", context.argument(0)}));
-    if (!answer) {
-        return context.fail("Error querying Sentinel policy: {}", answer.error().message);
-    }
+Result<int> run_sentinel_read(Context& context, Api& api) {
+    NL_TRY_OR(
+        const Value answer,
+        api.get({"sentinel", "policy", context.argument(0)}),
+        "Error querying Sentinel policy"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer);
+        return context.print_object(answer);
     }
-    const Doc policy(*answer);
+    const Doc policy(answer);
     if (!context.on("raw")) {
         context.ui().line(key_values({
             {"Name", policy["Name"].text()},
@@ -180,40 +153,28 @@ Result<Value::Map> test_input(const Context& context, std::string_view scope) {
     return policy::recorded_globals(scope, out);
 }
 
-int run_sentinel_test(Context& context) {
+Result<int> run_sentinel_test(Context& context) {
     const std::string scope = context.text("scope");
     if (policy::admission_globals(scope).empty()) {
-        return context.fail("Error: invalid -scope value: \"{}\"", scope);
+        return failure("Error: invalid -scope value: \"{}\"", scope);
     }
     WallTime now = context.env().now();
     if (const std::string text = context.text("time"); !text.empty()) {
-        const auto given = parse_rfc3339(text);
-        if (!given) {
-            return context.fail("Error reading -time: {}", given.error().message);
-        }
-        now = *given;
+        NL_TRY_OR(now, parse_rfc3339(text), "Error reading -time");
     }
-    const auto globals = test_input(context, scope);
-    if (!globals) {
-        return context.fail("Error reading input: {}", globals.error().message);
-    }
+    NL_TRY_OR(const auto globals, test_input(context, scope), "Error reading input");
     int failures = 0;
     for (const std::string& path : context.arguments()) {
-        const auto text = read_text(context, path);
-        if (!text) {
-            return context.fail("Failed to read file: {}", text.error().message);
-        }
+        NL_TRY_OR(const std::string text, read_text(context, path), "Failed to read file");
         model::SentinelPolicy policy;
         policy.name = path;
         policy.scope = scope;
         policy.enforcement_level = policy::kHardMandatory;
-        policy.policy = *text;
-        if (const auto right = policy::check_sentinel_policy(policy); !right) {
-            return context.fail("{}", right.error().message);
-        }
+        policy.policy = text;
+        NL_TRY_VOID(policy::check_sentinel_policy(policy));
         const model::SentinelPolicy* one = &policy;
         const policy::Admission found =
-            policy::judge({&one, 1}, scope, *globals, now, policy::Override::None);
+            policy::judge({&one, 1}, scope, globals, now, policy::Override::None);
         if (found.refusals.empty()) {
             context.line("PASS - {}", path);
         } else {
@@ -224,119 +185,67 @@ int run_sentinel_test(Context& context) {
     return failures == 0 ? 0 : 1;
 }
 
-Command sentinel_command(
-    std::string path,
-    const std::string& usage,
-    std::string synopsis,
-    std::string help,
-    std::vector<FlagSpec> flags,
-    ArgumentRule arguments,
-    int (*run)(Context&)
-) {
-    return {
-        .path = std::move(path),
-        .usage = "[options]" + (usage.empty() ? usage : " " + usage),
-        .synopsis = std::move(synopsis),
-        .help = std::move(help),
-        .flags = std::move(flags),
-        .arguments = std::move(arguments),
-        .run = run,
-    };
-}
-
-const FlagSpec kScope{
-    .name = "scope",
-    .kind = FlagKind::Text,
-    .help = "What is judged: submit-job, submit-host-volume or submit-csi-volume."
-};
+constexpr std::string_view kScopeHelp =
+    "What is judged: submit-job, submit-host-volume or submit-csi-volume.";
 
 }  // namespace
 
-std::vector<Command> sentinel_commands() {
-    FlagSpec test_scope = kScope;
-    test_scope.fallback = "submit-job";
-    const ArgumentRule name{.least = 1, .most = 1, .words = "one argument: <name>"};
-    return {
-        sentinel_command(
-            "sentinel apply",
-            "<name> <file>",
-            "Make or change an admission policy",
-            "Makes or changes an admission policy. The file is written in the Sentinel language; "
-            "- reads it from standard input.\n\n"
-            "Example:\n\n  $ nomad-lite sentinel apply -scope submit-job -level hard-mandatory "
-            "drivers drivers.sentinel",
-            object_flags() +
-                std::vector<FlagSpec>{
-                    kScope,
-                    {.name = "level",
-                     .kind = FlagKind::Text,
-                     .help =
-                         "advisory warns, soft-mandatory can be overridden, hard-mandatory cannot.",
-                     .fallback = "advisory"},
-                    {.name = "description",
-                     .kind = FlagKind::Text,
-                     .help = "Shown to whom it refuses."},
-                },
-            {.least = 2, .most = 2, .words = "exactly two arguments: <name> <file>"},
-            run_sentinel_apply
-        ),
-        sentinel_command(
-            "sentinel delete",
-            "<name>",
-            "Delete an admission policy",
-            "Deletes an admission policy.\n\nExample:\n\n  $ nomad-lite sentinel delete drivers",
-            object_flags(),
-            name,
-            run_sentinel_delete
-        ),
-        sentinel_command(
-            "sentinel list",
-            "",
-            "List admission policies",
-            "Lists the admission policies.\n\nExample:\n\n  $ nomad-lite sentinel list",
-            object_flags(),
-            {},
-            run_sentinel_list
-        ),
-        sentinel_command(
-            "sentinel read",
-            "<name>",
-            "Show an admission policy",
-            "Shows an admission policy.\n\nExample:\n\n  $ nomad-lite sentinel read -raw drivers",
-            object_flags() +
-                std::vector<FlagSpec>{
-                    {.name = "raw", .kind = FlagKind::Bool, .help = "Print only the policy."}
-                },
-            name,
-            run_sentinel_read
-        ),
-        sentinel_command(
-            "sentinel test",
-            "<file>...",
-            "Try admission policies without a server",
+void add_sentinel_commands(Registry& registry) {
+    registry.add("sentinel apply", "Make or change an admission policy", run_sentinel_apply)
+        .usage("[options] <name> <file>")
+        .arguments(2, 2, "exactly two arguments: <name> <file>")
+        .help(
+            "Makes or changes an admission policy. The file is written in the Sentinel language; - "
+            "reads it from standard input."
+        )
+        .example("sentinel apply -scope submit-job -level hard-mandatory drivers drivers.sentinel")
+        .flags(object_flags())
+        .text_flag("scope", kScopeHelp)
+        .text_flag(
+            "level",
+            "advisory warns, soft-mandatory can be overridden, hard-mandatory cannot.",
+            "advisory"
+        )
+        .text_flag("description", "Shown to whom it refuses.");
+
+    registry.add("sentinel delete", "Delete an admission policy", run_sentinel_delete)
+        .argument("name")
+        .help("Deletes an admission policy.")
+        .example("sentinel delete drivers")
+        .flags(object_flags());
+
+    registry.add("sentinel list", "List admission policies", run_sentinel_list)
+        .help("Lists the admission policies.")
+        .example("sentinel list")
+        .flags(object_flags());
+
+    registry.add("sentinel read", "Show an admission policy", run_sentinel_read)
+        .argument("name")
+        .help("Shows an admission policy.")
+        .example("sentinel read -raw drivers")
+        .flags(object_flags())
+        .bool_flag("raw", "Print only the policy.");
+
+    registry.add("sentinel test", "Try admission policies without a server", run_sentinel_test)
+        .usage("[options] <file>...")
+        .arguments(1, kManyArguments, "at least one argument: <file>")
+        .help(
             "Tries admission policies without a server. Prints PASS or FAIL and the reasons for "
-            "each, and exits with 1 if one fails.\n\n"
-            "Example:\n\n  $ nomad-lite sentinel test -job web.nomad.hcl drivers.sentinel",
-            {test_scope,
-             {.name = "job",
-              .kind = FlagKind::Text,
-              .help = "The file of the job that would be registered."},
-             {.name = "existing-job",
-              .kind = FlagKind::Text,
-              .help = "The file of the job that it would replace."},
-             {.name = "data",
-              .kind = FlagKind::Text,
-              .help = "Further objects as the API writes them: {\"namespace\": {…}, "
-                      "\"nomad_acl_token\": {…}}."},
-             {.name = "time",
-              .kind = FlagKind::Text,
-              .help =
-                  "The time at which it is judged, such as 2026-01-31T08:00:00Z; now if not given."}
-            },
-            {.least = 1, .most = kManyArguments, .words = "at least one argument: <file>"},
-            run_sentinel_test
-        ),
-    };
+            "each, and exits with 1 if one fails."
+        )
+        .example("sentinel test -job web.nomad.hcl drivers.sentinel")
+        .text_flag("scope", kScopeHelp, "submit-job")
+        .text_flag("job", "The file of the job that would be registered.")
+        .text_flag("existing-job", "The file of the job that it would replace.")
+        .text_flag(
+            "data",
+            "Further objects as the API writes them: {\"namespace\": {…}, \"nomad_acl_token\": "
+            "{…}}."
+        )
+        .text_flag(
+            "time",
+            "The time at which it is judged, such as 2026-01-31T08:00:00Z; now if not given."
+        );
 }
 
 }  // namespace nl::cli

@@ -19,31 +19,6 @@ T& made(Box<T>& box) {
     return *box;
 }
 
-FlagSpec text_flag(const char* name, const char* help) {
-    return {.name = name, .kind = FlagKind::Text, .help = help};
-}
-
-FlagSpec list_flag(const char* name, const char* help) {
-    return {.name = name, .kind = FlagKind::List, .help = help};
-}
-
-FlagSpec bool_flag(const char* name, const char* help) {
-    return {.name = name, .kind = FlagKind::Bool, .help = help};
-}
-
-std::vector<std::string> split_commas(const std::string& text) {
-    std::vector<std::string> out;
-    std::size_t start = 0;
-    while (start <= text.size()) {
-        const std::size_t end = std::min(text.find(',', start), text.size());
-        if (end > start) {
-            out.push_back(text.substr(start, end - start));
-        }
-        start = end + 1;
-    }
-    return out;
-}
-
 void set_text(const Context& context, const char* flag, std::optional<std::string>& field) {
     if (context.flags().given(flag)) {
         field = context.text(flag);
@@ -107,7 +82,7 @@ Result<void> read_client_flags(const Context& context, agent::Config& config) {
         made(config.client).network_speed = flags.integer("network-speed");
     }
     if (flags.given("servers")) {
-        made(config.client).servers = split_commas(context.text("servers"));
+        made(config.client).servers = comma_list(context.text("servers"));
     }
     for (const std::string& pair : flags.list("meta")) {
         const auto equals = pair.find('=');
@@ -158,7 +133,7 @@ void read_vault_flags(const Context& context, agent::Config& config) {
     }
 }
 
-int run_agent(Context& context) {
+Result<int> run_agent(Context& context) {
     const FlagValues& flags = context.flags();
     agent::AgentArgs args;
     args.config_paths = flags.list("config");
@@ -204,7 +179,7 @@ int run_agent(Context& context) {
     return context.env().run_agent(args);
 }
 
-int run_server(Context& context) {
+Result<int> run_server(Context& context) {
     const FlagValues& flags = context.flags();
     agent::ServerArgs args;
     const std::int64_t id = flags.integer("node-id");
@@ -261,21 +236,16 @@ std::vector<FlagSpec> agent_flags() {
         bool_flag("log-json", "Write the log as JSON."),
         bool_flag("log-include-location", "Write the source's file and line into the log."),
         bool_flag("server", "Be a server."),
-        {.name = "bootstrap-expect",
-         .kind = FlagKind::Integer,
-         .help = "How many servers found the cluster together."},
+        integer_flag("bootstrap-expect", "How many servers found the cluster together."),
         text_flag(
             "encrypt", "The gossip key: only servers that know it may join. Encrypts nothing."
         ),
-        {.name = "raft-protocol", .kind = FlagKind::Integer, .help = "Raft's protocol version."},
+        integer_flag("raft-protocol", "Raft's protocol version."),
         bool_flag("rejoin", "Join again after having left."),
         list_flag("join", "A server to join at the start."),
         list_flag("retry-join", "A server to join, tried until it works."),
-        {.name = "retry-max",
-         .kind = FlagKind::Integer,
-         .help = "How often it is tried; 0 is for ever."},
-        {.name = "retry-interval", .kind = FlagKind::Duration, .help = "The time between two tries."
-        },
+        integer_flag("retry-max", "How often it is tried; 0 is for ever."),
+        duration_flag("retry-interval", "The time between two tries."),
         bool_flag("client", "Be a client: run tasks."),
         text_flag("state-dir", "The folder of the client's state."),
         text_flag("alloc-dir", "The folder of the allocations."),
@@ -293,7 +263,7 @@ std::vector<FlagSpec> agent_flags() {
         list_flag("meta", "The node's own metadata: key=value."),
         text_flag("network-interface", "The interface whose address tasks get."),
         text_flag("preferred-address-family", "ipv4 or ipv6."),
-        {.name = "network-speed", .kind = FlagKind::Integer, .help = "The link's speed in MBit/s."},
+        integer_flag("network-speed", "The link's speed in MBit/s."),
         bool_flag("acl-enabled", "Switch access control (ACLs) on."),
         text_flag(
             "acl-replication-token",
@@ -308,75 +278,53 @@ std::vector<FlagSpec> agent_flags() {
 
 }  // namespace
 
-Command agent_command() {
-    return {
-        .path = "agent",
-        .usage = "[options]",
-        .synopsis = "Run an agent: server, client or both",
-        .help =
+void add_agent_commands(Registry& registry) {
+    registry.add("agent", "Run an agent: server, client or both", run_agent)
+        .help(
             "Runs until SIGTERM or SIGINT. Flags win over configuration files, whose keys are "
-            "Nomad's.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite agent -dev\n"
-            "  $ nomad-lite agent -config /etc/nomad.d",
-        .flags = agent_flags() + outside_flags(),
-        .arguments = {},
-        .run = run_agent,
-        .family = Family::Local,
-    };
-}
+            "Nomad's."
+        )
+        .example("agent -dev")
+        .example("agent -config /etc/nomad.d")
+        .flags(agent_flags())
+        .flags(outside_flags())
+        .family(Family::Local);
 
-Command server_command() {
-    return {
-        .path = "server",
-        .usage = "[options]",
-        .synopsis = "Run a server of the batch queue, or look at servers (server members)",
-        .help =
+    registry
+        .add(
+            "server",
+            "Run a server of the batch queue, or look at servers (server members)",
+            run_server
+        )
+        .help(
             "Runs one server of a cluster of the batch queue: gRPC on --port, the dashboard and "
             "its HTTP\n"
-            "routes on --dashboard-port. It runs jobs itself.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite server --node-id 1 --port 50051 --dashboard-port 8081\n"
-            "  $ nomad-lite server --node-id 2 --port 50052 --peers "
-            "\"1:127.0.0.1:50051,3:127.0.0.1:50053\"",
-        .flags =
-            {
-                {.name = "node-id",
-                 .kind = FlagKind::Integer,
-                 .help = "This server's number.",
-                 .fallback = "1"},
-                {.name = "port",
-                 .kind = FlagKind::Integer,
-                 .help = "The gRPC port.",
-                 .fallback = "50051"},
-                {.name = "dashboard-port",
-                 .kind = FlagKind::Integer,
-                 .help = "The port of the dashboard; without the flag there is none, 0 takes a "
-                         "free one."},
-                text_flag("peers", "The other servers: \"id:host:port,…\"."),
-                {.name = "image",
-                 .kind = FlagKind::Text,
-                 .help = "The container image of jobs that name none.",
-                 .fallback = "alpine:latest"},
-                bool_flag("tls", "Encrypt and authenticate all gRPC; needs the three files."),
-                text_flag("ca-cert", "The authority's certificate (PEM)."),
-                text_flag("cert", "This server's certificate (PEM)."),
-                text_flag("key", "Its private key (PEM)."),
-                bool_flag("allow-insecure", "Start without TLS if the certificates fail."),
-                text_flag(
-                    "data-dir",
-                    "The folder of everything that is kept; without it all is in memory."
-                ),
-                text_flag(
-                    "advertise-addr",
-                    "The address others reach this server at; else 127.0.0.1 and the port."
-                ),
-            },
-        .arguments = {},
-        .run = run_server,
-        .family = Family::Local,
-        .from_batch_queue = true,
-    };
+            "routes on --dashboard-port. It runs jobs itself."
+        )
+        .example("server --node-id 1 --port 50051 --dashboard-port 8081")
+        .example("server --node-id 2 --port 50052 --peers \"1:127.0.0.1:50051,3:127.0.0.1:50053\"")
+        .integer_flag("node-id", "This server's number.", "1")
+        .integer_flag("port", "The gRPC port.", "50051")
+        .integer_flag(
+            "dashboard-port",
+            "The port of the dashboard; without the flag there is none, 0 takes a free one."
+        )
+        .text_flag("peers", "The other servers: \"id:host:port,…\".")
+        .text_flag("image", "The container image of jobs that name none.", "alpine:latest")
+        .bool_flag("tls", "Encrypt and authenticate all gRPC; needs the three files.")
+        .text_flag("ca-cert", "The authority's certificate (PEM).")
+        .text_flag("cert", "This server's certificate (PEM).")
+        .text_flag("key", "Its private key (PEM).")
+        .bool_flag("allow-insecure", "Start without TLS if the certificates fail.")
+        .text_flag(
+            "data-dir", "The folder of everything that is kept; without it all is in memory."
+        )
+        .text_flag(
+            "advertise-addr",
+            "The address others reach this server at; else 127.0.0.1 and the port."
+        )
+        .family(Family::Local)
+        .from_batch_queue();
 }
 
 }  // namespace nl::cli

@@ -18,21 +18,10 @@ constexpr std::int64_t kTickMs = 100;
 volatile std::sig_atomic_t interrupted = 0;
 
 std::vector<std::string> split_list(const std::vector<std::string>& lists) {
-    std::vector<std::string> out;
-    for (const std::string& list : lists) {
-        std::size_t from = 0;
-        while (from <= list.size()) {
-            const std::size_t comma = std::min(list.find(',', from), list.size());
-            if (comma > from) {
-                out.push_back(list.substr(from, comma - from));
-            }
-            from = comma + 1;
-        }
-    }
-    return out;
+    return comma_list(join(lists, ","));
 }
 
-int run_bench_nodes(Context& context) {
+Result<int> run_bench_nodes(Context& context) {
     agent::SimulatedNodes::Options options;
     options.servers = split_list(context.flags().list("servers"));
     options.datacenters = split_list(context.flags().list("dc"));
@@ -53,7 +42,7 @@ int run_bench_nodes(Context& context) {
     const Duration limit = context.flags().duration("duration");
     constexpr std::int64_t kNodesMax = 1'000'000;
     if (count < 1 || count > kNodesMax) {
-        return context.fail("-count must be between 1 and {}", kNodesMax);
+        return failure("-count must be between 1 and {}", kNodesMax);
     }
     options.count = static_cast<std::size_t>(count);
     options.seed = context.flags().given("seed")
@@ -80,9 +69,7 @@ int run_bench_nodes(Context& context) {
         );
     };
     while (interrupted == 0) {
-        if (const auto done = nodes.tick(); !done) {
-            return context.fail("{}", done.error().message);
-        }
+        NL_TRY_VOID(nodes.tick());
         const Instant now = io::now();
         if (!all_told && totals.registered.load() == count) {
             all_told = true;
@@ -107,71 +94,31 @@ int run_bench_nodes(Context& context) {
 
 }  // namespace
 
-Command bench_nodes_command() {
-    return {
-        .path = "bench nodes",
-        .usage = "[options]",
-        .synopsis = "Join simulated nodes with mock tasks to a cluster",
-        .help =
+void add_bench_nodes_commands(Registry& registry) {
+    registry
+        .add("bench nodes", "Join simulated nodes with mock tasks to a cluster", run_bench_nodes)
+        .help(
             "Joins any number of simulated nodes to a real cluster, over the protocol that real "
             "nodes speak. Their tasks are mock ones: they run as soon as they are placed and end "
             "when they are stopped, or after -task-time. Up to 100 nodes share a connection, each "
             "with a stream of its own. Runs until it is interrupted."
-            "\n\nExample:\n\n  $ nomad-lite bench nodes",
-        .flags =
-            {
-                {.name = "count",
-                 .kind = FlagKind::Integer,
-                 .help = "How many nodes.",
-                 .fallback = "100"},
-                {.name = "servers",
-                 .kind = FlagKind::List,
-                 .help = "RPC addresses of servers, separated by commas. Without it "
-                         "127.0.0.1:4647."},
-                {.name = "dc",
-                 .kind = FlagKind::List,
-                 .help = "Datacenters that nodes get in turn, separated by commas. Without it dc1."
-                },
-                {.name = "node-pool",
-                 .kind = FlagKind::Text,
-                 .help = "Their node pool.",
-                 .fallback = "default"},
-                {.name = "node-class",
-                 .kind = FlagKind::Text,
-                 .help = "Their node class.",
-                 .fallback = ""},
-                {.name = "cpu",
-                 .kind = FlagKind::Integer,
-                 .help = "MHz of each node.",
-                 .fallback = "100000"},
-                {.name = "memory",
-                 .kind = FlagKind::Integer,
-                 .help = "MB of each node.",
-                 .fallback = "262144"},
-                {.name = "disk",
-                 .kind = FlagKind::Integer,
-                 .help = "MB of disk of each node.",
-                 .fallback = "1000000"},
-                {.name = "racks",
-                 .kind = FlagKind::Integer,
-                 .help = "Different values of the metadata key \"rack\".",
-                 .fallback = "50"},
-                {.name = "task-time",
-                 .kind = FlagKind::Duration,
-                 .help = "Tasks end successfully after this long; 0 is never.",
-                 .fallback = "0s"},
-                {.name = "duration",
-                 .kind = FlagKind::Duration,
-                 .help = "Leave after this long; 0 is never.",
-                 .fallback = "0s"},
-                {.name = "seed",
-                 .kind = FlagKind::Integer,
-                 .help = "Makes the nodes' ids the same every time."},
-            },
-        .arguments = {},
-        .run = run_bench_nodes,
-        .family = Family::Local,
-    };
+        )
+        .example("bench nodes")
+        .integer_flag("count", "How many nodes.", "100")
+        .list_flag(
+            "servers", "RPC addresses of servers, separated by commas. Without it 127.0.0.1:4647."
+        )
+        .list_flag("dc", "Datacenters that nodes get in turn, separated by commas. Without it dc1.")
+        .text_flag("node-pool", "Their node pool.", "default")
+        .text_flag("node-class", "Their node class.")
+        .integer_flag("cpu", "MHz of each node.", "100000")
+        .integer_flag("memory", "MB of each node.", "262144")
+        .integer_flag("disk", "MB of disk of each node.", "1000000")
+        .integer_flag("racks", "Different values of the metadata key \"rack\".", "50")
+        .duration_flag("task-time", "Tasks end successfully after this long; 0 is never.", "0s")
+        .duration_flag("duration", "Leave after this long; 0 is never.", "0s")
+        .integer_flag("seed", "Makes the nodes' ids the same every time.")
+        .family(Family::Local);
 }
 
 }  // namespace nl::cli

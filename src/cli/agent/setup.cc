@@ -1,14 +1,13 @@
 // setup consul: Consul is not used here, and the command says so instead of configuring something
 // that nothing would use.
-#include "cli/commands.h"
 #include "cli/context.h"
 
 namespace nl::cli {
 
 namespace {
 
-int setup_consul(Context& context) {
-    return context.fail(
+Result<int> setup_consul(Context& context) {
+    return failure(
         "{0} does not use Consul: services are registered with provider = \"nomad\" and "
         "found with `{0} service list`, so there is nothing to set up",
         context.program()
@@ -17,32 +16,29 @@ int setup_consul(Context& context) {
 
 std::vector<FlagSpec> setup_flags() {
     return {
-        {.name = "destroy", .kind = FlagKind::Bool, .help = "Take back what was set up."},
-        {.name = "y", .kind = FlagKind::Bool, .help = "Do not ask."},
-        {.name = "jwks-url",
-         .kind = FlagKind::Text,
-         .help = "Where the keys of workload identities are.",
-         .fallback = "http://localhost:4646/.well-known/jwks.json"},
-        {.name = "jwks-ca-file", .kind = FlagKind::Text, .help = "The authority of that address."},
+        bool_flag("destroy", "Take back what was set up."),
+        bool_flag("y", "Do not ask."),
+        text_flag(
+            "jwks-url",
+            "Where the keys of workload identities are.",
+            "http://localhost:4646/.well-known/jwks.json"
+        ),
+        text_flag("jwks-ca-file", "The authority of that address."),
     };
 }
 
 }  // namespace
 
-Command setup_consul_command() {
-    return {
-        .path = "setup consul",
-        .usage = "[options]",
-        .synopsis = "Consul is not used here",
-        .help =
-            "Nomad's command prepares a Consul cluster for workload identities. nomad-lite has "
-            "its own service\ndiscovery and does not talk to Consul: this prints where to look "
-            "instead and fails.\n\nExample:\n\n  $ nomad-lite setup consul",
-        .flags = setup_flags(),
-        .arguments = {},
-        .run = setup_consul,
-        .family = Family::Local,
-    };
+void add_setup_commands(Registry& registry) {
+    registry.add("setup consul", "Consul is not used here", setup_consul)
+        .help(
+            "Nomad's command prepares a Consul cluster for workload identities. nomad-lite has its "
+            "own service\n"
+            "discovery and does not talk to Consul: this prints where to look instead and fails."
+        )
+        .example("setup consul")
+        .flags(setup_flags())
+        .family(Family::Local);
 }
 
 }  // namespace nl::cli

@@ -1,10 +1,8 @@
 // setup vault: lets tasks log in to Vault or OpenBao with their identities. It makes what Nomad's
 // command makes, under the same names, so that either finds the other's work: the JWT auth method
 // "jwt-nomad", and a policy and a role "nomad-workloads".
-#include "cli/commands.h"
 #include "cli/context.h"
 
-#include <algorithm>
 #include <array>
 #include <utility>
 
@@ -203,7 +201,8 @@ int remove_all(const Context& context, VaultAdmin& vault) {
     // The method last: the role is below it.
     for (auto part = there.rbegin(); part != there.rend(); ++part) {
         if (const auto gone = vault.call("DELETE", part->remove); !gone) {
-            code = context.fail("Error deleting {}: {}", part->what, gone.error().message);
+            context.error("Error deleting {}: {}", part->what, gone.error().message);
+            code = 1;
         } else {
             context.line("[✔] Deleted {}.", part->what);
         }
@@ -211,20 +210,17 @@ int remove_all(const Context& context, VaultAdmin& vault) {
     return code;
 }
 
-int check_jobs(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer =
-        api->get(api_path({"operator", "upgrade-check", "vault-workload-identity"}));
-    if (!answer) {
-        return context.fail("Error querying workload identities: {}", answer.error().message);
-    }
+Result<int> check_jobs(Context& context) {
+    NL_TRY(const auto api, context.api());
+    NL_TRY_OR(
+        const Value answer,
+        api->get({"operator", "upgrade-check", "vault-workload-identity"}),
+        "Error querying workload identities"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer, "VaultWorkloadIdentityUpgradeCheck");
+        return context.print_object(answer, "VaultWorkloadIdentityUpgradeCheck");
     }
-    const Doc doc(*answer);
+    const Doc doc(answer);
     std::vector<Row> jobs{{"ID", "Namespace", "Type", "Status"}};
     for (const Value& item : doc["JobsWithoutVaultIdentity"].list()) {
         const Doc job(item);
@@ -243,7 +239,7 @@ int check_jobs(Context& context) {
     return 0;
 }
 
-int run_setup_vault(Context& context) {
+Result<int> run_setup_vault(Context& context) {
     if (context.on("check")) {
         return check_jobs(context);
     }
@@ -251,25 +247,22 @@ int run_setup_vault(Context& context) {
         return context.usage_error("The -kv-path option must specify a non-empty mount path");
     }
     if (!context.env().in_is_terminal && !context.on("y")) {
-        return context.fail("This command requires -y option when running in non-interactive mode");
+        return failure("This command requires -y option when running in non-interactive mode");
     }
-    auto vault = VaultAdmin::open(context);
-    if (!vault) {
-        return context.fail("Error initializing Vault client: {}", vault.error().message);
-    }
-    if (const auto health = vault->call("GET", "sys/seal-status"); !health) {
-        return context.fail(
+    NL_TRY_OR(auto vault, VaultAdmin::open(context), "Error initializing Vault client");
+    if (const auto health = vault.call("GET", "sys/seal-status"); !health) {
+        return failure(
             "Error reaching Vault at {}: {}. VAULT_ADDR says where it is.",
-            vault->address,
+            vault.address,
             health.error().message
         );
     }
     if (context.on("destroy")) {
-        return remove_all(context, *vault);
+        return remove_all(context, vault);
     }
     const auto all = parts();
     if (!context.on("y")) {
-        context.line("This makes in {}, unless they are there:", vault->address);
+        context.line("This makes in {}, unless they are there:", vault.address);
         for (const Part& part : all) {
             context.line("  {}", part.what);
         }
@@ -279,13 +272,13 @@ int run_setup_vault(Context& context) {
         }
     }
     for (std::size_t i = 0; i < all.size(); ++i) {
-        if (vault->has(all[i].path)) {
+        if (vault.has(all[i].path)) {
             context.line("[✔] There is the {} already.", all[i].what);
             continue;
         }
-        if (const auto made = make_part(context, *vault, i); !made) {
+        if (const auto made = make_part(context, vault, i); !made) {
             const bool keys = made.error().message.find("jwks URL") != std::string::npos;
-            return context.fail(
+            return failure(
                 "Error creating {}: {}{}",
                 all[i].what,
                 made.error().message,
@@ -305,7 +298,7 @@ int run_setup_vault(Context& context) {
         "vault {{\n  enabled = true\n\n  default_identity {{\n    aud = [\"{}\"]\n    ttl = "
         "\"1h\"\n"
         "  }}\n}}",
-        vault->address,
+        vault.address,
         kAudience
     );
     return 0;
@@ -313,42 +306,29 @@ int run_setup_vault(Context& context) {
 
 }  // namespace
 
-Command setup_vault_command() {
-    return {
-        .path = "setup vault",
-        .usage = "[options]",
-        .synopsis = "Let tasks log in to Vault or OpenBao",
-        .help =
+void add_setup_vault_commands(Registry& registry) {
+    registry.add("setup vault", "Let tasks log in to Vault or OpenBao", run_setup_vault)
+        .help(
             "Makes what tasks need to log in to Vault or OpenBao with their identities: a JWT auth "
-            "method\n\"jwt-nomad\", and a policy and a role \"nomad-workloads\", by which a job "
-            "reads "
-            "what lies below\nsecret/NAMESPACE/JOB. VAULT_ADDR, VAULT_TOKEN and Vault's other "
-            "variables say where and as whom.\n\nExample:\n\n  $ nomad-lite setup vault -y "
-            "-jwks-url=https://nomad.example.com:4646/.well-known/jwks.json",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "destroy", .kind = FlagKind::Bool, .help = "Take back what was set up."},
-                {.name = "y", .kind = FlagKind::Bool, .help = "Do not ask."},
-                {.name = "jwks-url",
-                 .kind = FlagKind::Text,
-                 .help = "Where Vault finds the keys of workload identities.",
-                 .fallback = "http://localhost:4646/.well-known/jwks.json"},
-                {.name = "jwks-ca-file",
-                 .kind = FlagKind::Text,
-                 .help = "The authority of that address."},
-                {.name = "kv-path",
-                 .kind = FlagKind::Text,
-                 .help = "Where the KV store is mounted that jobs may read.",
-                 .fallback = "secret"},
-                {.name = "check",
-                 .kind = FlagKind::Bool,
-                 .help = "List jobs that use Vault without a workload identity."},
-                {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."},
-            } +
-            object_flags(),
-        .arguments = {},
-        .run = run_setup_vault,
-    };
+            "method\n"
+            "\"jwt-nomad\", and a policy and a role \"nomad-workloads\", by which a job reads what "
+            "lies below\n"
+            "secret/NAMESPACE/JOB. VAULT_ADDR, VAULT_TOKEN and Vault's other variables say where "
+            "and as whom."
+        )
+        .example("setup vault -y -jwks-url=https://nomad.example.com:4646/.well-known/jwks.json")
+        .bool_flag("destroy", "Take back what was set up.")
+        .bool_flag("y", "Do not ask.")
+        .text_flag(
+            "jwks-url",
+            "Where Vault finds the keys of workload identities.",
+            "http://localhost:4646/.well-known/jwks.json"
+        )
+        .text_flag("jwks-ca-file", "The authority of that address.")
+        .text_flag("kv-path", "Where the KV store is mounted that jobs may read.", "secret")
+        .bool_flag("check", "List jobs that use Vault without a workload identity.")
+        .flag(verbose_flag())
+        .flags(object_flags());
 }
 
 }  // namespace nl::cli

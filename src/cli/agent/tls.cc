@@ -28,31 +28,23 @@ struct Titles {
     std::string_view noun;
 };
 
-int save_pair(
+Result<int> save_pair(
     const Context& context, const io::PemPair& pair, const std::string& prefix, const Titles& titles
 ) {
     for (const auto& [ending, what] :
          {std::pair(".pem", "certificate"), std::pair("-key.pem", "key")}) {
         if (context.env().file_exists(prefix + ending)) {
-            return context.fail(
-                "{} {} file '{}{}' already exists", titles.noun, what, prefix, ending
-            );
+            return failure("{} {} file '{}{}' already exists", titles.noun, what, prefix, ending);
         }
     }
-    const auto certificate = context.env().write_file(prefix + ".pem", pair.certificate);
-    if (!certificate) {
-        return context.fail("{}", certificate.error().message);
-    }
+    NL_TRY_VOID(context.env().write_file(prefix + ".pem", pair.certificate));
     context.line("==> {} {}.pem", titles.certificate, prefix);
-    const auto key = write_secret(context, prefix + "-key.pem", pair.key);
-    if (!key) {
-        return context.fail("{}", key.error().message);
-    }
+    NL_TRY_VOID(write_secret(context, prefix + "-key.pem", pair.key));
     context.line("==> {} {}-key.pem", titles.key, prefix);
     return 0;
 }
 
-int create_ca(Context& context) {
+Result<int> create_ca(Context& context) {
     io::AuthorityRequest request;
     const std::string domain = context.text("domain");
     const std::string name = context.text("common-name");
@@ -78,13 +70,10 @@ int create_ca(Context& context) {
             request.permitted_domains.push_back(more);
         }
     }
-    const auto made = io::make_authority(request);
-    if (!made) {
-        return context.fail("Error creating CA: {}", made.error().message);
-    }
+    NL_TRY_OR(const auto made, io::make_authority(request), "Error creating CA");
     return save_pair(
         context,
-        *made,
+        made,
         domain + "-agent-ca",
         {.certificate = "CA certificate saved to:",
          .key = "CA certificate key saved to:",
@@ -92,7 +81,7 @@ int create_ca(Context& context) {
     );
 }
 
-int create_cert(Context& context) {
+Result<int> create_cert(Context& context) {
     const bool server = context.on("server");
     const bool client = context.on("client");
     const bool cli = context.on("cli");
@@ -110,7 +99,7 @@ int create_cert(Context& context) {
     const auto ca = context.env().read_file(ca_path);
     const auto key = context.env().read_file(key_path);
     if (!ca || !key) {
-        return context.fail("Error reading CA: {}", ca ? key.error().message : ca.error().message);
+        return failure("Error reading CA: {}", ca ? key.error().message : ca.error().message);
     }
     const std::string kind = server ? "server" : client ? "client" : "cli";
     io::LeafRequest request;
@@ -142,147 +131,105 @@ int create_cert(Context& context) {
         );
     }
     context.line("==> Using CA file {} and CA key {}", ca_path, key_path);
-    const auto made = io::make_leaf(request, {*ca, *key});
-    if (!made) {
-        return context.fail("Error creating certificate: {}", made.error().message);
-    }
+    NL_TRY_OR(const auto made, io::make_leaf(request, {*ca, *key}), "Error creating certificate");
     const Titles titles =
         server ? Titles{"Server Certificate saved to", "Server Certificate key saved to", "Server"}
         : client
             ? Titles{"Client Certificate saved to", "Client Certificate key saved to", "Client"}
             : Titles{"Cli Certificate saved to", "CLI Certificate key saved to", "CLI"};
-    return save_pair(context, *made, fmt::format("{}-{}-{}", region, kind, domain), titles);
+    return save_pair(context, made, fmt::format("{}-{}-{}", region, kind, domain), titles);
 }
 
-int show(Context& context) {
-    const auto text = context.env().read_file(context.argument(0));
-    if (!text) {
-        return context.fail("Error reading certificate: {}", text.error().message);
-    }
-    const auto info = io::read_certificate(*text);
-    if (!info) {
-        return context.fail("Error reading certificate: {}", info.error().message);
-    }
+Result<int> show(Context& context) {
+    NL_TRY_OR(
+        const auto text, context.env().read_file(context.argument(0)), "Error reading certificate"
+    );
+    NL_TRY_OR(const auto info, io::read_certificate(text), "Error reading certificate");
     const auto list = [](const std::vector<std::string>& names) {
         return "[" + join(names, " ") + "]";
     };
-    const Value expiry(to_rfc3339(info->not_after));
+    const Value expiry(to_rfc3339(info.not_after));
     std::vector<Row> rows{
-        {"Serial Number", info->serial},
-        {"Issuer CN", info->issuer},
-        {"Common Name", info->subject},
+        {"Serial Number", info.serial},
+        {"Issuer CN", info.issuer},
+        {"Common Name", info.subject},
         {"Expiry Date", go_time(Doc(expiry))},
     };
-    if (info->is_authority) {
-        rows.push_back({"Permitted DNS Domains", list(info->permitted_domains)});
+    if (info.is_authority) {
+        rows.push_back({"Permitted DNS Domains", list(info.permitted_domains)});
     } else {
-        rows.push_back({"DNS Names", list(info->dns_names)});
-        rows.push_back({"IP Addresses", list(info->ip_addresses)});
+        rows.push_back({"DNS Names", list(info.dns_names)});
+        rows.push_back({"IP Addresses", list(info.ip_addresses)});
     }
     context.ui().line(table(rows));
     return 0;
 }
 
-FlagSpec text_flag(const char* name, const char* help, const char* fallback = "") {
-    return {.name = name, .kind = FlagKind::Text, .help = help, .fallback = fallback};
-}
-
 }  // namespace
 
-std::vector<Command> tls_commands() {
-    const ArgumentRule one_file{.least = 1, .most = 1, .words = "one argument: <file>"};
-    std::vector<Command> out;
-    out.push_back({
-        .path = "tls ca create",
-        .usage = "[options]",
-        .synopsis = "Make an authority for a cluster's certificates",
-        .help = "Writes <domain>-agent-ca.pem and its key into this directory. Keep the key where "
-                "nobody\nelse gets it.\n\nExample:\n\n  $ nomad-lite tls ca create -days 3650",
-        .flags =
-            {
-                {.name = "additional-domain",
-                 .kind = FlagKind::List,
-                 .help = "With -name-constraint: a further domain."},
-                {.name = "days",
-                 .kind = FlagKind::Integer,
-                 .help = "Days until it expires.",
-                 .fallback = "1825"},
-                {.name = "name-constraint",
-                 .kind = FlagKind::Bool,
-                 .help = "Sign only names below the domain and localhost."},
-                text_flag("domain", "The cluster's domain.", "nomad"),
-                text_flag("common-name", "The authority's name."),
-                text_flag("country", "Part of its name."),
-                text_flag("postal-code", "Part of its name."),
-                text_flag("province", "Part of its name."),
-                text_flag("locality", "Part of its name."),
-                text_flag("street-address", "Part of its name."),
-                text_flag("organization", "Part of its name."),
-                text_flag("organizational-unit", "Part of its name."),
-            },
-        .arguments = {},
-        .run = create_ca,
-        .family = Family::Local,
-    });
-    out.push_back({
-        .path = "tls ca info",
-        .usage = "<file>",
-        .synopsis = "Show an authority's certificate",
-        .help = "Shows what an authority's certificate says.\n\n"
-                "Example:\n\n  $ nomad-lite tls ca info nomad-agent-ca.pem",
-        .flags = {},
-        .arguments = one_file,
-        .run = show,
-        .family = Family::Local,
-    });
-    out.push_back({
-        .path = "tls cert create",
-        .usage = "[options]",
-        .synopsis = "Make a certificate for a server, a client or a command line",
-        .help = "Writes <region>-<kind>-<domain>.pem and its key into this directory.\n\n"
-                "Examples:\n\n  $ nomad-lite tls cert create -server\n"
-                "  $ nomad-lite tls cert create -client -additional-dnsname node1.example",
-        .flags =
-            {
-                {.name = "additional-dnsname",
-                 .kind = FlagKind::List,
-                 .help = "A further name it is good for."},
-                {.name = "additional-ipaddress",
-                 .kind = FlagKind::List,
-                 .help = "A further address it is good for."},
-                text_flag("ca", "The authority's certificate."),
-                text_flag("key", "The authority's key."),
-                {.name = "server", .kind = FlagKind::Bool, .help = "For a server."},
-                {.name = "client", .kind = FlagKind::Bool, .help = "For a client."},
-                {.name = "cli", .kind = FlagKind::Bool, .help = "For a command line."},
-                {.name = "days",
-                 .kind = FlagKind::Integer,
-                 .help = "Days until it expires.",
-                 .fallback = "365"},
-                text_flag("domain", "The cluster's domain.", "nomad"),
-                text_flag("cluster-region", "The cluster's region.", "global"),
-                {.name = "region",
-                 .kind = FlagKind::Text,
-                 .help = "The same.",
-                 .fallback = "",
-                 .hidden = true},
-            },
-        .arguments = {},
-        .run = create_cert,
-        .family = Family::Local,
-    });
-    out.push_back({
-        .path = "tls cert info",
-        .usage = "<file>",
-        .synopsis = "Show a certificate",
-        .help = "Shows what a certificate says.\n\n"
-                "Example:\n\n  $ nomad-lite tls cert info global-server-nomad.pem",
-        .flags = {},
-        .arguments = one_file,
-        .run = show,
-        .family = Family::Local,
-    });
-    return out;
+void add_tls_commands(Registry& registry) {
+    registry.add("tls ca create", "Make an authority for a cluster's certificates", create_ca)
+        .help(
+            "Writes <domain>-agent-ca.pem and its key into this directory. Keep the key where "
+            "nobody\n"
+            "else gets it."
+        )
+        .example("tls ca create -days 3650")
+        .list_flag("additional-domain", "With -name-constraint: a further domain.")
+        .integer_flag("days", "Days until it expires.", "1825")
+        .bool_flag("name-constraint", "Sign only names below the domain and localhost.")
+        .text_flag("domain", "The cluster's domain.", "nomad")
+        .text_flag("common-name", "The authority's name.")
+        .text_flag("country", "Part of its name.")
+        .text_flag("postal-code", "Part of its name.")
+        .text_flag("province", "Part of its name.")
+        .text_flag("locality", "Part of its name.")
+        .text_flag("street-address", "Part of its name.")
+        .text_flag("organization", "Part of its name.")
+        .text_flag("organizational-unit", "Part of its name.")
+        .family(Family::Local);
+
+    registry.add("tls ca info", "Show an authority's certificate", show)
+        .argument("file")
+        .usage("<file>")
+        .help("Shows what an authority's certificate says.")
+        .example("tls ca info nomad-agent-ca.pem")
+        .family(Family::Local);
+
+    registry
+        .add(
+            "tls cert create",
+            "Make a certificate for a server, a client or a command line",
+            create_cert
+        )
+        .help("Writes <region>-<kind>-<domain>.pem and its key into this directory.")
+        .example("tls cert create -server")
+        .example("tls cert create -client -additional-dnsname node1.example")
+        .list_flag("additional-dnsname", "A further name it is good for.")
+        .list_flag("additional-ipaddress", "A further address it is good for.")
+        .text_flag("ca", "The authority's certificate.")
+        .text_flag("key", "The authority's key.")
+        .bool_flag("server", "For a server.")
+        .bool_flag("client", "For a client.")
+        .bool_flag("cli", "For a command line.")
+        .integer_flag("days", "Days until it expires.", "365")
+        .text_flag("domain", "The cluster's domain.", "nomad")
+        .text_flag("cluster-region", "The cluster's region.", "global")
+        .flag(
+            {.name = "region",
+             .kind = FlagKind::Text,
+             .help = "The same.",
+             .fallback = "",
+             .hidden = true}
+        )
+        .family(Family::Local);
+
+    registry.add("tls cert info", "Show a certificate", show)
+        .argument("file")
+        .usage("<file>")
+        .help("Shows what a certificate says.")
+        .example("tls cert info global-server-nomad.pem")
+        .family(Family::Local);
 }
 
 }  // namespace nl::cli

@@ -1,4 +1,4 @@
-// alloc stop, restart and signal.
+// alloc stop, restart, signal and pause.
 
 #include "cli/context.h"
 #include "cli/follow/monitor.h"
@@ -8,36 +8,27 @@ namespace nl::cli {
 
 namespace {
 
-int run_stop(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto alloc = find_by_id(context, *api, IdNoun::Allocation, context.argument(0));
-    if (!alloc) {
-        return 1;
-    }
-    Query query;
+Result<int> run_stop(Context& context, Api& api) {
+    NL_TRY(const Value alloc, find_by_id(context, api, IdNoun::Allocation, context.argument(0)));
+    Query query = context.query({{"no-shutdown-delay", "no_shutdown_delay"}});
     // A batch job has what was stopped run once more.
-    if (Doc(*alloc)["JobType"].text() == "batch") {
-        query.emplace_back("reschedule", "true");
-    }
-    if (context.on("no-shutdown-delay")) {
-        query.emplace_back("no_shutdown_delay", "true");
+    if (Doc(alloc)["JobType"].text() == "batch") {
+        query.emplace(query.begin(), "reschedule", "true");
     }
     if (context.on("no-replacement")) {
         query.emplace_back("replace", "false");
     }
-    const auto answer = api->put(api_path({"allocation", Doc(*alloc)["ID"].text(), "stop"}), query);
-    if (!answer) {
-        return context.fail("Error stopping allocation: {}", answer.error().message);
-    }
-    const std::string evaluation = Doc(*answer)["EvalID"].text();
+    NL_TRY_OR(
+        const Value answer,
+        api.put({"allocation", Doc(alloc)["ID"].text(), "stop"}, query),
+        "Error stopping allocation"
+    );
+    const std::string evaluation = Doc(answer)["EvalID"].text();
     if (context.on("detach")) {
         context.line("{}", evaluation);
         return 0;
     }
-    return monitor_evaluation(context, *api, evaluation);
+    return monitor_evaluation(context, api, evaluation);
 }
 
 // The task from the flag, else from the second argument, else "" for the whole allocation.
@@ -45,134 +36,118 @@ std::string named_task(const Context& context) {
     return context.text("task").empty() ? context.argument(1) : context.text("task");
 }
 
-int run_alloc_change_restart(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_alloc_change_restart(Context& context, Api& api) {
     std::string task = named_task(context);
     if (context.on("all-tasks") && !task.empty()) {
         return context.usage_error(
             "The -all-tasks option is not allowed when restarting a specific task"
         );
     }
-    const auto alloc = find_allocation(context, *api, context.argument(0));
-    if (!alloc) {
-        return 1;
-    }
+    NL_TRY(const Value alloc, find_allocation(context, api, context.argument(0)));
     if (!task.empty()) {
-        const auto chosen = choose_task(context, *alloc, task);
-        if (!chosen) {
-            return 1;
-        }
-        task = *chosen;
+        NL_TRY(task, choose_task(context, alloc, task));
     }
-    const auto answer = api->put(
-        api_path({"client", "allocation", Doc(*alloc)["ID"].text(), "restart"}),
+    const auto answer = api.put(
+        {"client", "allocation", Doc(alloc)["ID"].text(), "restart"},
         {},
         Value::Map{{"TaskName", task}, {"AllTasks", context.on("all-tasks")}}
     );
     if (!answer) {
-        return context.fail("Failed to restart allocation:\n\n{}", answer.error().message);
+        return failure("Failed to restart allocation:\n\n{}", answer.error().message);
     }
     return 0;
 }
 
-int run_signal(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto alloc = find_allocation(context, *api, context.argument(0));
-    if (!alloc) {
-        return 1;
-    }
+Result<int> run_signal(Context& context, Api& api) {
+    NL_TRY(const Value alloc, find_allocation(context, api, context.argument(0)));
     std::string task = named_task(context);
     if (!task.empty()) {
-        const auto chosen = choose_task(context, *alloc, task);
-        if (!chosen) {
-            return 1;
-        }
-        task = *chosen;
+        NL_TRY(task, choose_task(context, alloc, task));
     }
-    const auto answer = api->put(
-        api_path({"client", "allocation", Doc(*alloc)["ID"].text(), "signal"}),
-        {},
-        Value::Map{{"Signal", context.text("s")}, {"Task", task}}
+    NL_TRY_VOID_OR(
+        api.put(
+            {"client", "allocation", Doc(alloc)["ID"].text(), "signal"},
+            {},
+            Value::Map{{"Signal", context.text("s")}, {"Task", task}}
+        ),
+        "Error signalling allocation"
     );
-    if (!answer) {
-        return context.fail("Error signalling allocation: {}", answer.error().message);
-    }
     return 0;
 }
 
-const FlagSpec kTask{
-    .name = "task", .kind = FlagKind::Text, .help = "The task; without it, every task that fits."
-};
-const FlagSpec kVerbose{.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."};
+FlagSpec task_flag() {
+    return text_flag("task", "The task; without it, every task that fits.");
+}
+
+Result<int> run_pause(Context& context) {
+    const std::string state = context.text("state");
+    if (state != "pause" && state != "run" && state != "scheduled") {
+        return context.usage_error("Flag -state must be one of: pause, run, scheduled");
+    }
+    NL_TRY(const auto api, context.api());
+    NL_TRY(const Value alloc, find_allocation(context, *api, context.argument(0)));
+
+    NL_TRY(const std::string task, choose_task(context, alloc, named_task(context)));
+    const std::string path = api_path({"client", "allocation", Doc(alloc)["ID"].text(), "pause"});
+    if (context.on("status")) {
+        NL_TRY_OR(
+            const Value answer,
+            api->get(path, {{"task", task}}),
+            "Error getting task schedule state"
+        );
+        context.line("Pause state: \"{}\"", Doc(answer)["ScheduleState"].text());
+        return 0;
+    }
+    NL_TRY_VOID_OR(
+        api->put(path, {}, Value::Map{{"Task", task}, {"ScheduleState", state}}),
+        "Error pausing task"
+    );
+    return 0;
+}
 
 }  // namespace
 
-Command alloc_stop_command() {
-    return {
-        .path = "alloc stop",
-        .usage = "[options] <allocation>",
-        .synopsis = "Stop an allocation; the job gets another one",
-        .help =
-            "Stops the allocation and follows the evaluation that places its replacement.\n\n"
-            "Example:\n\n  $ nomad-lite alloc stop 5a1c",
-        .flags =
-            {{.name = "detach",
-              .kind = FlagKind::Bool,
-              .help = "Return at once and print the evaluation's id."},
-             {.name = "no-shutdown-delay",
-              .kind = FlagKind::Bool,
-              .help = "Do not wait for shutdown_delay."},
-             {.name = "no-replacement",
-              .kind = FlagKind::Bool,
-              .help = "Leave its place empty until the job changes."},
-             kVerbose},
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <allocation>"},
-        .run = run_stop,
-    };
-}
+void add_alloc_change_commands(Registry& registry) {
+    registry.add("alloc stop", "Stop an allocation; the job gets another one", run_stop)
+        .argument("allocation")
+        .help("Stops the allocation and follows the evaluation that places its replacement.")
+        .example("alloc stop 5a1c")
+        .flag(detach_flag())
+        .bool_flag("no-shutdown-delay", "Do not wait for shutdown_delay.")
+        .bool_flag("no-replacement", "Leave its place empty until the job changes.")
+        .flag(verbose_flag());
 
-Command alloc_restart_command() {
-    return {
-        .path = "alloc restart",
-        .usage = "[options] <allocation> [<task>]",
-        .synopsis = "Restart an allocation's tasks in place",
-        .help =
-            "Restarts one task, the running ones, or with -all-tasks all of them, where they "
-            "are.\n\n"
-            "Example:\n\n  $ nomad-lite alloc restart 5a1c web",
-        .flags =
-            {kTask,
-             {.name = "all-tasks",
-              .kind = FlagKind::Bool,
-              .help = "Restart tasks that have ended as well."},
-             kVerbose},
-        .arguments =
-            {.least = 1, .most = 2, .words = "one or two arguments: <allocation> [<task>]"},
-        .run = run_alloc_change_restart,
-    };
-}
+    registry
+        .add("alloc restart", "Restart an allocation's tasks in place", run_alloc_change_restart)
+        .usage("[options] <allocation> [<task>]")
+        .arguments(1, 2, "one or two arguments: <allocation> [<task>]")
+        .help("Restarts one task, the running ones, or with -all-tasks all of them, where they are."
+        )
+        .example("alloc restart 5a1c web")
+        .flag(task_flag())
+        .bool_flag("all-tasks", "Restart tasks that have ended as well.")
+        .flag(verbose_flag());
 
-Command alloc_signal_command() {
-    return {
-        .path = "alloc signal",
-        .usage = "[options] <allocation> [<task>]",
-        .synopsis = "Send a signal to an allocation's tasks",
-        .help =
-            "Sends a signal to one task or to all of them.\n\n"
-            "Example:\n\n  $ nomad-lite alloc signal -s SIGHUP 5a1c web",
-        .flags =
-            {{.name = "s", .kind = FlagKind::Text, .help = "The signal.", .fallback = "SIGKILL"},
-             kTask,
-             kVerbose},
-        .arguments = {.least = 1, .most = 2, .words = "up to two arguments: <allocation> [<task>]"},
-        .run = run_signal,
-    };
+    registry.add("alloc signal", "Send a signal to an allocation's tasks", run_signal)
+        .usage("[options] <allocation> [<task>]")
+        .arguments(1, 2, "up to two arguments: <allocation> [<task>]")
+        .help("Sends a signal to one task or to all of them.")
+        .example("alloc signal -s SIGHUP 5a1c web")
+        .text_flag("s", "The signal.", "SIGKILL")
+        .flag(task_flag())
+        .flag(verbose_flag());
+
+    registry.add("alloc pause", "Pause or run a task against its schedule", run_pause)
+        .usage("[options] <allocation> [<task>]")
+        .arguments(1, 2, "one or two arguments: <allocation> [<task>]")
+        .help("Overrides the schedule of a task that has one.")
+        .example("alloc pause 5a1c web")
+        .example("alloc pause -state scheduled 5a1c web")
+        .example("alloc pause -status 5a1c web")
+        .text_flag("state", "pause, run or scheduled.", "pause")
+        .bool_flag("status", "Only show the state.")
+        .text_flag("task", "The task.")
+        .flag(verbose_flag());
 }
 
 }  // namespace nl::cli

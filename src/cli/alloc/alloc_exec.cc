@@ -4,33 +4,21 @@
 namespace nl::cli {
 namespace {
 
-int run_alloc_exec(Context& context) {
+Result<int> run_alloc_exec(Context& context) {
     const auto flags = read_exec_flags(context);
     if (!flags) {
         return context.usage_error(flags.error().message);
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const std::string typed = context.argument(0);
-    const auto alloc = context.on("job")
-                           ? find_allocation_of_job(context, *api, typed, context.text("group"))
-                           : find_allocation(context, *api, typed);
-    if (!alloc) {
-        return 1;
-    }
-    const auto task = choose_task(context, *alloc, context.text("task"));
-    if (!task) {
-        return 1;
-    }
+    NL_TRY(const auto api, context.api());
+    NL_TRY(const Value alloc, find_named_allocation(context, *api));
+    NL_TRY(const std::string task, choose_task(context, alloc, context.text("task")));
     const std::vector<std::string>& words = context.arguments();
     const Value::List command(words.begin() + 1, words.end());
     return run_exec_session(
         context,
         system_terminal(),
-        api_path({"client", "allocation", Doc(*alloc)["ID"].text(), "exec"}),
-        {{"task", *task},
+        api_path({"client", "allocation", Doc(alloc)["ID"].text(), "exec"}),
+        {{"task", task},
          {"namespace", api->settings().namespace_},
          {"tty", flags->tty ? "true" : "false"},
          {"command", write_json(command, JsonStyle::Compact)}},
@@ -38,7 +26,7 @@ int run_alloc_exec(Context& context) {
     );
 }
 
-int run_action(Context& context) {
+Result<int> run_action(Context& context) {
     const auto flags = read_exec_flags(context);
     if (!flags) {
         return context.usage_error(flags.error().message);
@@ -57,22 +45,13 @@ int run_action(Context& context) {
     if (alloc_typed.empty() && group.empty()) {
         return context.usage_error("A group name is required if no allocation is given");
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto found = find_job(context, *api, job);
-    if (!found) {
-        return 1;
-    }
-    job = found->id;
+    NL_TRY(const auto api, context.api());
+    NL_TRY(const FoundJob found, find_job(context, *api, job));
+    job = found.id;
     std::string alloc_id;
     if (!alloc_typed.empty()) {
-        const auto alloc = find_allocation(context, *api, alloc_typed);
-        if (!alloc) {
-            return 1;
-        }
-        alloc_id = Doc(*alloc)["ID"].text();
+        NL_TRY(const Value alloc, find_allocation(context, *api, alloc_typed));
+        alloc_id = Doc(alloc)["ID"].text();
     }
     return run_exec_session(
         context,
@@ -91,12 +70,11 @@ int run_action(Context& context) {
 
 }  // namespace
 
-Command alloc_exec_command() {
-    return {
-        .path = "alloc exec",
-        .usage = "[options] <allocation> <command> [<argument>...]",
-        .synopsis = "Run a command beside a task",
-        .help =
+void add_alloc_exec_commands(Registry& registry) {
+    registry.add("alloc exec", "Run a command beside a task", run_alloc_exec)
+        .usage("[options] <allocation> <command> [<argument>...]")
+        .arguments(2, kManyArguments, "at least two arguments: <allocation> <command>")
+        .help(
             "Runs a command in the environment of a running task (same user, variables, directory "
             "and isolation) and exits with the command's exit code. The task may be left out when "
             "there is only one. On a terminal the command gets one too; type ~. at the start of a "
@@ -104,52 +82,30 @@ Command alloc_exec_command() {
             "Examples:\n\n"
             "  $ nomad-lite alloc exec 5a1c /bin/sh\n"
             "  $ nomad-lite alloc exec -task web 5a1c ls -l local\n"
-            "  $ echo hello | nomad-lite alloc exec -t=false -job web cat",
-        .flags = exec_flags() +
-                 std::vector<FlagSpec>{
-                     {.name = "task", .kind = FlagKind::Text, .help = "The task."},
-                     {.name = "job",
-                      .kind = FlagKind::Bool,
-                      .help = "The argument is a job; one of its allocations is taken."},
-                     {.name = "group",
-                      .kind = FlagKind::Text,
-                      .help = "With -job: an allocation of this group."},
-                 },
-        .arguments =
-            {.least = 2,
-             .most = kManyArguments,
-             .words = "at least two arguments: <allocation> <command>"},
-        .run = run_alloc_exec,
-        .runs_a_program = true,
-        .aliases = {"exec"},
-    };
-}
+            "  $ echo hello | nomad-lite alloc exec -t=false -job web cat"
+        )
+        .flags(exec_flags())
+        .text_flag("task", "The task.")
+        .bool_flag("job", "The argument is a job; one of its allocations is taken.")
+        .text_flag("group", "With -job: an allocation of this group.")
+        .runs_a_program()
+        .alias("exec");
 
-Command job_action_command() {
-    return {
-        .path = "job action",
-        .usage = "[options] <action>",
-        .synopsis = "Run an action that a job defines",
-        .help =
+    registry.add("job action", "Run an action that a job defines", run_action)
+        .argument("action")
+        .help(
             "Runs one of the actions a task of a job defines, beside the running task, and ends "
             "with its\n"
-            "exit code. Without -alloc any running allocation of the group is taken.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite job action -job web -group app -task server flush-cache\n"
-            "  $ nomad-lite job action -job web -alloc 5a1c -task server flush-cache",
-        .flags = exec_flags() +
-                 std::vector<FlagSpec>{
-                     {.name = "job", .kind = FlagKind::Text, .help = "The job."},
-                     {.name = "task", .kind = FlagKind::Text, .help = "The task."},
-                     {.name = "group",
-                      .kind = FlagKind::Text,
-                      .help = "An allocation of this group is taken."},
-                     {.name = "alloc", .kind = FlagKind::Text, .help = "The allocation."},
-                 },
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <action>"},
-        .run = run_action,
-        .aliases = {"action"},
-    };
+            "exit code. Without -alloc any running allocation of the group is taken."
+        )
+        .example("job action -job web -group app -task server flush-cache")
+        .example("job action -job web -alloc 5a1c -task server flush-cache")
+        .flags(exec_flags())
+        .text_flag("job", "The job.")
+        .text_flag("task", "The task.")
+        .text_flag("group", "An allocation of this group is taken.")
+        .text_flag("alloc", "The allocation.")
+        .alias("action");
 }
 
 }  // namespace nl::cli

@@ -31,13 +31,16 @@ int show_stat(const Context& context, Doc entry) {
     return 0;
 }
 
-int show_folder(const Context& context, Api& api, const std::string& id, const std::string& path) {
-    const auto list = api.get(api_path({"client", "fs", "ls", id}), {{"path", path}});
-    if (!list) {
-        return context.fail("Error listing alloc dir: {}", list.error().message);
-    }
+Result<int> show_folder(
+    const Context& context, Api& api, const std::string& id, const std::string& path
+) {
+    NL_TRY_OR(
+        const Value list,
+        api.get({"client", "fs", "ls", id}, {{"path", path}}),
+        "Error listing alloc dir"
+    );
     std::vector<Row> rows{{"Mode", "Size", "Modified Time", "Name"}};
-    for (const Value& entry : Doc(*list).list()) {
+    for (const Value& entry : Doc(list).list()) {
         rows.push_back(entry_row(context, entry, false));
     }
     context.ui().line(table(rows));
@@ -58,7 +61,7 @@ Result<void> stream_file(
         return true;
     });
     NL_TRY_VOID(api.stream(
-        api_path({"client", "fs", "stream", id}),
+        {"client", "fs", "stream", id},
         {{"path", path},
          {"origin", from_end ? "end" : "start"},
          {"offset", fmt::format("{}", from_end.value_or(0))},
@@ -68,17 +71,17 @@ Result<void> stream_file(
     return reader.status();
 }
 
-int show_file(
+Result<int> show_file(
     Context& context, Api& api, const std::string& id, const std::string& path, Doc entry
 ) {
     const FlagValues& flags = context.flags();
     const bool counts_lines = flags.given("n");
     const bool counts_bytes = flags.given("c");
     if (counts_lines && counts_bytes) {
-        return context.fail("Both -n and -c are not allowed: lines or bytes");
+        return failure("Both -n and -c are not allowed: lines or bytes");
     }
     if ((counts_lines && flags.integer("n") < 0) || (counts_bytes && flags.integer("c") < 0)) {
-        return context.fail("Invalid size is specified");
+        return failure("Invalid size is specified");
     }
     const bool follow = context.on("f");
     const auto print = [&](std::string_view part) { context.env().out(part); };
@@ -86,7 +89,7 @@ int show_file(
     if (!context.on("tail") && !counts_lines && !counts_bytes) {
         done = follow ? stream_file(api, id, path, std::nullopt, true, print)
                       : api.stream(
-                            api_path({"client", "fs", "cat", id}),
+                            {"client", "fs", "cat", id},
                             {{"path", path}},
                             [&](std::string_view part) {
                                 print(part);
@@ -109,80 +112,59 @@ int show_file(
                 ));
                 return text;
             };
-            const auto text = read_last_lines(counts_lines ? flags.integer("n") : kTailLines, read);
-            if (!text) {
-                return context.fail("Error tailing file: {}", text.error().message);
-            }
-            from_end = static_cast<std::int64_t>(text->size());
+            NL_TRY_OR(
+                const auto text,
+                read_last_lines(counts_lines ? flags.integer("n") : kTailLines, read),
+                "Error tailing file"
+            );
+            from_end = static_cast<std::int64_t>(text.size());
             if (!follow) {
-                print(*text);
+                print(text);
                 return 0;
             }
         }
         done = stream_file(api, id, path, from_end, follow, print);
     }
-    return done ? 0 : context.fail("Error reading file: {}", done.error().message);
+    NL_TRY_VOID_OR(done, "Error reading file");
+    return 0;
 }
 
-int run_alloc_fs(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const std::string typed = context.argument(0);
-    const auto alloc = context.on("job")
-                           ? find_allocation_of_job(context, *api, typed, context.text("group"))
-                           : find_allocation(context, *api, typed);
-    if (!alloc) {
-        return 1;
-    }
-    const std::string id = Doc(*alloc)["ID"].text();
+Result<int> run_alloc_fs(Context& context, Api& api) {
+    NL_TRY(const Value alloc, find_named_allocation(context, api));
+    const std::string id = Doc(alloc)["ID"].text();
     const std::string path = context.argument(1).empty() ? "/" : context.argument(1);
-    const auto stat = api->get(api_path({"client", "fs", "stat", id}), {{"path", path}});
-    if (!stat) {
-        return context.fail("Error reading {}: {}", path, stat.error().message);
-    }
+    NL_TRY_OR(
+        const Value stat,
+        api.get({"client", "fs", "stat", id}, {{"path", path}}),
+        "Error reading {}",
+        path
+    );
     if (context.on("stat")) {
-        return show_stat(context, *stat);
+        return show_stat(context, stat);
     }
-    return Doc(*stat)["IsDir"].flag() ? show_folder(context, *api, id, path)
-                                      : show_file(context, *api, id, path, *stat);
+    return Doc(stat)["IsDir"].flag() ? show_folder(context, api, id, path)
+                                     : show_file(context, api, id, path, stat);
 }
 
 }  // namespace
 
-Command alloc_fs_command() {
-    return {
-        .path = "alloc fs",
-        .usage = "[options] <allocation> [<path>]",
-        .synopsis = "Look into an allocation's folder",
-        .help =
-            "Lists a folder of the allocation or prints a file.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite alloc fs 5a1c\n"
-            "  $ nomad-lite alloc fs -f -tail 5a1c alloc/logs/web.stdout.0",
-        .flags =
-            {
-                {.name = "H", .kind = FlagKind::Bool, .help = "Sizes in bytes."},
-                {.name = "stat", .kind = FlagKind::Bool, .help = "Describe the file instead."},
-                {.name = "f", .kind = FlagKind::Bool, .help = "Follow the output as it is written."
-                },
-                {.name = "tail", .kind = FlagKind::Bool, .help = "Only the end."},
-                {.name = "n", .kind = FlagKind::Integer, .help = "How many lines from the end."},
-                {.name = "c", .kind = FlagKind::Integer, .help = "How many bytes from the end."},
-                {.name = "job",
-                 .kind = FlagKind::Bool,
-                 .help = "The argument is a job; one of its allocations is taken."},
-                {.name = "group",
-                 .kind = FlagKind::Text,
-                 .help = "With -job: an allocation of this group."},
-                {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."},
-            },
-        .arguments =
-            {.least = 1, .most = 2, .words = "one or two arguments: <allocation> [<path>]"},
-        .run = run_alloc_fs,
-        .aliases = {"fs"},
-    };
+void add_alloc_fs_commands(Registry& registry) {
+    registry.add("alloc fs", "Look into an allocation's folder", run_alloc_fs)
+        .usage("[options] <allocation> [<path>]")
+        .arguments(1, 2, "one or two arguments: <allocation> [<path>]")
+        .help("Lists a folder of the allocation or prints a file.")
+        .example("alloc fs 5a1c")
+        .example("alloc fs -f -tail 5a1c alloc/logs/web.stdout.0")
+        .bool_flag("H", "Sizes in bytes.")
+        .bool_flag("stat", "Describe the file instead.")
+        .bool_flag("f", "Follow the output as it is written.")
+        .bool_flag("tail", "Only the end.")
+        .integer_flag("n", "How many lines from the end.")
+        .integer_flag("c", "How many bytes from the end.")
+        .bool_flag("job", "The argument is a job; one of its allocations is taken.")
+        .text_flag("group", "With -job: an allocation of this group.")
+        .flag(verbose_flag())
+        .alias("fs");
 }
 
 }  // namespace nl::cli

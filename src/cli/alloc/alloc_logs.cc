@@ -62,7 +62,7 @@ Result<std::string> read_tail(Api& api, const Wish& wish, const char* type) {
             return true;
         });
         NL_TRY_VOID(api.stream(
-            api_path({"client", "fs", "logs", wish.allocation}),
+            {"client", "fs", "logs", wish.allocation},
             log_query(wish, type, false, from_end),
             [&](std::string_view part) { return reader.feed(part); }
         ));
@@ -94,7 +94,7 @@ Result<void> print_log(Printer& printer, Api& api, const Wish& wish, const char*
         }
     }
     NL_TRY_VOID(api.stream(
-        api_path({"client", "fs", "logs", wish.allocation}),
+        {"client", "fs", "logs", wish.allocation},
         query,
         [&](std::string_view part) { return reader.feed(part); }
     ));
@@ -102,12 +102,12 @@ Result<void> print_log(Printer& printer, Api& api, const Wish& wish, const char*
 }
 
 /// Why there is nothing to read: a task that has not started, in the node's words.
-int tell_unread(const Context& context, Doc alloc, const Wish& wish, const Error& error) {
+Result<int> tell_unread(const Context& context, Doc alloc, const Wish& wish, const Error& error) {
     const Doc state = alloc["TaskStates"][wish.task];
     if (!read_time(state["StartedAt"]).is_zero()) {
-        return context.fail("Failed to read the output: {}", error.message);
+        return failure("Failed to read the output: {}", error.message);
     }
-    context.fail(
+    context.error(
         "Task \"{}\" of allocation {} has not started, so it has no output",
         wish.task,
         short_id(wish.allocation, IdLength::Short)
@@ -116,17 +116,14 @@ int tell_unread(const Context& context, Doc alloc, const Wish& wish, const Error
         tell_failure(context, *failure);
     } else if (const Value::List& events = state["Events"].list(); !events.empty()) {
         const Doc last(events.back());
-        context.fail("The last of its events is {}: {}", last["Type"].text(), event_text(last));
+        context.error("The last of its events is {}: {}", last["Type"].text(), event_text(last));
     }
     return 1;
 }
 
 /// Standard output and standard error as they are written, each to its own.
-int follow_both(Context& context, Api& api, Doc alloc, const Wish& wish) {
-    const auto second = context.open_api();
-    if (second == nullptr) {
-        return 1;
-    }
+Result<int> follow_both(Context& context, Api& api, Doc alloc, const Wish& wish) {
+    NL_TRY(const auto second, context.open_api());
     second->use_namespace(api.settings().namespace_);
     Printer printer(context);
     Result<void> err;
@@ -159,23 +156,24 @@ Value::List find_kept(Api& api, const std::string& typed) {
     }
     // All nodes are asked, so only where no server knows of it.
     const auto known = api.get(
-        api_path({"allocations"}),
-        {{"prefix", typed.substr(0, typed.size() / 2 * 2)}, {"namespace", "*"}}
+        {"allocations"}, {{"prefix", typed.substr(0, typed.size() / 2 * 2)}, {"namespace", "*"}}
     );
     if (!known || !Doc(*known).list().empty()) {
         return {};
     }
-    const auto kept = api.get(api_path({"kept-logs"}), {{"prefix", typed}});
+    const auto kept = api.get({"kept-logs"}, {{"prefix", typed}});
     return kept ? Doc(*kept).list() : Value::List{};
 }
 
-int print_kept(Context& context, Api& api, const Value::List& found, const std::string& named) {
+Result<int> print_kept(
+    Context& context, Api& api, const Value::List& found, const std::string& named
+) {
     if (found.size() > 1) {
         std::string ids;
         for (const Value& one : found) {
             ids += "\n  " + Doc(one)["ID"].text() + "  " + Doc(one)["Name"].text();
         }
-        return context.fail("Prefix matched multiple allocations that are gone:{}", ids);
+        return failure("Prefix matched multiple allocations that are gone:{}", ids);
     }
     const Doc alloc(found.front());
     std::vector<std::string> tasks;
@@ -184,7 +182,7 @@ int print_kept(Context& context, Api& api, const Value::List& found, const std::
     }
     const bool is_there = std::ranges::find(tasks, named) != tasks.end();
     if (tasks.empty() || (!is_there && (!named.empty() || tasks.size() > 1))) {
-        return context.fail(
+        return failure(
             "Name a task of allocation \"{}\"; it had {}",
             short_id(alloc["ID"].text(), context.id_length()),
             join(tasks, ", ")
@@ -193,23 +191,21 @@ int print_kept(Context& context, Api& api, const Value::List& found, const std::
     Wish wish{.allocation = alloc["ID"].text(), .task = is_there ? named : tasks.front()};
     set_tail(context, wish);
     Printer printer(context);
-    const auto printed = print_log(printer, api, wish, context.on("stderr") ? "stderr" : "stdout");
-    return printed ? 0 : context.fail("Failed to read the output: {}", printed.error().message);
+    NL_TRY_VOID_OR(
+        print_log(printer, api, wish, context.on("stderr") ? "stderr" : "stdout"),
+        "Failed to read the output"
+    );
+    return 0;
 }
 
-int run_alloc_logs(Context& context) {
+Result<int> run_alloc_logs(Context& context) {
     if (context.on("stderr") && context.on("stdout")) {
-        return context.fail(
-            "Unable to support both stdout and stderr; -f without either follows both"
-        );
+        return failure("Unable to support both stdout and stderr; -f without either follows both");
     }
     if (context.flags().given("n") && context.flags().given("c")) {
-        return context.fail("Both -n and -c are not allowed: lines or bytes");
+        return failure("Both -n and -c are not allowed: lines or bytes");
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+    NL_TRY(const auto api, context.api());
     const std::string typed = context.argument(0);
     const std::string named =
         context.text("task").empty() ? context.argument(1) : context.text("task");
@@ -218,73 +214,50 @@ int run_alloc_logs(Context& context) {
             return print_kept(context, *api, kept, named);
         }
     }
-    const auto alloc = context.on("job")
-                           ? find_allocation_of_job(context, *api, typed, context.text("group"))
-                           : find_allocation(context, *api, typed);
-    if (!alloc) {
-        return 1;
-    }
-    const auto task = choose_task(context, *alloc, named);
-    if (!task) {
-        return 1;
-    }
-    Wish wish{.allocation = Doc(*alloc)["ID"].text(), .task = *task};
+    NL_TRY(const Value alloc, find_named_allocation(context, *api));
+    NL_TRY(const std::string task, choose_task(context, alloc, named));
+    Wish wish{.allocation = Doc(alloc)["ID"].text(), .task = task};
     wish.follow = context.on("f");
     set_tail(context, wish);
     const bool chosen = context.on("stderr") || context.on("stdout");
     if (!chosen && wish.follow && !wish.tail) {
-        return follow_both(context, *api, *alloc, wish);
+        return follow_both(context, *api, alloc, wish);
     }
     const char* type = context.on("stderr") ? "stderr" : "stdout";
     Printer printer(context);
     const auto printed = print_log(printer, *api, wish, type);
-    return printed ? 0 : tell_unread(context, *alloc, wish, printed.error());
+    return printed ? 0 : tell_unread(context, alloc, wish, printed.error());
 }
 
 }  // namespace
 
-Command alloc_logs_command() {
-    return {
-        .path = "alloc logs",
-        .usage = "[options] <allocation> [<task>]",
-        .synopsis = "Print a task's output",
-        .help =
+void add_alloc_logs_commands(Registry& registry) {
+    registry.add("alloc logs", "Print a task's output", run_alloc_logs)
+        .usage("[options] <allocation> [<task>]")
+        .arguments(1, 2, "one or two arguments: <allocation> [<task>]")
+        .help(
             "Prints what a task wrote. The task may be left out when there is only one. With -f it "
             "goes on\n"
             "until the task ends or Ctrl-C; then both outputs are shown unless one is chosen, "
             "standard\n"
             "error on standard error. With -job the newest run of a periodic or parameterized job "
             "is\n"
-            "meant.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite alloc logs 5a1c\n"
-            "  $ nomad-lite alloc logs -f -stderr 5a1c web\n"
-            "  $ nomad-lite alloc logs -n 50 -job web",
-        .flags =
-            {
-                {.name = "f", .kind = FlagKind::Bool, .help = "Follow the output as it is written."
-                },
-                {.name = "stderr", .kind = FlagKind::Bool, .help = "Standard error only."},
-                {.name = "stdout", .kind = FlagKind::Bool, .help = "Standard output only."},
-                {.name = "tail",
-                 .kind = FlagKind::Bool,
-                 .help = "Only the end: 10 lines, or what -n or -c say."},
-                {.name = "n", .kind = FlagKind::Integer, .help = "Only the last so many lines."},
-                {.name = "c", .kind = FlagKind::Integer, .help = "Only the last so many bytes."},
-                {.name = "task", .kind = FlagKind::Text, .help = "The task."},
-                {.name = "job",
-                 .kind = FlagKind::Bool,
-                 .help = "The argument is a job; one of its allocations is taken."},
-                {.name = "group",
-                 .kind = FlagKind::Text,
-                 .help = "With -job: an allocation of this group."},
-                {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."},
-            },
-        .arguments =
-            {.least = 1, .most = 2, .words = "one or two arguments: <allocation> [<task>]"},
-        .run = run_alloc_logs,
-        .aliases = {"logs"},
-    };
+            "meant."
+        )
+        .example("alloc logs 5a1c")
+        .example("alloc logs -f -stderr 5a1c web")
+        .example("alloc logs -n 50 -job web")
+        .bool_flag("f", "Follow the output as it is written.")
+        .bool_flag("stderr", "Standard error only.")
+        .bool_flag("stdout", "Standard output only.")
+        .bool_flag("tail", "Only the end: 10 lines, or what -n or -c say.")
+        .integer_flag("n", "Only the last so many lines.")
+        .integer_flag("c", "Only the last so many bytes.")
+        .text_flag("task", "The task.")
+        .bool_flag("job", "The argument is a job; one of its allocations is taken.")
+        .text_flag("group", "With -job: an allocation of this group.")
+        .flag(verbose_flag())
+        .alias("logs");
 }
 
 }  // namespace nl::cli

@@ -146,7 +146,7 @@ private:
         if (followup.empty() || !alloc_["NextAllocation"].text().empty()) {
             return;
         }
-        const auto eval = api_.get(api_path({"evaluation", followup}));
+        const auto eval = api_.get({"evaluation", followup});
         if (eval && !Doc(*eval)["WaitUntil"].is_null()) {
             const WallTime until = read_time(Doc(*eval)["WaitUntil"]);
             if (!until.is_zero() && until > context_.env().now()) {
@@ -210,8 +210,7 @@ private:
     }
 
     void show_checks() const {
-        const auto checks =
-            api_.get(api_path({"client", "allocation", alloc_["ID"].text(), "checks"}));
+        const auto checks = api_.get({"client", "allocation", alloc_["ID"].text(), "checks"});
         if (!checks || Doc(*checks).map().empty()) {
             return;
         }
@@ -237,12 +236,12 @@ private:
         // Use is only known while the node answers; without it the plain limits are shown. What has
         // ended may be forgotten there, and nobody misses its use.
         Value stats;
-        auto answer = api_.get(api_path({"client", "allocation", alloc_["ID"].text(), "stats"}));
+        auto answer = api_.get({"client", "allocation", alloc_["ID"].text(), "stats"});
         if (answer) {
             stats = std::move(*answer);
         } else if (alloc_["ClientStatus"].text() == "running") {
             context_.line("");
-            context_.ui().error(fmt::format("Couldn't retrieve stats: {}", answer.error().message));
+            context_.error("Couldn't retrieve stats: {}", answer.error().message);
         }
         for (const std::string& name : task_order()) {
             const Doc state = alloc_["TaskStates"][name];
@@ -285,7 +284,7 @@ private:
             names.push_back(name);
             figures.push_back(
                 share                           ? fmt::format("{:.2f}%", figure.number())
-                : name.starts_with("Throttled") ? fmt::format("{}", figure.integer())
+                : name.starts_with("Throttled") ? figure.integer_text()
                                                 : size_text(figure.integer())
             );
         }
@@ -326,7 +325,7 @@ private:
         constexpr std::int64_t kMiB = 1024 * 1024;
         const std::int64_t limit = resources["MemoryMB"].integer();
         const std::int64_t most = resources["MemoryMaxMB"].integer();
-        std::string cpu = fmt::format("{}", resources["CPU"].integer());
+        std::string cpu = resources["CPU"].integer_text();
         std::string memory = size_text(limit * kMiB);
         if (!usage.is_null()) {
             cpu =
@@ -371,7 +370,7 @@ private:
             for (const Value& mount : Doc(item)["VolumeMounts"].list()) {
                 const Doc volume = group["Volumes"][Doc(mount)["Volume"].text()];
                 kinds[volume["Type"].text()].push_back(
-                    {volume["Name"].text(), Doc(mount)["ReadOnly"].flag() ? "true" : "false"}
+                    {volume["Name"].text(), Doc(mount)["ReadOnly"].flag_text()}
                 );
             }
         }
@@ -396,7 +395,7 @@ private:
         context_.ui().line(key_values({
             {"Started At", time_or("StartedAt")},
             {"Finished At", time_or("FinishedAt")},
-            {"Total Restarts", fmt::format("{}", state["Restarts"].integer())},
+            {"Total Restarts", state["Restarts"].integer_text()},
             {"Last Restart", time_or("LastRestart")},
         }));
         std::vector<Row> rows{{"Time", "Type", "Description"}};
@@ -417,13 +416,7 @@ private:
     bool verbose_;
 };
 
-}  // namespace
-
-int show_alloc_status(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> show_alloc_status(Context& context, Api& api) {
     if (context.arguments().empty()) {
         if (!context.wants_object()) {
             return context.usage_error(
@@ -432,63 +425,99 @@ int show_alloc_status(Context& context) {
                 " * No arguments, with output format specified"
             );
         }
-        const auto answer = api->get_newest_first(api_path({"allocations"}));
-        if (!answer) {
-            return context.fail("Error querying allocations: {}", answer.error().message);
-        }
-        return context.print_object(*answer, "[]AllocationListStub");
+        NL_TRY_OR(
+            const Value answer, api.get_newest_first({"allocations"}), "Error querying allocations"
+        );
+        return context.print_object(answer, "[]AllocationListStub");
     }
     // Several matches are an answer here, and no failure.
-    const auto matches = find_all_by_id(context, *api, IdNoun::Allocation, context.argument(0));
-    if (!matches) {
-        return 1;
-    }
-    if (matches->size() > 1) {
+    NL_TRY(
+        const auto matches, find_all_by_id(context, api, IdNoun::Allocation, context.argument(0))
+    );
+    if (matches.size() > 1) {
         context.line(
-            "Prefix matched multiple allocations\n\n{}", allocation_table(context, *matches)
+            "Prefix matched multiple allocations\n\n{}", allocation_table(context, matches)
         );
         return 0;
     }
-    const auto alloc = api->get(api_path({"allocation", Doc(matches->front())["ID"].text()}));
-    if (!alloc) {
-        return context.fail("Error querying allocation: {}", alloc.error().message);
-    }
+    NL_TRY_OR(
+        const Value alloc,
+        api.get({"allocation", Doc(matches.front())["ID"].text()}),
+        "Error querying allocation"
+    );
     if (context.wants_object()) {
-        return context.print_object(*alloc, "Allocation");
+        return context.print_object(alloc, "Allocation");
     }
-    AllocStatus(context, *api, *alloc).show();
+    AllocStatus(context, api, alloc).show();
     return 0;
 }
 
-Command alloc_status_command() {
-    return {
-        .path = "alloc status",
-        .usage = "[options] <allocation>",
-        .synopsis = "Show an allocation, its tasks and their events",
-        .help =
+Result<int> run_checks(Context& context, Api& api) {
+    NL_TRY(const Value alloc, find_allocation(context, api, context.argument(0)));
+    NL_TRY_OR(
+        const Value answer,
+        api.get({"client", "allocation", Doc(alloc)["ID"].text(), "checks"}),
+        "Error querying allocation checks"
+    );
+    if (context.wants_object()) {
+        return context.print_object(answer, "{}AllocCheckStatus");
+    }
+    const Value::Map& checks = Doc(answer).map();
+    context.line("Status of {} Nomad Service Checks\n", checks.size());
+    for (const auto& [id, value] : checks) {
+        const Doc check(value);
+        const std::string task = check["Task"].text();
+        std::string output = check["Output"].text();
+        std::ranges::replace(output, '\n', ' ');
+        std::vector<Row> rows{
+            {"ID", "=", id},
+            {"Name", "=", check["Check"].text()},
+            {"Group", "=", check["Group"].text()},
+            {"Task", "=", task.empty() ? "(group)" : task},
+            {"Service", "=", check["Service"].text()},
+            {"Status", "=", check["Status"].text()},
+        };
+        if (const std::int64_t code = check["StatusCode"].integer(); code > 0) {
+            rows.push_back({"StatusCode", "=", fmt::format("{}", code)});
+        }
+        rows.push_back({"Mode", "=", check["Mode"].text()});
+        rows.push_back(
+            {"Timestamp", "=", context.time(WallTime{check["Timestamp"].integer() * 1'000'000'000})}
+        );
+        rows.push_back({"Output", "=", std::move(output)});
+        context.ui().line(table(rows));
+        context.line("");
+    }
+    return 0;
+}
+
+}  // namespace
+
+void add_alloc_status_commands(Registry& registry) {
+    registry
+        .add("alloc status", "Show an allocation, its tasks and their events", show_alloc_status)
+        .usage("[options] <allocation>")
+        .arguments(0, 1, "one argument: <allocation>")
+        .help(
             "Shows what the allocation runs, where, and what has happened to its tasks. The "
             "beginning of\n"
-            "its id is enough. Without an argument it prints every allocation, with -json or "
-            "-t.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite alloc status 5a1c\n"
-            "  $ nomad-lite alloc status -json | head",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "short", .kind = FlagKind::Bool, .help = "One line a task."},
-                {.name = "verbose",
-                 .kind = FlagKind::Bool,
-                 .help = "Show whole ids and why the node was chosen."},
-                {.name = "stats",
-                 .kind = FlagKind::Bool,
-                 .help = "Show what each task uses in detail."},
-                page_flag(),
-            } +
-            object_flags(),
-        .arguments = {.least = 0, .most = 1, .words = "one argument: <allocation>"},
-        .run = show_alloc_status,
-        .aliases = {"alloc-status"},
-    };
+            "its id is enough. Without an argument it prints every allocation, with -json or -t."
+        )
+        .example("alloc status 5a1c")
+        .example("alloc status -json | head")
+        .bool_flag("short", "One line a task.")
+        .bool_flag("verbose", "Show whole ids and why the node was chosen.")
+        .bool_flag("stats", "Show what each task uses in detail.")
+        .flag(page_flag())
+        .flags(object_flags())
+        .alias("alloc-status");
+
+    registry.add("alloc checks", "Show the checks of an allocation's services", run_checks)
+        .argument("allocation")
+        .help("Shows what the checks of an allocation's services last said.")
+        .example("alloc checks 5a1c")
+        .flags(object_flags())
+        .flag(verbose_flag());
 }
 
 }  // namespace nl::cli

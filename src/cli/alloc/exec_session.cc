@@ -133,18 +133,14 @@ std::string EscapeFilter::feed(std::string_view typed, bool& leave) {
 
 std::vector<FlagSpec> exec_flags() {
     return {
-        {.name = "i",
-         .kind = FlagKind::Bool,
-         .help = "Pass standard input to the command.",
-         .fallback = "true"},
-        {.name = "t",
-         .kind = FlagKind::Bool,
-         .help = "Give the command a terminal. Default: if standard input is one."},
-        {.name = "e",
-         .kind = FlagKind::Text,
-         .help = "The letter that begins an escape at the start of a line; <letter>. leaves, "
-                 "\"none\" turns escapes off.",
-         .fallback = "~"},
+        bool_flag("i", "Pass standard input to the command.", "true"),
+        bool_flag("t", "Give the command a terminal. Default: if standard input is one."),
+        text_flag(
+            "e",
+            "The letter that begins an escape at the start of a line; <letter>. leaves, \"none\" "
+            "turns escapes off.",
+            "~"
+        ),
     };
 }
 
@@ -168,7 +164,7 @@ Result<ExecFlags> read_exec_flags(const Context& context) {
     return out;
 }
 
-int run_exec_session(
+Result<int> run_exec_session(
     const Context& context,
     const TerminalAccess& terminal,
     const std::string& path,
@@ -176,10 +172,9 @@ int run_exec_session(
     const ExecFlags& flags
 ) {
     const Connection connection = connection_of(context);
-    const auto http = context.env().connect_http(connection.http);
-    if (!http) {
-        return context.fail("Error initializing client: {}", http.error().message);
-    }
+    NL_TRY_OR(
+        const auto http, context.env().connect_http(connection.http), "Error initializing client"
+    );
     const HttpRequest request{
         .method = "GET",
         .target = call_target(connection.api, path, std::move(query)),
@@ -191,7 +186,7 @@ int run_exec_session(
     {
         // Put back before anything is said.
         const std::shared_ptr<void> raw = flags.tty ? terminal.raw_mode() : nullptr;
-        end = (*http)->websocket(
+        end = http->websocket(
             request,
             [&](std::string_view text) { return session.take(text); },
             [&](std::string& message) { return session.next(message); }
@@ -204,19 +199,19 @@ int run_exec_session(
         return 0;
     }
     if (!session.failure().empty()) {
-        return context.fail("failed to exec into task: {}", session.failure());
+        return failure("failed to exec into task: {}", session.failure());
     }
     if (!end) {
-        return context.fail("failed to exec into task: {}", end.error().message);
+        return failure("failed to exec into task: {}", end.error().message);
     }
     if (end->refused.status != 0) {
-        return context.fail(
+        return failure(
             "failed to exec into task: Unexpected response code: {} ({})",
             end->refused.status,
             end->refused.body
         );
     }
-    return context.fail(
+    return failure(
         "failed to exec into task: {}",
         end->reason.empty() ? fmt::format("the session ended with code {}", end->close_code)
                             : end->reason

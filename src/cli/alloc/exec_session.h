@@ -1,6 +1,6 @@
 #pragma once
 // A terminal's side of a program run beside a task: keys and standard input out, output in, the
-// exit code back. Shared by `alloc exec` and `job action`. Source: JSON conventions, 5.1.
+// exit code back. Shared by `alloc exec` and `job action`.
 
 #include "cli/alloc/terminal.h"
 #include "cli/context.h"
@@ -22,8 +22,8 @@ std::vector<FlagSpec> exec_flags();
 /// Errors: InvalidArgument, a sentence for a usage error.
 Result<ExecFlags> read_exec_flags(const Context& context);
 
-/// Runs the session to its end and returns the command's exit code, or 1 after a printed failure.
-int run_exec_session(
+/// Runs the session to its end and returns the command's exit code.
+Result<int> run_exec_session(
     const Context& context,
     const TerminalAccess& terminal,
     const std::string& path,

@@ -61,26 +61,24 @@ Described describe(const io::batch_queue::RaftLogEntryInfo& entry) {
     return {.type = "Noop", .details = ""};
 }
 
-int run_log_list(Context& context) {
+Result<int> run_log_list(Context& context) {
     const std::int64_t start = context.flags().integer("start-index");
     const std::int64_t limit = context.flags().integer("limit");
     if (start < 0 || limit < 0) {
         return context.usage_error("flags -start-index and -limit take 0 or more");
     }
-    io::BatchQueueClient* batch_queue = context.batch_queue();
-    if (batch_queue == nullptr) {
-        return 1;
-    }
-    const auto log = batch_queue->get_raft_log_entries(
-        {.start_index = static_cast<std::uint64_t>(start),
-         .limit = static_cast<std::uint32_t>(std::min<std::int64_t>(limit, UINT32_MAX))}
+    NL_TRY(const auto batch_queue, context.batch_queue());
+    NL_TRY_OR(
+        const auto log,
+        batch_queue->get_raft_log_entries(
+            {.start_index = static_cast<std::uint64_t>(start),
+             .limit = static_cast<std::uint32_t>(std::min<std::int64_t>(limit, UINT32_MAX))}
+        ),
+        "Error"
     );
-    if (!log) {
-        return batch_queue_failure(context, log.error());
-    }
     if (wants_json(context)) {
         Value::List entries;
-        for (const auto& entry : log->entries) {
+        for (const auto& entry : log.entries) {
             const Described said = describe(entry);
             entries.push_back(Value::Map{
                 {"index", static_cast<std::int64_t>(entry.index)},
@@ -94,23 +92,23 @@ int run_log_list(Context& context) {
             context,
             Value::Map{
                 {"entries", std::move(entries)},
-                {"commit_index", static_cast<std::int64_t>(log->commit_index)},
-                {"last_log_index", static_cast<std::int64_t>(log->last_log_index)},
-                {"first_available_index", static_cast<std::int64_t>(log->first_available_index)},
+                {"commit_index", static_cast<std::int64_t>(log.commit_index)},
+                {"last_log_index", static_cast<std::int64_t>(log.last_log_index)},
+                {"first_available_index", static_cast<std::int64_t>(log.first_available_index)},
             }
         );
         return 0;
     }
-    if (log->first_available_index > 1) {
+    if (log.first_available_index > 1) {
         context.line(
-            "Entries 1 to {} are compacted into a snapshot.", log->first_available_index - 1
+            "Entries 1 to {} are compacted into a snapshot.", log.first_available_index - 1
         );
     }
-    if (log->entries.empty()) {
+    if (log.entries.empty()) {
         context.line("No log entries found.");
     } else {
         std::vector<Row> rows{{"INDEX", "TERM", "COMMITTED", "COMMAND"}};
-        for (const auto& entry : log->entries) {
+        for (const auto& entry : log.entries) {
             const Described said = describe(entry);
             std::string command = said.type + (said.details.empty() ? "" : " " + said.details);
             for (char& c : command) {
@@ -126,38 +124,24 @@ int run_log_list(Context& context) {
         context.ui().line(table(rows));
     }
     context.line("");
-    context.line("Commit index: {}  Last index: {}", log->commit_index, log->last_log_index);
+    context.line("Commit index: {}  Last index: {}", log.commit_index, log.last_log_index);
     return 0;
 }
 
 }  // namespace
 
-Command log_list_command() {
-    return {
-        .path = "log list",
-        .usage = "[-a URL] [-o table|json] [--start-index N] [--limit N]",
-        .synopsis = "List entries of the replicated log",
-        .help =
+void add_log_list_commands(Registry& registry) {
+    registry.add("log list", "List entries of the replicated log", run_log_list)
+        .usage("[-a URL] [-o table|json] [--start-index N] [--limit N]")
+        .help(
             "Shows entries of the log of the server that is asked: index, term, whether it is "
             "committed,\n"
-            "and its command.\n\n"
-            "Example:\n\n"
-            "  $ nomad-lite log list --start-index 10 --limit 20",
-        .flags =
-            {
-                {.name = "start-index",
-                 .kind = FlagKind::Integer,
-                 .help = "The first entry to show; 0 is the oldest there is.",
-                 .fallback = "0"},
-                {.name = "limit",
-                 .kind = FlagKind::Integer,
-                 .help = "How many entries at most; a server tells of 1000 at once.",
-                 .fallback = "100"},
-            },
-        .arguments = {},
-        .run = run_log_list,
-        .family = Family::BatchQueue,
-    };
+            "and its command."
+        )
+        .example("log list --start-index 10 --limit 20")
+        .integer_flag("start-index", "The first entry to show; 0 is the oldest there is.", "0")
+        .integer_flag("limit", "How many entries at most; a server tells of 1000 at once.", "100")
+        .family(Family::BatchQueue);
 }
 
 }  // namespace nl::cli

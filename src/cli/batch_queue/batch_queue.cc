@@ -4,16 +4,26 @@
 
 namespace nl::cli {
 
-int batch_queue_failure(const Context& context, const Error& error) {
-    return context.fail("Error: {}", error.message);
-}
-
 bool wants_json(const Context& context) {
     return context.text("output") == "json";
 }
 
 void print_batch_queue_json(const Context& context, const Value& value) {
     context.ui().line(indent_json(write_json(value, JsonStyle::Compact), 2));
+}
+
+Result<int> print_outcome(
+    const Context& context, bool success, const std::string& message, std::string_view done
+) {
+    if (wants_json(context)) {
+        print_batch_queue_json(context, Value::Map{{"success", success}, {"message", message}});
+        return success ? 0 : 1;
+    }
+    if (!success) {
+        return failure("Error: {}", message);
+    }
+    context.ui().line(done);
+    return 0;
 }
 
 Value batch_queue_job_value(const io::batch_queue::JobInfo& job) {
@@ -72,16 +82,12 @@ void print_job(
     }
 }
 
-int run_batch_queue_status(Context& context) {
-    io::BatchQueueClient* batch_queue = context.batch_queue();
-    if (batch_queue == nullptr) {
-        return 1;
-    }
-    const auto job = batch_queue->get_job_status({.job_id = context.argument(0)});
-    if (!job) {
-        return batch_queue_failure(context, job.error());
-    }
-    print_job(context, *job, wants_json(context));
+Result<int> run_batch_queue_status(Context& context) {
+    NL_TRY(const auto batch_queue, context.batch_queue());
+    NL_TRY_OR(
+        const auto job, batch_queue->get_job_status({.job_id = context.argument(0)}), "Error"
+    );
+    print_job(context, job, wants_json(context));
     return 0;
 }
 
@@ -106,17 +112,12 @@ std::optional<int> try_batch_queue_status(Context& context, const std::string& t
     return 0;
 }
 
-Command batch_queue_job_status_command() {
-    return {
-        .path = "job status",
-        .usage = "[-a URL] [-o table|json] <job id>",
-        .synopsis = "Show a job of the batch queue",
-        .help = "Shows the status, the exit code and the output of a job that `job submit` made.",
-        .flags = {},
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <job id>"},
-        .run = run_batch_queue_status,
-        .family = Family::BatchQueue,
-    };
+void add_batch_queue_commands(Registry& registry) {
+    registry
+        .add_batch_queue_form("job status", "Show a job of the batch queue", run_batch_queue_status)
+        .argument("job id")
+        .usage("[-a URL] [-o table|json] <job id>")
+        .help("Shows the status, the exit code and the output of a job that `job submit` made.");
 }
 
 }  // namespace nl::cli

@@ -1,8 +1,7 @@
 #pragma once
-// What the batch queue's commands share: the printing of a job and the form of failures. Field
+// What the batch queue's commands share: the printing of a job . Field
 // names and status words are those of the batch queue's messages.
 
-#include "cli/commands.h"
 #include "cli/context.h"
 
 #include <optional>
@@ -14,11 +13,14 @@ namespace nl::cli {
 /// argument is no UUID or no batch queue knows it.
 std::optional<int> try_batch_queue_status(Context& context, const std::string& typed);
 
-/// "Error: …" to standard error; 1.
-int batch_queue_failure(const Context& context, const Error& error);
 bool wants_json(const Context& context);
 /// JSON with two spaces.
 void print_batch_queue_json(const Context& context, const Value& value);
+
+/// An answer that is a success or not, with the server's message; `done` is printed for a success.
+Result<int> print_outcome(
+    const Context& context, bool success, const std::string& message, std::string_view done
+);
 
 Value batch_queue_job_value(const io::batch_queue::JobInfo& job);
 

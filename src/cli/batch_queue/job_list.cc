@@ -79,12 +79,12 @@ Result<Listed> read_pages(
     return out;
 }
 
-int run_job_list(Context& context) {
+Result<int> run_job_list(Context& context) {
     io::batch_queue::ListJobsRequest request;
     if (const std::string word = context.text("status"); !word.empty()) {
         const auto status = io::batch_queue::parse_job_status(word);
         if (!status) {
-            return context.fail(
+            return failure(
                 "Error: flag -status takes pending, running, completed, failed or cancelled, not "
                 "\"{}\"",
                 word
@@ -107,90 +107,74 @@ int run_job_list(Context& context) {
     request.command_filter = context.text("command-substr");
     request.created_after_ms = context.flags().integer("created-after-ms");
     request.created_before_ms = context.flags().integer("created-before-ms");
-    io::BatchQueueClient* batch_queue = context.batch_queue();
-    if (batch_queue == nullptr) {
-        return 1;
-    }
+    NL_TRY(const auto batch_queue, context.batch_queue());
     const bool streams = context.on("stream");
     for (const char* flag : {"worker", "command-substr", "created-after-ms", "created-before-ms"}) {
         if (streams && context.flags().given(flag)) {
-            context.ui().error(fmt::format("With -stream, flag -{} is ignored", flag));
+            context.error("With -stream, flag -{} is ignored", flag);
         }
     }
-    const auto listed = streams ? stream(*batch_queue, request)
-                                : read_pages(*batch_queue, request, all ? kMaxPages : 1);
-    if (!listed) {
-        return batch_queue_failure(context, listed.error());
-    }
+    NL_TRY_OR(
+        const auto listed,
+        streams ? stream(*batch_queue, request)
+                : read_pages(*batch_queue, request, all ? kMaxPages : 1),
+        "Error"
+    );
     if (wants_json(context)) {
         Value::List list;
-        for (const auto& job : listed->jobs) {
+        for (const auto& job : listed.jobs) {
             list.push_back(batch_queue_job_value(job));
         }
         print_batch_queue_json(
             context,
             Value::Map{
                 {"jobs", std::move(list)},
-                {"total_count", std::int64_t{listed->total}},
-                {"next_page_token", listed->next_page},
-                {"has_more", !listed->next_page.empty()},
+                {"total_count", std::int64_t{listed.total}},
+                {"next_page_token", listed.next_page},
+                {"has_more", !listed.next_page.empty()},
             }
         );
         return 0;
     }
-    if (listed->jobs.empty()) {
+    if (listed.jobs.empty()) {
         context.line("No jobs found.");
         return 0;
     }
     print_title(context);
-    for (const auto& job : listed->jobs) {
+    for (const auto& job : listed.jobs) {
         print_row(context, job);
     }
     context.line("");
-    context.line("Showing {} of {} jobs", listed->jobs.size(), listed->total);
+    context.line("Showing {} of {} jobs", listed.jobs.size(), listed.total);
     return 0;
 }
 
 }  // namespace
 
-Command job_list_command() {
-    return {
-        .path = "job list",
-        .usage = "[-a URL] [-o table|json] [options]",
-        .synopsis = "List the jobs of the batch queue",
-        .help =
-            "Lists what `job submit` made, oldest first.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite job list --status failed --all\n"
-            "  $ nomad-lite job -o json list",
-        .flags =
-            {
-                {.name = "status",
-                 .kind = FlagKind::Text,
-                 .help = "Only these: pending, running, completed, failed or cancelled."},
-                {.name = "worker", .kind = FlagKind::Integer, .help = "Only jobs of this node."},
-                {.name = "command-substr",
-                 .kind = FlagKind::Text,
-                 .help = "Only commands that contain this, in any case."},
-                {.name = "created-after-ms",
-                 .kind = FlagKind::Integer,
-                 .help = "Only jobs made after this time (milliseconds since 1970)."},
-                {.name = "created-before-ms",
-                 .kind = FlagKind::Integer,
-                 .help = "Only jobs made before this time."},
-                {.name = "page-size",
-                 .kind = FlagKind::Integer,
-                 .help = "How many at once, 1000 at most (more are taken as 1000); 100 if absent."},
-                {.name = "all", .kind = FlagKind::Bool, .help = "Every page."},
-                {.name = "stream",
-                 .kind = FlagKind::Bool,
-                 .help = "Let the server send job by job; only -status narrows it.",
-                 .alias = "s"},
-            },
-        .arguments = {},
-        .run = run_job_list,
-        .family = Family::BatchQueue,
-    };
+void add_job_list_commands(Registry& registry) {
+    registry.add("job list", "List the jobs of the batch queue", run_job_list)
+        .usage("[-a URL] [-o table|json] [options]")
+        .help("Lists what `job submit` made, oldest first.")
+        .example("job list --status failed --all")
+        .example("job -o json list")
+        .text_flag("status", "Only these: pending, running, completed, failed or cancelled.")
+        .integer_flag("worker", "Only jobs of this node.")
+        .text_flag("command-substr", "Only commands that contain this, in any case.")
+        .integer_flag(
+            "created-after-ms", "Only jobs made after this time (milliseconds since 1970)."
+        )
+        .integer_flag("created-before-ms", "Only jobs made before this time.")
+        .integer_flag(
+            "page-size", "How many at once, 1000 at most (more are taken as 1000); 100 if absent."
+        )
+        .bool_flag("all", "Every page.")
+        .flag(
+            {.name = "stream",
+             .kind = FlagKind::Bool,
+             .help = "Let the server send job by job; only -status narrows it.",
+             .alias = "s"}
+        )
+        .family(Family::BatchQueue);
 }
 
 }  // namespace nl::cli

@@ -1,6 +1,5 @@
 // cluster rebalance: what would run better elsewhere, and moving it there.
 
-#include "cli/commands.h"
 #include "cli/context.h"
 #include "cli/output/tables.h"
 
@@ -22,15 +21,16 @@ std::string less_capacity(Doc move) {
     return move["StartFirst"].flag() ? "no time" : seconds_text(move["LessCapacity"].integer());
 }
 
-int show_plan(Context& context, Api& api) {
-    const auto answer = api.get(api_path({"operator", "rebalance", "plan"}));
-    if (!answer) {
-        return context.fail("Error planning the rebalancing: {}", answer.error().message);
-    }
+Result<int> show_plan(Context& context, Api& api) {
+    NL_TRY_OR(
+        const Value answer,
+        api.get({"operator", "rebalance", "plan"}),
+        "Error planning the rebalancing"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer);
+        return context.print_object(answer);
     }
-    const Doc plan(*answer);
+    const Doc plan(answer);
     const Value::List& moves = plan["Moves"].list();
     const std::int64_t considered = plan["Considered"].integer();
     if (moves.empty()) {
@@ -84,21 +84,22 @@ public:
     Monitor(Context& context, Api& api, std::string run)
         : context_(context), api_(api), run_(std::move(run)) {}
 
-    int watch() {
+    Result<int> watch() {
         std::int64_t index = 0;
         while (true) {
-            const auto answer = api_.get(
-                api_path({"operator", "rebalance"}),
-                {{"index", fmt::format("{}", index)}, {"wait", kAnswerWait}}
+            NL_TRY_OR(
+                const Value answer,
+                api_.get(
+                    {"operator", "rebalance"},
+                    {{"index", fmt::format("{}", index)}, {"wait", kAnswerWait}}
+                ),
+                "Error reading how far it is"
             );
-            if (!answer) {
-                return context_.fail("Error reading how far it is: {}", answer.error().message);
-            }
-            const Doc progress(*answer);
+            const Doc progress(answer);
             index = static_cast<std::int64_t>(api_.last_index());
             const Doc run = progress["Run"];
             if (run["ID"].text() != run_) {
-                return context_.fail("Another run has begun");
+                return failure("Another run has begun");
             }
             tell(progress["Moves"].list());
             if (run["Status"].text() != "running" && progress["Moves"].list().empty()) {
@@ -136,11 +137,11 @@ private:
         known_ = std::move(now);
     }
 
-    int finish(Doc run) const {
+    Result<int> finish(Doc run) const {
         const std::int64_t moved = run["Moved"].integer();
         const std::string why = run["StatusDescription"].text();
         if (run["Status"].text() == "failed") {
-            return context_.fail("Moved {}, then stopped: {}", plural(moved, "instance"), why);
+            return failure("Moved {}, then stopped: {}", plural(moved, "instance"), why);
         }
         context_.line("Moved {}: {}", plural(moved, "instance"), why);
         return 0;
@@ -152,7 +153,7 @@ private:
     std::map<std::string, std::string> known_;
 };
 
-int run_cluster_rebalance(Context& context) {
+Result<int> run_cluster_rebalance(Context& context) {
     const int wishes = (context.on("plan") ? 1 : 0) + (context.on("stop") ? 1 : 0);
     if (wishes > 1) {
         return context.usage_error("-plan and -stop exclude each other");
@@ -164,27 +165,21 @@ int run_cluster_rebalance(Context& context) {
     if (most < 0) {
         return context.usage_error("flag -moves takes a number from 1 on");
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+    NL_TRY(const auto api, context.api());
     if (context.on("plan")) {
         return show_plan(context, *api);
     }
     if (context.on("stop")) {
-        const auto answer = api->remove(api_path({"operator", "rebalance"}));
-        if (!answer) {
-            return context.fail("Error stopping the rebalancing: {}", answer.error().message);
-        }
+        NL_TRY_VOID_OR(api->remove({"operator", "rebalance"}), "Error stopping the rebalancing");
         context.line("Stopped. What moves at the moment is finished.");
         return 0;
     }
-    const auto answer =
-        api->put(api_path({"operator", "rebalance"}), {}, Value::Map{{"MaxMoves", most}});
-    if (!answer) {
-        return context.fail("Error starting the rebalancing: {}", answer.error().message);
-    }
-    const std::string run = Doc(*answer)["ID"].text();
+    NL_TRY_OR(
+        const Value answer,
+        api->put({"operator", "rebalance"}, {}, Value::Map{{"MaxMoves", most}}),
+        "Error starting the rebalancing"
+    );
+    const std::string run = Doc(answer)["ID"].text();
     if (context.on("detach")) {
         context.line("Rebalancing has begun: run {}", run);
         return 0;
@@ -195,37 +190,31 @@ int run_cluster_rebalance(Context& context) {
 
 }  // namespace
 
-Command cluster_rebalance_command() {
-    return {
-        .path = "cluster rebalance",
-        .usage = "[options]",
-        .synopsis = "Move instances to nodes where they run better",
-        .help =
+void add_cluster_rebalance_commands(Registry& registry) {
+    registry
+        .add(
+            "cluster rebalance",
+            "Move instances to nodes where they run better",
+            run_cluster_rebalance
+        )
+        .help(
             "Moves instances of services to the nodes where the scheduler would place them today, "
-            "a "
-            "few at\n"
+            "a few at\n"
             "a time: nodes that joined or came back get their share. With -plan it only says what "
             "would\n"
             "move, why, and what it costs. Ends when nothing is left to move, and at the first "
             "instance that\n"
-            "does not run well in its new place.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite cluster rebalance -plan\n"
-            "  $ nomad-lite cluster rebalance -moves 5",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "plan", .help = "Show what would move, and move nothing."},
-                {.name = "moves",
-                 .kind = FlagKind::Integer,
-                 .help = "Move so many instances at most; 0: all that run better elsewhere.",
-                 .fallback = "0"},
-                {.name = "detach", .help = "Do not wait for the end."},
-                {.name = "stop", .help = "End the run that goes on; what moves is finished."},
-            } +
-            object_flags(),
-        .arguments = {},
-        .run = run_cluster_rebalance,
-    };
+            "does not run well in its new place."
+        )
+        .example("cluster rebalance -plan")
+        .example("cluster rebalance -moves 5")
+        .bool_flag("plan", "Show what would move, and move nothing.")
+        .integer_flag(
+            "moves", "Move so many instances at most; 0: all that run better elsewhere.", "0"
+        )
+        .bool_flag("detach", "Do not wait for the end.")
+        .bool_flag("stop", "End the run that goes on; what moves is finished.")
+        .flags(object_flags());
 }
 
 }  // namespace nl::cli

@@ -9,63 +9,42 @@ namespace nl::cli {
 
 namespace {
 
-const FlagSpec kVerbose{.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."};
-const FlagSpec kDetach{
-    .name = "detach",
-    .kind = FlagKind::Bool,
-    .help = "Return at once and print the evaluation's id."
-};
-const FlagSpec kGroup{.name = "group", .kind = FlagKind::List, .help = "Promote this group only."};
-
-int list_deployments(Context& context, Api& api, const Query& query) {
-    const auto answer = api.get_newest_first(api_path({"deployments"}), query);
-    if (!answer) {
-        return context.fail("Error retrieving deployments: {}", answer.error().message);
-    }
+Result<int> list_deployments(Context& context, Api& api, const Query& query) {
+    NL_TRY_OR(
+        const Value answer,
+        api.get_newest_first({"deployments"}, query),
+        "Error retrieving deployments"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer, "[]Deployment");
+        return context.print_object(answer, "[]Deployment");
     }
-    if (Doc(*answer).list().empty()) {
+    if (Doc(answer).list().empty()) {
         context.line("No deployments found");
         return 0;
     }
-    context.ui().line(deployment_table(context, Doc(*answer).list()));
+    context.ui().line(deployment_table(context, Doc(answer).list()));
     return 0;
 }
 
-int run_deployment_list(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    Query query;
-    if (!context.text("filter").empty()) {
-        query.emplace_back("filter", context.text("filter"));
-    }
-    return list_deployments(context, *api, query);
+Result<int> run_deployment_list(Context& context, Api& api) {
+    return list_deployments(context, api, context.query({{"filter", "filter"}}));
 }
 
-int run_deployment_status(Context& context) {
+Result<int> run_deployment_status(Context& context) {
     if (context.on("monitor") && context.wants_object()) {
-        return context.fail("The monitor flag cannot be used with the '-json' or '-t' flags");
+        return failure("The monitor flag cannot be used with the '-json' or '-t' flags");
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+    NL_TRY(const auto api, context.api());
     if (context.arguments().empty()) {
         return list_deployments(context, *api, {});
     }
-    const auto stub = find_by_id(context, *api, IdNoun::Deployment, context.argument(0));
-    if (!stub) {
-        return 1;
-    }
-    const std::string id = Doc(*stub)["ID"].text();
+    NL_TRY(const Value stub, find_by_id(context, *api, IdNoun::Deployment, context.argument(0)));
+    const std::string id = Doc(stub)["ID"].text();
     const auto link = [&] {
         show_page_link(
             context,
             *api,
-            fmt::format("/jobs/{}/deployments", percent_encode(Doc(*stub)["JobID"].text())),
+            fmt::format("/jobs/{}/deployments", percent_encode(Doc(stub)["JobID"].text())),
             "View all deployments for this job"
         );
         return 0;
@@ -77,23 +56,22 @@ int run_deployment_status(Context& context) {
             short_id(id, context.id_length())
         );
         // However it ends: to look at it has worked.
-        monitor_deployment(context, *api, id, "", context.flags().duration("wait"));
+        context.exit_code(
+            monitor_deployment(context, *api, id, "", context.flags().duration("wait"))
+        );
         return link();
     }
-    const auto answer = api->get(api_path({"deployment", id}));
-    if (!answer) {
-        return context.fail("Error retrieving deployment: {}", answer.error().message);
-    }
+    NL_TRY_OR(const Value answer, api->get({"deployment", id}), "Error retrieving deployment");
     if (context.wants_object()) {
-        return context.print_object(*answer, "Deployment");
+        return context.print_object(answer, "Deployment");
     }
-    context.ui().line(deployment_pairs(context, *answer));
-    if (!Doc(*answer)["TaskGroups"].map().empty()) {
+    context.ui().line(deployment_pairs(context, answer));
+    if (!Doc(answer)["TaskGroups"].map().empty()) {
         context.ui().section("Deployed");
-        context.ui().line(deployment_groups(context, *answer));
+        context.ui().line(deployment_groups(context, answer));
     }
-    if (Doc(*answer)["IsMultiregion"].flag()) {
-        if (const auto job = api->get(api_path({"job", Doc(*answer)["JobID"].text()}))) {
+    if (Doc(answer)["IsMultiregion"].flag()) {
+        if (const auto job = api->get({"job", Doc(answer)["JobID"].text()})) {
             show_regions(context, *api, *job);
         }
     }
@@ -101,25 +79,24 @@ int run_deployment_status(Context& context) {
 }
 
 // The same steps for every change: find, ask, say what came of it, follow the evaluation.
-int change(
-    Context& context, const char* verb, const char* done, const Value::Map& body, bool follow
+Result<int> change(
+    Context& context,
+    Api& api,
+    const char* verb,
+    const char* done,
+    const Value::Map& body,
+    bool follow
 ) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto stub = find_by_id(context, *api, IdNoun::Deployment, context.argument(0));
-    if (!stub) {
-        return 1;
-    }
-    const std::string id = Doc(*stub)["ID"].text();
+    NL_TRY(const Value stub, find_by_id(context, api, IdNoun::Deployment, context.argument(0)));
+    const std::string id = Doc(stub)["ID"].text();
     Value::Map request = body;
     request.insert_or_assign("DeploymentID", id);
-    const auto answer = api->put(api_path({"deployment", verb, id}), {}, Value(std::move(request)));
-    if (!answer) {
-        return context.fail("Error changing deployment: {}", answer.error().message);
-    }
-    const Doc reply(*answer);
+    NL_TRY_OR(
+        const Value answer,
+        api.put({"deployment", verb, id}, {}, Value(std::move(request))),
+        "Error changing deployment"
+    );
+    const Doc reply(answer);
     const std::string evaluation = reply["EvalID"].text();
     const bool created = !evaluation.empty();
     if (done != nullptr) {
@@ -143,7 +120,7 @@ int change(
     if (done != nullptr) {
         context.line("");
     }
-    return monitor_evaluation(context, *api, evaluation);
+    return monitor_evaluation(context, api, evaluation);
 }
 
 Value::Map promotion_body(const Context& context) {
@@ -155,130 +132,88 @@ Value::Map promotion_body(const Context& context) {
     return {{"All", all}, {"Groups", all ? Value() : Value(std::move(groups))}};
 }
 
-ArgumentRule one_deployment() {
-    return {.least = 1, .most = 1, .words = "one argument: <deployment id>"};
+Result<int> run_fail(Context& context, Api& api) {
+    return change(context, api, "fail", "failed", {}, true);
+}
+
+Result<int> run_pause(Context& context, Api& api) {
+    return change(context, api, "pause", "paused", {{"Pause", true}}, false);
+}
+
+Result<int> run_resume(Context& context, Api& api) {
+    return change(context, api, "pause", "resumed", {{"Pause", false}}, true);
+}
+
+Result<int> run_unblock(Context& context, Api& api) {
+    return change(context, api, "unblock", "unblocked", {}, true);
+}
+
+Result<int> run_promote(Context& context, Api& api) {
+    return change(context, api, "promote", nullptr, promotion_body(context), true);
 }
 
 }  // namespace
 
-Command deployment_list_command() {
-    return {
-        .path = "deployment list",
-        .usage = "[options]",
-        .synopsis = "List deployments",
-        .help = "Lists the deployments.\n\nExample:\n\n  $ nomad-lite deployment list",
-        .flags =
-            std::vector<FlagSpec>{
-                kVerbose,
-                {.name = "filter",
-                 .kind = FlagKind::Text,
-                 .help = "Only deployments for which this expression holds."},
-            } +
-            object_flags(),
-        .arguments = {},
-        .run = run_deployment_list,
-    };
-}
+void add_deployment_commands(Registry& registry) {
+    registry.add("deployment list", "List deployments", run_deployment_list)
+        .help("Lists the deployments.")
+        .example("deployment list")
+        .flag(verbose_flag())
+        .text_flag("filter", "Only deployments for which this expression holds.")
+        .flags(object_flags());
 
-Command deployment_status_command() {
-    return {
-        .path = "deployment status",
-        .usage = "[options] [<deployment id>]",
-        .synopsis = "Show a deployment",
-        .help =
+    registry.add("deployment status", "Show a deployment", run_deployment_status)
+        .usage("[options] [<deployment id>]")
+        .arguments(0, 1, "one argument: <deployment id>")
+        .help(
             "Shows how far a deployment is; the beginning of its id is enough. Without an id lists "
-            "them.\n\n"
-            "Example:\n\n  $ nomad-lite deployment status -monitor 06ca",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "verbose",
-                 .kind = FlagKind::Bool,
-                 .help = "Show whole ids, and with -monitor the allocations."},
-                {.name = "monitor", .kind = FlagKind::Bool, .help = "Follow it to its end."},
-                {.name = "wait",
-                 .kind = FlagKind::Duration,
-                 .help = "How long each request waits for a change.",
-                 .fallback = "2s"},
-                page_flag(),
-            } +
-            object_flags(),
-        .arguments = {.least = 0, .most = 1, .words = "one argument: <deployment id>"},
-        .run = run_deployment_status,
-    };
-}
+            "them."
+        )
+        .example("deployment status -monitor 06ca")
+        .bool_flag("verbose", "Show whole ids, and with -monitor the allocations.")
+        .bool_flag("monitor", "Follow it to its end.")
+        .duration_flag("wait", "How long each request waits for a change.", "2s")
+        .flag(page_flag())
+        .flags(object_flags());
 
-Command deployment_fail_command() {
-    return {
-        .path = "deployment fail",
-        .usage = "[options] <deployment id>",
-        .synopsis = "End a deployment as failed",
-        .help =
-            "Ends the deployment; a group with auto_revert goes back to its last stable version."
-            "\n\nExample:\n\n  $ nomad-lite deployment fail 06ca",
-        .flags = {kVerbose, kDetach},
-        .arguments = one_deployment(),
-        .run = [](Context& context) { return change(context, "fail", "failed", {}, true); },
-    };
-}
+    registry.add("deployment fail", "End a deployment as failed", run_fail)
+        .argument("deployment id")
+        .help("Ends the deployment; a group with auto_revert goes back to its last stable version.")
+        .example("deployment fail 06ca")
+        .flag(verbose_flag())
+        .flag(detach_flag());
 
-Command deployment_pause_command() {
-    return {
-        .path = "deployment pause",
-        .usage = "[options] <deployment id>",
-        .synopsis = "Halt a deployment",
-        .help =
-            "Places nothing more until the deployment is resumed."
-            "\n\nExample:\n\n  $ nomad-lite deployment pause 06ca",
-        .flags = {kVerbose},
-        .arguments = one_deployment(),
-        .run = [](Context& context
-               ) { return change(context, "pause", "paused", {{"Pause", true}}, false); },
-    };
-}
+    registry.add("deployment pause", "Halt a deployment", run_pause)
+        .argument("deployment id")
+        .help("Places nothing more until the deployment is resumed.")
+        .example("deployment pause 06ca")
+        .flag(verbose_flag());
 
-Command deployment_resume_command() {
-    return {
-        .path = "deployment resume",
-        .usage = "[options] <deployment id>",
-        .synopsis = "Let a paused deployment go on",
-        .help =
-            "Lets a paused deployment go on."
-            "\n\nExample:\n\n  $ nomad-lite deployment resume 06ca",
-        .flags = {kVerbose, kDetach},
-        .arguments = one_deployment(),
-        .run = [](Context& context
-               ) { return change(context, "pause", "resumed", {{"Pause", false}}, true); },
-    };
-}
+    registry.add("deployment resume", "Let a paused deployment go on", run_resume)
+        .argument("deployment id")
+        .help("Lets a paused deployment go on.")
+        .example("deployment resume 06ca")
+        .flag(verbose_flag())
+        .flag(detach_flag());
 
-Command deployment_unblock_command() {
-    return {
-        .path = "deployment unblock",
-        .usage = "[options] <deployment id>",
-        .synopsis = "Let a region's deployment end without the others",
-        .help =
+    registry
+        .add("deployment unblock", "Let a region's deployment end without the others", run_unblock)
+        .argument("deployment id")
+        .help(
             "Lets a deployment that waits for other regions go on without them: a blocked one ends "
             "as successful, a pending one begins."
-            "\n\nExample:\n\n  $ nomad-lite deployment unblock 06ca",
-        .flags = {kVerbose, kDetach},
-        .arguments = one_deployment(),
-        .run = [](Context& context) { return change(context, "unblock", "unblocked", {}, true); },
-    };
-}
+        )
+        .example("deployment unblock 06ca")
+        .flag(verbose_flag())
+        .flag(detach_flag());
 
-Command deployment_promote_command() {
-    return {
-        .path = "deployment promote",
-        .usage = "[options] <deployment id>",
-        .synopsis = "Promote a deployment's canaries",
-        .help =
-            "Makes the canaries the new version and lets it replace the old one.\n\n"
-            "Example:\n\n  $ nomad-lite deployment promote -group web 06ca",
-        .flags = {kVerbose, kDetach, kGroup},
-        .arguments = one_deployment(),
-        .run = [](Context& context
-               ) { return change(context, "promote", nullptr, promotion_body(context), true); },
-    };
+    registry.add("deployment promote", "Promote a deployment's canaries", run_promote)
+        .argument("deployment id")
+        .help("Makes the canaries the new version and lets it replace the old one.")
+        .example("deployment promote -group web 06ca")
+        .flag(verbose_flag())
+        .flag(detach_flag())
+        .list_flag("group", "Promote this group only.");
 }
 
 }  // namespace nl::cli

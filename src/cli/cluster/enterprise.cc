@@ -1,12 +1,6 @@
 // Commands whose routes an open-source server answers with a sentence: they ask and print it, so
 // that a server which has them would be served too.
-#include "cli/acl/sentinel.h"
-#include "cli/cluster/quota.h"
 #include "cli/context.h"
-#include "cli/snapshot/snapshot_agent.h"
-
-#include <algorithm>
-#include <iterator>
 
 namespace nl::cli {
 namespace {
@@ -18,11 +12,8 @@ struct Call {
     const char* failure;
 };
 
-int run_call(Context& context, const Call& call) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_call(Context& context, const Call& call) {
+    NL_TRY(const auto api, context.api());
     std::string path = "/v1";
     for (const std::string& segment : call.path) {
         path += "/" + percent_encode(segment == "%" ? context.argument(0) : segment);
@@ -30,122 +21,100 @@ int run_call(Context& context, const Call& call) {
     const std::string method = call.method;
     std::string body;
     if (method != "GET" && context.argument(1) != "") {
-        const auto text = context.env().read_file(context.argument(1));
-        if (!text) {
-            return context.fail("{}: {}", call.failure, text.error().message);
-        }
-        body = *text;
+        NL_TRY_OR(body, context.env().read_file(context.argument(1)), "{}", call.failure);
     }
-    const auto reply = api->exchange(method, path, {}, body);
-    if (!reply) {
-        return context.fail("{}: {}", call.failure, reply.error().message);
-    }
-    if (reply->status != 200) {
-        return context.fail(
+    NL_TRY_OR(const auto reply, api->exchange(method, path, {}, body), "{}", call.failure);
+    if (reply.status != 200) {
+        return failure(
             "{}: Unexpected response code: {} ({})",
             call.failure,
-            reply->status,
-            reply->status == 204 ? "Nomad Enterprise only endpoint" : reply->body
+            reply.status,
+            reply.status == 204 ? "Nomad Enterprise only endpoint" : reply.body
         );
     }
-    const auto value = parse_json(reply->body);
-    context.ui().line(value ? write_json(*value, JsonStyle::Indented) : std::string(reply->body));
+    const auto value = parse_json(reply.body);
+    context.ui().line(value ? write_json(*value, JsonStyle::Indented) : std::string(reply.body));
     return 0;
 }
 
-Command make(
-    std::string path,
-    std::string usage,
-    std::string synopsis,
-    ArgumentRule arguments,
-    Call call,
-    std::vector<FlagSpec> more = {}
+CommandBuilder add_call(
+    Registry& registry,
+    const std::string& path,
+    const std::string& argument,
+    std::string_view synopsis,
+    const Call& call
 ) {
-    const std::string example = path;
-    return {
-        .path = std::move(path),
-        .usage = "[options]" + (usage.empty() ? std::string() : " " + usage),
-        .synopsis = std::move(synopsis),
-        .help = fmt::format(
-            "Needs servers of Nomad Enterprise; those of nomad-lite refuse it.\n\n"
-            "Example:\n\n  $ nomad-lite {}{}{}",
-            example,
-            usage.empty() ? "" : " ",
-            usage
-        ),
-        .flags = object_flags() + more,
-        .arguments = std::move(arguments),
-        .run = [call](Context& context) { return run_call(context, call); },
-    };
-}
-
-ArgumentRule one(const char* word) {
-    return {.least = 1, .most = 1, .words = fmt::format("one argument: {}", word)};
+    const std::string after = argument.empty() ? "" : " " + argument;
+    return registry
+        .add(path, synopsis, [call](Context& context) { return run_call(context, call); })
+        .usage("[options]" + after)
+        .help("Needs servers of Nomad Enterprise; those of nomad-lite refuse it.")
+        .example(path + after)
+        .flags(object_flags());
 }
 
 }  // namespace
 
-std::vector<Command> enterprise_commands() {
-    std::vector<Command> out = quota_commands();
-    std::ranges::move(sentinel_commands(), std::back_inserter(out));
-    out.push_back(snapshot_agent_command());
-    out.push_back(make(
+void add_enterprise_commands(Registry& registry) {
+    add_call(
+        registry,
         "recommendation list",
         "",
         "List recommendations",
-        {},
-        {"GET", {"recommendations"}, "Error listing recommendations"},
-        {{.name = "job", .kind = FlagKind::Text, .help = "Of this job."},
-         {.name = "group", .kind = FlagKind::Text, .help = "Of this group."},
-         {.name = "task", .kind = FlagKind::Text, .help = "Of this task."}}
-    ));
-    out.push_back(make(
+        {"GET", {"recommendations"}, "Error listing recommendations"}
+    )
+        .text_flag("job", "Of this job.")
+        .text_flag("group", "Of this group.")
+        .text_flag("task", "Of this task.");
+
+    add_call(
+        registry,
         "recommendation info",
         "<recommendation_id>",
         "Show a recommendation",
-        one("<recommendation_id>"),
         {"GET", {"recommendation", "%"}, "Error reading recommendation"}
-    ));
-    const ArgumentRule some{
-        .least = 1, .most = kManyArguments, .words = "at least one argument: <recommendation_ids>"
-    };
-    out.push_back(make(
+    )
+        .arguments(1, 1, "one argument: <recommendation_id>");
+
+    add_call(
+        registry,
         "recommendation dismiss",
         "<recommendation_ids>",
         "Dismiss recommendations",
-        some,
         {"DELETE", {"recommendations"}, "Error dismissing recommendations"}
-    ));
-    out.push_back(make(
+    )
+        .arguments(1, kManyArguments, "at least one argument: <recommendation_ids>");
+
+    add_call(
+        registry,
         "recommendation apply",
         "<recommendation_ids>",
         "Apply recommendations",
-        some,
-        {"POST", {"recommendations", "apply"}, "Error applying recommendations"},
-        {{.name = "detach", .kind = FlagKind::Bool, .help = "Return at once."},
-         {.name = "policy-override",
-          .kind = FlagKind::Bool,
-          .help = "Accepted and without effect: there are no recommendations."},
-         {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."}}
-    ));
-    out.push_back(make(
+        {"POST", {"recommendations", "apply"}, "Error applying recommendations"}
+    )
+        .arguments(1, kManyArguments, "at least one argument: <recommendation_ids>")
+        .bool_flag("detach", "Return at once.")
+        .bool_flag("policy-override", "Accepted and without effect: there are no recommendations.")
+        .flag(verbose_flag());
+
+    add_call(
+        registry,
         "license get",
         "",
         "Show the license",
-        {},
         {"GET", {"operator", "license"}, "Error getting license"}
-    ));
-    out.push_back(make(
+    );
+
+    add_call(
+        registry,
         "operator utilization",
         "",
         "Make a utilization report",
-        {},
-        {"POST", {"operator", "utilization"}, "Error generating utilization report"},
-        {{.name = "today-only", .kind = FlagKind::Bool, .help = "Only today."},
-         {.name = "output", .kind = FlagKind::Text, .help = "The file to write."},
-         {.name = "message", .kind = FlagKind::Text, .help = "A note to keep with it."}}
-    ));
-    return out;
+        {"POST", {"operator", "utilization"}, "Error generating utilization report"}
+    )
+        .bool_flag("today-only", "Only today.")
+        .text_flag("output", "The file to write.")
+        .text_flag("message", "A note to keep with it.");
 }
 
 }  // namespace nl::cli

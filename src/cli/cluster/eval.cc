@@ -11,39 +11,30 @@ namespace nl::cli {
 
 namespace {
 
-int run_eval_list(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    Query query;
-    for (const auto& [flag, name] :
-         {std::pair("filter", "filter"),
-          std::pair("page-token", "next_token"),
-          std::pair("job", "job"),
-          std::pair("status", "status")}) {
-        if (!context.text(flag).empty()) {
-            query.emplace_back(name, context.text(flag));
-        }
-    }
-    if (context.flags().given("per-page")) {
-        query.emplace_back("per_page", fmt::format("{}", context.flags().integer("per-page")));
-    }
-    const auto answer = api->get_newest_first(api_path({"evaluations"}), query);
-    if (!answer) {
-        return context.fail("Error querying evaluations: {}", answer.error().message);
-    }
-    const std::string next = api->next_token();
+Result<int> run_eval_list(Context& context, Api& api) {
+    const Query query = context.query(
+        {{"filter", "filter"},
+         {"page-token", "next_token"},
+         {"job", "job"},
+         {"status", "status"},
+         {"per-page", "per_page"}}
+    );
+    NL_TRY_OR(
+        const Value answer,
+        api.get_newest_first({"evaluations"}, query),
+        "Error querying evaluations"
+    );
+    const std::string next = api.next_token();
     if (context.wants_object()) {
-        return context.print_object(*answer, "[]Evaluation");
+        return context.print_object(answer, "[]Evaluation");
     }
-    if (Doc(*answer).list().empty()) {
+    if (Doc(answer).list().empty()) {
         context.line("No evals found");
         return 0;
     }
-    context.ui().line(evaluation_list_table(context, Doc(*answer).list()));
+    context.ui().line(evaluation_list_table(context, Doc(answer).list()));
     context.tell_next_page(next);
-    show_page_link(context, *api, "/evaluations", "View evaluations");
+    show_page_link(context, api, "/evaluations", "View evaluations");
     return 0;
 }
 
@@ -127,7 +118,7 @@ void show_annotations(const Context& context, Doc eval) {
     for (const auto& [name, counts] : groups) {
         Row row{name};
         for (const auto& column : columns) {
-            row.push_back(fmt::format("{}", Doc(counts)[column.second].integer()));
+            row.push_back(Doc(counts)[column.second].integer_text());
         }
         rows.push_back(std::move(row));
     }
@@ -170,55 +161,45 @@ void show_preempted(const Context& context, Doc eval) {
     context.ui().line(table(rows));
 }
 
-int run_eval_status(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto stub = find_by_id(context, *api, IdNoun::Evaluation, context.argument(0));
-    if (!stub) {
-        return 1;
-    }
-    const std::string id = Doc(*stub)["ID"].text();
+Result<int> run_eval_status(Context& context, Api& api) {
+    NL_TRY(const Value stub, find_by_id(context, api, IdNoun::Evaluation, context.argument(0)));
+    const std::string id = Doc(stub)["ID"].text();
     if (context.on("monitor")) {
-        return monitor_evaluation(context, *api, id);
+        return monitor_evaluation(context, api, id);
     }
-    const auto answer = api->get(api_path({"evaluation", id}), {{"related", "true"}});
-    if (!answer) {
-        return context.fail("Error querying evaluation: {}", answer.error().message);
-    }
+    NL_TRY_OR(
+        const Value answer,
+        api.get({"evaluation", id}, {{"related", "true"}}),
+        "Error querying evaluation"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer, "Evaluation");
+        return context.print_object(answer, "Evaluation");
     }
-    const Doc eval(*answer);
+    const Doc eval(answer);
     context.ui().line(key_values(evaluation_pairs(context, eval)));
     if (const Value::List& related = eval["RelatedEvals"].list(); !related.empty()) {
-        std::vector<Row> rows{{"ID", "Priority", "Triggered By", "Node ID", "Status", "Description"}
-        };
-        for (const Value& item : related) {
-            const Doc other(item);
-            rows.push_back(
-                {short_id(other["ID"].text(), context.id_length()),
-                 other["Priority"].text(),
-                 other["TriggeredBy"].text(),
-                 short_id(other["NodeID"].text(), context.id_length()),
-                 other["Status"].text(),
-                 other["StatusDescription"].text()}
-            );
-        }
         context.ui().section("Related Evaluations");
-        context.ui().line(table(rows));
+        context.ui().line(table_of(
+            related,
+            {{"ID", "ID", context.id_cell()},
+             {"Priority", "Priority"},
+             {"Triggered By", "TriggeredBy"},
+             {"Node ID", "NodeID", context.id_cell()},
+             {"Status", "Status"},
+             {"Description", "StatusDescription"}}
+        ));
     }
     show_annotations(context, eval);
     show_preempted(context, eval);
-    const auto allocations = api->get(api_path({"evaluation", id, "allocations"}));
-    if (!allocations) {
-        return context.fail("Error querying related allocations: {}", allocations.error().message);
-    }
-    if (!Doc(*allocations).list().empty()) {
+    NL_TRY_OR(
+        const Value allocations,
+        api.get({"evaluation", id, "allocations"}),
+        "Error querying related allocations"
+    );
+    if (!Doc(allocations).list().empty()) {
         context.ui().section("Placed Allocations");
         context.ui().line(
-            allocation_table(context, Doc(*allocations).list(), {}, VerboseColumns::None)
+            allocation_table(context, Doc(allocations).list(), {}, VerboseColumns::None)
         );
     }
     if (!eval["FailedTGAllocs"].map().empty()) {
@@ -240,65 +221,120 @@ int run_eval_status(Context& context) {
     }
     show_page_link(
         context,
-        *api,
+        api,
         fmt::format("/evaluations?currentEval={}", eval["ID"].text()),
         "View evaluation details"
     );
     return 0;
 }
 
-}  // namespace
-
-Command eval_list_command() {
-    return {
-        .path = "eval list",
-        .usage = "[options]",
-        .synopsis = "List evaluations",
-        .help =
-            "Lists the evaluations: what made the scheduler look at a job, and what came of it.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite eval list -job web\n"
-            "  $ nomad-lite eval list -status blocked",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."},
-                {.name = "job", .kind = FlagKind::Text, .help = "Only evaluations of this job."},
-                {.name = "status", .kind = FlagKind::Text, .help = "Only this status."},
-                {.name = "filter",
-                 .kind = FlagKind::Text,
-                 .help = "Only evaluations for which this expression holds."},
-                {.name = "per-page", .kind = FlagKind::Integer, .help = "How many at once."},
-                {.name = "page-token", .kind = FlagKind::Text, .help = "Where the page begins."},
-                page_flag(),
-            } +
-            object_flags(),
-        .arguments = {},
-        .run = run_eval_list,
-    };
+Result<int> delete_evals(Context& context) {
+    const std::string filter = context.text("filter");
+    const std::string id = context.argument(0);
+    if (id.empty() == filter.empty()) {
+        return context.usage_error(
+            id.empty() ? "Error validating command args and flags: this command takes one "
+                         "argument, <evaluation>, or -filter"
+                       : "Error validating command args and flags: an evaluation and -filter "
+                         "exclude each other"
+        );
+    }
+    NL_TRY(const auto api, context.api());
+    NL_TRY_OR(
+        const Value config,
+        api->get({"operator", "scheduler", "configuration"}),
+        "Error querying scheduler configuration"
+    );
+    if (!Doc(config)["SchedulerConfig"]["PauseEvalBroker"].flag()) {
+        context.error("Eval broker is not paused");
+        context.line(
+            "To delete evaluations you must first pause the eval broker by running \"{0} operator "
+            "scheduler set-config -pause-eval-broker=true\"\n"
+            "After the deletion is complete, unpause the eval broker by running \"{0} operator "
+            "scheduler set-config -pause-eval-broker=false\"",
+            context.program()
+        );
+        return 1;
+    }
+    Value::Map body;
+    if (filter.empty()) {
+        NL_TRY(const Value eval, find_by_id(context, *api, IdNoun::Evaluation, id));
+        body.emplace("EvalIDs", Value::List{Doc(eval)["ID"].text()});
+    } else {
+        NL_TRY_OR(
+            const Value count,
+            api->get({"evaluations", "count"}, {{"filter", filter}}),
+            "Error counting evaluations"
+        );
+        if (!context.on("yes")) {
+            const auto code = context.declined(
+                fmt::format(
+                    "Are you sure you want to delete {} evals?", Doc(count)["Count"].integer()
+                ),
+                "Cancelling eval deletion"
+            );
+            context.line("");
+            if (code) {
+                context.line("No evaluations were deleted");
+                return *code;
+            }
+        }
+        body.emplace("Filter", filter);
+    }
+    NL_TRY_OR(
+        const Value answer, api->remove({"evaluations"}, {}, body), "Error deleting evaluations"
+    );
+    // One by its id is not counted by the answer.
+    const std::int64_t count = filter.empty() ? 1 : Doc(answer)["Count"].integer();
+    if (count == 0) {
+        context.line("No evaluations were deleted");
+    } else {
+        context.line("Successfully deleted {} evaluation{}", count, count == 1 ? "" : "s");
+    }
+    return 0;
 }
 
-Command eval_status_command() {
-    return {
-        .path = "eval status",
-        .usage = "[options] <evaluation>",
-        .synopsis = "Show an evaluation and what it placed",
-        .help =
+}  // namespace
+
+void add_eval_commands(Registry& registry) {
+    registry.add("eval list", "List evaluations", run_eval_list)
+        .help("Lists the evaluations: what made the scheduler look at a job, and what came of it.")
+        .example("eval list -job web")
+        .example("eval list -status blocked")
+        .flag(verbose_flag())
+        .text_flag("job", "Only evaluations of this job.")
+        .text_flag("status", "Only this status.")
+        .text_flag("filter", "Only evaluations for which this expression holds.")
+        .integer_flag("per-page", "How many at once.")
+        .text_flag("page-token", "Where the page begins.")
+        .flag(page_flag())
+        .flags(object_flags());
+
+    registry.add("eval status", "Show an evaluation and what it placed", run_eval_status)
+        .argument("evaluation")
+        .help(
             "Shows an evaluation, those related to it, what it placed and why something was not "
-            "placed. The beginning of its id is enough.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite eval status 8c3d\n"
-            "  $ nomad-lite eval status -monitor 8c3d",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "monitor", .kind = FlagKind::Bool, .help = "Follow it to its end."},
-                {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids and scores."},
-                page_flag(),
-            } +
-            object_flags(),
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <evaluation>"},
-        .run = run_eval_status,
-        .aliases = {"eval-status"},
-    };
+            "placed. The beginning of its id is enough."
+        )
+        .example("eval status 8c3d")
+        .example("eval status -monitor 8c3d")
+        .bool_flag("monitor", "Follow it to its end.")
+        .bool_flag("verbose", "Show whole ids and scores.")
+        .flag(page_flag())
+        .flags(object_flags())
+        .alias("eval-status");
+
+    registry.add("eval delete", "Delete evaluations while the broker is paused", delete_evals)
+        .usage("[options] [<evaluation>]")
+        .arguments(0, 1, "either no arguments or one: <evaluation>")
+        .help(
+            "Deletes one evaluation, or all that match a filter. For servers that have too many to "
+            "work on; pause the evaluation broker first (operator scheduler set-config)."
+        )
+        .example("eval delete 5a1c")
+        .example("eval delete -filter 'Status == \"pending\"'")
+        .text_flag("filter", "Delete what matches.")
+        .bool_flag("yes", "Do not ask.");
 }
 
 }  // namespace nl::cli

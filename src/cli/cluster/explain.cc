@@ -1,9 +1,8 @@
 // `explain`: why a job, allocation, evaluation or node is as it is, in the servers' sentences.
-#include "cli/commands.h"
 #include "cli/context.h"
+#include "cli/requests/lookup.h"
 
 #include <array>
-#include <optional>
 
 namespace nl::cli {
 namespace {
@@ -19,18 +18,13 @@ constexpr std::array<Explained, 4> kExplained{{
     {"nodes", "node"},
 }};
 
-/// The path of the one object that is meant; nothing after having said why there is none.
-std::optional<std::string> find_object(Context& context, Api& api, const std::string& typed) {
-    const auto answer =
-        api.post(api_path({"search"}), {}, Value::Map{{"Prefix", typed}, {"Context", "all"}});
-    if (!answer) {
-        context.fail("Error querying search with id: \"{}\"", answer.error().message);
-        return std::nullopt;
-    }
+/// The path of the one object that is meant.
+Result<std::string> find_object(Api& api, const std::string& typed) {
+    NL_TRY(const Value answer, search_all(api, typed));
     std::vector<std::string> found;
     std::string all;
     for (const auto& [name, path] : kExplained) {
-        for (const std::string& id : texts(Doc(*answer)["Matches"][name].list())) {
+        for (const std::string& id : texts(Doc(answer)["Matches"][name].list())) {
             std::string whole = api_path({path, id, "explain"});
             // An exact match wins over longer ids.
             if (id == typed) {
@@ -44,29 +38,15 @@ std::optional<std::string> find_object(Context& context, Api& api, const std::st
         return found.front();
     }
     if (found.empty()) {
-        context.fail("No job, allocation, evaluation or node begins with \"{}\"", typed);
-    } else {
-        context.fail("Several begin with \"{}\":{}", typed, all);
+        return failure("No job, allocation, evaluation or node begins with \"{}\"", typed);
     }
-    return std::nullopt;
+    return failure("Several begin with \"{}\":{}", typed, all);
 }
 
-int explain_object(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto path = find_object(context, *api, context.argument(0));
-    if (!path) {
-        return 1;
-    }
-    const auto answer = api->get(*path);
-    if (!answer) {
-        return context.fail(
-            "Error explaining \"{}\": {}", context.argument(0), answer.error().message
-        );
-    }
-    const Doc told(*answer);
+Result<int> explain_object(Context& context, Api& api) {
+    NL_TRY(const auto path, find_object(api, context.argument(0)));
+    NL_TRY_OR(const Value answer, api.get(path), "Error explaining \"{}\"", context.argument(0));
+    const Doc told(answer);
     const auto show = [&context](const Doc& from) {
         for (const Value& sentence : from["Sentences"].list()) {
             context.line("{}", Doc(sentence).text());
@@ -85,21 +65,16 @@ int explain_object(Context& context) {
 
 }  // namespace
 
-Command explain_command() {
-    return {
-        .path = "explain",
-        .usage = "[options] <identifier>",
-        .synopsis = "Say why a job, allocation, evaluation or node is as it is",
-        .help =
+void add_explain_commands(Registry& registry) {
+    registry
+        .add("explain", "Say why a job, allocation, evaluation or node is as it is", explain_object)
+        .argument("identifier")
+        .help(
             "Says in plain sentences why something waits, was placed where it is, was restarted,\n"
-            "stopped or moved. The beginning of an id is enough.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite explain web\n"
-            "  $ nomad-lite explain 5a1c",
-        .flags = {},
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <identifier>"},
-        .run = explain_object,
-    };
+            "stopped or moved. The beginning of an id is enough."
+        )
+        .example("explain web")
+        .example("explain 5a1c");
 }
 
 }  // namespace nl::cli

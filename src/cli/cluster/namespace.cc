@@ -1,6 +1,7 @@
 #include "cli/context.h"
+#include "cli/hcl_input.h"
+#include "cli/objects.h"
 #include "cli/text_file.h"
-#include "hcl/body.h"
 
 #include <algorithm>
 
@@ -8,28 +9,19 @@ namespace nl::cli {
 
 namespace {
 
-ArgumentRule one_namespace() {
-    return {.least = 1, .most = 1, .words = "one argument: <namespace>"};
-}
-
 std::string yes_list(Doc list) {
     return join(texts(list.list()), ",");
 }
 
-int run_namespace_list(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get_newest_first(api_path({"namespaces"}));
-    if (!answer) {
-        return context.fail("Error retrieving namespaces: {}", answer.error().message);
-    }
+Result<int> run_namespace_list(Context& context, Api& api) {
+    NL_TRY_OR(
+        const Value answer, api.get_newest_first({"namespaces"}), "Error retrieving namespaces"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer, "[]Namespace");
+        return context.print_object(answer, "[]Namespace");
     }
     std::vector<Row> rows;
-    for (const Value& item : Doc(*answer).list()) {
+    for (const Value& item : Doc(answer).list()) {
         rows.push_back({Doc(item)["Name"].text(), Doc(item)["Description"].text()});
     }
     std::ranges::sort(rows);
@@ -52,43 +44,23 @@ void show_pools_like(const Context& context, const char* title, Doc config) {
     context.ui().line(key_values(pairs));
 }
 
-/// The namespace of that name or of the only name that begins so; nothing after having said why.
-std::optional<Value> find_namespace(Context& context, Api& api) {
-    const std::string typed = context.argument(0);
-    const auto answer = api.get(api_path({"namespaces"}), {{"prefix", typed}});
-    if (!answer) {
-        context.fail("Error retrieving namespaces: {}", answer.error().message);
-        return std::nullopt;
-    }
-    const Value::List& found = Doc(*answer).list();
-    std::vector<Row> rows{{"Name", "Description"}};
-    for (const Value& item : found) {
-        if (Doc(item)["Name"].text() == typed || found.size() == 1) {
-            return item;
-        }
-        rows.push_back({Doc(item)["Name"].text(), Doc(item)["Description"].text()});
-    }
-    if (found.empty()) {
-        context.fail("Error retrieving namespaces: Namespace \"{}\" matched no namespaces", typed);
-    } else {
-        context.fail("Prefix matched multiple namespaces\n\n{}", table(rows));
-    }
-    return std::nullopt;
+Result<Value> find_namespace(const Context& context, Api& api) {
+    const std::string name = context.argument(0);
+    const NameSearch search{
+        .path = {"namespaces"},
+        .trouble = "Error retrieving namespaces",
+        .none = fmt::format("Namespace \"{}\" matched no namespaces", name),
+        .plural = "namespaces",
+    };
+    return find_by_name(api, name, search);
 }
 
-int run_namespace_status(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = find_namespace(context, *api);
-    if (!answer) {
-        return 1;
-    }
+Result<int> run_namespace_status(Context& context, Api& api) {
+    NL_TRY(const auto answer, find_namespace(context, api));
     if (context.wants_object()) {
-        return context.print_object(*answer, "Namespace");
+        return context.print_object(answer, "Namespace");
     }
-    const Doc found(*answer);
+    const Doc found(answer);
     const Doc able = found["Capabilities"];
     context.ui().line(key_values({
         {"Name", found["Name"].text()},
@@ -101,11 +73,7 @@ int run_namespace_status(Context& context) {
          able["EnabledNetworkModes"].list().empty() ? "*" : yes_list(able["EnabledNetworkModes"])},
         {"Disabled Network Modes", yes_list(able["DisabledNetworkModes"])},
     }));
-    if (const Value::Map& meta = found["Meta"].map(); !meta.empty()) {
-        Pairs pairs;
-        for (const auto& [key, value] : meta) {
-            pairs.emplace_back(key, Doc(value).text());
-        }
+    if (const Pairs pairs = pairs_of(found["Meta"]); !pairs.empty()) {
         context.ui().section("Metadata");
         context.ui().line(key_values(pairs));
     }
@@ -115,16 +83,9 @@ int run_namespace_status(Context& context) {
     return 0;
 }
 
-int run_namespace_inspect(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto found = find_namespace(context, *api);
-    if (!found) {
-        return 1;
-    }
-    return context.print_object(*found, "Namespace");
+Result<int> run_namespace_inspect(Context& context, Api& api) {
+    NL_TRY(const auto found, find_namespace(context, api));
+    return context.print_object(found, "Namespace");
 }
 
 using Keys = std::initializer_list<std::pair<std::string_view, std::string_view>>;
@@ -146,33 +107,13 @@ Value::Map spec_fields(const Value::Map& given, Keys keys, std::string& wrong) {
 
 /// name, description, quota, meta, and the blocks of what the namespace's jobs may use.
 Result<Value::Map> parse_namespace_spec(const std::string& text) {
-    hcl::SourceNames names;
-    hcl::Diagnostics found;
-    std::size_t steps = 0;
-    std::size_t made = 0;
-    const hcl::EvalContext context{.steps = &steps};
-    const auto document =
-        hcl::read_document(text, names.add("input"), names, found, hcl::Language::Hcl1);
-    const auto plain = [&](const hcl::BodyContent& content) {
-        Value::Map out;
-        for (const hcl::BodyAttribute& attribute : content.attributes) {
-            out.insert_or_assign(attribute.name, hcl::to_plain(attribute.evaluate(context, found)));
-        }
-        return out;
-    };
-    Value::Map given;
-    if (!found.has_errors()) {
-        const hcl::BodyContent top = document->view().read({}, context, found, made);
-        given = plain(top);
-        for (const hcl::BodyBlock& block : top.blocks) {
-            given.insert_or_assign(
-                block.type, Value(plain(block.body.read({}, context, found, made)))
-            );
-        }
+    HclInput input(text, "input");
+    const hcl::BodyContent top = input.top();
+    Value::Map given = input.values(top);
+    for (const hcl::BodyBlock& block : top.blocks) {
+        given.insert_or_assign(block.type, input.values(input.read(block.body)));
     }
-    if (found.has_errors()) {
-        return fail(ErrorCode::InvalidArgument, "{}", hcl::first_error(found, names));
-    }
+    NL_TRY_VOID(input.status());
     std::string wrong;
     Value::Map out = spec_fields(
         given,
@@ -228,148 +169,82 @@ Result<Value::Map> parse_namespace_json(const std::string& text) {
     return std::move(*value.as_map());
 }
 
-int run_namespace_apply(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_namespace_apply(Context& context, Api& api) {
     const std::string name = context.argument(0);
     // An existing namespace keeps what is not given.
     Value::Map body;
     const bool from_file = context.on("json") || name == "-" || context.env().file_exists(name);
     if (from_file) {
-        const auto text = read_text(context, name);
-        if (!text) {
-            return context.fail("Error reading namespace: {}", text.error().message);
-        }
-        const std::size_t first = text->find_first_not_of(" \t\r\n");
-        const bool json =
-            context.on("json") || (first != std::string::npos && (*text)[first] == '{');
-        auto parsed = json ? parse_namespace_json(*text) : parse_namespace_spec(*text);
-        if (!parsed) {
-            return context.fail(
-                "Error parsing namespace specification: {}", parsed.error().message
-            );
-        }
-        body = std::move(*parsed);
+        NL_TRY_OR(const std::string text, read_text(context, name), "Error reading namespace");
+        const std::size_t first = text.find_first_not_of(" \t\r\n");
+        const bool json = context.on("json") || (first != std::string::npos && text[first] == '{');
+        NL_TRY_OR(
+            body,
+            json ? parse_namespace_json(text) : parse_namespace_spec(text),
+            "Error parsing namespace specification"
+        );
+
     } else {
-        const auto present = api->get(api_path({"namespace", name}));
+        const auto present = api.get({"namespace", name});
         if (present && present->as_map() != nullptr) {
             body = *present->as_map();
         } else if (!present && present.error().code != ErrorCode::NotFound) {
-            return context.fail("Error looking up namespace: {}", present.error().message);
+            return failure("Error looking up namespace: {}", present.error().message);
         }
         body.insert_or_assign("Name", name);
-        if (context.flags().given("description")) {
-            body.insert_or_assign("Description", context.text("description"));
-        }
-        if (context.flags().given("quota")) {
-            body.insert_or_assign("Quota", context.text("quota"));
-        }
+        context.set_given(body, {{"description", "Description"}, {"quota", "Quota"}});
     }
     const Value sent(std::move(body));
     const std::string applied = Doc(sent)["Name"].text();
-    const auto answer = api->put(api_path({"namespace"}), {}, sent);
-    if (!answer) {
-        return context.fail("Error applying namespace: {}", answer.error().message);
-    }
+    NL_TRY_VOID_OR(api.put({"namespace"}, {}, sent), "Error applying namespace");
     context.line("Successfully applied namespace \"{}\"!", applied);
     return 0;
 }
 
-int run_namespace_delete(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_namespace_delete(Context& context, Api& api) {
     const std::string name = context.argument(0);
-    const auto answer = api->remove(api_path({"namespace", name}));
-    if (!answer) {
-        return context.fail("Error deleting namespace: {}", answer.error().message);
-    }
+    NL_TRY_VOID_OR(api.remove({"namespace", name}), "Error deleting namespace");
     context.line("Successfully deleted namespace \"{}\"!", name);
     return 0;
 }
 
 }  // namespace
 
-Command namespace_list_command() {
-    return {
-        .path = "namespace list",
-        .usage = "[options]",
-        .synopsis = "List namespaces",
-        .help =
-            "Lists the namespaces."
-            "\n\nExample:\n\n  $ nomad-lite namespace list",
-        .flags = object_flags(),
-        .arguments = {},
-        .run = run_namespace_list,
-    };
-}
+void add_namespace_commands(Registry& registry) {
+    registry.add("namespace list", "List namespaces", run_namespace_list)
+        .help("Lists the namespaces.")
+        .example("namespace list")
+        .flags(object_flags());
 
-Command namespace_status_command() {
-    return {
-        .path = "namespace status",
-        .usage = "[options] <namespace>",
-        .synopsis = "Show a namespace",
-        .help =
-            "Shows a namespace and what it allows."
-            "\n\nExample:\n\n  $ nomad-lite namespace status dev",
-        .flags = object_flags(),
-        .arguments = one_namespace(),
-        .run = run_namespace_status,
-    };
-}
+    registry.add("namespace status", "Show a namespace", run_namespace_status)
+        .argument("namespace")
+        .help("Shows a namespace and what it allows.")
+        .example("namespace status dev")
+        .flags(object_flags());
 
-Command namespace_inspect_command() {
-    return {
-        .path = "namespace inspect",
-        .usage = "[options] <namespace>",
-        .synopsis = "Print a namespace as JSON",
-        .help =
-            "Prints a namespace as JSON."
-            "\n\nExample:\n\n  $ nomad-lite namespace inspect dev",
-        .flags = {{.name = "t", .kind = FlagKind::Text, .help = "Print it through a Go template."}},
-        .arguments = one_namespace(),
-        .run = run_namespace_inspect,
-    };
-}
+    registry.add("namespace inspect", "Print a namespace as JSON", run_namespace_inspect)
+        .argument("namespace")
+        .help("Prints a namespace as JSON.")
+        .example("namespace inspect dev")
+        .text_flag("t", "Print it through a Go template.");
 
-Command namespace_apply_command() {
-    return {
-        .path = "namespace apply",
-        .usage = "[options] <namespace>",
-        .synopsis = "Make or change a namespace",
-        .help =
+    registry.add("namespace apply", "Make or change a namespace", run_namespace_apply)
+        .argument("namespace")
+        .help(
             "Makes a namespace of that name or changes it. The argument may also be a file with "
-            "its "
-            "specification,\n"
-            "in HCL or JSON, or - for standard input.\n\n"
-            "Examples:\n\n  $ nomad-lite namespace apply -description 'try things' dev\n"
-            "  $ nomad-lite namespace apply dev.hcl",
-        .flags =
-            {
-                {.name = "description", .kind = FlagKind::Text, .help = "What it is for."},
-                {.name = "quota", .kind = FlagKind::Text, .help = "The quota it is under."},
-                {.name = "json", .kind = FlagKind::Bool, .help = "The file is read as JSON."},
-            },
-        .arguments = one_namespace(),
-        .run = run_namespace_apply,
-    };
-}
+            "its specification,\n"
+            "in HCL or JSON, or - for standard input."
+        )
+        .example("namespace apply -description 'try things' dev")
+        .example("namespace apply dev.hcl")
+        .text_flag("description", "What it is for.")
+        .text_flag("quota", "The quota it is under.")
+        .bool_flag("json", "The file is read as JSON.");
 
-Command namespace_delete_command() {
-    return {
-        .path = "namespace delete",
-        .usage = "[options] <namespace>",
-        .synopsis = "Delete an empty namespace",
-        .help =
-            "Deletes a namespace without running jobs."
-            "\n\nExample:\n\n  $ nomad-lite namespace delete dev",
-        .flags = {},
-        .arguments = one_namespace(),
-        .run = run_namespace_delete,
-    };
+    registry.add("namespace delete", "Delete an empty namespace", run_namespace_delete)
+        .argument("namespace")
+        .help("Deletes a namespace without running jobs.")
+        .example("namespace delete dev");
 }
 
 }  // namespace nl::cli

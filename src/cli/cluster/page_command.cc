@@ -1,6 +1,6 @@
 // `ui`: opens the page, or an object's place on it, in the user's browser.
-#include "cli/commands.h"
 #include "cli/context.h"
+#include "cli/requests/lookup.h"
 
 #include <array>
 
@@ -19,15 +19,10 @@ constexpr std::array<Place, 3> kPlaces{{
     {"nodes", "Nodes", "clients"},
 }};
 
-/// The path of the one object that is meant; nothing after having said why there is none.
-std::optional<std::string> place_of(Context& context, Api& api, const std::string& typed) {
-    const auto answer =
-        api.post(api_path({"search"}), {}, Value::Map{{"Prefix", typed}, {"Context", "all"}});
-    if (!answer) {
-        context.fail("Error querying search with id: \"{}\"", answer.error().message);
-        return std::nullopt;
-    }
-    const Doc matches = Doc(*answer)["Matches"];
+/// The path of the one object that is meant.
+Result<std::string> place_of(Api& api, const std::string& typed) {
+    NL_TRY(const Value answer, search_all(api, typed));
+    const Doc matches = Doc(answer)["Matches"];
     std::vector<std::string> found;
     std::string all;
     for (const Place& place : kPlaces) {
@@ -52,41 +47,31 @@ std::optional<std::string> place_of(Context& context, Api& api, const std::strin
         return found.front();
     }
     if (found.empty()) {
-        context.fail("Unable to resolve ID: \"{}\"", typed);
-    } else {
-        context.fail("Multiple matches found for id \"{}\"{}", typed, all);
+        return failure("Unable to resolve ID: \"{}\"", typed);
     }
-    return std::nullopt;
+    return failure("Multiple matches found for id \"{}\"{}", typed, all);
 }
 
-int open_page(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> open_page(Context& context, Api& api) {
     std::string secret;
     if (context.on("authenticate")) {
-        const auto made = api->put(api_path({"acl", "token", "onetime"}));
-        if (!made) {
-            return context.fail("Could not get one-time token: {}", made.error().message);
-        }
-        secret = Doc(*made)["OneTimeToken"]["OneTimeSecretID"].text();
+        NL_TRY_OR(
+            const Value made, api.put({"acl", "token", "onetime"}), "Could not get one-time token"
+        );
+        secret = Doc(made)["OneTimeToken"]["OneTimeSecretID"].text();
     }
-    std::string url = api->settings().address;
+    std::string url = api.settings().address;
     if (const std::string typed = context.argument(0); !typed.empty()) {
-        const auto place = place_of(context, *api, typed);
-        if (!place) {
-            return 1;
-        }
-        url += "/ui/" + *place;
+        NL_TRY(const auto place, place_of(api, typed));
+        url += "/ui/" + place;
     }
     const auto with = [&](const std::string& ott) {
         std::string out = url;
         char separator = '?';
         for (const auto& [name, value] :
-             {std::pair("namespace", api->settings().namespace_),
+             {std::pair("namespace", api.settings().namespace_),
               std::pair("ott", ott),
-              std::pair("region", api->settings().region)}) {
+              std::pair("region", api.settings().region)}) {
             if (!value.empty()) {
                 out += fmt::format("{}{}={}", separator, name, percent_encode(value));
                 separator = '&';
@@ -103,35 +88,27 @@ int open_page(Context& context) {
     }
     context.line("Opening URL \"{}\"{}", shown, secret.empty() ? "" : " with one-time token");
     if (const auto opened = context.env().open_url(url); !opened) {
-        return context.fail("Error opening URL: {}; -show-url prints it", opened.error().message);
+        return failure("Error opening URL: {}; -show-url prints it", opened.error().message);
     }
     return 0;
 }
 
 }  // namespace
 
-Command ui_command() {
-    return {
-        .path = "ui",
-        .usage = "[options] [<identifier>]",
-        .synopsis = "Open the web interface in a browser",
-        .help =
+void add_ui_commands(Registry& registry) {
+    registry.add("ui", "Open the web interface in a browser", open_page)
+        .usage("[options] [<identifier>]")
+        .arguments(0, 1, "no or one optional argument, [<identifier>]")
+        .help(
             "Opens the web interface, at the page of a job, allocation or node if one is named. "
-            "The beginning of an id is enough.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite ui web\n"
-            "  $ nomad-lite ui -show-url web",
-        .flags =
-            {{.name = "authenticate",
-              .kind = FlagKind::Bool,
-              .help = "Log in there with the token; it is passed by a secret that works once."},
-             {.name = "show-url",
-              .kind = FlagKind::Bool,
-              .help = "Print the address and open nothing."}},
-        .arguments =
-            {.least = 0, .most = 1, .words = "no or one optional argument, [<identifier>]"},
-        .run = open_page,
-    };
+            "The beginning of an id is enough."
+        )
+        .example("ui web")
+        .example("ui -show-url web")
+        .bool_flag(
+            "authenticate", "Log in there with the token; it is passed by a secret that works once."
+        )
+        .bool_flag("show-url", "Print the address and open nothing.");
 }
 
 }  // namespace nl::cli

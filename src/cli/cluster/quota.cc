@@ -1,12 +1,10 @@
 // `quota ...`: what the allocations of namespaces may take together.
-#include "cli/cluster/quota.h"
-
 #include "base/size_text.h"
-#include "cli/commands.h"
+#include "cli/context.h"
+#include "cli/hcl_input.h"
+#include "cli/objects.h"
 #include "cli/output/tables.h"
 #include "cli/text_file.h"
-#include "hcl/body.h"
-#include "hcl/eval.h"
 
 #include <algorithm>
 #include <array>
@@ -52,19 +50,13 @@ constexpr std::string_view kQuotaJson =
     "    ]\n"
     "}\n";
 
-int run_quota_init(Context& context) {
+Result<int> run_quota_init(Context& context) {
     const bool json = context.on("json");
     std::string name = context.argument(0);
     if (name.empty()) {
         name = json ? "spec.json" : "spec.hcl";
     }
-    if (context.env().file_exists(name)) {
-        return context.fail("Quota specification \"{}\" already exists", name);
-    }
-    const auto written = context.env().write_file(name, json ? kQuotaJson : kQuotaHcl);
-    if (!written) {
-        return context.fail("Failed to write \"{}\": {}", name, written.error().message);
-    }
+    NL_TRY_VOID(write_example(context, name, "Quota specification", json ? kQuotaJson : kQuotaHcl));
     context.line("Example quota specification written to {}", name);
     return 0;
 }
@@ -105,19 +97,11 @@ constexpr std::array<std::pair<std::string_view, std::string_view>, 2> kQuotaSto
 /// One body of the specification as the API names its fields; blocks are listed in `blocks`.
 class QuotaReader {
 public:
-    explicit QuotaReader(const std::string& text) {
-        scope_.steps = &steps_;
-        const auto document =
-            hcl::read_document(text, names_.add("quota"), names_, found_, hcl::Language::Hcl1);
-        if (!found_.has_errors()) {
-            read_top(document->view());
-        }
-    }
+    explicit QuotaReader(const std::string& text) : input_(text, "quota") {}
 
     Result<Value> result() {
-        if (found_.has_errors()) {
-            return fail(ErrorCode::InvalidArgument, "{}", hcl::first_error(found_, names_));
-        }
+        read_top();
+        NL_TRY_VOID(input_.status());
         if (!wrong_.empty()) {
             return fail(ErrorCode::InvalidArgument, "{}", wrong_);
         }
@@ -131,7 +115,10 @@ private:
         QuotaKeys keys,
         Value::Map& out
     ) {
-        const hcl::BodyContent content = body.read(blocks, scope_, found_, made_);
+        return take_fields(input_.read(body, blocks), keys, out);
+    }
+
+    hcl::BodyContent take_fields(hcl::BodyContent content, QuotaKeys keys, Value::Map& out) {
         for (const auto& attribute : content.attributes) {
             const auto key = std::ranges::find(
                 keys, attribute.name, &std::pair<std::string_view, std::string_view>::first
@@ -140,16 +127,14 @@ private:
                 wrong_ = fmt::format("unexpected key {}", attribute.name);
                 continue;
             }
-            out.insert_or_assign(
-                std::string(key->second), hcl::to_plain(attribute.evaluate(scope_, found_))
-            );
+            out.insert_or_assign(std::string(key->second), input_.value(attribute));
         }
         return content;
     }
 
-    void read_top(const hcl::BodyView& body) {
+    void read_top() {
         Value::List limits;
-        for (const auto& block : read_fields(body, {{"limit", 0}}, kQuotaTop, out_).blocks) {
+        for (const auto& block : take_fields(input_.top({{"limit", 0}}), kQuotaTop, out_).blocks) {
             Value::Map limit;
             const auto inside =
                 read_fields(block.body, {{"region_limit", 0}}, kQuotaLimitKeys, limit);
@@ -230,85 +215,49 @@ private:
         return Value(std::move(out));
     }
 
-    hcl::SourceNames names_;
-    hcl::Diagnostics found_;
-    hcl::EvalContext scope_;
-    std::size_t steps_{0};
-    std::size_t made_{0};
+    HclInput input_;
     std::string wrong_;
     Value::Map out_;
 };
 
-int run_quota_apply(Context& context) {
-    const auto text = read_text(context, context.argument(0));
-    if (!text) {
-        return context.fail("Failed to read file: {}", text.error().message);
-    }
-    const auto spec = context.on("json") ? parse_json_file(*text, context.argument(0))
-                                         : QuotaReader(*text).result();
-    if (!spec) {
-        return context.fail("Error parsing quota specification: {}", spec.error().message);
-    }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    if (const auto done = api->put(api_path({"quota"}), {}, *spec); !done) {
-        return context.fail("Error applying quota specification: {}", done.error().message);
-    }
-    context.line("Successfully applied quota specification \"{}\"!", Doc(*spec)["Name"].text());
+Result<int> run_quota_apply(Context& context) {
+    NL_TRY_OR(
+        const std::string text, read_text(context, context.argument(0)), "Failed to read file"
+    );
+    NL_TRY_OR(
+        const auto spec,
+        context.on("json") ? parse_json_file(text, context.argument(0))
+                           : QuotaReader(text).result(),
+        "Error parsing quota specification"
+    );
+    NL_TRY(const auto api, context.api());
+    NL_TRY_VOID_OR(api->put({"quota"}, {}, spec), "Error applying quota specification");
+    context.line("Successfully applied quota specification \"{}\"!", Doc(spec)["Name"].text());
     return 0;
 }
 
 // ---- showing
 
-/// The quota of that name or the only one that begins so. Null: the failure is printed.
-std::optional<Value> find_quota(Context& context, Api& api) {
-    const std::string& name = context.argument(0);
-    const auto answer = api.get(api_path({"quotas"}), {{"prefix", name}});
-    if (!answer) {
-        context.fail("Error retrieving quota: {}", answer.error().message);
-        return {};
-    }
-    const Value::List& quotas = Doc(*answer).list();
-    for (const Value& quota : quotas) {
-        if (Doc(quota)["Name"].text() == name) {
-            return quota;
-        }
-    }
-    if (quotas.size() == 1) {
-        return quotas.front();
-    }
-    if (quotas.empty()) {
-        context.fail("Error retrieving quota: Quota \"{}\" matched no quotas", name);
-        return {};
-    }
-    std::vector<Row> rows{{"Name", "Description"}};
-    for (const Value& quota : quotas) {
-        rows.push_back({Doc(quota)["Name"].text(), Doc(quota)["Description"].text()});
-    }
-    context.fail("Prefix matched multiple quotas\n\n{}", table(rows));
-    return {};
+Result<Value> find_quota(const Context& context, Api& api) {
+    const std::string name = context.argument(0);
+    const NameSearch search{
+        .path = {"quotas"},
+        .trouble = "Error retrieving quota",
+        .none = fmt::format("Quota \"{}\" matched no quotas", name),
+        .plural = "quotas",
+    };
+    return find_by_name(api, name, search);
 }
 
-int run_quota_list(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"quotas"}));
-    if (!answer) {
-        return context.fail("Error retrieving quotas: {}", answer.error().message);
-    }
-    if (context.wants_object()) {
-        return context.print_object(*answer, "[]QuotaSpec");
-    }
-    std::vector<Row> rows{{"Name", "Description"}};
-    for (const Value& quota : Doc(*answer).list()) {
-        rows.push_back({Doc(quota)["Name"].text(), Doc(quota)["Description"].text()});
-    }
-    context.ui().line(rows.size() == 1 ? std::string("No quotas found") : table(rows));
-    return 0;
+Result<int> run_quota_list(Context& context, Api& api) {
+    const Listing listing{
+        .path = {"quotas"},
+        .trouble = "Error retrieving quotas",
+        .shape = "[]QuotaSpec",
+        .none = "No quotas found",
+        .columns = name_and_description(),
+    };
+    return list_objects(context, api, listing);
 }
 
 /// "500 / 2500", "500 / inf" or, where the use is not known, "- / 2500".
@@ -316,8 +265,8 @@ std::string use_and_limit(const Doc& used, const Doc& limit) {
     const std::string most = limit.is_null()        ? "-"
                              : limit.integer() < 0  ? "0"
                              : limit.integer() == 0 ? "inf"
-                                                    : fmt::format("{}", limit.integer());
-    return fmt::format("{} / {}", used.is_null() ? "-" : fmt::format("{}", used.integer()), most);
+                                                    : limit.integer_text();
+    return fmt::format("{} / {}", used.is_null() ? "-" : used.integer_text(), most);
 }
 
 Row amounts(const Doc& used, const Doc& most) {
@@ -352,36 +301,30 @@ void add_devices(
              name + where,
              fmt::format(
                  "{} / {}",
-                 i < taken.size() ? fmt::format("{}", Doc(taken[i])["Count"].integer()) : "-",
+                 i < taken.size() ? Doc(taken[i])["Count"].integer_text() : "-",
                  device["Count"].integer()
              )}
         );
     }
 }
 
-int run_quota_status(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto quota = find_quota(context, *api);
-    if (!quota) {
-        return 1;
-    }
+Result<int> run_quota_status(Context& context, Api& api) {
+    NL_TRY(const auto quota, find_quota(context, api));
     if (context.wants_object()) {
-        return context.print_object(*quota, "QuotaSpec");
+        return context.print_object(quota, "QuotaSpec");
     }
-    const Doc doc(*quota);
+    const Doc doc(quota);
     const Value::List& limits = doc["Limits"].list();
     context.ui().line(key_values({
         {"Name", doc["Name"].text()},
         {"Description", doc["Description"].text()},
         {"Limits", fmt::format("{}", limits.size())},
     }));
-    const auto usage = api->get(api_path({"quota", "usage", doc["Name"].text()}));
-    if (!usage) {
-        return context.fail("Error retrieving quota usage: {}", usage.error().message);
-    }
+    NL_TRY_OR(
+        const Value usage,
+        api.get({"quota", "usage", doc["Name"].text()}),
+        "Error retrieving quota usage"
+    );
     context.ui().section("Quota Limits");
     std::vector<Row> rows{
         {"Region", "CPU Usage", "Core Usage", "Memory Usage", "Memory Max Usage", "Variables Usage"}
@@ -395,7 +338,7 @@ int run_quota_status(Context& context) {
         const Doc limit(item);
         const std::string region = limit["Region"].text();
         const Doc most = limit["RegionLimit"];
-        const Doc used = Doc(*usage)["Used"][limit["Hash"].text()]["RegionLimit"];
+        const Doc used = Doc(usage)["Used"][limit["Hash"].text()]["RegionLimit"];
         const Doc variables = most["Storage"]["VariablesMB"].integer() != 0
                                   ? most["Storage"]["VariablesMB"]
                                   : limit["VariablesLimit"];
@@ -434,119 +377,64 @@ int run_quota_status(Context& context) {
     return 0;
 }
 
-int run_quota_inspect(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto quota = find_quota(context, *api);
-    if (!quota) {
-        return 1;
-    }
+Result<int> run_quota_inspect(Context& context, Api& api) {
+    NL_TRY(const auto quota, find_quota(context, api));
     if (!context.text("t").empty()) {
-        return context.print_object(*quota, "QuotaSpec");
+        return context.print_object(quota, "QuotaSpec");
     }
-    context.ui().line(write_json(*quota, JsonStyle::Indented));
+    context.ui().line(write_json(quota, JsonStyle::Indented));
     return 0;
 }
 
-int run_quota_delete(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_quota_delete(Context& context, Api& api) {
     const std::string& name = context.argument(0);
-    if (const auto done = api->remove(api_path({"quota", name})); !done) {
-        return context.fail("Error deleting quota: {}", done.error().message);
-    }
+    NL_TRY_VOID_OR(api.remove({"quota", name}), "Error deleting quota");
     context.line("Successfully deleted quota \"{}\"!", name);
     return 0;
 }
 
-Command quota_command(
-    const char* path,
-    const char* usage,
-    const char* synopsis,
-    const char* help,
-    std::vector<FlagSpec> flags,
-    int (*run)(Context&)
-) {
-    const bool none = *usage == '\0';
-    return {
-        .path = path,
-        .usage = none ? std::string("[options]") : fmt::format("[options] {}", usage),
-        .synopsis = synopsis,
-        .help = help,
-        .flags = std::move(flags),
-        .arguments =
-            none
-                ? ArgumentRule{}
-                : ArgumentRule{.least = 1, .most = 1, .words = fmt::format("one argument: {}", usage)},
-        .run = run,
-    };
-}
-
 }  // namespace
 
-std::vector<Command> quota_commands() {
-    return {
-        {
-            .path = "quota init",
-            .usage = "[options] [<filename>]",
-            .synopsis = "Write an example of a quota",
-            .help = "Writes an example to spec.hcl, or to the file that is named.\n\n"
-                    "Example:\n\n  $ nomad-lite quota init quota.hcl",
-            .flags = {{.name = "json", .kind = FlagKind::Bool, .help = "As JSON."}},
-            .arguments = {.least = 0, .most = 1, .words = "either no arguments or one: <filename>"},
-            .run = run_quota_init,
-            .family = Family::Local,
-        },
-        quota_command(
-            "quota apply",
-            "<input>",
-            "Make or change a quota",
+void add_quota_commands(Registry& registry) {
+    registry.add("quota init", "Write an example of a quota", run_quota_init)
+        .usage("[options] [<filename>]")
+        .arguments(0, 1, "either no arguments or one: <filename>")
+        .help("Writes an example to spec.hcl, or to the file that is named.")
+        .example("quota init quota.hcl")
+        .bool_flag("json", "As JSON.")
+        .family(Family::Local);
+
+    registry.add("quota apply", "Make or change a quota", run_quota_apply)
+        .argument("input")
+        .help(
             "Makes or changes a quota. The file holds a specification, as `quota init` writes one; "
             "- reads it from standard input. Put a namespace under the quota with `namespace apply "
-            "-quota <quota> <namespace>`.\n\nExample:\n\n  $ nomad-lite quota apply spec.hcl",
-            {{.name = "json", .kind = FlagKind::Bool, .help = "The input is JSON."}},
-            run_quota_apply
-        ),
-        quota_command(
-            "quota delete",
-            "<quota>",
-            "Delete a quota",
-            "Deletes a quota. No namespace may be under it.\n\nExample:\n\n  $ nomad-lite quota "
-            "delete team-a",
-            {},
-            run_quota_delete
-        ),
-        quota_command(
-            "quota inspect",
-            "<quota>",
-            "Print a quota as JSON",
-            "Prints a quota as JSON. The beginning of its name is enough.\n\n"
-            "Example:\n\n  $ nomad-lite quota inspect team-a",
-            object_flags(),
-            run_quota_inspect
-        ),
-        quota_command(
-            "quota list",
-            "",
-            "List quotas",
-            "Lists the quotas.\n\nExample:\n\n  $ nomad-lite quota list",
-            object_flags(),
-            run_quota_list
-        ),
-        quota_command(
-            "quota status",
-            "<quota>",
-            "Show a quota and its use",
-            "Shows a quota and its use. The beginning of its name is enough.\n\n"
-            "Example:\n\n  $ nomad-lite quota status team-a",
-            object_flags(),
-            run_quota_status
-        ),
-    };
+            "-quota <quota> <namespace>`."
+        )
+        .example("quota apply spec.hcl")
+        .bool_flag("json", "The input is JSON.");
+
+    registry.add("quota delete", "Delete a quota", run_quota_delete)
+        .argument("quota")
+        .help("Deletes a quota. No namespace may be under it.")
+        .example("quota delete team-a");
+
+    registry.add("quota inspect", "Print a quota as JSON", run_quota_inspect)
+        .argument("quota")
+        .help("Prints a quota as JSON. The beginning of its name is enough.")
+        .example("quota inspect team-a")
+        .flags(object_flags());
+
+    registry.add("quota list", "List quotas", run_quota_list)
+        .help("Lists the quotas.")
+        .example("quota list")
+        .flags(object_flags());
+
+    registry.add("quota status", "Show a quota and its use", run_quota_status)
+        .argument("quota")
+        .help("Shows a quota and its use. The beginning of its name is enough.")
+        .example("quota status team-a")
+        .flags(object_flags());
 }
 
 }  // namespace nl::cli

@@ -1,9 +1,6 @@
 // scaling policy status: what the servers' autoscaler makes of a policy now.
 
-#include "cli/commands.h"
 #include "cli/context.h"
-
-#include <algorithm>
 
 namespace nl::cli {
 
@@ -58,7 +55,7 @@ void show_status(const Context& context, Doc status) {
              status["Min"].integer(),
              status["Max"].integer()
          )},
-        {"Wanted", fmt::format("{}", status["Wanted"].integer())},
+        {"Wanted", status["Wanted"].integer_text()},
         {"Change", outcome_of(status)},
     }));
     if (!status["LastProblem"].text().empty()) {
@@ -72,7 +69,7 @@ void show_status(const Context& context, Doc status) {
                 {one["Name"].text(),
                  one["State"].text(),
                  one["Value"].is_null() ? "" : fmt::format("{:.6g}", one["Value"].number()),
-                 fmt::format("{}", one["Count"].integer()),
+                 one["Count"].integer_text(),
                  one["Text"].text()}
             );
         }
@@ -84,29 +81,24 @@ void show_status(const Context& context, Doc status) {
     }
 }
 
-int run_status(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_status(Context& context, Api& api) {
     const std::string typed = context.argument(0);
-    const auto list = api->get(api_path({"scaling", "policies"}));
-    if (!list) {
-        return context.fail("Error querying scaling policies: {}", list.error().message);
-    }
-    const std::vector<std::string> ids = find_policies(Doc(*list).list(), typed);
+    NL_TRY_OR(
+        const Value list, api.get({"scaling", "policies"}), "Error querying scaling policies"
+    );
+    const std::vector<std::string> ids = find_policies(Doc(list).list(), typed);
     if (ids.empty()) {
-        return context.fail(
-            "No scaling policy has the id \"{0}\", and no job \"{0}\" has one", typed
-        );
+        return failure("No scaling policy has the id \"{0}\", and no job \"{0}\" has one", typed);
     }
     Value::List answers;
     for (const std::string& id : ids) {
-        auto status = api->get(api_path({"scaling", "policy", id, "status"}));
-        if (!status) {
-            return context.fail("Error querying scaling policy {}: {}", id, status.error().message);
-        }
-        answers.push_back(std::move(*status));
+        NL_TRY_OR(
+            Value status,
+            api.get({"scaling", "policy", id, "status"}),
+            "Error querying scaling policy {}",
+            id
+        );
+        answers.push_back(std::move(status));
     }
     if (context.wants_object()) {
         return context.print_object(
@@ -124,24 +116,23 @@ int run_status(Context& context) {
 
 }  // namespace
 
-Command scaling_policy_status_command() {
-    return {
-        .path = "scaling policy status",
-        .usage = "[options] <policy or job>",
-        .synopsis = "Show what a scaling policy would do now, and why",
-        .help =
+void add_scaling_status_commands(Registry& registry) {
+    registry
+        .add(
+            "scaling policy status", "Show what a scaling policy would do now, and why", run_status
+        )
+        .argument("policy or job")
+        .help(
             "Has the leading server measure for a scaling policy, or for those of a job, and shows "
-            "for each\ncheck what was measured and what follows, and why nothing happens: a "
-            "cooldown, a bound, a\ndeployment. Nothing is changed. It works while the servers' "
-            "autoscaler is switched off, too."
-            "\n\nExample:\n\n  $ nomad-lite scaling policy status web",
-        .flags = object_flags() +
-                 std::vector<FlagSpec>{
-                     {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."}
-                 },
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <policy or job>"},
-        .run = run_status,
-    };
+            "for each\n"
+            "check what was measured and what follows, and why nothing happens: a cooldown, a "
+            "bound, a\n"
+            "deployment. Nothing is changed. It works while the servers' autoscaler is switched "
+            "off, too."
+        )
+        .example("scaling policy status web")
+        .flags(object_flags())
+        .flag(verbose_flag());
 }
 
 }  // namespace nl::cli

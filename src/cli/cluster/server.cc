@@ -13,9 +13,8 @@ namespace {
 std::set<std::string> failed_servers(Api& api, const std::string& region) {
     std::set<std::string> out;
     // 429 is the answer of a cluster that is not well.
-    const auto reply = api.exchange(
-        "GET", api_path({"operator", "autopilot", "health"}), {{"region", region}}, ""
-    );
+    const auto reply =
+        api.exchange("GET", {"operator", "autopilot", "health"}, {{"region", region}}, "");
     if (!reply || (reply->status != 200 && reply->status != 429)) {
         return out;
     }
@@ -28,21 +27,14 @@ std::set<std::string> failed_servers(Api& api, const std::string& region) {
     return out;
 }
 
-int run_members(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"agent", "members"}));
-    if (!answer) {
-        return context.fail("Error querying servers: {}", answer.error().message);
-    }
-    Value::List members = Doc(*answer)["Members"].list();
+Result<int> run_members(Context& context, Api& api) {
+    NL_TRY_OR(const Value answer, api.get({"agent", "members"}), "Error querying servers");
+    Value::List members = Doc(answer)["Members"].list();
     std::ranges::stable_sort(members, [](const Value& a, const Value& b) {
         return Doc(a)["Name"].text() < Doc(b)["Name"].text();
     });
     if (members.empty()) {
-        context.fail("Agent doesn't know about server members");
+        context.error("Agent doesn't know about server members");
         return 0;
     }
     // Each region has its own leader; a region that cannot be reached has none to show.
@@ -53,13 +45,13 @@ int run_members(Context& context) {
         if (leaders.contains(region)) {
             continue;
         }
-        const auto leader = api->get(api_path({"status", "leader"}), {{"region", region}});
+        const auto leader = api.get({"status", "leader"}, {{"region", region}});
         leaders[region] = leader ? Doc(*leader).text() : "";
         if (!leader) {
             trouble += fmt::format("\n* Region \"{}\": {}", region, leader.error().message);
             continue;
         }
-        const std::set<std::string> failed = failed_servers(*api, region);
+        const std::set<std::string> failed = failed_servers(api, region);
         for (Value& other : members) {
             const Doc one(other);
             if (one["Tags"]["region"].text() == region && failed.contains(one["Name"].text())) {
@@ -120,76 +112,57 @@ int run_members(Context& context) {
         rows.push_back(std::move(row));
     }
     context.ui().line(table(rows, ""));
-    show_page_link(context, *api, "/servers", "View and manage Nomad servers");
+    show_page_link(context, api, "/servers", "View and manage Nomad servers");
     if (!trouble.empty()) {
         context.line("");
-        return context.fail("Error determining leaders: {}", trouble.substr(1));
+        return failure("Error determining leaders: {}", trouble.substr(1));
     }
     return 0;
 }
 
-int run_join(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_join(Context& context, Api& api) {
     Query query;
     for (const std::string& address : context.arguments()) {
         query.emplace_back("address", address);
     }
-    const auto answer = api->put(api_path({"agent", "join"}), query);
-    if (!answer) {
-        return context.fail("Error joining: {}", answer.error().message);
+    NL_TRY_OR(const Value answer, api.put({"agent", "join"}, query), "Error joining");
+    if (const std::string error = Doc(answer)["error"].text(); !error.empty()) {
+        return failure("Error joining: {}", error);
     }
-    if (const std::string error = Doc(*answer)["error"].text(); !error.empty()) {
-        return context.fail("Error joining: {}", error);
-    }
-    context.line("Joined {} servers successfully", Doc(*answer)["num_joined"].integer());
+    context.line("Joined {} servers successfully", Doc(answer)["num_joined"].integer());
     return 0;
 }
 
-int run_force_leave(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_force_leave(Context& context, Api& api) {
     Query query{{"node", context.argument(0)}};
     if (context.on("prune")) {
         query.emplace_back("prune", "1");
     }
-    const auto answer = api->put(api_path({"agent", "force-leave"}), query);
-    if (!answer) {
-        return context.fail(
-            "Error force-leaving server {}: {}", context.argument(0), answer.error().message
-        );
-    }
+    NL_TRY_VOID_OR(
+        api.put({"agent", "force-leave"}, query),
+        "Error force-leaving server {}",
+        context.argument(0)
+    );
     return 0;
 }
 
-int run_agent_info(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"agent", "self"}));
-    if (!answer) {
-        return context.fail("Error querying agent info: {}", answer.error().message);
-    }
+Result<int> run_agent_info(Context& context, Api& api) {
+    NL_TRY_OR(const Value answer, api.get({"agent", "self"}), "Error querying agent info");
     if (!context.text("t").empty()) {
         // Templates written for Nomad name Go's fields, whose JSON is in lower case.
-        Value::Map both = Doc(*answer).map();
+        Value::Map both = Doc(answer).map();
         for (const auto& [name, field] :
              {std::pair("Config", "config"),
               std::pair("Member", "member"),
               std::pair("Stats", "stats")}) {
-            both.insert_or_assign(name, Doc(*answer)[field].value());
+            both.insert_or_assign(name, Doc(answer)[field].value());
         }
         return context.print_object(Value(std::move(both)), "AgentSelf");
     }
     if (context.wants_object()) {
-        return context.print_object(*answer, "AgentSelf");
+        return context.print_object(answer, "AgentSelf");
     }
-    for (const auto& [group, values] : Doc(*answer)["stats"].map()) {
+    for (const auto& [group, values] : Doc(answer)["stats"].map()) {
         context.line("{}", group);
         for (const auto& [key, value] : Doc(values).map()) {
             context.line("  {} = {}", key, Doc(value).text());
@@ -199,13 +172,14 @@ int run_agent_info(Context& context) {
 }
 
 // A probe for scripts: silent and 0 while the agent is well, else a line and 2.
-int run_check(Context& context) {
+Result<int> run_check(Context& context) {
     constexpr int kCritical = 2;
-    Api* api = context.api();
-    if (api == nullptr) {
+    const auto api = context.api();
+    if (!api) {
+        context.ui().error(api.error().message);
         return kCritical;
     }
-    const auto answer = api->get(api_path({"agent", "self"}));
+    const auto answer = (*api)->get({"agent", "self"});
     if (!answer) {
         context.line("unable to query agent info: {}", answer.error().message);
         return kCritical;
@@ -240,92 +214,40 @@ int run_check(Context& context) {
 
 }  // namespace
 
-Command server_members_command() {
-    return {
-        .path = "server members",
-        .usage = "[options]",
-        .synopsis = "List the servers and which of them leads",
-        .help =
-            "Lists the servers that the agent knows.\n\nExample:\n\n  $ nomad-lite server members",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "verbose", .kind = FlagKind::Bool, .help = "Show protocol and tags."},
-                {.name = "detailed", .kind = FlagKind::Bool, .help = "As -verbose."},
-                page_flag(),
-            } +
-            object_flags(),
-        .arguments = {},
-        .run = run_members,
-        .aliases = {"server-members"},
-    };
-}
+void add_server_commands(Registry& registry) {
+    registry.add("server members", "List the servers and which of them leads", run_members)
+        .help("Lists the servers that the agent knows.")
+        .example("server members")
+        .bool_flag("verbose", "Show protocol and tags.")
+        .bool_flag("detailed", "As -verbose.")
+        .flag(page_flag())
+        .flags(object_flags())
+        .alias("server-members");
 
-Command server_join_command() {
-    return {
-        .path = "server join",
-        .usage = "[options] <address> [<address>...]",
-        .synopsis = "Let the agent's server join others",
-        .help =
-            "Joins the server that is asked with the servers at those addresses.\n\n"
-            "Example:\n\n  $ nomad-lite server join 10.0.0.8:4648",
-        .flags = {},
-        .arguments =
-            {.least = 1, .most = kManyArguments, .words = "at least one argument: <address>"},
-        .run = run_join,
-        .aliases = {"server-join"},
-    };
-}
+    registry.add("server join", "Let the agent's server join others", run_join)
+        .usage("[options] <address> [<address>...]")
+        .arguments(1, kManyArguments, "at least one argument: <address>")
+        .help("Joins the server that is asked with the servers at those addresses.")
+        .example("server join 10.0.0.8:4648")
+        .alias("server-join");
 
-Command server_force_leave_command() {
-    return {
-        .path = "server force-leave",
-        .usage = "[options] <server>",
-        .synopsis = "Remove a server that has failed",
-        .help =
-            "Marks a failed server as left, so that it no longer counts.\n\n"
-            "Example:\n\n  $ nomad-lite server force-leave node3.global",
-        .flags =
-            {{.name = "prune", .kind = FlagKind::Bool, .help = "Take it off the list of members."}},
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <server>"},
-        .run = run_force_leave,
-        .aliases = {"server-force-leave"},
-    };
-}
+    registry.add("server force-leave", "Remove a server that has failed", run_force_leave)
+        .argument("server")
+        .help("Marks a failed server as left, so that it no longer counts.")
+        .example("server force-leave node3.global")
+        .bool_flag("prune", "Take it off the list of members.")
+        .alias("server-force-leave");
 
-Command agent_info_command() {
-    return {
-        .path = "agent-info",
-        .usage = "[options]",
-        .synopsis = "Show figures about the agent",
-        .help =
-            "Prints the agent's figures, group by group.\n\nExample:\n\n  $ nomad-lite agent-info",
-        .flags = object_flags(),
-        .arguments = {},
-        .run = run_agent_info,
-    };
-}
+    registry.add("agent-info", "Show figures about the agent", run_agent_info)
+        .help("Prints the agent's figures, group by group.")
+        .example("agent-info")
+        .flags(object_flags());
 
-Command check_command() {
-    return {
-        .path = "check",
-        .usage = "[options]",
-        .synopsis = "Probe the agent's health",
-        .help = "Says nothing and exits 0 while the agent is well; else says why not and exits 2.",
-        .flags =
-            {
-                {.name = "min-peers",
-                 .kind = FlagKind::Integer,
-                 .help = "Fewest peers a server must have.",
-                 .fallback = "0"},
-                {.name = "min-servers",
-                 .kind = FlagKind::Integer,
-                 .help = "Fewest servers a client must know.",
-                 .fallback = "1"},
-            },
-        .arguments = {},
-        .run = run_check,
-        .hidden = true,
-    };
+    registry.add("check", "Probe the agent's health", run_check)
+        .help("Says nothing and exits 0 while the agent is well; else says why not and exits 2.")
+        .integer_flag("min-peers", "Fewest peers a server must have.", "0")
+        .integer_flag("min-servers", "Fewest servers a client must know.", "1")
+        .hidden();
 }
 
 }  // namespace nl::cli

@@ -1,5 +1,6 @@
 // Nomad's own service discovery and scaling policies.
 #include "cli/context.h"
+#include "cli/objects.h"
 
 #include <algorithm>
 #include <map>
@@ -11,44 +12,22 @@ std::string tag_list(Doc tags) {
     return "[" + join(texts(tags.list()), ",") + "]";
 }
 
-/// -filter, -per-page and -page-token as the lists take them.
-Query paging(const Context& context) {
-    Query query;
-    if (!context.text("filter").empty()) {
-        query.emplace_back("filter", context.text("filter"));
-    }
-    if (context.flags().given("per-page")) {
-        query.emplace_back("per_page", fmt::format("{}", context.flags().integer("per-page")));
-    }
-    if (!context.text("page-token").empty()) {
-        query.emplace_back("next_token", context.text("page-token"));
-    }
-    return query;
-}
-
 std::vector<FlagSpec> paging_flags() {
     return {
-        {.name = "filter", .kind = FlagKind::Text, .help = "Show what matches this expression."},
-        {.name = "per-page", .kind = FlagKind::Integer, .help = "How many to show."},
-        {.name = "page-token", .kind = FlagKind::Text, .help = "Where the page begins."},
+        text_flag("filter", "Show what matches this expression."),
+        integer_flag("per-page", "How many to show."),
+        text_flag("page-token", "Where the page begins."),
     };
 }
 
-int list_services(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"services"}));
-    if (!answer) {
-        return context.fail("Error listing service registrations: {}", answer.error().message);
-    }
+Result<int> list_services(Context& context, Api& api) {
+    NL_TRY_OR(const Value answer, api.get({"services"}), "Error listing service registrations");
     if (context.wants_object()) {
-        return context.print_object(*answer, "[]ServiceRegistrationListStub");
+        return context.print_object(answer, "[]ServiceRegistrationListStub");
     }
-    const bool every = api->settings().namespace_ == "*";
+    const bool every = api.settings().namespace_ == "*";
     std::vector<Row> rows;
-    for (const Value& item : Doc(*answer).list()) {
+    for (const Value& item : Doc(answer).list()) {
         for (const Value& service : Doc(item)["Services"].list()) {
             const std::string name = Doc(service)["ServiceName"].text();
             if (!context.text("name").empty() && name != context.text("name")) {
@@ -74,16 +53,16 @@ int list_services(Context& context) {
     return 0;
 }
 
-/// The one service whose name begins so; nothing after having said why there is none.
-std::optional<std::string> whole_service_name(Context& context, Api& api) {
+/// The one service whose name begins so.
+Result<std::string> whole_service_name(Context& context, Api& api) {
     const std::string typed = context.argument(0);
-    const auto answer = api.get(api_path({"services"}), {{"prefix", typed}});
-    if (!answer) {
-        context.fail("Error listing service registrations: {}", answer.error().message);
-        return std::nullopt;
-    }
+    NL_TRY_OR(
+        const Value answer,
+        api.get({"services"}, {{"prefix", typed}}),
+        "Error listing service registrations"
+    );
     std::vector<Row> found;
-    for (const Value& item : Doc(*answer).list()) {
+    for (const Value& item : Doc(answer).list()) {
         for (const Value& service : Doc(item)["Services"].list()) {
             const std::string name = Doc(service)["ServiceName"].text();
             if (name == typed) {
@@ -98,41 +77,33 @@ std::optional<std::string> whole_service_name(Context& context, Api& api) {
         return found.front().front();
     }
     if (found.empty()) {
-        context.fail(
+        return failure(
             "Error listing service registrations: No service registrations with prefix \"{}\" "
             "found",
             typed
         );
-    } else {
-        std::ranges::sort(found);
-        found.insert(found.begin(), Row{"Service Name", "Tags"});
-        context.fail("Prefix matched multiple services\n\n{}", table(found));
     }
-    return std::nullopt;
+    std::ranges::sort(found);
+    found.insert(found.begin(), Row{"Service Name", "Tags"});
+    return failure("Prefix matched multiple services\n\n{}", table(found));
 }
 
-int show_service(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    Query query = paging(context);
-    if (context.on("healthy")) {
-        query.emplace_back("healthy", "true");
-    }
-    const auto name = whole_service_name(context, *api);
-    if (!name) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"service", *name}), query);
-    if (!answer) {
-        return context.fail("Error listing service registrations: {}", answer.error().message);
-    }
-    const std::string next = api->next_token();
+Result<int> show_service(Context& context, Api& api) {
+    const Query query = context.query(
+        {{"filter", "filter"},
+         {"per-page", "per_page"},
+         {"page-token", "next_token"},
+         {"healthy", "healthy"}}
+    );
+    NL_TRY(const auto name, whole_service_name(context, api));
+    NL_TRY_OR(
+        const Value answer, api.get({"service", name}, query), "Error listing service registrations"
+    );
+    const std::string next = api.next_token();
     if (context.wants_object()) {
-        return context.print_object(*answer, "[]ServiceRegistration");
+        return context.print_object(answer, "[]ServiceRegistration");
     }
-    const Value::List& found = Doc(*answer).list();
+    const Value::List& found = Doc(answer).list();
     if (found.empty()) {
         context.line("No service registrations found");
         return 0;
@@ -175,16 +146,11 @@ int show_service(Context& context) {
     return 0;
 }
 
-int delete_service(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer =
-        api->remove(api_path({"service", context.argument(0), context.argument(1)}));
-    if (!answer) {
-        return context.fail("Error deleting service registration: {}", answer.error().message);
-    }
+Result<int> delete_service(Context& context, Api& api) {
+    NL_TRY_VOID_OR(
+        api.remove({"service", context.argument(0), context.argument(1)}),
+        "Error deleting service registration"
+    );
     context.line("Successfully deleted service registration");
     return 0;
 }
@@ -197,53 +163,35 @@ std::string target_text(Doc target) {
     return out;
 }
 
-int list_policies(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    Query query;
-    for (const char* flag : {"type", "job"}) {
-        if (!context.text(flag).empty()) {
-            query.emplace_back(flag, context.text(flag));
-        }
-    }
-    const auto answer = api->get(api_path({"scaling", "policies"}), query);
-    if (!answer) {
-        return context.fail("Error listing scaling policies: {}", answer.error().message);
-    }
-    if (context.wants_object()) {
-        return context.print_object(*answer, "[]ScalingPolicyListStub");
-    }
-    if (Doc(*answer).list().empty()) {
-        context.line("No policies found");
-        return 0;
-    }
-    std::vector<Row> rows{{"ID", "Enabled", "Type", "Target"}};
-    for (const Value& item : Doc(*answer).list()) {
-        const Doc one(item);
-        rows.push_back(
-            {short_id(one["ID"].text(), context.id_length()),
-             one["Enabled"].flag() ? "true" : "false",
-             one["Type"].text(),
-             target_text(one["Target"])}
-        );
-    }
-    context.ui().line(table(rows));
-    return 0;
+std::vector<Column> policy_columns(const Context& context) {
+    return {
+        {"ID", "ID", context.id_cell()},
+        {"Enabled", "Enabled", &Doc::flag_text},
+        {"Type", "Type"},
+        {"Target", "Target", target_text}
+    };
 }
 
-int show_policy(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> list_policies(Context& context, Api& api) {
+    const Listing listing{
+        .path = {"scaling", "policies"},
+        .query = context.query({{"type", "type"}, {"job", "job"}}),
+        .trouble = "Error listing scaling policies",
+        .shape = "[]ScalingPolicyListStub",
+        .none = "No policies found",
+        .columns = policy_columns(context),
+    };
+    return list_objects(context, api, listing);
+}
+
+Result<int> show_policy(Context& context, Api& api) {
     const std::string typed = context.argument(0);
-    const auto list = api->get(api_path({"scaling", "policies"}), {{"prefix", typed}});
-    if (!list) {
-        return context.fail("Error querying scaling policy: {}", list.error().message);
-    }
-    const Value::List& found = Doc(*list).list();
+    NL_TRY_OR(
+        const Value list,
+        api.get({"scaling", "policies"}, {{"prefix", typed}}),
+        "Error querying scaling policy"
+    );
+    const Value::List& found = Doc(list).list();
     std::string id;
     for (const Value& item : found) {
         if (Doc(item)["ID"].text() == typed || found.size() == 1) {
@@ -251,32 +199,24 @@ int show_policy(Context& context) {
         }
     }
     if (found.empty()) {
-        return context.fail("No scaling policies with prefix or id \"{}\" found", typed);
+        return failure("No scaling policies with prefix or id \"{}\" found", typed);
     }
     if (id.empty()) {
-        std::vector<Row> rows{{"ID", "Enabled", "Type", "Target"}};
-        for (const Value& item : found) {
-            const Doc one(item);
-            rows.push_back(
-                {short_id(one["ID"].text(), context.id_length()),
-                 one["Enabled"].flag() ? "true" : "false",
-                 one["Type"].text(),
-                 target_text(one["Target"])}
-            );
-        }
-        return context.fail("Prefix matched multiple scaling policies\n\n{}", table(rows));
+        return failure(
+            "Prefix matched multiple scaling policies\n\n{}",
+            table_of(found, policy_columns(context))
+        );
     }
-    const auto answer = api->get(api_path({"scaling", "policy", id}));
-    if (!answer) {
-        return context.fail("Error querying scaling policy: {}", answer.error().message);
-    }
+    NL_TRY_OR(
+        const Value answer, api.get({"scaling", "policy", id}), "Error querying scaling policy"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer, "ScalingPolicy");
+        return context.print_object(answer, "ScalingPolicy");
     }
-    const Doc one(*answer);
+    const Doc one(answer);
     context.ui().line(key_values({
         {"ID", short_id(one["ID"].text(), context.id_length())},
-        {"Enabled", one["Enabled"].flag() ? "true" : "false"},
+        {"Enabled", one["Enabled"].flag_text()},
         {"Target", target_text(one["Target"])},
         {"Min", one["Min"].text()},
         {"Max", one["Max"].text()},
@@ -288,97 +228,44 @@ int show_policy(Context& context) {
 
 }  // namespace
 
-Command service_list_command() {
-    return {
-        .path = "service list",
-        .usage = "[options]",
-        .synopsis = "List services",
-        .help =
-            "Lists the services of the built-in service discovery.\n\n"
-            "Example:\n\n"
-            "  $ nomad-lite service list -namespace '*'",
-        .flags = object_flags() +
-                 std::vector<FlagSpec>{
-                     {.name = "name", .kind = FlagKind::Text, .help = "Only this service."}
-                 },
-        .arguments = {},
-        .run = list_services,
-    };
-}
+void add_service_commands(Registry& registry) {
+    registry.add("service list", "List services", list_services)
+        .help("Lists the services of the built-in service discovery.")
+        .example("service list -namespace '*'")
+        .flags(object_flags())
+        .text_flag("name", "Only this service.");
 
-Command service_info_command() {
-    return {
-        .path = "service info",
-        .usage = "[options] <service>",
-        .synopsis = "Show the instances of a service",
-        .help =
-            "Shows where a service's instances are.\n\n"
-            "Example:\n\n  $ nomad-lite service info -healthy web",
-        .flags = object_flags() + paging_flags() +
-                 std::vector<FlagSpec>{
-                     {.name = "healthy",
-                      .kind = FlagKind::Bool,
-                      .help = "Only instances all of whose checks pass."},
-                     {.name = "verbose", .kind = FlagKind::Bool, .help = "Show everything."}
-                 },
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <service_name>"},
-        .run = show_service,
-    };
-}
+    registry.add("service info", "Show the instances of a service", show_service)
+        .argument("service_name")
+        .usage("[options] <service>")
+        .help("Shows where a service's instances are.")
+        .example("service info -healthy web")
+        .flags(object_flags())
+        .flags(paging_flags())
+        .bool_flag("healthy", "Only instances all of whose checks pass.")
+        .bool_flag("verbose", "Show everything.");
 
-Command service_delete_command() {
-    return {
-        .path = "service delete",
-        .usage = "[options] <service> <id>",
-        .synopsis = "Delete an instance of a service",
-        .help =
-            "Deletes a registration that a lost task left behind.\n\n"
-            "Example:\n\n  $ nomad-lite service delete web _nomad-task-5a1c...",
-        .flags = {},
-        .arguments =
-            {.least = 2, .most = 2, .words = "two arguments: <service_name> and <service_id>"},
-        .run = delete_service,
-    };
-}
+    registry.add("service delete", "Delete an instance of a service", delete_service)
+        .usage("[options] <service> <id>")
+        .arguments(2, 2, "two arguments: <service_name> and <service_id>")
+        .help("Deletes a registration that a lost task left behind.")
+        .example("service delete web _nomad-task-5a1c...");
 
-Command scaling_policy_list_command() {
-    return {
-        .path = "scaling policy list",
-        .usage = "[options]",
-        .synopsis = "List scaling policies",
-        .help =
-            "Lists the scaling blocks of jobs.\n\n"
-            "Example:\n\n  $ nomad-lite scaling policy list -job web",
-        .flags =
-            object_flags() +
-            std::vector<FlagSpec>{
-                {.name = "type", .kind = FlagKind::Text, .help = "Only policies of this type."},
-                {.name = "job", .kind = FlagKind::Text, .help = "Only policies of this job."},
-                {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."},
-            },
-        .arguments = {},
-        .run = list_policies,
-    };
-}
+    registry.add("scaling policy list", "List scaling policies", list_policies)
+        .help("Lists the scaling blocks of jobs.")
+        .example("scaling policy list -job web")
+        .flags(object_flags())
+        .text_flag("type", "Only policies of this type.")
+        .text_flag("job", "Only policies of this job.")
+        .flag(verbose_flag());
 
-Command scaling_policy_info_command() {
-    return {
-        .path = "scaling policy info",
-        .usage = "[options] <policy>",
-        .synopsis = "Show a scaling policy",
-        .help =
-            "Shows a scaling policy with its body.\n\n"
-            "Example:\n\n  $ nomad-lite scaling policy info 14cc3908",
-        .flags = object_flags() +
-                 std::vector<FlagSpec>{
-                     {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."}
-                 },
-        .arguments =
-            {.least = 1,
-             .most = 1,
-             .words = "one of the following argument conditions:\n * A single <policy_id>"},
-        .run = show_policy,
-    };
+    registry.add("scaling policy info", "Show a scaling policy", show_policy)
+        .usage("[options] <policy>")
+        .arguments(1, 1, "one of the following argument conditions:\n * A single <policy_id>")
+        .help("Shows a scaling policy with its body.")
+        .example("scaling policy info 14cc3908")
+        .flags(object_flags())
+        .flag(verbose_flag());
 }
 
 }  // namespace nl::cli

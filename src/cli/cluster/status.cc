@@ -1,5 +1,6 @@
 #include "cli/context.h"
 #include "cli/output/page_link.h"
+#include "cli/requests/lookup.h"
 
 #include <algorithm>
 #include <array>
@@ -41,16 +42,7 @@ std::string_view route(std::string_view context) {
 // Runs another command with our general flags and its own defaults.
 int run_other(Context& context, std::string_view path, const std::vector<std::string>& arguments) {
     const Command* command = context.registry().find(path);
-    std::vector<std::string> words;
-    for (const FlagSpec& spec : general_flags(Family::Http)) {
-        if (!context.flags().given(spec.name)) {
-            continue;
-        }
-        words.push_back(
-            spec.kind == FlagKind::Bool ? fmt::format("-{}={}", spec.name, context.on(spec.name))
-                                        : fmt::format("-{}={}", spec.name, context.text(spec.name))
-        );
-    }
+    std::vector<std::string> words = context.general_words();
     for (const char* flag : {"verbose", "ui"}) {
         const bool taken = std::ranges::any_of(command->flags, [&](const FlagSpec& spec) {
             return spec.name == flag;
@@ -60,33 +52,21 @@ int run_other(Context& context, std::string_view path, const std::vector<std::st
         }
     }
     words.insert(words.end(), arguments.begin(), arguments.end());
-    auto line =
-        parse_flags(command->flags + general_flags(command->family), words, FlagOrder::First);
-    if (!line) {
-        return context.usage_error(line.error().message);
-    }
-    Context routed = context.routed(*command, std::move(*line));
-    return command->run(routed);
+    auto other = context.routed(path, words);
+    return other ? other->run() : context.usage_error(other.error().message);
 }
 
-int run_status(Context& context) {
+Result<int> run_status(Context& context) {
     if (context.arguments().empty()) {
         return run_other(context, "job status", {});
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+    NL_TRY(const auto api, context.api());
     const std::string typed = context.argument(0);
-    const auto answer =
-        api->post(api_path({"search"}), {}, Value::Map{{"Prefix", typed}, {"Context", "all"}});
-    if (!answer) {
-        return context.fail("Error querying search with id: \"{}\"", answer.error().message);
-    }
+    NL_TRY(const Value answer, search_all(*api, typed));
     std::map<std::string, std::vector<std::string>> matches;
     std::vector<std::pair<std::string, std::string>> exact;
     std::size_t count = 0;
-    for (const auto& [name, ids] : Doc(*answer)["Matches"].map()) {
+    for (const auto& [name, ids] : Doc(answer)["Matches"].map()) {
         if (route(name).empty()) {
             continue;
         }
@@ -102,7 +82,7 @@ int run_status(Context& context) {
         return run_other(context, route(exact[0].first), {exact[0].second});
     }
     if (count == 0) {
-        return context.fail("No matches returned for query: \"{}\"", typed);
+        return failure("No matches returned for query: \"{}\"", typed);
     }
     if (count == 1) {
         const auto& [name, ids] = *matches.begin();
@@ -112,31 +92,25 @@ int run_status(Context& context) {
     for (const auto& [name, ids] : matches) {
         text += fmt::format("\n\n{}:\n  {}", name, join(ids, "\n  "));
     }
-    return context.fail("Multiple matches found for id \"{}\"{}", typed, text);
+    return failure("Multiple matches found for id \"{}\"{}", typed, text);
 }
 
 }  // namespace
 
-Command status_command() {
-    return {
-        .path = "status",
-        .usage = "[options] [<identifier>]",
-        .synopsis = "Show the job, allocation, node or other object that has an id",
-        .help =
+void add_status_commands(Registry& registry) {
+    registry
+        .add("status", "Show the job, allocation, node or other object that has an id", run_status)
+        .usage("[options] [<identifier>]")
+        .arguments(0, 1, "either no arguments or one: <identifier>")
+        .help(
             "Lists the jobs if there is no argument. Else finds the job, allocation, node, "
             "evaluation, deployment or namespace whose id begins with the argument, and shows its "
-            "status.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite status\n"
-            "  $ nomad-lite status 5a1c",
-        .flags =
-            {
-                {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."},
-                page_flag(),
-            },
-        .arguments = {.least = 0, .most = 1, .words = "either no arguments or one: <identifier>"},
-        .run = run_status,
-    };
+            "status."
+        )
+        .example("status")
+        .example("status 5a1c")
+        .flag(verbose_flag())
+        .flag(page_flag());
 }
 
 }  // namespace nl::cli

@@ -117,13 +117,13 @@ void tell_failure(const Context& context, const TaskFailure& failure) {
     if (failure.text.starts_with("Terminated")) {
         more += fmt::format(", {} alloc logs -stderr {} {}", context.program(), id, failure.task);
     }
-    context.ui().error(fmt::format(
+    context.error(
         "The first failure was of task \"{}\" in allocation {}: {}\nMore: {}",
         failure.task,
         id,
         failure.text,
         more
-    ));
+    );
 }
 
 }  // namespace nl::cli

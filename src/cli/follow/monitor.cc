@@ -46,26 +46,26 @@ class EvaluationMonitor {
 public:
     EvaluationMonitor(Context& context, Api& api) : context_(context), api_(api) {}
 
-    int follow(const std::string& id, int link) {
+    Result<int> follow(const std::string& id, int link) {
         headline(fmt::format("Monitoring evaluation \"{}\"", shown(id)));
         Value evaluation;
         for (int poll = 0;; ++poll) {
-            auto answer = api_.get(api_path({"evaluation", id}));
+            auto answer = api_.get({"evaluation", id});
             if (!answer && answer.error().code == ErrorCode::NotFound) {
-                return context_.fail("==> No evaluation with id \"{}\" found", id);
+                return failure("==> No evaluation with id \"{}\" found", id);
             }
             if (!answer) {
-                return context_.fail("==> Error reading evaluation: {}", answer.error().message);
+                return failure("==> Error reading evaluation: {}", answer.error().message);
             }
             evaluation = std::move(*answer);
-            auto allocations = api_.get(api_path({"evaluation", id, "allocations"}));
-            if (!allocations) {
-                return context_.fail(
-                    "==> {}: Error reading allocations: {}", now(), allocations.error().message
-                );
-            }
+            NL_TRY_OR(
+                Value allocations,
+                api_.get({"evaluation", id, "allocations"}),
+                "==> {}: Error reading allocations",
+                now()
+            );
             show_evaluation(evaluation);
-            show_allocations(evaluation, *allocations);
+            show_allocations(evaluation, allocations);
             show_status(evaluation);
             if (is_terminal(status_)) {
                 break;
@@ -161,7 +161,7 @@ private:
         point_to_explanation(context_, evaluation["JobID"].text());
     }
 
-    int finish(Doc evaluation, int link) {
+    Result<int> finish(Doc evaluation, int link) {
         const std::string id = evaluation["ID"].text();
         const bool placed = evaluation["FailedTGAllocs"].map().empty();
         headline(fmt::format(
@@ -174,7 +174,7 @@ private:
             show_failed_groups(evaluation);
         } else if (const std::string why = evaluation["StatusDescription"].text();
                    status_ != "complete" && !why.empty()) {
-            context_.ui().error(fmt::format("    {}: {}", now(), why));
+            context_.error("    {}: {}", now(), why);
         }
         if (const std::string next = evaluation["NextEval"].text();
             !next.empty() && link < kMaxChain) {
@@ -213,23 +213,21 @@ public:
           redraw_(context.env().out_is_terminal),
           wait_(redraw_ ? std::min(wait, kRedrawn) : wait) {}
 
-    int follow(const std::string& id) {
+    Result<int> follow(const std::string& id) {
         std::uint64_t index = 0;
         while (true) {
             Query query;
             if (index > 0) {
                 query = {{"index", fmt::format("{}", index)}, {"wait", to_string(wait_)}};
             }
-            const auto answer = api_.get(api_path({"deployment", id}), query);
-            if (!answer) {
-                return context_.fail(
-                    "{}: Error fetching deployment: {}",
-                    context_.time(context_.env().now()),
-                    answer.error().message
-                );
-            }
+            NL_TRY_OR(
+                const Value answer,
+                api_.get({"deployment", id}, query),
+                "{}: Error fetching deployment",
+                context_.time(context_.env().now())
+            );
             index = api_.last_index();
-            const Doc deployment(*answer);
+            const Doc deployment(answer);
             const std::string status = deployment["Status"].text();
             const bool ended = status == "successful" || status == "failed" ||
                                status == "cancelled" || status == "blocked";
@@ -254,7 +252,7 @@ private:
         }
         if (context_.id_length() == IdLength::Full) {
             const auto allocations =
-                api_.get(api_path({"deployment", "allocations", deployment["ID"].text()}));
+                api_.get({"deployment", "allocations", deployment["ID"].text()});
             out += fmt::format(
                 "\n\n{}\n{}",
                 context_.ui().bold("Allocations"),
@@ -304,8 +302,7 @@ private:
         if (told_failure_ || (!unhealthy && deployment["Status"].text() == "running")) {
             return;
         }
-        const auto allocations =
-            api_.get(api_path({"deployment", "allocations", deployment["ID"].text()}));
+        const auto allocations = api_.get({"deployment", "allocations", deployment["ID"].text()});
         if (const auto failure =
                 allocations ? first_failure(Doc(*allocations).list()) : std::nullopt) {
             tell_failure(context_, *failure);
@@ -315,7 +312,7 @@ private:
         }
     }
 
-    int finish(Doc deployment, const std::string& status) {
+    Result<int> finish(Doc deployment, const std::string& status) {
         if (status == "successful") {
             return 0;
         }
@@ -338,7 +335,7 @@ private:
         if (reverts) {
             if (const std::string next = rollback_of(deployment); !next.empty()) {
                 context_.line("");
-                DeploymentMonitor(context_, api_, prefix_, wait_).follow(next);
+                context_.exit_code(DeploymentMonitor(context_, api_, prefix_, wait_).follow(next));
             }
         }
         return 1;
@@ -347,8 +344,7 @@ private:
     /// The deployment that goes back to the last stable version; "" if none begins soon.
     std::string rollback_of(Doc deployment) {
         for (int poll = 0; poll < kRollbackPolls; ++poll) {
-            const auto latest =
-                api_.get(api_path({"job", deployment["JobID"].text(), "deployment"}));
+            const auto latest = api_.get({"job", deployment["JobID"].text(), "deployment"});
             if (latest && Doc(*latest)["ID"].text() != deployment["ID"].text() &&
                 Doc(*latest)["CreateIndex"].integer() > deployment["CreateIndex"].integer()) {
                 return Doc(*latest)["ID"].text();
@@ -371,11 +367,11 @@ private:
 
 }  // namespace
 
-int monitor_evaluation(Context& context, Api& api, const std::string& evaluation_id) {
+Result<int> monitor_evaluation(Context& context, Api& api, const std::string& evaluation_id) {
     return EvaluationMonitor(context, api).follow(evaluation_id, 0);
 }
 
-int monitor_deployment(
+Result<int> monitor_deployment(
     Context& context,
     Api& api,
     const std::string& deployment_id,
@@ -386,11 +382,11 @@ int monitor_deployment(
 }
 
 void point_to_explanation(const Context& context, std::string_view job) {
-    context.ui().error(fmt::format(
+    context.error(
         "What waits, why, and the smallest change that would help: {} job status -explain {}",
         context.program(),
         job
-    ));
+    );
 }
 
 }  // namespace nl::cli

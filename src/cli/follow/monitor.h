@@ -11,11 +11,11 @@ namespace nl::cli {
 
 /// 0: done, or deployed with success; 1: an error, or the deployment ended in another way; 2: not
 /// everything could be placed and no deployment goes on.
-int monitor_evaluation(Context& context, Api& api, const std::string& evaluation_id);
+Result<int> monitor_evaluation(Context& context, Api& api, const std::string& evaluation_id);
 
 /// 0 when the deployment ends as successful, else 1. Each look begins with a line of `prefix`, and
 /// waits so long for a change.
-int monitor_deployment(
+Result<int> monitor_deployment(
     Context& context,
     Api& api,
     const std::string& deployment_id,

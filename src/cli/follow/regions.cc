@@ -2,8 +2,6 @@
 
 #include "cli/output/tables.h"
 
-#include <algorithm>
-
 namespace nl::cli {
 
 std::vector<std::string> regions_of(Doc job) {
@@ -25,8 +23,7 @@ void show_regions(const Context& context, Api& api, Doc job) {
         rows[0] = {"Region", "Status", "Description"};
     }
     for (const std::string& region : regions) {
-        const auto answer =
-            api.get(api_path({"job", job["ID"].text(), "regions"}), {{"region", region}});
+        const auto answer = api.get({"job", job["ID"].text(), "regions"}, {{"region", region}});
         std::string status = answer ? Doc(*answer)["Status"].text() : "unknown";
         std::string more = answer ? Doc(*answer)["Description"].text() : answer.error().message;
         if (!answer && answer.error().code == ErrorCode::NotFound) {
@@ -59,7 +56,7 @@ void use_region_of_evaluation(Api& api, Doc job, const std::string& evaluation) 
         if (!region.empty()) {
             query.emplace_back("region", region);
         }
-        if (api.get(api_path({"evaluation", evaluation}), std::move(query))) {
+        if (api.get({"evaluation", evaluation}, std::move(query))) {
             api.use_region(region);
             return;
         }

@@ -1,7 +1,7 @@
 #pragma once
 // The difference between two versions of a job as text, as `job plan` and `job history -p` show it:
 // "+", "-" and "+/-" before what was added, removed or edited, nested by two spaces, names and
-// values in columns. Source: Nomad command line reference, `job plan`.
+// values in columns. As Nomad's `job plan` shows it.
 
 #include "cli/output/ui.h"
 #include "cli/requests/json.h"

@@ -66,7 +66,7 @@ Result<std::vector<std::string>> files_of(const std::string& path, bool recursiv
     return out;
 }
 
-int run_fmt(Context& context) {
+Result<int> run_fmt(Context& context) {
     const bool check = context.on("check");
     // Neither named nor written: then it is shown.
     const bool show = !context.on("list") && (!context.on("write") || check);
@@ -77,14 +77,14 @@ int run_fmt(Context& context) {
     for (const std::string& path : paths) {
         const auto files = files_of(path, context.on("recursive"));
         if (!files) {
-            context.fail("{}", files.error().message);
+            context.error("{}", files.error().message);
             failed = true;
             continue;
         }
         for (const std::string& file : *files) {
             const auto text = read_text(context, file);
             if (!text) {
-                context.fail("Failed to read '{}': {}", file, text.error().message);
+                context.error("Failed to read '{}': {}", file, text.error().message);
                 failed = true;
                 continue;
             }
@@ -94,7 +94,7 @@ int run_fmt(Context& context) {
             hcl::Diagnostics diagnostics;
             const std::string laid_out = hcl::format(*text, number, diagnostics);
             if (diagnostics.has_errors()) {
-                context.fail("{}", all_errors(diagnostics, names));
+                context.error("{}", all_errors(diagnostics, names));
                 failed = true;
                 continue;
             }
@@ -114,7 +114,7 @@ int run_fmt(Context& context) {
             if (!check && context.on("write")) {
                 const auto written = context.env().write_file(file, laid_out);
                 if (!written) {
-                    context.fail("Failed to write '{}': {}", file, written.error().message);
+                    context.error("Failed to write '{}': {}", file, written.error().message);
                     failed = true;
                 }
             }
@@ -125,36 +125,21 @@ int run_fmt(Context& context) {
 
 }  // namespace
 
-Command fmt_command() {
-    return {
-        .path = "fmt",
-        .usage = "[flags] paths ...",
-        .synopsis = "Rewrite job and configuration files to canonical format",
-        .help =
+void add_fmt_commands(Registry& registry) {
+    registry.add("fmt", "Rewrite job and configuration files to canonical format", run_fmt)
+        .usage("[flags] paths ...")
+        .arguments(0, kManyArguments, "any arguments: paths")
+        .help(
             "Formats HCL files in the standard layout and names those that changed. A folder "
             "stands for its files that end in .hcl or .nomad, \"-\" for standard input, no path "
-            "for this folder.\n\n"
-            "Example:\n\n"
-            "  $ nomad-lite fmt -check -recursive jobs",
-        .flags =
-            {{.name = "check",
-              .kind = FlagKind::Bool,
-              .help = "Change nothing; exit with 1 if a file is not formatted."},
-             {.name = "list",
-              .kind = FlagKind::Bool,
-              .help = "Name the files that change.",
-              .fallback = "true"},
-             {.name = "write",
-              .kind = FlagKind::Bool,
-              .help = "Write the files that change.",
-              .fallback = "true"},
-             {.name = "recursive",
-              .kind = FlagKind::Bool,
-              .help = "Look into folders of folders too."}},
-        .arguments = {.least = 0, .most = kManyArguments, .words = "any arguments: paths"},
-        .run = run_fmt,
-        .family = Family::Local,
-    };
+            "for this folder."
+        )
+        .example("fmt -check -recursive jobs")
+        .bool_flag("check", "Change nothing; exit with 1 if a file is not formatted.")
+        .bool_flag("list", "Name the files that change.", "true")
+        .bool_flag("write", "Write the files that change.", "true")
+        .bool_flag("recursive", "Look into folders of folders too.")
+        .family(Family::Local);
 }
 
 }  // namespace nl::cli

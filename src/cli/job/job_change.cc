@@ -14,19 +14,8 @@ namespace nl::cli {
 
 namespace {
 
-const FlagSpec kVerbose{.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."};
-const FlagSpec kDetach{
-    .name = "detach",
-    .kind = FlagKind::Bool,
-    .help = "Return at once and print the evaluation's id."
-};
-
-ArgumentRule one_job() {
-    return {.least = 1, .most = 1, .words = "one argument: <job>"};
-}
-
 // What follows every change: the evaluation's id, or its course.
-int follow(Context& context, Api& api, const std::string& evaluation) {
+Result<int> follow(Context& context, Api& api, const std::string& evaluation) {
     if (evaluation.empty()) {
         return 0;
     }
@@ -37,80 +26,50 @@ int follow(Context& context, Api& api, const std::string& evaluation) {
     return monitor_evaluation(context, api, evaluation);
 }
 
-struct Target {
-    Api* api{nullptr};
-    std::string id;
-};
-
-std::optional<Target> target(Context& context, std::string_view filter = "") {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return std::nullopt;
-    }
-    auto found = find_job(context, *api, context.argument(0), filter);
-    if (!found) {
-        return std::nullopt;
-    }
-    return Target{.api = api, .id = std::move(found->id)};
-}
-
-void show_warnings(const Context& context, Doc reply) {
-    if (const std::string warnings = reply["Warnings"].text(); !warnings.empty()) {
-        context.line("{}", context.ui().yellow(fmt::format("Job Warnings:\n{}\n", warnings)));
-    }
-}
-
-int run_revert(Context& context) {
-    const auto job = target(context);
-    if (!job) {
-        return 1;
-    }
+Result<int> run_revert(Context& context, Api& api) {
+    NL_TRY(const FoundJob job, find_job(context, api, context.argument(0)));
     std::int64_t version = 0;
     const std::string wanted = context.argument(1);
     if (const auto number = parse_integer(wanted)) {
         version = *number;
     } else {
-        const auto all = job->api->get(api_path({"job", job->id, "versions"}));
-        if (!all) {
-            return context.fail("Error retrieving job versions: {}", all.error().message);
-        }
+        NL_TRY_OR(
+            const auto all, api.get({"job", job.id, "versions"}), "Error retrieving job versions"
+        );
         const Value* tagged = nullptr;
-        for (const Value& item : Doc(*all)["Versions"].list()) {
+        for (const Value& item : Doc(all)["Versions"].list()) {
             if (Doc(item)["VersionTag"]["Name"].text() == wanted) {
                 tagged = &item;
             }
         }
         if (tagged == nullptr) {
-            return context.fail("Error retrieving job versions: tag {} not found", wanted);
+            return failure("Error retrieving job versions: tag {} not found", wanted);
         }
         version = Doc(*tagged)["Version"].integer();
     }
-    const auto answer = job->api->put(
-        api_path({"job", job->id, "revert"}),
-        {},
-        with_override(context, {{"JobID", job->id}, {"JobVersion", version}})
+    NL_TRY_OR(
+        const Value answer,
+        api.put(
+            {"job", job.id, "revert"},
+            {},
+            with_override(context, {{"JobID", job.id}, {"JobVersion", version}})
+        ),
+        "Error reverting job"
     );
-    if (!answer) {
-        return context.fail("Error reverting job: {}", answer.error().message);
-    }
-    show_warnings(context, *answer);
-    return follow(context, *job->api, Doc(*answer)["EvalID"].text());
+    show_warnings(context, answer);
+    return follow(context, api, Doc(answer)["EvalID"].text());
 }
 
-int run_start(Context& context) {
-    const auto job = target(context);
-    if (!job) {
-        return 1;
-    }
-    const auto all = job->api->get(api_path({"job", job->id, "versions"}));
-    if (!all) {
-        return context.fail("Error retrieving job versions: {}", all.error().message);
-    }
-    const Value::List& versions = Doc(*all)["Versions"].list();
+Result<int> run_start(Context& context, Api& api) {
+    NL_TRY(const FoundJob job, find_job(context, api, context.argument(0)));
+    NL_TRY_OR(
+        const auto all, api.get({"job", job.id, "versions"}), "Error retrieving job versions"
+    );
+    const Value::List& versions = Doc(all)["Versions"].list();
     if (versions.empty() || !Doc(versions[0])["Stop"].flag()) {
-        return context.fail(
+        return failure(
             "Job \"{}\" has not been stopped: it is {}",
-            job->id,
+            job.id,
             versions.empty() ? "unknown" : Doc(versions[0])["Status"].text()
         );
     }
@@ -125,30 +84,28 @@ int run_start(Context& context) {
     Value::Map again = Doc(wanted == nullptr ? versions[0] : *wanted).map();
     again.insert_or_assign("Stop", false);
     Value submission;
-    auto source = job->api->get(
-        api_path({"job", job->id, "submission"}),
+    auto source = api.get(
+        {"job", job.id, "submission"},
         {{"version", Doc(wanted == nullptr ? versions[0] : *wanted)["Version"].text()}}
     );
     if (source) {
         submission = std::move(*source);
     }
-    const auto answer = job->api->put(
-        api_path({"jobs"}), {}, Value::Map{{"Job", again}, {"Submission", std::move(submission)}}
+    NL_TRY_OR(
+        const Value answer,
+        api.put({"jobs"}, {}, Value::Map{{"Job", again}, {"Submission", std::move(submission)}}),
+        "Error registering job with id {}",
+        job.id
     );
-    if (!answer) {
-        return context.fail(
-            "Error registering job with id {}: {}", job->id, answer.error().message
-        );
-    }
-    const std::string evaluation = Doc(*answer)["EvalID"].text();
+    const std::string evaluation = Doc(answer)["EvalID"].text();
     if (context.on("detach") || evaluation.empty() || launches_others(Value(again))) {
-        show_job_changed(context, *job->api, Value(again), "Job start successful", evaluation);
+        show_job_changed(context, api, Value(again), "Job start successful", evaluation);
         return 0;
     }
-    return monitor_evaluation(context, *job->api, evaluation);
+    return monitor_evaluation(context, api, evaluation);
 }
 
-int run_dispatch(Context& context) {
+Result<int> run_dispatch(Context& context) {
     Value::Map meta;
     for (const std::string& pair : context.flags().list("meta")) {
         const auto equals = pair.find('=');
@@ -159,38 +116,35 @@ int run_dispatch(Context& context) {
     }
     std::string payload;
     if (context.arguments().size() == 2) {
-        auto text = context.env().read_file(context.argument(1));
-        if (!text) {
-            return context.fail("Error reading input data: {}", text.error().message);
-        }
-        payload = std::move(*text);
+        NL_TRY_OR(
+            payload, context.env().read_file(context.argument(1)), "Error reading input data"
+        );
     }
-    const auto job = target(context, "ParameterizedJob is not nil");
-    if (!job) {
-        return 1;
-    }
-    Query query;
-    if (const std::string token = context.text("idempotency-token"); !token.empty()) {
-        query.emplace_back("idempotency_token", token);
-    }
-    const auto answer = job->api->put(
-        api_path({"job", job->id, "dispatch"}),
-        query,
-        with_override(
-            context,
-            {
-                {"JobID", job->id},
-                {"Payload", payload.empty() ? Value() : Value(base64_encode(payload))},
-                {"Meta", meta.empty() ? Value() : Value(std::move(meta))},
-                {"IdPrefixTemplate", context.text("id-prefix-template")},
-                {"Priority", context.flags().integer("priority")},
-            }
-        )
+    NL_TRY(const auto api, context.api());
+    NL_TRY(
+        const FoundJob job,
+        find_job(context, *api, context.argument(0), "ParameterizedJob is not nil")
     );
-    if (!answer) {
-        return context.fail("Failed to dispatch job: {}", answer.error().message);
-    }
-    const Doc reply(*answer);
+    const Query query = context.query({{"idempotency-token", "idempotency_token"}});
+    NL_TRY_OR(
+        const Value answer,
+        api->put(
+            {"job", job.id, "dispatch"},
+            query,
+            with_override(
+                context,
+                {
+                    {"JobID", job.id},
+                    {"Payload", payload.empty() ? Value() : Value(base64_encode(payload))},
+                    {"Meta", meta.empty() ? Value() : Value(std::move(meta))},
+                    {"IdPrefixTemplate", context.text("id-prefix-template")},
+                    {"Priority", context.flags().integer("priority")},
+                }
+            )
+        ),
+        "Failed to dispatch job"
+    );
+    const Doc reply(answer);
     const std::string evaluation = reply["EvalID"].text();
     Pairs pairs{{"Dispatched Job ID", reply["DispatchedJobID"].text()}};
     if (!evaluation.empty()) {
@@ -198,7 +152,7 @@ int run_dispatch(Context& context) {
     }
     const std::string child = reply["DispatchedJobID"].text();
     if (context.on("wait")) {
-        return wait_for_result(context, *job->api, child, evaluation);
+        return wait_for_result(context, *api, child, evaluation);
     }
     context.ui().line(key_values(pairs));
     // A repeated idempotency token made nothing new to follow.
@@ -207,52 +161,47 @@ int run_dispatch(Context& context) {
     }
     context.line("");
     show_page_link_above(
-        context, *job->api, job_page(child, job->api->settings().namespace_), "View this job"
+        context, *api, job_page(child, api->settings().namespace_), "View this job"
     );
     // Nomad's exit code here knows no placement failure of its own.
-    return monitor_evaluation(context, *job->api, evaluation) == 0 ? 0 : 1;
+    return context.exit_code(monitor_evaluation(context, *api, evaluation)) == 0 ? 0 : 1;
 }
 
-int run_eval(Context& context) {
-    const auto job = target(context);
-    if (!job) {
-        return 1;
-    }
-    const auto answer = job->api->put(
-        api_path({"job", job->id, "evaluate"}),
-        {},
-        Value::Map{
-            {"JobID", job->id},
-            {"EvalOptions", Value::Map{{"ForceReschedule", context.on("force-reschedule")}}},
-        }
+Result<int> run_eval(Context& context, Api& api) {
+    NL_TRY(const FoundJob job, find_job(context, api, context.argument(0)));
+    NL_TRY_OR(
+        const Value answer,
+        api.put(
+            {"job", job.id, "evaluate"},
+            {},
+            Value::Map{
+                {"JobID", job.id},
+                {"EvalOptions", Value::Map{{"ForceReschedule", context.on("force-reschedule")}}},
+            }
+        ),
+        "Error evaluating job"
     );
-    if (!answer) {
-        return context.fail("Error evaluating job: {}", answer.error().message);
-    }
-    const std::string evaluation = Doc(*answer)["EvalID"].text();
+    const std::string evaluation = Doc(answer)["EvalID"].text();
     if (context.on("detach")) {
         context.line("Created eval ID: \"{}\" ", short_id(evaluation, context.id_length()));
         return 0;
     }
-    return monitor_evaluation(context, *job->api, evaluation);
+    return monitor_evaluation(context, api, evaluation);
 }
 
-int run_force(Context& context) {
-    const auto job = target(context, "Periodic is not nil");
-    if (!job) {
-        return 1;
-    }
-    const auto answer = job->api->put(
-        api_path({"job", job->id, "periodic", "force"}),
-        {},
-        context.on("policy-override") ? with_override(context, {}) : Value()
+Result<int> run_force(Context& context, Api& api) {
+    NL_TRY(const FoundJob job, find_job(context, api, context.argument(0), "Periodic is not nil"));
+    NL_TRY_OR(
+        const Value answer,
+        api.put(
+            {"job", job.id, "periodic", "force"},
+            {},
+            context.on("policy-override") ? with_override(context, {}) : Value()
+        ),
+        "Error forcing periodic job \"{}\"",
+        job.id
     );
-    if (!answer) {
-        return context.fail(
-            "Error forcing periodic job \"{}\": {}", job->id, answer.error().message
-        );
-    }
-    const std::string evaluation = Doc(*answer)["EvalID"].text();
+    const std::string evaluation = Doc(answer)["EvalID"].text();
     if (context.on("detach") || evaluation.empty()) {
         context.line("Force periodic successful");
         if (!evaluation.empty()) {
@@ -260,10 +209,10 @@ int run_force(Context& context) {
         }
         return 0;
     }
-    return monitor_evaluation(context, *job->api, evaluation);
+    return monitor_evaluation(context, api, evaluation);
 }
 
-int run_scale(Context& context) {
+Result<int> run_scale(Context& context) {
     const bool grouped = context.arguments().size() == 3;
     const std::string number = context.argument(grouped ? 2 : 1);
     const auto count = parse_integer(number);
@@ -272,223 +221,148 @@ int run_scale(Context& context) {
             fmt::format("the count is a whole number of 0 or more, not \"{}\"", number)
         );
     }
-    const auto job = target(context);
-    if (!job) {
-        return 1;
-    }
+    NL_TRY(const auto api, context.api());
+    NL_TRY(const FoundJob job, find_job(context, *api, context.argument(0)));
     std::string group = grouped ? context.argument(1) : "";
     if (group.empty()) {
-        const auto scale = job->api->get(api_path({"job", job->id, "scale"}));
-        if (!scale) {
-            return context.fail("Error querying job scale status: {}", scale.error().message);
-        }
-        const Value::Map& groups = Doc(*scale)["TaskGroups"].map();
+        NL_TRY_OR(
+            const auto scale, api->get({"job", job.id, "scale"}), "Error querying job scale status"
+        );
+        const Value::Map& groups = Doc(scale)["TaskGroups"].map();
         if (groups.size() != 1) {
             std::vector<std::string> names;
             for (const auto& [name, status] : groups) {
                 names.push_back(name);
             }
-            return context.fail(
-                "Group name required: job \"{}\" has {}", job->id, join(names, ", ")
-            );
+            return failure("Group name required: job \"{}\" has {}", job.id, join(names, ", "));
         }
         group = groups.begin()->first;
     }
     Value::Map request{
         {"Count", *count},
-        {"Target", Value::Map{{"Job", job->id}, {"Group", group}}},
+        {"Target", Value::Map{{"Job", job.id}, {"Group", group}}},
         {"Message", "submitted using the Nomad CLI"},
     };
     if (context.flags().given("check-index")) {
         request.insert_or_assign("JobModifyIndex", context.flags().integer("check-index"));
     }
-    const auto answer = job->api->put(
-        api_path({"job", job->id, "scale"}), {}, with_override(context, std::move(request))
+    NL_TRY_OR(
+        const Value answer,
+        api->put({"job", job.id, "scale"}, {}, with_override(context, std::move(request))),
+        "Error submitting scaling request"
     );
-    if (!answer) {
-        return context.fail("Error submitting scaling request: {}", answer.error().message);
-    }
-    show_warnings(context, *answer);
-    const auto scaled = job->api->get(api_path({"job", job->id}));
-    if (!scaled) {
-        return context.fail("Error looking up job: {}", scaled.error().message);
-    }
-    const std::string evaluation = Doc(*answer)["EvalID"].text();
-    if (context.on("detach") || evaluation.empty() || launches_others(*scaled)) {
-        show_job_changed(context, *job->api, *scaled, "Job scale successful", evaluation);
+    show_warnings(context, answer);
+    NL_TRY_OR(const auto scaled, api->get({"job", job.id}), "Error looking up job");
+    const std::string evaluation = Doc(answer)["EvalID"].text();
+    if (context.on("detach") || evaluation.empty() || launches_others(scaled)) {
+        show_job_changed(context, *api, scaled, "Job scale successful", evaluation);
         return 0;
     }
-    return monitor_evaluation(context, *job->api, evaluation);
+    return monitor_evaluation(context, *api, evaluation);
 }
 
-int run_promote(Context& context) {
-    const auto job = target(context);
-    if (!job) {
-        return 1;
+Result<int> run_promote(Context& context, Api& api) {
+    NL_TRY(const FoundJob job, find_job(context, api, context.argument(0)));
+    NL_TRY_OR(
+        const auto deployment, api.get({"job", job.id, "deployment"}), "Error retrieving deployment"
+    );
+    if (Doc(deployment).is_null()) {
+        return failure("Job \"{}\" has no deployment to promote", job.id);
     }
-    const auto deployment = job->api->get(api_path({"job", job->id, "deployment"}));
-    if (!deployment) {
-        return context.fail("Error retrieving deployment: {}", deployment.error().message);
-    }
-    if (Doc(*deployment).is_null()) {
-        return context.fail("Job \"{}\" has no deployment to promote", job->id);
-    }
-    const std::string id = Doc(*deployment)["ID"].text();
+    const std::string id = Doc(deployment)["ID"].text();
     Value::List groups;
     for (const std::string& group : context.flags().list("group")) {
         groups.emplace_back(group);
     }
     const bool all = groups.empty();
-    const auto answer = job->api->put(
-        api_path({"deployment", "promote", id}),
-        {},
-        Value::Map{
-            {"DeploymentID", id},
-            {"All", all},
-            {"Groups", all ? Value() : Value(std::move(groups))},
-        }
+    NL_TRY_OR(
+        const Value answer,
+        api.put(
+            {"deployment", "promote", id},
+            {},
+            Value::Map{
+                {"DeploymentID", id},
+                {"All", all},
+                {"Groups", all ? Value() : Value(std::move(groups))},
+            }
+        ),
+        "Error promoting deployment \"{}\"",
+        id
     );
-    if (!answer) {
-        return context.fail("Error promoting deployment \"{}\": {}", id, answer.error().message);
-    }
-    return follow(context, *job->api, Doc(*answer)["EvalID"].text());
+    return follow(context, api, Doc(answer)["EvalID"].text());
 }
 
 }  // namespace
 
-Command job_revert_command() {
-    return {
-        .path = "job revert",
-        .usage = "[options] <job> <version|tag>",
-        .synopsis = "Go back to an earlier version of a job",
-        .help =
-            "Submits an earlier version again; `job history` lists them.\n\n"
-            "Example:\n\n  $ nomad-lite job revert web 3",
-        .flags = {policy_override_flag(), kDetach, kVerbose},
-        .arguments = {.least = 2, .most = 2, .words = "two arguments: <job> <version|tag>"},
-        .run = run_revert,
-    };
-}
+void add_job_change_commands(Registry& registry) {
+    registry.add("job revert", "Go back to an earlier version of a job", run_revert)
+        .usage("[options] <job> <version|tag>")
+        .arguments(2, 2, "two arguments: <job> <version|tag>")
+        .help("Submits an earlier version again; `job history` lists them.")
+        .example("job revert web 3")
+        .flag(policy_override_flag())
+        .flag(detach_flag())
+        .flag(verbose_flag());
 
-Command job_start_command() {
-    return {
-        .path = "job start",
-        .usage = "[options] <job>",
-        .synopsis = "Start a stopped job again",
-        .help =
-            "Submits the latest version of a stopped job again."
-            "\n\nExample:\n\n  $ nomad-lite job start web",
-        .flags = {kDetach, kVerbose},
-        .arguments = one_job(),
-        .run = run_start,
-        .aliases = {"start"},
-    };
-}
+    registry.add("job start", "Start a stopped job again", run_start)
+        .argument("job")
+        .help("Submits the latest version of a stopped job again.")
+        .example("job start web")
+        .flag(detach_flag())
+        .flag(verbose_flag())
+        .alias("start");
 
-Command job_dispatch_command() {
-    return {
-        .path = "job dispatch",
-        .usage = "[options] <parameterized job> [<file>|-]",
-        .synopsis = "Start an instance of a parameterized job",
-        .help =
-            "Starts an instance with that payload and metadata and follows it until it is "
-            "placed.\n\n"
-            "Example:\n\n  $ nomad-lite job dispatch -meta customer=42 report input.json",
-        .flags =
-            {
-                {.name = "meta", .kind = FlagKind::List, .help = "Metadata: key=value."},
-                {.name = "idempotency-token",
-                 .kind = FlagKind::Text,
-                 .help = "Starts nothing when an instance with this token exists."},
-                {.name = "id-prefix-template",
-                 .kind = FlagKind::Text,
-                 .help = "The beginning of the instance's id."},
-                {.name = "priority", .kind = FlagKind::Integer, .help = "The instance's priority."},
-                policy_override_flag(),
-                {.name = "wait",
-                 .kind = FlagKind::Bool,
-                 .help = "Wait until it ends; print its output and exit with its exit code."},
-                page_flag(),
-                kDetach,
-                kVerbose,
-            },
-        .arguments =
-            {.least = 1, .most = 2, .words = "one or two arguments: <parameterized job> [<file>|-]"
-            },
-        .run = run_dispatch,
-    };
-}
+    registry.add("job dispatch", "Start an instance of a parameterized job", run_dispatch)
+        .usage("[options] <parameterized job> [<file>|-]")
+        .arguments(1, 2, "one or two arguments: <parameterized job> [<file>|-]")
+        .help("Starts an instance with that payload and metadata and follows it until it is placed."
+        )
+        .example("job dispatch -meta customer=42 report input.json")
+        .list_flag("meta", "Metadata: key=value.")
+        .text_flag("idempotency-token", "Starts nothing when an instance with this token exists.")
+        .text_flag("id-prefix-template", "The beginning of the instance's id.")
+        .integer_flag("priority", "The instance's priority.")
+        .flag(policy_override_flag())
+        .bool_flag("wait", "Wait until it ends; print its output and exit with its exit code.")
+        .flag(page_flag())
+        .flag(detach_flag())
+        .flag(verbose_flag());
 
-Command job_eval_command() {
-    return {
-        .path = "job eval",
-        .usage = "[options] <job>",
-        .synopsis = "Let the scheduler look at a job again",
-        .help =
-            "Has the scheduler look at the job again.\n\n"
-            "Example:\n\n"
-            "  $ nomad-lite job eval -force-reschedule web",
-        .flags =
-            {{.name = "force-reschedule",
-              .kind = FlagKind::Bool,
-              .help = "Place failed allocations again even if their time has not come."},
-             kDetach,
-             kVerbose},
-        .arguments = one_job(),
-        .run = run_eval,
-    };
-}
+    registry.add("job eval", "Let the scheduler look at a job again", run_eval)
+        .argument("job")
+        .help("Has the scheduler look at the job again.")
+        .example("job eval -force-reschedule web")
+        .bool_flag(
+            "force-reschedule", "Place failed allocations again even if their time has not come."
+        )
+        .flag(detach_flag())
+        .flag(verbose_flag());
 
-Command job_periodic_force_command() {
-    return {
-        .path = "job periodic force",
-        .usage = "[options] <job>",
-        .synopsis = "Start a periodic job now",
-        .help =
-            "Starts an instance without waiting for its time."
-            "\n\nExample:\n\n  $ nomad-lite job periodic force backup",
-        .flags = {policy_override_flag(), kDetach, kVerbose},
-        .arguments = one_job(),
-        .run = run_force,
-    };
-}
+    registry.add("job periodic force", "Start a periodic job now", run_force)
+        .argument("job")
+        .help("Starts an instance without waiting for its time.")
+        .example("job periodic force backup")
+        .flag(policy_override_flag())
+        .flag(detach_flag())
+        .flag(verbose_flag());
 
-Command job_scale_command() {
-    return {
-        .path = "job scale",
-        .usage = "[options] <job> [<group>] <count>",
-        .synopsis = "Change how many instances of a group run",
-        .help =
-            "Sets a group's count. The group may be left out when there is only one.\n\n"
-            "Example:\n\n  $ nomad-lite job scale web frontend 5",
-        .flags =
-            {{.name = "check-index",
-              .kind = FlagKind::Integer,
-              .help = "Scale only if the job's modify index is still this one."},
-             policy_override_flag(),
-             kDetach,
-             kVerbose},
-        .arguments =
-            {.least = 2, .most = 3, .words = "two or three arguments: <job> [<group>] <count>"},
-        .run = run_scale,
-    };
-}
+    registry.add("job scale", "Change how many instances of a group run", run_scale)
+        .usage("[options] <job> [<group>] <count>")
+        .arguments(2, 3, "two or three arguments: <job> [<group>] <count>")
+        .help("Sets a group's count. The group may be left out when there is only one.")
+        .example("job scale web frontend 5")
+        .integer_flag("check-index", "Scale only if the job's modify index is still this one.")
+        .flag(policy_override_flag())
+        .flag(detach_flag())
+        .flag(verbose_flag());
 
-Command job_promote_command() {
-    return {
-        .path = "job promote",
-        .usage = "[options] <job>",
-        .synopsis = "Promote a job's canaries",
-        .help =
-            "Promotes the canaries of the job's latest deployment."
-            "\n\nExample:\n\n  $ nomad-lite job promote -group frontend web",
-        .flags =
-            {{.name = "group", .kind = FlagKind::List, .help = "Promote this group only."},
-             kDetach,
-             kVerbose},
-        .arguments = one_job(),
-        .run = run_promote,
-    };
+    registry.add("job promote", "Promote a job's canaries", run_promote)
+        .argument("job")
+        .help("Promotes the canaries of the job's latest deployment.")
+        .example("job promote -group frontend web")
+        .list_flag("group", "Promote this group only.")
+        .flag(detach_flag())
+        .flag(verbose_flag());
 }
 
 }  // namespace nl::cli

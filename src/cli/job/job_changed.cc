@@ -21,12 +21,17 @@ void show_job_changed(
         return;
     }
     // The server knows the time: planning says it.
-    const auto plan = api.put(
-        api_path({"job", doc["ID"].text(), "plan"}), {}, Value::Map{{"Job", job}, {"Diff", false}}
-    );
+    const auto plan =
+        api.put({"job", doc["ID"].text(), "plan"}, {}, Value::Map{{"Job", job}, {"Diff", false}});
     const WallTime next = plan ? read_time(Doc(*plan)["NextPeriodicLaunch"]) : WallTime{};
     if (!next.is_zero()) {
         context.line("Approximate next launch time: {}", launch_text(context, next));
+    }
+}
+
+void show_warnings(const Context& context, Doc reply) {
+    if (const std::string warnings = reply["Warnings"].text(); !warnings.empty()) {
+        context.line("{}", context.ui().yellow(fmt::format("Job Warnings:\n{}\n", warnings)));
     }
 }
 

@@ -16,4 +16,7 @@ void show_job_changed(
     Context& context, Api& api, const Value& job, std::string_view done, std::string_view evaluation
 );
 
+/// The "Warnings" of an answer about a job, if it has any.
+void show_warnings(const Context& context, Doc reply);
+
 }  // namespace nl::cli

@@ -63,59 +63,40 @@ compose::World world_of(const Environment& environment) {
 }
 
 /// Text of the job file that `job run` reads under its name, though it was never written.
-int run_job(const Context& context, const compose::Import& made) {
+Result<int> run_job(const Context& context, const compose::Import& made) {
     const std::string name = made.name + ".nomad.hcl";
     Environment environment = context.env();
     environment.read_file = [&context, &made, name](const std::string& path) {
         return path == name ? Result<std::string>(made.job) : context.env().read_file(path);
     };
-    const Command* run = context.registry().find("job run");
-    ParsedLine line;
-    std::vector<std::string> words;
-    for (const FlagSpec& flag : general_flags(Family::Http)) {
-        if (context.flags().given(flag.name)) {
-            words.push_back(fmt::format(
-                "-{}={}",
-                flag.name,
-                flag.kind == FlagKind::Bool ? (context.on(flag.name) ? "true" : "false")
-                                            : context.text(flag.name)
-            ));
-        }
-    }
+    std::vector<std::string> words = context.general_words();
     if (context.on("detach")) {
         words.emplace_back("-detach");
     }
     words.push_back(name);
-    auto parsed = parse_flags(run->flags + general_flags(Family::Http), words, FlagOrder::First);
-    if (!parsed) {
-        return context.fail("{}", parsed.error().message);
-    }
-    Context inner(environment, context.registry(), *run, std::move(*parsed), context.program());
-    return run->run(inner);
+    NL_TRY(Context inner, context.routed("job run", words, &environment));
+    return inner.run();
 }
 
 /// Passwords go into the job's variable, beside what is there.
-bool keep_secrets(Context& context, const compose::Import& made) {
+Result<void> keep_secrets(Context& context, const compose::Import& made) {
     Value::Map items;
     for (const compose::Secret& secret : made.secrets) {
         if (secret.value) {
             items[secret.item] = *secret.value;
         } else if (!secret.file.empty()) {
-            auto text = context.env().read_file(secret.file);
-            if (!text) {
-                context.fail("Error reading the secret {}: {}", secret.file, text.error().message);
-                return false;
-            }
-            items[secret.item] = std::move(*text);
+            NL_TRY_OR(
+                items[secret.item],
+                context.env().read_file(secret.file),
+                "Error reading the secret {}",
+                secret.file
+            );
         }
     }
     if (items.empty()) {
-        return true;
+        return {};
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return false;
-    }
+    NL_TRY(const auto api, context.api());
     const std::string path = "nomad/jobs/" + made.name;
     const auto before = api->get("/v1/var/" + path);
     if (before) {
@@ -123,18 +104,17 @@ bool keep_secrets(Context& context, const compose::Import& made) {
             items.emplace(name, value);
         }
     } else if (before.error().code != ErrorCode::NotFound) {
-        context.fail("Error reading the variable {}: {}", path, before.error().message);
-        return false;
+        return failure_of(before.error(), "Error reading the variable " + path);
     }
-    const auto kept =
-        api->put("/v1/var/" + path, {}, Value::Map{{"Path", path}, {"Items", std::move(items)}});
-    if (!kept) {
-        context.fail("Error writing the variable {}: {}", path, kept.error().message);
-    }
-    return kept.has_value();
+    NL_TRY_VOID_OR(
+        api->put("/v1/var/" + path, {}, Value::Map{{"Path", path}, {"Items", std::move(items)}}),
+        "Error writing the variable {}",
+        path
+    );
+    return {};
 }
 
-int run_import(Context& context) {
+Result<int> run_import(Context& context) {
     std::vector<std::string> files = context.flags().list("f");
     files.insert(files.end(), context.arguments().begin(), context.arguments().end());
     const compose::Request request{
@@ -144,81 +124,71 @@ int run_import(Context& context) {
         .env_files = context.flags().list("env-file"),
         .once = context.flags().list("once")
     };
-    const auto made = compose::import_project(request, world_of(context.env()));
-    if (!made) {
-        return context.fail("{}", made.error().message);
-    }
-    for (const std::string& note : made->notes) {
+    NL_TRY(const auto made, compose::import_project(request, world_of(context.env())));
+    for (const std::string& note : made.notes) {
         context.ui().warn(note);
     }
-    std::string text = made->job;
+    std::string text = made.job;
     if (context.on("json")) {
-        const auto job = context.env().parse_job({.source = text, .filename = made->name});
-        if (!job) {
-            return context.fail("{}", job.error().message);
-        }
-        text = write_json(Value(Value::Map{{"Job", job->job}}), JsonStyle::Indented) + "\n";
+        NL_TRY(const auto job, context.env().parse_job({.source = text, .filename = made.name}));
+        text = write_json(Value(Value::Map{{"Job", job.job}}), JsonStyle::Indented) + "\n";
     }
     if (const std::string path = context.text("output"); !path.empty()) {
-        if (const auto written = context.env().write_file(path, text); !written) {
-            return context.fail("Failed to write '{}': {}", path, written.error().message);
-        }
+        NL_TRY_VOID_OR(context.env().write_file(path, text), "Failed to write '{}'", path);
     } else if (!context.on("run")) {
         context.env().out(text);
     }
-    return !context.on("run") ? 0 : !keep_secrets(context, *made) ? 1 : run_job(context, *made);
+    if (!context.on("run")) {
+        return 0;
+    }
+    NL_TRY_VOID(keep_secrets(context, made));
+    return run_job(context, made);
 }
 
 }  // namespace
 
-Command job_import_compose_command() {
-    return {
-        .path = "job import compose",
-        .usage = "[options] [<file> ...]",
-        .synopsis = "Turn a compose file into a job file",
-        .help =
+void add_job_import_compose_commands(Registry& registry) {
+    registry.add("job import compose", "Turn a compose file into a job file", run_import)
+        .usage("[options] [<file> ...]")
+        .arguments(0, kManyArguments, "any arguments: <file> ...")
+        .help(
             "Prints a job that runs the containers of a docker compose file here: they find each "
-            "other\nby the names of their services. What could not be carried over is said on "
-            "standard error,\nwith its place and what to write instead. Without a file, those of "
-            "COMPOSE_FILE are taken,\nelse compose's usual names in this folder or above it; later "
-            "files change earlier ones.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite job import compose docker-compose.yml > shop.nomad.hcl\n"
-            "  $ nomad-lite job import compose -profile debug -output shop.nomad.hcl\n"
-            "  $ nomad-lite job import compose -run compose.yaml",
-        .flags =
-            {{.name = "f", .kind = FlagKind::List, .help = "A compose file, as an argument is."},
-             {.name = "output",
-              .kind = FlagKind::Text,
-              .help = "Write the job into this file instead of printing it."},
-             {.name = "json", .kind = FlagKind::Bool, .help = "As the API takes it, in JSON."},
-             {.name = "run",
-              .kind = FlagKind::Bool,
-              .help = "Submit the job at once, as job run does, and put its secrets into its "
-                      "variable."},
-             {.name = "detach",
-              .kind = FlagKind::Bool,
-              .help = "With -run, return at once and print the evaluation's id."},
-             {.name = "name",
-              .kind = FlagKind::Text,
-              .help = "The job's name, instead of the project's: COMPOSE_PROJECT_NAME, the "
-                      "file's name or the folder."},
-             {.name = "profile",
-              .kind = FlagKind::List,
-              .help = "Take in services of this profile, instead of those of COMPOSE_PROFILES; may "
-                      "be given several times."},
-             {.name = "env-file",
-              .kind = FlagKind::List,
-              .help =
-                  "Variables for the file, instead of those of COMPOSE_ENV_FILES or .env beside "
-                  "it."},
-             {.name = "once",
-              .kind = FlagKind::List,
-              .help = "A service that runs to its end, such as a migration, where the file does "
-                      "not show it."}},
-        .arguments = {.least = 0, .most = kManyArguments, .words = "any arguments: <file> ..."},
-        .run = run_import,
-    };
+            "other\n"
+            "by the names of their services. What could not be carried over is said on standard "
+            "error,\n"
+            "with its place and what to write instead. Without a file, those of COMPOSE_FILE are "
+            "taken,\n"
+            "else compose's usual names in this folder or above it; later files change earlier "
+            "ones."
+        )
+        .example("job import compose docker-compose.yml > shop.nomad.hcl")
+        .example("job import compose -profile debug -output shop.nomad.hcl")
+        .example("job import compose -run compose.yaml")
+        .list_flag("f", "A compose file, as an argument is.")
+        .text_flag("output", "Write the job into this file instead of printing it.")
+        .bool_flag("json", "As the API takes it, in JSON.")
+        .bool_flag(
+            "run", "Submit the job at once, as job run does, and put its secrets into its variable."
+        )
+        .bool_flag("detach", "With -run, return at once and print the evaluation's id.")
+        .text_flag(
+            "name",
+            "The job's name, instead of the project's: COMPOSE_PROJECT_NAME, the file's name or "
+            "the folder."
+        )
+        .list_flag(
+            "profile",
+            "Take in services of this profile, instead of those of COMPOSE_PROFILES; may be given "
+            "several times."
+        )
+        .list_flag(
+            "env-file",
+            "Variables for the file, instead of those of COMPOSE_ENV_FILES or .env beside it."
+        )
+        .list_flag(
+            "once",
+            "A service that runs to its end, such as a migration, where the file does not show it."
+        );
 }
 
 }  // namespace nl::cli

@@ -1,7 +1,7 @@
 #include "cli/context.h"
+#include "cli/help.h"
 
 #include <algorithm>
-#include <optional>
 
 namespace nl::cli {
 
@@ -193,113 +193,88 @@ std::string without_comments(std::string_view text) {
     return out;
 }
 
-int list_templates(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto found = api->get(api_path({"vars"}), {{"prefix", std::string(kTemplates)}});
-    if (!found) {
-        return context.fail(
-            "Error retrieving job templates from the server; unable to read variables at path {}. "
-            "Error: {}",
-            kTemplates,
-            found.error().message
-        );
-    }
-    if (Doc(*found).list().empty()) {
-        return context.fail("No variables in nomad/job-templates");
+Result<int> list_templates(Context& context) {
+    NL_TRY(const auto api, context.api());
+    NL_TRY_OR(
+        const Value found,
+        api->get({"vars"}, {{"prefix", std::string(kTemplates)}}),
+        "Error retrieving job templates from the server; unable to read variables at path {}. "
+        "Error",
+        kTemplates
+    );
+    if (Doc(found).list().empty()) {
+        return failure("No variables in nomad/job-templates");
     }
     context.line(
         "Use {} job init -template=<template> with any of the following:", context.program()
     );
-    for (const Value& item : Doc(*found).list()) {
+    for (const Value& item : Doc(found).list()) {
         context.line("  {}", Doc(item)["Path"].text().substr(kTemplates.size()));
     }
     return 0;
 }
 
-/// The text of a template kept as a variable; nothing after a failure, which is printed.
-std::optional<std::string> read_template(Context& context, const std::string& name) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return std::nullopt;
-    }
+/// The text of a template kept as a variable.
+Result<std::string> read_template(Context& context, const std::string& name) {
+    NL_TRY(const auto api, context.api());
     std::string path = "/v1/var/";
     path += kTemplates;
-    const auto found = api->get(path + percent_encode(name));
-    if (!found) {
-        context.fail("Error retrieving variable: {}", found.error().message);
-        return std::nullopt;
-    }
-    const Doc text = Doc(*found)["Items"]["template"];
+    NL_TRY_OR(
+        const Value found, api->get(path + percent_encode(name)), "Error retrieving variable"
+    );
+    const Doc text = Doc(found)["Items"]["template"];
     if (text.is_null()) {
-        context.fail("Job template \"{}\" is malformed and is missing a template field", name);
-        return std::nullopt;
+        return failure("Job template \"{}\" is malformed and is missing a template field", name);
     }
     context.line("Initializing a job template from {}", name);
     return text.text();
 }
 
-int run_job_init(Context& context) {
+Result<int> run_job_init(Context& context) {
     if (context.on("list-templates")) {
         return list_templates(context);
     }
     const std::string path =
         context.arguments().empty() ? "example.nomad.hcl" : context.argument(0);
     if (context.env().file_exists(path)) {
-        return context.fail("Job '{}' already exists", path);
+        return failure("Job '{}' already exists", path);
     }
     std::string text(context.on("connect") ? kConnect : context.on("short") ? kShort : kLong);
     if (context.on("connect") && context.on("short")) {
         text = without_comments(text);
     }
     if (const std::string name = context.text("template"); !name.empty()) {
-        auto kept = read_template(context, name);
-        if (!kept) {
-            return 1;
-        }
-        text = std::move(*kept);
+        NL_TRY(text, read_template(context, name));
     }
-    const auto written = context.env().write_file(
-        path,
-        context.text("template").empty() ? called_as(std::move(text), context.program()) : text
+    NL_TRY_VOID_OR(
+        context.env().write_file(
+            path,
+            context.text("template").empty() ? called_as(std::move(text), context.program()) : text
+        ),
+        "Failed to write '{}'",
+        path
     );
-    if (!written) {
-        return context.fail("Failed to write '{}': {}", path, written.error().message);
-    }
     context.line("Example job file written to {}", path);
     return 0;
 }
 
 }  // namespace
 
-Command job_init_command() {
-    return {
-        .path = "job init",
-        .usage = "[options] [<filename>]",
-        .synopsis = "Write an example job file",
-        .help =
+void add_job_init_commands(Registry& registry) {
+    registry.add("job init", "Write an example job file", run_job_init)
+        .usage("[options] [<filename>]")
+        .arguments(0, 1, "no arguments or one: <filename>")
+        .help(
             "Writes example.nomad.hcl, or that file, into the current folder. The example runs as "
-            "it is.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite job init -short\n"
-            "  $ nomad-lite job init -template=web web.nomad.hcl",
-        .flags =
-            {{.name = "short", .kind = FlagKind::Bool, .help = "Without explanations."},
-             {.name = "connect",
-              .kind = FlagKind::Bool,
-              .help = "Two services in a Consul service mesh."},
-             {.name = "template",
-              .kind = FlagKind::Text,
-              .help = "A template kept in the variable nomad/job-templates/<name>."},
-             {.name = "list-templates",
-              .kind = FlagKind::Bool,
-              .help = "Name the templates that are kept."}},
-        .arguments = {.least = 0, .most = 1, .words = "no arguments or one: <filename>"},
-        .run = run_job_init,
-        .aliases = {"init"},
-    };
+            "it is."
+        )
+        .example("job init -short")
+        .example("job init -template=web web.nomad.hcl")
+        .bool_flag("short", "Without explanations.")
+        .bool_flag("connect", "Two services in a Consul service mesh.")
+        .text_flag("template", "A template kept in the variable nomad/job-templates/<name>.")
+        .bool_flag("list-templates", "Name the templates that are kept.")
+        .alias("init");
 }
 
 }  // namespace nl::cli

@@ -3,6 +3,7 @@
 #include "cli/follow/regions.h"
 #include "cli/job/config_places.h"
 #include "cli/job/diff.h"
+#include "cli/job/job_changed.h"
 #include "cli/job/job_source.h"
 #include "cli/output/answer_shape.h"
 #include "cli/output/tables.h"
@@ -50,13 +51,9 @@ void show_preemptions(const Context& context, const Value::List& preempted) {
     const Ui& ui = context.ui();
     ui.line(ui.yellow("Preemptions:\n"));
     if (preempted.size() < kMaxListedPreemptions) {
-        std::vector<Row> rows{{"Alloc ID", "Job ID", "Task Group"}};
-        for (const Value& item : preempted) {
-            rows.push_back(
-                {Doc(item)["ID"].text(), Doc(item)["JobID"].text(), Doc(item)["TaskGroup"].text()}
-            );
-        }
-        ui.line(table(rows));
+        ui.line(table_of(
+            preempted, {{"Alloc ID", "ID"}, {"Job ID", "JobID"}, {"Task Group", "TaskGroup"}}
+        ));
         return;
     }
     struct Job {
@@ -102,70 +99,8 @@ int exit_code(Doc plan) {
     return 0;
 }
 
-/// `region`: of a job of many regions; else "".
-int plan_in(Context& context, Api& api, const Value& given, const std::string& region) {
-    const std::string path = context.argument(0);
-    const Doc job(given);
-    const bool diff = context.on("diff");
-    Query query;
-    if (!region.empty()) {
-        query.emplace_back("region", region);
-    }
-    const auto plan = api.put(
-        api_path({"job", job["ID"].text(), "plan"}),
-        std::move(query),
-        Value::Map{
-            {"Job", given},
-            // Also without -diff: whether there is a difference decides the exit code.
-            {"Diff", true},
-            {"PolicyOverride", context.on("policy-override")},
-        }
-    );
-    if (!plan) {
-        context.fail("Error during plan: {}", plan.error().message);
-        return kPlanError;
-    }
-    const Doc answer(*plan);
-    if (context.on("json-output") && !context.text("t").empty()) {
-        context.fail("Both -json-output and -t formatting are not allowed");
-        return kPlanError;
-    }
-    if (context.on("json-output") || !context.text("t").empty()) {
-        if (context.text("t").empty()) {
-            const std::string_view shape = "JobPlanResponse";
-            context.ui().line(shaped_json(shaped(*plan, shape), shape));
-        } else if (context.print_object(*plan, "JobPlanResponse") != 0) {
-            return kPlanError;
-        }
-        return exit_code(answer);
-    }
-    const bool verbose = context.on("verbose");
-    if (!region.empty()) {
-        context.line("{}", context.ui().bold(fmt::format("Region: \"{}\"", region)));
-    }
-    if (diff && !answer["Diff"].is_null()) {
-        context.line(
-            "{}\n",
-            job_diff_text(
-                context.ui(), answer["Diff"], verbose ? DiffStyle::Everything : DiffStyle::Heads
-            )
-        );
-    }
-    show_dry_run(context, answer, job);
-    context.line("");
-    if (const std::string warnings = answer["Warnings"].text(); !warnings.empty()) {
-        context.line("{}", context.ui().yellow(fmt::format("Job Warnings:\n{}\n", warnings)));
-    }
-    if (const auto& preempted = answer["Annotations"]["PreemptedAllocs"].list();
-        !preempted.empty()) {
-        show_preemptions(context, preempted);
-    }
-    const std::int64_t index = answer["JobModifyIndex"].integer();
-    context.line("{}", context.ui().bold(fmt::format("Job Modify Index: {}", index)));
-    if (!region.empty()) {
-        context.line("");
-        return exit_code(answer);
-    }
+/// How to submit just what was planned.
+void show_submit_hint(const Context& context, std::int64_t index) {
     std::string flags;
     for (const char* flag : {"var", "var-file"}) {
         for (const std::string& value : context.flags().list(flag)) {
@@ -189,43 +124,102 @@ int plan_in(Context& context, Api& api, const Value& given, const std::string& r
         index,
         context.on("json") ? " -json" : "",
         flags,
-        path
+        context.argument(0)
     );
+}
+
+/// `region`: of a job of many regions; else "".
+Result<int> plan_in(Context& context, Api& api, const Value& given, const std::string& region) {
+    const Doc job(given);
+    const bool diff = context.on("diff");
+    Query query;
+    if (!region.empty()) {
+        query.emplace_back("region", region);
+    }
+    NL_TRY_OR(
+        const Value plan,
+        api.put(
+            {"job", job["ID"].text(), "plan"},
+            std::move(query),
+            Value::Map{
+                {"Job", given},
+                // Also without -diff: whether there is a difference decides the exit code.
+                {"Diff", true},
+                {"PolicyOverride", context.on("policy-override")},
+            }
+        ),
+        "Error during plan"
+    );
+    const Doc answer(plan);
+    if (context.on("json-output") && !context.text("t").empty()) {
+        return failure("Both -json-output and -t formatting are not allowed");
+    }
+    if (context.on("json-output") || !context.text("t").empty()) {
+        if (context.text("t").empty()) {
+            const std::string_view shape = "JobPlanResponse";
+            context.ui().line(shaped_json(shaped(plan, shape), shape));
+        } else {
+            NL_TRY_VOID(context.print_object(plan, "JobPlanResponse"));
+        }
+        return exit_code(answer);
+    }
+    const bool verbose = context.on("verbose");
+    if (!region.empty()) {
+        context.line("{}", context.ui().bold(fmt::format("Region: \"{}\"", region)));
+    }
+    if (diff && !answer["Diff"].is_null()) {
+        context.line(
+            "{}\n",
+            job_diff_text(
+                context.ui(), answer["Diff"], verbose ? DiffStyle::Everything : DiffStyle::Heads
+            )
+        );
+    }
+    show_dry_run(context, answer, job);
+    context.line("");
+    show_warnings(context, answer);
+    if (const auto& preempted = answer["Annotations"]["PreemptedAllocs"].list();
+        !preempted.empty()) {
+        show_preemptions(context, preempted);
+    }
+    const std::int64_t index = answer["JobModifyIndex"].integer();
+    context.line("{}", context.ui().bold(fmt::format("Job Modify Index: {}", index)));
+    if (!region.empty()) {
+        context.line("");
+        return exit_code(answer);
+    }
+    show_submit_hint(context, index);
     return exit_code(answer);
 }
 
-int run_job_plan(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return kPlanError;
-    }
-    const auto source = read_job(context, *api, context.argument(0));
-    if (!source) {
-        return kPlanError;
-    }
-    const std::vector<std::string> regions = regions_of(source->job);
+/// As Context::exit_code, with this command's own code for failures.
+int plan_code(const Context& context, const Result<int>& outcome) {
+    const int code = context.exit_code(outcome);
+    return outcome ? code : kPlanError;
+}
+
+Result<int> plan_everywhere(Context& context) {
+    NL_TRY(const auto api, context.api());
+    NL_TRY(const JobSource source, read_job(context, *api, context.argument(0)));
+    const std::vector<std::string> regions = regions_of(source.job);
     if (regions.empty()) {
-        return plan_in(context, *api, source->job, "");
+        return plan_in(context, *api, source.job, "");
     }
     int worst = 0;
     for (const std::string& region : regions) {
-        worst = std::max(worst, plan_in(context, *api, source->job, region));
+        worst = std::max(worst, plan_code(context, plan_in(context, *api, source.job, region)));
     }
     return worst;
 }
 
-int run_validate(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto source = read_job(context, *api, context.argument(0));
-    if (!source) {
-        return 1;
-    }
-    auto answer = api->put(
-        api_path({"validate", "job"}), {{"thorough", "true"}}, Value::Map{{"Job", source->job}}
-    );
+Result<int> run_job_plan(Context& context) {
+    return plan_code(context, plan_everywhere(context));
+}
+
+Result<int> run_validate(Context& context, Api& api) {
+    NL_TRY(const auto source, read_job(context, api, context.argument(0)));
+    auto answer =
+        api.put({"validate", "job"}, {{"thorough", "true"}}, Value::Map{{"Job", source.job}});
     if (!answer) {
         context.line(
             "{}",
@@ -234,10 +228,10 @@ int run_validate(Context& context) {
                 answer.error().message
             ))
         );
-        answer = check_job_here(source->job);
+        answer = check_job_here(source.job);
     }
     if (!answer) {
-        return context.fail("Error validating job: {}", answer.error().message);
+        return failure("Error validating job: {}", answer.error().message);
     }
     const Doc reply(*answer);
     const std::string error = reply["Error"].text();
@@ -250,7 +244,7 @@ int run_validate(Context& context) {
             context.ui().error(warned);
         }
         context.ui().error("Job validation errors:");
-        context.ui().error(with_places(error, *source, context.argument(0)));
+        context.ui().error(with_places(error, source, context.argument(0)));
         return 1;
     }
     if (!warned.empty()) {
@@ -262,61 +256,32 @@ int run_validate(Context& context) {
 
 }  // namespace
 
-Command job_plan_command() {
-    return {
-        .path = "job plan",
-        .usage = "[options] <path>",
-        .synopsis = "Show what running a job would change",
-        .help =
+void add_job_plan_commands(Registry& registry) {
+    registry.add("job plan", "Show what running a job would change", run_job_plan)
+        .argument("path")
+        .help(
             "Asks the scheduler what it would do and changes nothing. Exits 0 when no allocation "
             "would be\n"
-            "created or destroyed, 1 when some would, 255 on an error.\n\n"
-            "Example:\n\n  $ nomad-lite job plan web.nomad.hcl",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "diff",
-                 .kind = FlagKind::Bool,
-                 .help = "Show the difference.",
-                 .fallback = "true"},
-                {.name = "verbose",
-                 .kind = FlagKind::Bool,
-                 .help = "Show what stays the same as well."},
-                policy_override_flag(),
-                {.name = "json-output", .kind = FlagKind::Bool, .help = "Print the plan as JSON."},
-                {.name = "t",
-                 .kind = FlagKind::Text,
-                 .help = "Print the plan through a Go template."},
-                {.name = "vault-namespace",
-                 .kind = FlagKind::Text,
-                 .help = "The job's namespace in Vault, instead of the file's."},
-            } +
-            job_source_flags(),
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <path>"},
-        .run = run_job_plan,
-        .aliases = {"plan"},
-        .misuse = kPlanError,
-    };
-}
+            "created or destroyed, 1 when some would, 255 on an error."
+        )
+        .example("job plan web.nomad.hcl")
+        .bool_flag("diff", "Show the difference.", "true")
+        .bool_flag("verbose", "Show what stays the same as well.")
+        .flag(policy_override_flag())
+        .bool_flag("json-output", "Print the plan as JSON.")
+        .text_flag("t", "Print the plan through a Go template.")
+        .text_flag("vault-namespace", "The job's namespace in Vault, instead of the file's.")
+        .flags(job_source_flags())
+        .alias("plan")
+        .misuse(kPlanError);
 
-Command job_validate_command() {
-    return {
-        .path = "job validate",
-        .usage = "[options] <path>",
-        .synopsis = "Check a job file",
-        .help =
-            "Checks a job without submitting it.\n\nExample:\n\n  $ nomad-lite job validate "
-            "web.nomad.hcl",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "vault-namespace",
-                 .kind = FlagKind::Text,
-                 .help = "The job's namespace in Vault, instead of the file's."},
-            } +
-            job_source_flags(),
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <path>"},
-        .run = run_validate,
-        .aliases = {"validate"},
-    };
+    registry.add("job validate", "Check a job file", run_validate)
+        .argument("path")
+        .help("Checks a job without submitting it.")
+        .example("job validate web.nomad.hcl")
+        .text_flag("vault-namespace", "The job's namespace in Vault, instead of the file's.")
+        .flags(job_source_flags())
+        .alias("validate");
 }
 
 }  // namespace nl::cli

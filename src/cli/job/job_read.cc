@@ -14,15 +14,9 @@ namespace nl::cli {
 
 namespace {
 
-const FlagSpec kVerbose{.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."};
-
-ArgumentRule one_job() {
-    return {.least = 1, .most = 1, .words = "one argument: <job>"};
-}
-
 // The versions of a job, newest first, with the differences when they are asked for.
 Result<Value> versions(Api& api, const std::string& id, const Query& query) {
-    return api.get(api_path({"job", id, "versions"}), query);
+    return api.get({"job", id, "versions"}, query);
 }
 
 /// The text that a version was submitted as; with "" the latest that there is one of: scaling a job
@@ -31,7 +25,7 @@ Result<Value> read_submission(
     const Context& context, Api& api, const std::string& id, const std::string& version
 ) {
     const auto read = [&](const std::string& number) {
-        return api.get(api_path({"job", id, "submission"}), {{"version", number}});
+        return api.get({"job", id, "submission"}, {{"version", number}});
     };
     if (!version.empty()) {
         return read(version);
@@ -94,52 +88,44 @@ std::string run_again_text(
     );
 }
 
-int run_job_read_inspect(Context& context) {
+Result<int> run_job_read_inspect(Context& context) {
     if (context.on("hcl") && context.on("json")) {
-        return context.fail("can only use one of -hcl or -json");
+        return failure("can only use one of -hcl or -json");
     }
     if (context.on("with-vars") && !context.on("hcl")) {
-        return context.fail("can only use -with-vars with -hcl");
+        return failure("can only use -with-vars with -hcl");
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+    NL_TRY(const auto api, context.api());
     if (context.arguments().empty()) {
-        const auto jobs = api->get(api_path({"jobs"}));
-        if (!jobs) {
-            return context.fail("Error querying jobs: {}", jobs.error().message);
-        }
+        NL_TRY_OR(const Value jobs, api->get({"jobs"}), "Error querying jobs");
         return context.wants_object()
-                   ? context.print_object(*jobs, "[]JobListStub")
+                   ? context.print_object(jobs, "[]JobListStub")
                    : context.usage_error("This command takes one argument: <job>");
     }
-    const auto found = find_job(context, *api, context.argument(0));
-    if (!found) {
-        return 1;
-    }
+    NL_TRY(const FoundJob found, find_job(context, *api, context.argument(0)));
     const std::string version = context.text("version");
     if (context.on("hcl")) {
-        const auto source = read_submission(context, *api, found->id, version);
-        if (!source) {
-            return context.fail("Error inspecting job: {}", source.error().message);
-        }
-        context.ui().line(Doc(*source)["Source"].text());
+        NL_TRY_OR(
+            const auto source,
+            read_submission(context, *api, found.id, version),
+            "Error inspecting job"
+        );
+        context.ui().line(Doc(source)["Source"].text());
         if (context.on("with-vars")) {
-            context.ui().warn(run_again_text(context, *source, found->id, found->namespace_));
+            context.ui().warn(run_again_text(context, source, found.id, found.namespace_));
         }
         return 0;
     }
-    const auto job = version.empty() ? api->get(api_path({"job", found->id}))
-                                     : earlier_version(*api, found->id, version);
-    if (!job) {
-        return context.fail("Error inspecting job: {}", job.error().message);
-    }
+    NL_TRY_OR(
+        const auto job,
+        version.empty() ? api->get({"job", found.id}) : earlier_version(*api, found.id, version),
+        "Error inspecting job"
+    );
     if (!context.text("t").empty()) {
-        return context.print_object(*job, "Job");
+        return context.print_object(job, "Job");
     }
     // Nomad's program prints this object, and no other one, with its keys in order.
-    auto shown = wire::parse_json(shaped_json(*job, "Job"));
+    auto shown = wire::parse_json(shaped_json(job, "Job"));
     NL_ASSERT(shown);
     // -json asks for the job alone.
     const std::string text = wire::write_json(
@@ -172,7 +158,7 @@ std::string history_flags_problem(const Context& context) {
 void show_version(const Context& context, Doc job, Doc diff) {
     Pairs pairs{
         {"Version", job["Version"].text()},
-        {"Stable", job["Stable"].flag() ? "true" : "false"},
+        {"Stable", job["Stable"].flag_text()},
         {"Submit Date", context.time(job["SubmitTime"])},
     };
     if (const Doc tag = job["VersionTag"]; !tag.is_null()) {
@@ -190,37 +176,19 @@ void show_version(const Context& context, Doc job, Doc diff) {
     context.ui().line(key_values(pairs));
 }
 
-int run_history(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_history(Context& context, Api& api) {
     if (const std::string why = history_flags_problem(context); !why.empty()) {
-        return context.fail("{}", why);
+        return failure("{}", why);
     }
     const std::string wanted = context.text("version");
     if (const auto number = parse_integer(wanted); !wanted.empty() && (!number || *number < 0)) {
-        return context.fail("Error parsing version value \"{}\": it is no version number", wanted);
+        return failure("Error parsing version value \"{}\": it is no version number", wanted);
     }
-    const auto found = find_job(context, *api, context.argument(0));
-    if (!found) {
-        return 1;
-    }
-    Query query;
-    if (context.on("p")) {
-        query.emplace_back("diffs", "true");
-    }
-    for (const auto& [flag, name] :
-         {std::pair("diff-version", "diff_version"), std::pair("diff-tag", "diff_tag")}) {
-        if (!context.text(flag).empty()) {
-            query.emplace_back(name, context.text(flag));
-        }
-    }
-    const auto answer = versions(*api, found->id, query);
-    if (!answer) {
-        return context.fail("Error retrieving job versions: {}", answer.error().message);
-    }
-    const Value::List& list = Doc(*answer)["Versions"].list();
+    NL_TRY(const FoundJob found, find_job(context, api, context.argument(0)));
+    const Query query =
+        context.query({{"p", "diffs"}, {"diff-version", "diff_version"}, {"diff-tag", "diff_tag"}});
+    NL_TRY_OR(const auto answer, versions(api, found.id, query), "Error retrieving job versions");
+    const Value::List& list = Doc(answer)["Versions"].list();
     if (context.wants_object() && wanted.empty()) {
         return context.print_object(Value(list), "[]Job");
     }
@@ -237,91 +205,73 @@ int run_history(Context& context) {
             context.line("");
         }
         first = false;
-        show_version(context, job, Doc(*answer)["Diffs"].at(i));
+        show_version(context, job, Doc(answer)["Diffs"].at(i));
     }
-    return first ? context.fail("Error printing job history for non-existing job or job version")
-                 : 0;
+    if (first) {
+        return failure("Error printing job history for non-existing job or job version");
+    }
+    return 0;
 }
 
-int run_deployments(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto found = find_job(context, *api, context.argument(0));
-    if (!found) {
-        return 1;
-    }
+Result<int> run_deployments(Context& context, Api& api) {
+    NL_TRY(const FoundJob found, find_job(context, api, context.argument(0)));
     const bool latest = context.on("latest");
-    const auto answer = latest ? api->get(api_path({"job", found->id, "deployment"}))
-                               : api->get_newest_first(
-                                     api_path({"job", found->id, "deployments"}),
-                                     {{"all", context.on("all") ? "true" : "false"}}
-                                 );
-    if (!answer) {
-        return context.fail("Error retrieving deployments: {}", answer.error().message);
-    }
+    NL_TRY_OR(
+        const auto answer,
+        latest
+            ? api.get({"job", found.id, "deployment"})
+            : api.get_newest_first(
+                  {"job", found.id, "deployments"}, {{"all", context.on("all") ? "true" : "false"}}
+              ),
+        "Error retrieving deployments"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer, latest ? "Deployment" : "[]Deployment");
+        return context.print_object(answer, latest ? "Deployment" : "[]Deployment");
     }
-    if (Doc(*answer).is_null() || (!latest && Doc(*answer).list().empty())) {
+    if (Doc(answer).is_null() || (!latest && Doc(answer).list().empty())) {
         context.line("No deployment{} found", latest ? "" : "s");
         return 0;
     }
     if (!latest) {
-        context.ui().line(deployment_table(context, Doc(*answer).list()));
+        context.ui().line(deployment_table(context, Doc(answer).list()));
         return 0;
     }
-    context.ui().line(deployment_pairs(context, *answer));
+    context.ui().line(deployment_pairs(context, answer));
     context.ui().section("Deployed");
-    context.ui().line(deployment_groups(context, *answer));
+    context.ui().line(deployment_groups(context, answer));
     return 0;
 }
 
-int run_allocs(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    auto found = find_job(context, *api, context.argument(0));
-    if (!found) {
-        return 1;
-    }
-    choose_run(context, *api, *found);
-    const auto answer = api->get_newest_first(
-        api_path({"job", found->id, "allocations"}), {{"all", context.on("all") ? "true" : "false"}}
+Result<int> run_allocs(Context& context, Api& api) {
+    NL_TRY(FoundJob found, find_job(context, api, context.argument(0)));
+    choose_run(context, api, found);
+    NL_TRY_OR(
+        const Value answer,
+        api.get_newest_first(
+            {"job", found.id, "allocations"}, {{"all", context.on("all") ? "true" : "false"}}
+        ),
+        "Error retrieving allocations"
     );
-    if (!answer) {
-        return context.fail("Error retrieving allocations: {}", answer.error().message);
-    }
     if (context.wants_object()) {
-        return context.print_object(*answer, "[]AllocationListStub");
+        return context.print_object(answer, "[]AllocationListStub");
     }
-    const auto job = api->get(api_path({"job", found->id}));
-    context.ui().line(allocation_table(context, Doc(*answer).list(), job ? Doc(*job) : Doc()));
+    const auto job = api.get({"job", found.id});
+    context.ui().line(allocation_table(context, Doc(answer).list(), job ? Doc(*job) : Doc()));
     return 0;
 }
 
-int run_scaling_events(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto found = find_job(context, *api, context.argument(0));
-    if (!found) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"job", found->id, "scale"}));
-    if (!answer) {
-        return context.fail("Error listing scaling events: {}", answer.error().message);
-    }
+Result<int> run_scaling_events(Context& context, Api& api) {
+    NL_TRY(const FoundJob found, find_job(context, api, context.argument(0)));
+    NL_TRY_OR(
+        const Value answer, api.get({"job", found.id, "scale"}), "Error listing scaling events"
+    );
     const bool verbose = context.on("verbose");
     struct Event {
         std::int64_t time;
         Row row;
     };
     std::vector<Event> events;
-    for (const auto& [group, status] : Doc(*answer)["TaskGroups"].map()) {
+    for (const auto& [group, status] : Doc(answer)["TaskGroups"].map()) {
         for (const Value& item : Doc(status)["Events"].list()) {
             const Doc event(item);
             Row row{
@@ -331,7 +281,7 @@ int run_scaling_events(Context& context) {
                 context.time(event["Time"])
             };
             if (verbose) {
-                row.insert(row.begin() + 3, event["Error"].flag() ? "true" : "false");
+                row.insert(row.begin() + 3, event["Error"].flag_text());
                 row.insert(row.begin() + 4, event["Message"].text());
                 row.insert(row.begin() + 5, event["EvalID"].text());
             }
@@ -356,112 +306,55 @@ int run_scaling_events(Context& context) {
 
 }  // namespace
 
-Command job_inspect_command() {
-    return {
-        .path = "job inspect",
-        .usage = "[options] <job>",
-        .synopsis = "Print a job as the servers know it",
-        .help =
-            "Prints the whole job as JSON, or with -hcl the text it was submitted as.\n\n"
-            "Example:\n\n  $ nomad-lite job inspect -version 3 web",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "version", .kind = FlagKind::Text, .help = "An earlier version."},
-                {.name = "hcl", .kind = FlagKind::Bool, .help = "The text it was submitted as."},
-                {.name = "with-vars",
-                 .kind = FlagKind::Bool,
-                 .help = "With -hcl: its variables as well."},
-            } +
-            object_flags(),
-        .arguments = {.least = 0, .most = 1, .words = "one argument: <job>"},
-        .run = run_job_read_inspect,
-        .aliases = {"inspect"},
-    };
-}
+void add_job_read_commands(Registry& registry) {
+    registry.add("job inspect", "Print a job as the servers know it", run_job_read_inspect)
+        .usage("[options] <job>")
+        .arguments(0, 1, "one argument: <job>")
+        .help("Prints the whole job as JSON, or with -hcl the text it was submitted as.")
+        .example("job inspect -version 3 web")
+        .text_flag("version", "An earlier version.")
+        .bool_flag("hcl", "The text it was submitted as.")
+        .bool_flag("with-vars", "With -hcl: its variables as well.")
+        .flags(object_flags())
+        .alias("inspect");
 
-Command job_history_command() {
-    return {
-        .path = "job history",
-        .usage = "[options] <job>",
-        .synopsis = "Show a job's versions",
-        .help =
-            "Shows the versions that are kept, newest first.\n\n"
-            "Example:\n\n  $ nomad-lite job history -p web",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "p", .kind = FlagKind::Bool, .help = "Show what changed."},
-                {.name = "full", .kind = FlagKind::Bool, .help = "Print the versions as JSON."},
-                {.name = "version", .kind = FlagKind::Text, .help = "Only this version."},
-                {.name = "diff-version",
-                 .kind = FlagKind::Text,
-                 .help = "With -p: compare with this version."},
-                {.name = "diff-tag",
-                 .kind = FlagKind::Text,
-                 .help = "With -p: compare with the version of this tag."},
-            } +
-            object_flags(),
-        .arguments = one_job(),
-        .run = run_history,
-    };
-}
+    registry.add("job history", "Show a job's versions", run_history)
+        .argument("job")
+        .help("Shows the versions that are kept, newest first.")
+        .example("job history -p web")
+        .bool_flag("p", "Show what changed.")
+        .bool_flag("full", "Print the versions as JSON.")
+        .text_flag("version", "Only this version.")
+        .text_flag("diff-version", "With -p: compare with this version.")
+        .text_flag("diff-tag", "With -p: compare with the version of this tag.")
+        .flags(object_flags());
 
-Command job_deployments_command() {
-    return {
-        .path = "job deployments",
-        .usage = "[options] <job>",
-        .synopsis = "List a job's deployments",
-        .help =
-            "Lists the deployments of a job."
-            "\n\nExample:\n\n  $ nomad-lite job deployments -latest web",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "latest", .kind = FlagKind::Bool, .help = "Only the latest, in detail."},
-                {.name = "all",
-                 .kind = FlagKind::Bool,
-                 .help = "Those of earlier jobs of that id as well."},
-                kVerbose,
-            } +
-            object_flags(),
-        .arguments = one_job(),
-        .run = run_deployments,
-    };
-}
+    registry.add("job deployments", "List a job's deployments", run_deployments)
+        .argument("job")
+        .help("Lists the deployments of a job.")
+        .example("job deployments -latest web")
+        .bool_flag("latest", "Only the latest, in detail.")
+        .bool_flag("all", "Those of earlier jobs of that id as well.")
+        .flag(verbose_flag())
+        .flags(object_flags());
 
-Command job_allocs_command() {
-    return {
-        .path = "job allocs",
-        .usage = "[options] <job>",
-        .synopsis = "List a job's allocations",
-        .help =
+    registry.add("job allocs", "List a job's allocations", run_allocs)
+        .argument("job")
+        .help(
             "Lists the allocations of a job; of a periodic or parameterized job those of the "
-            "newest "
-            "run."
-            "\n\nExample:\n\n  $ nomad-lite job allocs web",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "all",
-                 .kind = FlagKind::Bool,
-                 .help = "Those of earlier jobs of that id as well."},
-                kVerbose,
-            } +
-            object_flags(),
-        .arguments = one_job(),
-        .run = run_allocs,
-    };
-}
+            "newest run."
+        )
+        .example("job allocs web")
+        .bool_flag("all", "Those of earlier jobs of that id as well.")
+        .flag(verbose_flag())
+        .flags(object_flags());
 
-Command job_scaling_events_command() {
-    return {
-        .path = "job scaling-events",
-        .usage = "[options] <job>",
-        .synopsis = "Show how a job was scaled",
-        .help =
-            "Shows the last changes of the groups' counts, newest first."
-            "\n\nExample:\n\n  $ nomad-lite job scaling-events web",
-        .flags = {kVerbose},
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <job_id>"},
-        .run = run_scaling_events,
-    };
+    registry.add("job scaling-events", "Show how a job was scaled", run_scaling_events)
+        .argument("job_id")
+        .usage("[options] <job>")
+        .help("Shows the last changes of the groups' counts, newest first.")
+        .example("job scaling-events web")
+        .flag(verbose_flag());
 }
 
 }  // namespace nl::cli

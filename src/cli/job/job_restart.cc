@@ -1,6 +1,5 @@
 // job restart: all allocations of a job, batch by batch, in place or by way of new ones.
 
-#include "cli/commands.h"
 #include "cli/context.h"
 #include "cli/output/tables.h"
 #include "cli/requests/lookup.h"
@@ -36,32 +35,30 @@ struct Problem {
     bool lasting{false};
 };
 
-std::optional<Plan> read_plan(const Context& context) {
+/// Errors: wrong usage.
+Result<Plan> read_plan(const Context& context) {
     Plan plan;
-    const auto refuse = [&](std::string text) {
-        context.usage_error(text);
-        return std::nullopt;
-    };
+
     std::string size = context.text("batch-size");
     plan.percent = size.ends_with('%');
     const auto number =
         parse_integer(plan.percent ? std::string_view(size).substr(0, size.size() - 1) : size);
     if (!number || *number < 0) {
-        return refuse(fmt::format(
+        return failure(
             "Invalid -batch-size value \"{}\": batch size must be an integer or a percentage", size
-        ));
+        );
     }
     if (*number == 0) {
-        return refuse(fmt::format(
+        return failure(
             "Invalid -batch-size value \"{}\": number value must be greater than zero", size
-        ));
+        );
     }
     plan.batch_size = static_cast<std::size_t>(*number);
     const bool can_ask = context.env().in_is_terminal || context.on("yes");
     const std::string wait = context.text("batch-wait");
     if (wait == "ask") {
         if (!can_ask) {
-            return refuse(
+            return failure(
                 "Invalid -batch-wait value \"ask\": \"ask\" cannot be used when terminal is not "
                 "interactive"
             );
@@ -70,22 +67,20 @@ std::optional<Plan> read_plan(const Context& context) {
     } else if (const auto duration = parse_duration(wait)) {
         plan.wait = *duration;
     } else {
-        return refuse(
-            fmt::format("Invalid -batch-wait value \"{}\": {}", wait, duration.error().message)
-        );
+        return failure("Invalid -batch-wait value \"{}\": {}", wait, duration.error().message);
     }
     // Who can't be asked and has not said otherwise wants it to end at the first failure.
     const std::string on_error = can_ask || context.flags().given("on-error")
                                      ? context.text("on-error")
                                      : std::string("fail");
     if (on_error != "ask" && on_error != "fail") {
-        return refuse(fmt::format(
+        return failure(
             "Invalid -on-error value \"{}\": valid options are \"ask\" and \"fail\"", on_error
-        ));
+        );
     }
     plan.ask_on_error = on_error == "ask";
     if (plan.ask_on_error && !can_ask) {
-        return refuse(
+        return failure(
             "Invalid -on-error value \"ask\": \"ask\" cannot be used when terminal is not "
             "interactive"
         );
@@ -97,10 +92,10 @@ std::optional<Plan> read_plan(const Context& context) {
         plan.tasks.insert(task);
     }
     if (context.on("all-tasks") && !plan.tasks.empty()) {
-        return refuse("The -all-tasks option cannot be used with -task");
+        return failure("The -all-tasks option cannot be used with -task");
     }
     if (context.on("reschedule") && !plan.tasks.empty()) {
-        return refuse("The -reschedule option cannot be used with -task");
+        return failure("The -reschedule option cannot be used with -task");
     }
     return plan;
 }
@@ -110,22 +105,22 @@ public:
     Restart(Context& context, Api& api, FoundJob job, Plan plan)
         : context_(context), api_(api), job_(std::move(job)), plan_(std::move(plan)) {}
 
-    int run() {
-        const auto versions = api_.get(api_path({"job", job_.id, "versions"}));
-        if (!versions) {
-            return context_.fail(
-                "Error retrieving versions of job \"{}\": {}", job_.id, versions.error().message
-            );
-        }
-        versions_ = *versions;
-        const auto all = api_.get(api_path({"job", job_.id, "allocations"}), {{"all", "true"}});
-        if (!all) {
-            return context_.fail(
-                "Error retrieving allocations for job \"{}\": {}", job_.id, all.error().message
-            );
-        }
+    Result<int> run() {
+        NL_TRY_OR(
+            versions_,
+            api_.get({"job", job_.id, "versions"}),
+            "Error retrieving versions of job \"{}\"",
+            job_.id
+        );
+
+        NL_TRY_OR(
+            const Value all,
+            api_.get({"job", job_.id, "allocations"}, {{"all", "true"}}),
+            "Error retrieving allocations for job \"{}\"",
+            job_.id
+        );
         std::vector<const Value*> chosen;
-        for (const Value& alloc : Doc(*all).list()) {
+        for (const Value& alloc : Doc(all).list()) {
             if (wanted(alloc)) {
                 chosen.push_back(&alloc);
             }
@@ -323,7 +318,7 @@ private:
     }
 
     std::optional<Problem> active_deployment() {
-        const auto all = api_.get(api_path({"job", job_.id, "deployments"}), {{"all", "true"}});
+        const auto all = api_.get({"job", job_.id, "deployments"}, {{"all", "true"}});
         if (!all) {
             return Problem{fmt::format(
                 "Error retrieving deployments for job \"{}\": {}", job_.id, all.error().message
@@ -355,7 +350,7 @@ private:
         };
         const auto call = [&](const std::string& task) -> std::optional<Problem> {
             const auto answer = api_.put(
-                api_path({"client", "allocation", alloc["ID"].text(), "restart"}),
+                {"client", "allocation", alloc["ID"].text(), "restart"},
                 {},
                 Value::Map{{"TaskName", task}, {"AllTasks", context_.on("all-tasks")}}
             );
@@ -394,11 +389,8 @@ private:
             short_id(alloc["ID"]),
             alloc["TaskGroup"].text()
         ));
-        Query query;
-        if (context_.on("no-shutdown-delay")) {
-            query.emplace_back("no_shutdown_delay", "true");
-        }
-        const auto stopped = api_.put(api_path({"allocation", alloc["ID"].text(), "stop"}), query);
+        const Query query = context_.query({{"no-shutdown-delay", "no_shutdown_delay"}});
+        const auto stopped = api_.put({"allocation", alloc["ID"].text(), "stop"}, query);
         if (!stopped) {
             Problem problem = problem_of(stopped.error());
             problem.text = "Failed to stop allocation: " + problem.text;
@@ -408,7 +400,7 @@ private:
         if (job_of(alloc)["Type"].text() == "system") {
             // Nothing else has the scheduler look at a system job again.
             const auto evaluated = api_.put(
-                api_path({"job", job_.id, "evaluate"}),
+                {"job", job_.id, "evaluate"},
                 {},
                 Value::Map{
                     {"JobID", job_.id}, {"EvalOptions", Value::Map{{"ForceReschedule", true}}}
@@ -427,7 +419,7 @@ private:
         const std::string old = alloc["ID"].text();
         std::string current = old;
         for (std::int64_t polls = 1; polls <= kMostPolls; ++polls) {
-            const auto now_it = api_.get(api_path({"allocation", current}));
+            const auto now_it = api_.get({"allocation", current});
             if (!now_it) {
                 Problem problem = problem_of(now_it.error());
                 problem.text = fmt::format(
@@ -469,7 +461,7 @@ private:
 
     /// A blocked evaluation made since `index` that could not place the group.
     std::optional<Problem> placement_failure(const std::string& group, std::uint64_t index) {
-        const auto evals = api_.get(api_path({"job", job_.id, "evaluations"}));
+        const auto evals = api_.get({"job", job_.id, "evaluations"});
         if (!evals) {
             return Problem{fmt::format(
                 "Failed to retrieve evaluations for job \"{}\": {}", job_.id, evals.error().message
@@ -527,29 +519,23 @@ private:
     Value versions_;
 };
 
-int run_job_restart_restart(Context& context) {
+Result<int> run_job_restart_restart(Context& context) {
     auto plan = read_plan(context);
     if (!plan) {
-        return 1;
+        return context.usage_error(plan.error().message);
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    auto job = find_job(context, *api, context.argument(0));
-    if (!job) {
-        return 1;
-    }
-    const Doc stub(job->stub);
+    NL_TRY(const auto api, context.api());
+    NL_TRY(FoundJob job, find_job(context, *api, context.argument(0)));
+    const Doc stub(job.stub);
     const std::string type = stub["Type"].text();
     if (context.on("reschedule") && type != "batch" && type != "service" && type != "system") {
-        return context.fail("Jobs of type \"{}\" are not allowed to be rescheduled.", type);
+        return failure("Jobs of type \"{}\" are not allowed to be rescheduled.", type);
     }
     if (!stub["Multiregion"].is_null() && !context.on("yes")) {
         const auto code = context.declined(
             fmt::format(
                 "Are you sure you want to restart multi-region job \"{}\" in a single region?",
-                job->id
+                job.id
             ),
             "\nJob restart canceled."
         );
@@ -557,60 +543,38 @@ int run_job_restart_restart(Context& context) {
             return *code;
         }
     }
-    choose_run(context, *api, *job);
-    return Restart(context, *api, std::move(*job), std::move(*plan)).run();
+    choose_run(context, *api, job);
+    return Restart(context, *api, std::move(job), std::move(*plan)).run();
 }
 
 }  // namespace
 
-Command job_restart_command() {
-    return {
-        .path = "job restart",
-        .usage = "[options] <job>",
-        .synopsis = "Restart or replace a job's allocations",
-        .help =
+void add_job_restart_commands(Registry& registry) {
+    registry.add("job restart", "Restart or replace a job's allocations", run_job_restart_restart)
+        .argument("job")
+        .help(
             "Restarts the running tasks of every allocation of the job, a batch at a time. With "
             "-reschedule allocations\n"
             "are stopped instead, and each batch waits until the replacements run. Stops before "
             "the next batch if there\n"
-            "is a deployment.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite job restart web\n"
-            "  $ nomad-lite job restart -batch-size=20% -batch-wait=30s -on-error=fail web\n"
-            "  $ nomad-lite job restart -reschedule -group api -yes web",
-        .flags =
-            {{.name = "all-tasks",
-              .kind = FlagKind::Bool,
-              .help = "All tasks, also those that have run already, in the order of their "
-                      "lifecycle."},
-             {.name = "batch-size",
-              .kind = FlagKind::Text,
-              .help = "Allocations at a time, or a percentage of them (20%).",
-              .fallback = "1"},
-             {.name = "batch-wait",
-              .kind = FlagKind::Text,
-              .help = "Time between batches, or \"ask\".",
-              .fallback = "0s"},
-             {.name = "group", .kind = FlagKind::List, .help = "Only this group."},
-             {.name = "task", .kind = FlagKind::List, .help = "Only this task."},
-             {.name = "on-error",
-              .kind = FlagKind::Text,
-              .help = "\"ask\" how to go on after an error, or \"fail\" at once.",
-              .fallback = "ask"},
-             {.name = "no-shutdown-delay",
-              .kind = FlagKind::Bool,
-              .help = "Do not wait for shutdown_delay."},
-             {.name = "reschedule",
-              .kind = FlagKind::Bool,
-              .help = "Stop allocations and have the scheduler replace them."},
-             {.name = "yes", .kind = FlagKind::Bool, .help = "Answer yes to every question."},
-             {.name = "verbose",
-              .kind = FlagKind::Bool,
-              .help = "Show whole ids, and what is "
-                      "passed over."}},
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <job>"},
-        .run = run_job_restart_restart,
-    };
+            "is a deployment."
+        )
+        .example("job restart web")
+        .example("job restart -batch-size=20% -batch-wait=30s -on-error=fail web")
+        .example("job restart -reschedule -group api -yes web")
+        .bool_flag(
+            "all-tasks",
+            "All tasks, also those that have run already, in the order of their lifecycle."
+        )
+        .text_flag("batch-size", "Allocations at a time, or a percentage of them (20%).", "1")
+        .text_flag("batch-wait", "Time between batches, or \"ask\".", "0s")
+        .list_flag("group", "Only this group.")
+        .list_flag("task", "Only this task.")
+        .text_flag("on-error", "\"ask\" how to go on after an error, or \"fail\" at once.", "ask")
+        .bool_flag("no-shutdown-delay", "Do not wait for shutdown_delay.")
+        .bool_flag("reschedule", "Stop allocations and have the scheduler replace them.")
+        .bool_flag("yes", "Answer yes to every question.")
+        .bool_flag("verbose", "Show whole ids, and what is passed over.");
 }
 
 }  // namespace nl::cli

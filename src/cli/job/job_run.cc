@@ -32,19 +32,19 @@ Value register_request(const Context& context, JobSource source) {
 }
 
 /// The run that a registration began. One that changed nothing began none.
-int follow_workflow(Context& context, Api& api, const Value& job, Doc reply) {
+Result<int> follow_workflow(Context& context, Api& api, const Value& job, Doc reply) {
     const std::string id = Doc(job)["ID"].text();
-    const auto run = api.get(api_path({"job", id, "run"}));
+    const auto run = api.get({"job", id, "run"});
     const bool has_ended_badly = run && Doc(*run)["ExitCode"].integer() != 0;
     if (has_ended_badly && context.on("resume") &&
         reply["JobModifyIndex"].integer() < reply["EvalCreateIndex"].integer()) {
         // The same file: what is left to do is what failed.
-        const auto again =
-            api.put(api_path({"job", id, "run", "again"}), {}, Value::Map{{"All", false}});
-        if (!again) {
-            return context.fail("Error running it again: {}", again.error().message);
-        }
-        return follow_run(context, api, id, Doc(*again)["JobVersion"].integer());
+        NL_TRY_OR(
+            const Value again,
+            api.put({"job", id, "run", "again"}, {}, Value::Map{{"All", false}}),
+            "Error running it again"
+        );
+        return follow_run(context, api, id, Doc(again)["JobVersion"].integer());
     }
     if (run && !Doc(*run)["ExitCode"].is_null() &&
         reply["JobModifyIndex"].integer() < reply["EvalCreateIndex"].integer()) {
@@ -62,44 +62,35 @@ int follow_workflow(Context& context, Api& api, const Value& job, Doc reply) {
     return follow_run(context, api, id, std::nullopt);
 }
 
-int run_job_run(Context& context) {
+Result<int> run_job_run(Context& context) {
     const std::string index = context.text("check-index");
     if (const auto number = parse_integer(index); !index.empty() && (!number || *number < 0)) {
-        return context.fail(
+        return failure(
             "Error parsing check-index value \"{}\": it is no whole number of 0 or more", index
         );
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    auto source = read_job(context, *api, context.argument(0));
-    if (!source) {
-        return 1;
-    }
-    const Doc job(source->job);
-    const Value kept = source->job;
+    NL_TRY(const auto api, context.api());
+    NL_TRY(auto source, read_job(context, *api, context.argument(0)));
+    const Doc job(source.job);
+    const Value kept = source.job;
     const std::string page = job_page(job["ID"].text(), api->settings().namespace_);
     if (context.on("output")) {
-        const std::string shown = shaped_json(source->job, "Job");
+        const std::string shown = shaped_json(source.job, "Job");
         context.ui().line(indent_json("{\"Job\":" + shown + "}", 4));
         return 0;
     }
-    const auto answer =
-        api->put(api_path({"jobs"}), {}, register_request(context, std::move(*source)));
+    const auto answer = api->put({"jobs"}, {}, register_request(context, std::move(source)));
     if (!answer) {
         const std::string& message = answer.error().message;
         const std::size_t conflict = message.find("Enforcing job modify index");
         if (conflict == std::string::npos) {
-            return context.fail("Error submitting job: {}", message);
+            return failure("Error submitting job: {}", message);
         }
         context.ui().error(message.substr(conflict, message.rfind(')') - conflict));
-        return context.fail("Job not updated");
+        return failure("Job not updated");
     }
     const Doc reply(*answer);
-    if (const std::string warnings = reply["Warnings"].text(); !warnings.empty()) {
-        context.line("{}", context.ui().yellow(fmt::format("Job Warnings:\n{}\n", warnings)));
-    }
+    show_warnings(context, reply);
     const std::string evaluation = reply["EvalID"].text();
     use_region_of_evaluation(*api, kept, evaluation);
     constexpr std::string_view kPage = "View this job";
@@ -115,62 +106,44 @@ int run_job_run(Context& context) {
 
 }  // namespace
 
-Command job_run_command() {
-    return {
-        .path = "job run",
-        .usage = "[options] <path>",
-        .synopsis = "Run a new job or update a running one",
-        .help =
+void add_job_run_commands(Registry& registry) {
+    registry.add("job run", "Run a new job or update a running one", run_job_run)
+        .argument("path")
+        .help(
             "Submits the job in that file and follows it until it is placed and, for a service, "
-            "deployed.\nThe path may be a file, an http:// URL, or - for standard input.\n\n"
+            "deployed.\n"
+            "The path may be a file, an http:// URL, or - for standard input.\n\n"
             "The exit code is 0 on success, 1 on an error or a failed deployment, and 2 when some\n"
             "allocations could not be placed. Of a workflow every step is followed to its end; "
             "the\n"
-            "exit code is 0 if all went well, 1 if a step failed, and 3 if the run was stopped.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite job run web.nomad.hcl\n"
-            "  $ nomad-lite job run -detach -var 'count=3' web.nomad.hcl\n"
-            "  $ nomad-lite job run -check-index 42 web.nomad.hcl",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "detach",
-                 .kind = FlagKind::Bool,
-                 .help = "Return at once and print the evaluation's id."},
-                {.name = "resume",
-                 .kind = FlagKind::Bool,
-                 .help = "Of a workflow, keep the results of steps that succeeded and are the "
-                         "same in this file, up to the first that is not."},
-                {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."},
-                {.name = "output",
-                 .kind = FlagKind::Bool,
-                 .help = "Print the job as the API takes it, in JSON, and submit nothing."},
-                {.name = "check-index",
-                 .kind = FlagKind::Text,
-                 .help = "Submit only if the job's modify index is still this one; 0: only if it "
-                         "is new."},
-                {.name = "eval-priority",
-                 .kind = FlagKind::Integer,
-                 .help = "The priority of the evaluation, 1 to 100, instead of the job's."},
-                {.name = "preserve-counts",
-                 .kind = FlagKind::Bool,
-                 .help = "Keep the counts of groups that exist already."},
-                {.name = "preserve-resources",
-                 .kind = FlagKind::Bool,
-                 .help = "Keep the resources of tasks that exist already."},
-                policy_override_flag(),
-                {.name = "consul-namespace",
-                 .kind = FlagKind::Text,
-                 .help = "The job's namespace in Consul, instead of the file's."},
-                {.name = "vault-namespace",
-                 .kind = FlagKind::Text,
-                 .help = "The job's namespace in Vault, instead of the file's."},
-                page_flag(),
-            } +
-            job_source_flags(),
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <path>"},
-        .run = run_job_run,
-        .aliases = {"run"},
-    };
+            "exit code is 0 if all went well, 1 if a step failed, and 3 if the run was stopped."
+        )
+        .example("job run web.nomad.hcl")
+        .example("job run -detach -var 'count=3' web.nomad.hcl")
+        .example("job run -check-index 42 web.nomad.hcl")
+        .flag(detach_flag())
+        .bool_flag(
+            "resume",
+            "Of a workflow, keep the results of steps that succeeded and are the same in this "
+            "file, up to the first that is not."
+        )
+        .flag(verbose_flag())
+        .bool_flag("output", "Print the job as the API takes it, in JSON, and submit nothing.")
+        .text_flag(
+            "check-index",
+            "Submit only if the job's modify index is still this one; 0: only if it is new."
+        )
+        .integer_flag(
+            "eval-priority", "The priority of the evaluation, 1 to 100, instead of the job's."
+        )
+        .bool_flag("preserve-counts", "Keep the counts of groups that exist already.")
+        .bool_flag("preserve-resources", "Keep the resources of tasks that exist already.")
+        .flag(policy_override_flag())
+        .text_flag("consul-namespace", "The job's namespace in Consul, instead of the file's.")
+        .text_flag("vault-namespace", "The job's namespace in Vault, instead of the file's.")
+        .flag(page_flag())
+        .flags(job_source_flags())
+        .alias("run");
 }
 
 }  // namespace nl::cli

@@ -67,37 +67,32 @@ Result<Value> from_hcl(const Context& context, JobText text) {
 
 std::vector<FlagSpec> job_source_flags() {
     return {
-        {.name = "json",
-         .kind = FlagKind::Bool,
-         .help = "The file holds the job in JSON, as the API takes it or as {\"Job\": {…}}."},
-        {.name = "hcl2-strict",
-         .kind = FlagKind::Bool,
-         .help = "Refuse variables that the job does not declare.",
-         .fallback = "true"},
-        {.name = "var", .kind = FlagKind::List, .help = "A variable of the job: 'name=value'."},
-        {.name = "var-file", .kind = FlagKind::List, .help = "A file of variables in HCL."},
+        bool_flag(
+            "json", "The file holds the job in JSON, as the API takes it or as {\"Job\": {…}}."
+        ),
+        bool_flag("hcl2-strict", "Refuse variables that the job does not declare.", "true"),
+        list_flag("var", "A variable of the job: 'name=value'."),
+        list_flag("var-file", "A file of variables in HCL."),
     };
 }
 
-std::optional<JobSource> read_job(Context& context, Api& api, const std::string& path) {
+Result<JobSource> read_job(Context& context, Api& api, const std::string& path) {
     const auto has_flag = [&context](std::string_view name) {
         return std::ranges::find(context.command().flags, name, &FlagSpec::name) !=
                context.command().flags.end();
     };
     if (context.on("json") &&
         !(context.flags().list("var").empty() && context.flags().list("var-file").empty())) {
-        context.fail("Invalid job options: cannot use variables with JSON files.");
-        return std::nullopt;
+        return failure("Invalid job options: cannot use variables with JSON files.");
     }
     const auto text = read_source(context, path);
     if (!text) {
         const bool remote = path.find("://") != std::string::npos;
-        context.fail(
+        return failure(
             "Error getting job struct: {}{}",
             remote ? fmt::format("Error getting jobfile from \"{}\": ", path) : "",
             text.error().message
         );
-        return std::nullopt;
     }
     JobText hcl{
         .source = *text,
@@ -109,13 +104,9 @@ std::optional<JobSource> read_job(Context& context, Api& api, const std::string&
     };
     std::string contents;
     for (const std::string& file : context.flags().list("var-file")) {
-        auto part = read_text(context, file);
-        if (!part) {
-            context.fail("Error getting job struct: {}", part.error().message);
-            return std::nullopt;
-        }
-        contents += *part + "\n";
-        hcl.variable_files.emplace_back(file, std::move(*part));
+        NL_TRY_OR(std::string part, read_text(context, file), "Error getting job struct");
+        contents += part + "\n";
+        hcl.variable_files.emplace_back(file, std::move(part));
     }
     Value::Map flags;
     for (const auto& [name, value] : hcl.variable_flags) {
@@ -123,19 +114,19 @@ std::optional<JobSource> read_job(Context& context, Api& api, const std::string&
     }
     const bool json = context.on("json");
     JobSource out;
-    auto job = json ? parse_json_job(*text, path) : from_hcl(context, std::move(hcl));
-    if (!job) {
-        context.fail("Error getting job struct: {}", job.error().message);
-        return std::nullopt;
-    }
+    NL_TRY_OR(
+        out.job,
+        json ? parse_json_job(*text, path) : from_hcl(context, std::move(hcl)),
+        "Error getting job struct"
+    );
     if (json) {
-        for (const std::string& key : unknown_keys(*job)) {
+        for (const std::string& key : unknown_keys(out.job)) {
             context.ui().warn(
                 fmt::format("Warning: no job has the key {}, so it changes nothing", key)
             );
         }
     }
-    out.job = std::move(*job);
+
     out.submission = Value::Map{
         {"Source", *text},
         {"Format", json ? "json" : "hcl2"},

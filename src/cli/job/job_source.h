@@ -5,7 +5,6 @@
 
 #include "cli/context.h"
 
-#include <optional>
 #include <string>
 #include <vector>
 
@@ -22,9 +21,9 @@ struct JobSource {
 /// -json, -hcl2-strict, -var, -var-file.
 std::vector<FlagSpec> job_source_flags();
 
-/// Prints what is wrong and answers nothing on failure. `path` may be "-". Sets the API's namespace
+/// `path` may be "-". Sets the API's namespace
 /// and region to the job's own, and the job's to those of the flags where it has none.
-std::optional<JobSource> read_job(Context& context, Api& api, const std::string& path);
+Result<JobSource> read_job(Context& context, Api& api, const std::string& path);
 
 /// What speaks against a job as far as that shows without a cluster, in the form in which the API
 /// answers: {Error, Warnings}. Errors: InvalidArgument for what is no job.

@@ -1,5 +1,4 @@
 #include "cli/batch_queue/batch_queue.h"
-#include "cli/commands.h"
 #include "cli/context.h"
 #include "cli/follow/monitor.h"
 #include "cli/follow/regions.h"
@@ -51,7 +50,7 @@ std::string summary_table(Doc summary) {
         Row row{name};
         for (const char* key :
              {"Queued", "Starting", "Running", "Failed", "Complete", "Lost", "Unknown"}) {
-            row.push_back(fmt::format("{}", group[key].integer()));
+            row.push_back(group[key].integer_text());
         }
         rows.push_back(std::move(row));
     }
@@ -62,7 +61,7 @@ class JobStatus {
 public:
     JobStatus(Context& context, Api& api, Doc job) : context_(context), api_(api), job_(job) {}
 
-    int show() {
+    Result<int> show() {
         Pairs pairs = job_pairs(context_, job_);
         const bool periodic = !job_["Periodic"].is_null();
         const bool parameterized =
@@ -76,20 +75,17 @@ public:
         if (context_.on("explain")) {
             return explain();
         }
-        const int code = context_.on("short") ? 0 : show_rest(periodic, parameterized);
-        if (code == 0) {
-            show_page_link(
-                context_,
-                api_,
-                job_page(id(), job_["Namespace"].text()),
-                "View job details and metrics"
-            );
+        if (!context_.on("short")) {
+            NL_TRY_VOID(show_rest(periodic, parameterized));
         }
-        return code;
+        show_page_link(
+            context_, api_, job_page(id(), job_["Namespace"].text()), "View job details and metrics"
+        );
+        return 0;
     }
 
 private:
-    int show_rest(bool periodic, bool parameterized) {
+    Result<int> show_rest(bool periodic, bool parameterized) {
         if (parameterized) {
             show_parameterized();
             return show_children("Parameterized Job Summary", "Dispatched Jobs", "dispatch-");
@@ -101,9 +97,8 @@ private:
     }
 
     void add_next_launch(Pairs& pairs) {
-        const auto plan = api_.put(
-            api_path({"job", id(), "plan"}), {}, Value::Map{{"Job", job_.value()}, {"Diff", false}}
-        );
+        const auto plan =
+            api_.put({"job", id(), "plan"}, {}, Value::Map{{"Job", job_.value()}, {"Diff", false}});
         if (!plan) {
             return;
         }
@@ -124,27 +119,26 @@ private:
         }));
     }
 
-    int show_children(const char* summary_title, const char* jobs_title, const char* kind) {
-        const auto summary = api_.get(api_path({"job", id(), "summary"}));
-        if (!summary) {
-            return context_.fail("Error querying job summary: {}", summary.error().message);
-        }
-        const Doc children = Doc(*summary)["Children"];
+    Result<int> show_children(const char* summary_title, const char* jobs_title, const char* kind) {
+        NL_TRY_OR(
+            const Value summary, api_.get({"job", id(), "summary"}), "Error querying job summary"
+        );
+        const Doc children = Doc(summary)["Children"];
         context_.ui().section(summary_title);
         context_.ui().line(table(
             {{"Pending", "Running", "Dead"},
-             {fmt::format("{}", children["Pending"].integer()),
-              fmt::format("{}", children["Running"].integer()),
-              fmt::format("{}", children["Dead"].integer())}}
+             {children["Pending"].integer_text(),
+              children["Running"].integer_text(),
+              children["Dead"].integer_text()}}
         ));
-        const auto jobs =
-            api_.get(api_path({"jobs"}), {{"prefix", fmt::format("{}/{}", id(), kind)}});
-        if (!jobs) {
-            return context_.fail("Error querying child jobs: {}", jobs.error().message);
-        }
+        NL_TRY_OR(
+            const Value jobs,
+            api_.get({"jobs"}, {{"prefix", fmt::format("{}/{}", id(), kind)}}),
+            "Error querying child jobs"
+        );
         std::vector<Row> rows{{"ID", "Status"}};
         const Value* newest = nullptr;
-        for (const Value& child : Doc(*jobs).list()) {
+        for (const Value& child : Doc(jobs).list()) {
             if (Doc(child)["ParentID"].text() != id()) {
                 continue;
             }
@@ -176,45 +170,48 @@ private:
         return 0;
     }
 
-    int show_work() {
-        const auto summary = api_.get(api_path({"job", id(), "summary"}));
+    Result<int> show_work() {
+        const auto summary = api_.get({"job", id(), "summary"});
         if (summary) {
             context_.ui().section("Summary");
             context_.ui().line(summary_table(*summary));
         }
         if (is_workflow(job_)) {
-            if (const auto run = api_.get(api_path({"job", id(), "run"}))) {
+            if (const auto run = api_.get({"job", id(), "run"})) {
                 const std::string state = Doc(*run)["State"].text();
                 context_.ui().section(fmt::format("Steps ({})", state));
                 show_steps(context_, *run);
             }
         }
-        const auto allocations = api_.get(
-            api_path({"job", id(), "allocations"}),
-            {{"all", context_.on("all-allocs") ? "true" : "false"}}
+        NL_TRY_OR(
+            const Value allocations,
+            api_.get(
+                {"job", id(), "allocations"},
+                {{"all", context_.on("all-allocs") ? "true" : "false"}}
+            ),
+            "Error querying job allocations"
         );
-        if (!allocations) {
-            return context_.fail("Error querying job allocations: {}", allocations.error().message);
+        NL_TRY_OR(
+            const Value evaluations,
+            api_.get_newest_first({"job", id(), "evaluations"}),
+            "Error querying job evaluations"
+        );
+        NL_TRY_OR(
+            const Value deployment,
+            api_.get({"job", id(), "deployment"}),
+            "Error querying job deployment"
+        );
+        show_evaluations(Doc(evaluations).list());
+        show_blocked(Doc(evaluations).list());
+        show_rescheduling(Doc(allocations).list(), Doc(evaluations).list());
+        if (!Doc(deployment).is_null()) {
+            show_deployment(deployment);
         }
-        const auto evaluations = api_.get_newest_first(api_path({"job", id(), "evaluations"}));
-        if (!evaluations) {
-            return context_.fail("Error querying job evaluations: {}", evaluations.error().message);
-        }
-        const auto deployment = api_.get(api_path({"job", id(), "deployment"}));
-        if (!deployment) {
-            return context_.fail("Error querying job deployment: {}", deployment.error().message);
-        }
-        show_evaluations(Doc(*evaluations).list());
-        show_blocked(Doc(*evaluations).list());
-        show_rescheduling(Doc(*allocations).list(), Doc(*evaluations).list());
-        if (!Doc(*deployment).is_null()) {
-            show_deployment(*deployment);
-        }
-        show_rollout(context_, Doc(*allocations).list());
+        show_rollout(context_, Doc(allocations).list());
         show_regions(context_, api_, job_);
         show_actions();
         context_.ui().section("Allocations");
-        context_.ui().line(allocation_table(context_, Doc(*allocations).list(), job_));
+        context_.ui().line(allocation_table(context_, Doc(allocations).list(), job_));
         return 0;
     }
 
@@ -363,12 +360,9 @@ private:
     }
 
     /// Why groups wait for a place, in the servers' words.
-    int explain() {
-        const auto answer = api_.get(api_path({"job", id(), "explain"}));
-        if (!answer) {
-            return context_.fail("Error explaining job: {}", answer.error().message);
-        }
-        const Value::List& groups = Doc(*answer)["Groups"].list();
+    Result<int> explain() {
+        NL_TRY_OR(const Value answer, api_.get({"job", id(), "explain"}), "Error explaining job");
+        const Value::List& groups = Doc(answer)["Groups"].list();
         context_.ui().section("Placement");
         if (groups.empty()) {
             context_.line("Nothing waits for a place.");
@@ -378,7 +372,7 @@ private:
                 context_.ui().line(Doc(sentence).text());
             }
         }
-        for (const Value& placement : Doc(*answer)["Placements"].list()) {
+        for (const Value& placement : Doc(answer)["Placements"].list()) {
             context_.ui().line(Doc(placement)["Sentence"].text());
         }
         return 0;
@@ -393,10 +387,8 @@ private:
 
 /// What -json and -t show of jobs: for each its summary, allocations, latest deployment and
 /// evaluations, as scripts written for Nomad know it; the job itself is `job inspect`'s.
-int print_status_objects(Context& context, Api& api, const Value::List& jobs) {
-    if (context.refuses_two_forms()) {
-        return 1;
-    }
+Result<int> print_status_objects(Context& context, Api& api, const Value::List& jobs) {
+    NL_TRY_VOID(context.check_one_form());
     Value::List all;
     for (const Value& item : jobs) {
         const Doc job(item);
@@ -414,23 +406,22 @@ int print_status_objects(Context& context, Api& api, const Value::List& jobs) {
             if (std::string_view(path) == "allocations") {
                 query.emplace_back("all", context.on("all-allocs") ? "true" : "false");
             }
-            auto answer = api.get_newest_first(api_path({"job", id, path}), std::move(query));
-            if (!answer) {
-                return context.fail("Error querying {}: {}", noun, answer.error().message);
-            }
-            one.insert_or_assign(field, std::move(*answer));
+            NL_TRY_OR(
+                Value answer,
+                api.get_newest_first({"job", id, path}, std::move(query)),
+                "Error querying {}",
+                noun
+            );
+            one.insert_or_assign(field, std::move(answer));
         }
         all.emplace_back(std::move(one));
     }
     return context.print_object(Value(std::move(all)), "[]JobStatus");
 }
 
-int list_jobs(Context& context, Api& api) {
-    const auto answer = api.get(api_path({"jobs"}));
-    if (!answer) {
-        return context.fail("Error querying jobs: {}", answer.error().message);
-    }
-    const Value::List& jobs = Doc(*answer).list();
+Result<int> list_jobs(Context& context, Api& api) {
+    NL_TRY_OR(const Value answer, api.get({"jobs"}), "Error querying jobs");
+    const Value::List& jobs = Doc(answer).list();
     // Also for -json and -t, as Nomad.
     if (jobs.empty()) {
         context.line("No running jobs");
@@ -444,70 +435,49 @@ int list_jobs(Context& context, Api& api) {
     return 0;
 }
 
-}  // namespace
-
-int show_job_status(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> show_job_status(Context& context, Api& api) {
     if (context.arguments().empty()) {
-        return list_jobs(context, *api);
+        return list_jobs(context, api);
     }
     const std::string typed = context.argument(0);
     if (const auto code = try_batch_queue_status(context, typed)) {
         return *code;
     }
-    const auto found = find_job(context, *api, typed);
-    if (!found) {
-        return 1;
-    }
-    const auto job = api->get(api_path({"job", found->id}));
-    if (!job) {
-        return context.fail("Error querying job: {}", job.error().message);
-    }
+    NL_TRY(const FoundJob found, find_job(context, api, typed));
+    NL_TRY_OR(const Value job, api.get({"job", found.id}), "Error querying job");
     if (context.wants_object()) {
-        return print_status_objects(context, *api, {*job});
+        return print_status_objects(context, api, {job});
     }
-    return JobStatus(context, *api, *job).show();
+    return JobStatus(context, api, job).show();
 }
 
-Command job_status_command() {
-    return {
-        .path = "job status",
-        .usage = "[options] [<job>]",
-        .synopsis = "Show jobs, or one job in detail",
-        .help =
+}  // namespace
+
+void add_job_status_commands(Registry& registry) {
+    registry.add("job status", "Show jobs, or one job in detail", show_job_status)
+        .usage("[options] [<job>]")
+        .arguments(0, 1, "either no arguments or one: <job>")
+        .help(
             "Lists the jobs if there is no argument. With a job's id, or the beginning of one, "
             "shows what it\n"
             "is and how its groups, deployment and allocations are. An id of the batch queue (job\n"
-            "submit) shows that job, its exit code and its output.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite job status\n"
-            "  $ nomad-lite job status web\n"
-            "  $ nomad-lite job status -json -namespace '*'",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "short", .kind = FlagKind::Bool, .help = "Only the job itself."},
-                {.name = "evals", .kind = FlagKind::Bool, .help = "Show the evaluations as well."},
-                {.name = "explain",
-                 .kind = FlagKind::Bool,
-                 .help = "Say why groups wait for a place: what removed how many nodes, and the "
-                         "smallest change that would help."},
-                {.name = "all-allocs",
-                 .kind = FlagKind::Bool,
-                 .help = "Show the allocations of earlier jobs of that id as well."},
-                {.name = "verbose",
-                 .kind = FlagKind::Bool,
-                 .help = "Show whole ids and evaluations."},
-                page_flag(),
-            } +
-            object_flags(),
-        .arguments = {.least = 0, .most = 1, .words = "either no arguments or one: <job>"},
-        .run = show_job_status,
-        .help_path = "status",
-        .batch_queue_form = std::make_shared<const Command>(batch_queue_job_status_command()),
-    };
+            "submit) shows that job, its exit code and its output."
+        )
+        .example("job status")
+        .example("job status web")
+        .example("job status -json -namespace '*'")
+        .bool_flag("short", "Only the job itself.")
+        .bool_flag("evals", "Show the evaluations as well.")
+        .bool_flag(
+            "explain",
+            "Say why groups wait for a place: what removed how many nodes, and the smallest change "
+            "that would help."
+        )
+        .bool_flag("all-allocs", "Show the allocations of earlier jobs of that id as well.")
+        .bool_flag("verbose", "Show whole ids and evaluations.")
+        .flag(page_flag())
+        .flags(object_flags())
+        .help_path("status");
 }
 
 }  // namespace nl::cli

@@ -25,48 +25,37 @@ void tell_running_launches(const Context& context, Api& api, const std::string& 
     }
 }
 
-int stop_one(Context& context, Api& api, const std::string& typed) {
-    const auto found = find_job(context, api, typed);
-    if (!found) {
-        return 1;
-    }
-    const bool multiregion = !Doc(found->stub)["Multiregion"].is_null() && !context.on("global");
-    if ((found->by_prefix || multiregion) && !context.on("yes")) {
+Result<int> stop_one(Context& context, Api& api, const std::string& typed) {
+    NL_TRY(const FoundJob found, find_job(context, api, typed));
+    const bool multiregion = !Doc(found.stub)["Multiregion"].is_null() && !context.on("global");
+    if ((found.by_prefix || multiregion) && !context.on("yes")) {
         const std::string question =
-            found->by_prefix
-                ? fmt::format("Are you sure you want to stop job \"{}\"?", found->id)
+            found.by_prefix
+                ? fmt::format("Are you sure you want to stop job \"{}\"?", found.id)
                 : fmt::format(
                       "Are you sure you want to stop multi-region job \"{}\" in a single region?",
-                      found->id
+                      found.id
                   );
         if (const auto code = context.declined(question, "Cancelling job stop")) {
             return *code;
         }
     }
-    Query query;
-    const auto add = [&](bool wanted, const char* name) {
-        if (wanted) {
-            query.emplace_back(name, "true");
-        }
-    };
-    add(context.on("purge"), "purge");
-    add(context.on("global"), "global");
-    add(context.on("no-shutdown-delay"), "no_shutdown_delay");
-    if (context.flags().given("eval-priority")) {
-        query.emplace_back(
-            "eval_priority", fmt::format("{}", context.flags().integer("eval-priority"))
-        );
-    }
-    const auto answer = api.remove(api_path({"job", found->id}), query);
-    if (!answer) {
-        return context.fail(
-            "Error deregistering job with id {} err: {}", typed, answer.error().message
-        );
-    }
+    const Query query = context.query(
+        {{"purge", "purge"},
+         {"global", "global"},
+         {"no-shutdown-delay", "no_shutdown_delay"},
+         {"eval-priority", "eval_priority"}}
+    );
+    NL_TRY_OR(
+        const Value answer,
+        api.remove({"job", found.id}, query),
+        "Error deregistering job with id {} err",
+        typed
+    );
     // A periodic or parameterized job leaves nothing to evaluate.
-    const std::string evaluation = Doc(*answer)["EvalID"].text();
+    const std::string evaluation = Doc(answer)["EvalID"].text();
     if (evaluation.empty()) {
-        tell_running_launches(context, api, found->id);
+        tell_running_launches(context, api, found.id);
         return 0;
     }
     if (context.on("detach")) {
@@ -76,58 +65,43 @@ int stop_one(Context& context, Api& api, const std::string& typed) {
     return monitor_evaluation(context, api, evaluation);
 }
 
-}  // namespace
-
-int stop_jobs(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const std::string chosen = api->settings().namespace_;
+Result<int> stop_jobs(Context& context, Api& api) {
+    const std::string chosen = api.settings().namespace_;
     int worst = 0;
     for (const std::string& typed : context.arguments()) {
         // The lookup moves the API into the job's own namespace; the next one starts afresh.
-        api->use_namespace(chosen);
-        worst = std::max(worst, stop_one(context, *api, typed));
+        api.use_namespace(chosen);
+        worst = std::max(worst, context.exit_code(stop_one(context, api, typed)));
     }
     return worst;
 }
 
 std::vector<FlagSpec> job_stop_flags() {
     return {
-        {.name = "detach",
-         .kind = FlagKind::Bool,
-         .help = "Return at once and print the evaluation's id."},
-        {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."},
-        {.name = "purge", .kind = FlagKind::Bool, .help = "Forget the job as well."},
-        {.name = "global", .kind = FlagKind::Bool, .help = "Stop a multi-region job everywhere."},
-        {.name = "no-shutdown-delay",
-         .kind = FlagKind::Bool,
-         .help = "Do not wait for shutdown_delay."},
-        {.name = "yes", .kind = FlagKind::Bool, .help = "Answer yes to every question."},
-        {.name = "eval-priority",
-         .kind = FlagKind::Integer,
-         .help = "The priority of the evaluation."},
+        detach_flag(),
+        verbose_flag(),
+        bool_flag("purge", "Forget the job as well."),
+        bool_flag("global", "Stop a multi-region job everywhere."),
+        bool_flag("no-shutdown-delay", "Do not wait for shutdown_delay."),
+        bool_flag("yes", "Answer yes to every question."),
+        integer_flag("eval-priority", "The priority of the evaluation."),
     };
 }
 
-Command job_stop_command() {
-    return {
-        .path = "job stop",
-        .usage = "[options] <job> [<job>...]",
-        .synopsis = "Stop a running job",
-        .help =
-            "Stops jobs and follows the evaluation. The beginning of a job's id is enough; it "
-            "asks before it stops that job. A stopped job stays known until it is cleaned up or "
-            "purged.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite job stop web\n"
-            "  $ nomad-lite job stop -purge -yes web",
-        .flags = job_stop_flags(),
-        .arguments = {.least = 1, .most = kManyArguments, .words = "at least one argument: <job>"},
-        .run = stop_jobs,
-        .aliases = {"stop"},
-    };
+}  // namespace
+
+void add_job_stop_commands(Registry& registry) {
+    registry.add("job stop", "Stop a running job", stop_jobs)
+        .usage("[options] <job> [<job>...]")
+        .arguments(1, kManyArguments, "at least one argument: <job>")
+        .help(
+            "Stops jobs and follows the evaluation. The beginning of a job's id is enough; it asks "
+            "before it stops that job. A stopped job stays known until it is cleaned up or purged."
+        )
+        .example("job stop web")
+        .example("job stop -purge -yes web")
+        .flags(job_stop_flags())
+        .alias("stop");
 }
 
 }  // namespace nl::cli

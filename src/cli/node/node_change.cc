@@ -13,14 +13,10 @@ namespace {
 constexpr Duration kDefaultDeadline = hours(1);
 constexpr Duration kDrainPoll = milliseconds(200);
 
-std::optional<Value> chosen_node(Context& context, Api& api, std::string_view trouble) {
+Result<Value> chosen_node(Context& context, Api& api, std::string_view trouble) {
     std::string typed = context.argument(0);
     if (context.on("self")) {
-        const auto own = own_node_id(context, api);
-        if (!own) {
-            return std::nullopt;
-        }
-        typed = *own;
+        NL_TRY(typed, own_node_id(api));
     }
     return find_node(context, api, typed, trouble);
 }
@@ -30,29 +26,25 @@ bool wrong_target(const Context& context) {
     return context.on("self") ? count != 0 : count != 1;
 }
 
-int run_eligibility(Context& context) {
+Result<int> run_eligibility(Context& context) {
     if (context.on("enable") == context.on("disable")) {
         return context.usage_error("Either the '-enable' or '-disable' flag must be set");
     }
     if (wrong_target(context)) {
         return context.usage_error("Node ID must be specified if -self isn't being used");
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto node = chosen_node(context, *api, "Error updating scheduling eligibility of");
-    if (!node) {
-        return 1;
-    }
-    const std::string id = Doc(*node)["ID"].text();
-    const char* word = context.on("enable") ? "eligible" : "ineligible";
-    const auto answer = api->put(
-        api_path({"node", id, "eligibility"}), {}, Value::Map{{"NodeID", id}, {"Eligibility", word}}
+    NL_TRY(const auto api, context.api());
+    NL_TRY(
+        const Value node, chosen_node(context, *api, "Error updating scheduling eligibility of")
     );
-    if (!answer) {
-        return context.fail("Error updating scheduling eligibility: {}", answer.error().message);
-    }
+    const std::string id = Doc(node)["ID"].text();
+    const char* word = context.on("enable") ? "eligible" : "ineligible";
+    NL_TRY_VOID_OR(
+        api->put(
+            {"node", id, "eligibility"}, {}, Value::Map{{"NodeID", id}, {"Eligibility", word}}
+        ),
+        "Error updating scheduling eligibility"
+    );
     context.line("Node \"{}\" scheduling eligibility set: {} for scheduling", id, word);
     return 0;
 }
@@ -62,29 +54,25 @@ public:
     DrainMonitor(Context& context, Api& api, std::string node)
         : context_(context), api_(api), node_(std::move(node)) {}
 
-    int follow() {
+    Result<int> follow() {
         while (true) {
-            const auto node = api_.get(api_path({"node", node_}));
-            if (!node) {
-                return context_.fail("Error monitoring node: {}", node.error().message);
-            }
+            NL_TRY_OR(const Value node, api_.get({"node", node_}), "Error monitoring node");
             Query changed;
             if (seen_ > 0) {
                 // Answered as soon as one changes, so that no step is missed.
                 changed = {{"index", fmt::format("{}", seen_)}, {"wait", to_string(kDrainPoll)}};
             }
-            const auto allocations = api_.get(api_path({"node", node_, "allocations"}), changed);
-            if (!allocations) {
-                return context_.fail(
-                    "Error monitoring allocations: {}", allocations.error().message
-                );
-            }
+            NL_TRY_OR(
+                const Value allocations,
+                api_.get({"node", node_, "allocations"}, changed),
+                "Error monitoring allocations"
+            );
             seen_ = api_.last_index();
-            const bool running = show(Doc(*allocations).list());
-            const bool draining = !Doc(*node)["DrainStrategy"].is_null();
+            const bool running = show(Doc(allocations).list());
+            const bool draining = !Doc(node)["DrainStrategy"].is_null();
             if (!draining && !told_) {
                 told_ = true;
-                const std::string status = Doc(*node)["LastDrain"]["Status"].text();
+                const std::string status = Doc(node)["LastDrain"]["Status"].text();
                 say(status == "canceled" ? fmt::format("Drain canceled for node {}", node_)
                                          : fmt::format("Drain complete for node {}", node_));
                 if (status == "canceled") {
@@ -193,7 +181,7 @@ Value::Map drain_meta(const Context& context, Doc node) {
     return meta;
 }
 
-int run_node_change_drain(Context& context) {
+Result<int> run_node_change_drain(Context& context) {
     if (const std::string mistake = drain_mistake(context); !mistake.empty()) {
         return context.usage_error(mistake);
     }
@@ -212,18 +200,12 @@ int run_node_change_drain(Context& context) {
     } else if (context.on("no-deadline")) {
         deadline = Duration{};
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto node = chosen_node(context, *api, "Error toggling drain mode of");
-    if (!node) {
-        return 1;
-    }
-    const std::string id = Doc(*node)["ID"].text();
+    NL_TRY(const auto api, context.api());
+    NL_TRY(const Value node, chosen_node(context, *api, "Error toggling drain mode of"));
+    const std::string id = Doc(node)["ID"].text();
     const auto now = [&] { return context.time(context.env().now()); };
     if (context.on("monitor")) {
-        if (Doc(*node)["DrainStrategy"].is_null()) {
+        if (Doc(node)["DrainStrategy"].is_null()) {
             context.ui().warn("No drain strategy set");
             return 0;
         }
@@ -244,25 +226,25 @@ int run_node_change_drain(Context& context) {
             return *code;
         }
     }
-    Value::Map meta = drain_meta(context, *node);
-    const auto answer = api->put(
-        api_path({"node", id, "drain"}),
-        {},
-        Value::Map{
-            {"NodeID", id},
-            {"DrainSpec",
-             enable
-                 ? Value(Value::Map{
-                       {"Deadline", deadline.ns}, {"IgnoreSystemJobs", context.on("ignore-system")}
-                   })
-                 : Value()},
-            {"MarkEligible", !enable && !context.on("keep-ineligible")},
-            {"Meta", meta.empty() ? Value() : Value(std::move(meta))},
-        }
+    Value::Map meta = drain_meta(context, node);
+    NL_TRY_VOID_OR(
+        api->put(
+            {"node", id, "drain"},
+            {},
+            Value::Map{
+                {"NodeID", id},
+                {"DrainSpec",
+                 enable ? Value(Value::Map{
+                              {"Deadline", deadline.ns},
+                              {"IgnoreSystemJobs", context.on("ignore-system")}
+                          })
+                        : Value()},
+                {"MarkEligible", !enable && !context.on("keep-ineligible")},
+                {"Meta", meta.empty() ? Value() : Value(std::move(meta))},
+            }
+        ),
+        "Error updating drain specification"
     );
-    if (!answer) {
-        return context.fail("Error updating drain specification: {}", answer.error().message);
-    }
     if (!enable || context.on("detach")) {
         context.line("Node \"{}\" drain strategy {}", id, enable ? "set" : "unset");
         return 0;
@@ -274,72 +256,44 @@ int run_node_change_drain(Context& context) {
 
 }  // namespace
 
-Command node_eligibility_command() {
-    return {
-        .path = "node eligibility",
-        .usage = "[options] <node>",
-        .synopsis = "Say whether a node may get new allocations",
-        .help =
+void add_node_change_commands(Registry& registry) {
+    registry.add("node eligibility", "Say whether a node may get new allocations", run_eligibility)
+        .usage("[options] <node>")
+        .arguments(0, 1, "one argument: <node>")
+        .help(
             "Says whether a node may get work. An ineligible one keeps what it runs and gets "
-            "nothing new.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite node eligibility -disable 46f1\n"
-            "  $ nomad-lite node eligibility -enable -self",
-        .flags =
-            {
-                {.name = "enable", .kind = FlagKind::Bool, .help = "Make it eligible."},
-                {.name = "disable", .kind = FlagKind::Bool, .help = "Make it ineligible."},
-                {.name = "self",
-                 .kind = FlagKind::Bool,
-                 .help = "The node of the agent that is asked."},
-            },
-        .arguments = {.least = 0, .most = 1, .words = "one argument: <node>"},
-        .run = run_eligibility,
-    };
-}
+            "nothing new."
+        )
+        .example("node eligibility -disable 46f1")
+        .example("node eligibility -enable -self")
+        .bool_flag("enable", "Make it eligible.")
+        .bool_flag("disable", "Make it ineligible.")
+        .bool_flag("self", "The node of the agent that is asked.");
 
-Command node_drain_command() {
-    return {
-        .path = "node drain",
-        .usage = "[options] <node>",
-        .synopsis = "Move a node's allocations elsewhere",
-        .help =
+    registry.add("node drain", "Move a node's allocations elsewhere", run_node_change_drain)
+        .usage("[options] <node>")
+        .arguments(0, 1, "one argument: <node>")
+        .help(
             "Starts or ends a drain: the node's allocations are moved, the node is ineligible "
             "meanwhile.\n"
-            "What still runs at the deadline is stopped.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite node drain -enable -deadline 30m -m 'new disk' 46f1\n"
-            "  $ nomad-lite node drain -disable 46f1",
-        .flags =
-            {
-                {.name = "enable", .kind = FlagKind::Bool, .help = "Start a drain."},
-                {.name = "disable", .kind = FlagKind::Bool, .help = "End it."},
-                {.name = "monitor", .kind = FlagKind::Bool, .help = "Follow a drain that goes on."},
-                {.name = "deadline",
-                 .kind = FlagKind::Text,
-                 .help = "How long it may take; 1h unless given."},
-                {.name = "force", .kind = FlagKind::Bool, .help = "Stop everything at once."},
-                {.name = "no-deadline",
-                 .kind = FlagKind::Bool,
-                 .help = "Let it take as long as it takes."},
-                {.name = "ignore-system",
-                 .kind = FlagKind::Bool,
-                 .help = "Leave system jobs running."},
-                {.name = "keep-ineligible",
-                 .kind = FlagKind::Bool,
-                 .help = "With -disable: the node stays ineligible."},
-                {.name = "m", .kind = FlagKind::Text, .help = "Why; kept with the drain."},
-                {.name = "meta", .kind = FlagKind::List, .help = "Further notes: key=value."},
-                {.name = "self",
-                 .kind = FlagKind::Bool,
-                 .help = "The node of the agent that is asked."},
-                {.name = "detach", .kind = FlagKind::Bool, .help = "Return at once."},
-                {.name = "yes", .kind = FlagKind::Bool, .help = "Answer yes to every question."},
-            },
-        .arguments = {.least = 0, .most = 1, .words = "one argument: <node>"},
-        .run = run_node_change_drain,
-        .aliases = {"node-drain"},
-    };
+            "What still runs at the deadline is stopped."
+        )
+        .example("node drain -enable -deadline 30m -m 'new disk' 46f1")
+        .example("node drain -disable 46f1")
+        .bool_flag("enable", "Start a drain.")
+        .bool_flag("disable", "End it.")
+        .bool_flag("monitor", "Follow a drain that goes on.")
+        .text_flag("deadline", "How long it may take; 1h unless given.")
+        .bool_flag("force", "Stop everything at once.")
+        .bool_flag("no-deadline", "Let it take as long as it takes.")
+        .bool_flag("ignore-system", "Leave system jobs running.")
+        .bool_flag("keep-ineligible", "With -disable: the node stays ineligible.")
+        .text_flag("m", "Why; kept with the drain.")
+        .list_flag("meta", "Further notes: key=value.")
+        .bool_flag("self", "The node of the agent that is asked.")
+        .bool_flag("detach", "Return at once.")
+        .bool_flag("yes", "Answer yes to every question.")
+        .alias("node-drain");
 }
 
 }  // namespace nl::cli

@@ -1,10 +1,8 @@
 // node identity get and renew: who the servers have signed a node to be.
-#include "cli/commands.h"
 #include "cli/context.h"
 #include "cli/requests/lookup.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 #include <vector>
 
@@ -12,22 +10,15 @@ namespace nl::cli {
 
 namespace {
 
-std::optional<std::string> named_node(Context& context, Api& api) {
-    const auto node = find_node(context, api, context.argument(0));
-    return node ? std::optional(Doc(*node)["ID"].text()) : std::nullopt;
-}
-
-int get_identity(Context& context) {
-    Api* api = context.api();
-    const auto node = api != nullptr ? named_node(context, *api) : std::nullopt;
-    if (!node) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"client", "identity"}), {{"node_id", *node}});
-    if (!answer) {
-        return context.fail("Error requesting node identity: {}", answer.error().message);
-    }
-    const Value claims = Doc(*answer)["Claims"].value();
+Result<int> get_identity(Context& context, Api& api) {
+    NL_TRY(const Value node, find_node(context, api, context.argument(0)));
+    const std::string id = Doc(node)["ID"].text();
+    NL_TRY_OR(
+        const Value answer,
+        api.get({"client", "identity"}, {{"node_id", id}}),
+        "Error requesting node identity"
+    );
+    const Value claims = Doc(answer)["Claims"].value();
     if (context.wants_object()) {
         return context.print_object(claims);
     }
@@ -50,51 +41,29 @@ int get_identity(Context& context) {
     return 0;
 }
 
-int renew_identity(Context& context) {
-    Api* api = context.api();
-    const auto node = api != nullptr ? named_node(context, *api) : std::nullopt;
-    if (!node) {
-        return 1;
-    }
-    const auto answer = api->post(
-        api_path({"client", "identity", "renew"}),
-        {{"node_id", *node}},
-        Value::Map{{"NodeID", *node}}
+Result<int> renew_identity(Context& context, Api& api) {
+    NL_TRY(const Value node, find_node(context, api, context.argument(0)));
+    const std::string id = Doc(node)["ID"].text();
+    NL_TRY_VOID_OR(
+        api.post({"client", "identity", "renew"}, {{"node_id", id}}, Value::Map{{"NodeID", id}}),
+        "Error requesting node identity renewal"
     );
-    return answer
-               ? 0
-               : context.fail("Error requesting node identity renewal: {}", answer.error().message);
+    return 0;
 }
 
 }  // namespace
 
-Command node_identity_get_command() {
-    return {
-        .path = "node identity get",
-        .usage = "[options] <node_id>",
-        .synopsis = "Show a node's identity",
-        .help =
-            "Shows the identity that the servers have signed for a node.\n\n"
-            "Example:\n\n"
-            "  $ nomad-lite node identity get 46f1",
-        .flags = object_flags(),
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <node_id>"},
-        .run = get_identity,
-    };
-}
+void add_node_identity_commands(Registry& registry) {
+    registry.add("node identity get", "Show a node's identity", get_identity)
+        .argument("node_id")
+        .help("Shows the identity that the servers have signed for a node.")
+        .example("node identity get 46f1")
+        .flags(object_flags());
 
-Command node_identity_renew_command() {
-    return {
-        .path = "node identity renew",
-        .usage = "[options] <node_id>",
-        .synopsis = "Give a node a new identity",
-        .help =
-            "Has the servers sign a new identity for the node, at once. Silent on success.\n\n"
-            "Example:\n\n  $ nomad-lite node identity renew 46f1",
-        .flags = {},
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <node_id>"},
-        .run = renew_identity,
-    };
+    registry.add("node identity renew", "Give a node a new identity", renew_identity)
+        .argument("node_id")
+        .help("Has the servers sign a new identity for the node, at once. Silent on success.")
+        .example("node identity renew 46f1");
 }
 
 }  // namespace nl::cli

@@ -54,7 +54,7 @@ std::string usable_drivers(Doc node) {
 std::string drain_words(const Context& context, Doc node) {
     const Doc strategy = node["DrainStrategy"];
     if (strategy.is_null()) {
-        return node["Drain"].flag() ? "true" : "false";
+        return node["Drain"].flag_text();
     }
     const WallTime forced = read_time(strategy["ForceDeadline"]);
     std::string out = "true; ";
@@ -86,15 +86,14 @@ public:
     NodeStatus(Context& context, Api& api, Doc node)
         : context_(context), api_(api), node_(node), verbose_(context.on("verbose")) {}
 
-    int show() {
+    Result<int> show() {
         const std::string id = node_["ID"].text();
-        const auto allocations = api_.get(api_path({"node", id, "allocations"}));
-        if (!allocations) {
-            return context_.fail(
-                "Error querying node allocations: {}", allocations.error().message
-            );
-        }
-        for (const Value& alloc : Doc(*allocations).list()) {
+        NL_TRY_OR(
+            const Value allocations,
+            api_.get({"node", id, "allocations"}),
+            "Error querying node allocations"
+        );
+        for (const Value& alloc : Doc(allocations).list()) {
             if (Doc(alloc)["ClientStatus"].text() == "running") {
                 running_.push_back(alloc);
             }
@@ -108,9 +107,9 @@ public:
             show_details(id);
         }
         context_.ui().section("Allocations");
-        context_.ui().line(allocation_table(
-            context_, Doc(*allocations).list(), {}, VerboseColumns::WithoutNodeName
-        ));
+        context_.ui().line(
+            allocation_table(context_, Doc(allocations).list(), {}, VerboseColumns::WithoutNodeName)
+        );
         if (verbose_) {
             show_map("Attributes", node_["Attributes"]);
             show_map("Meta", node_["Meta"]);
@@ -122,12 +121,11 @@ public:
 private:
     void show_details(const std::string& id) {
         Value stats;
-        if (auto answer = api_.get(api_path({"client", "stats"}), {{"node_id", id}})) {
+        if (auto answer = api_.get({"client", "stats"}, {{"node_id", id}})) {
             stats = std::move(*answer);
         } else {
             context_.line("");
-            context_.ui().error(fmt::format("error fetching node stats: {}", answer.error().message)
-            );
+            context_.error("error fetching node stats: {}", answer.error().message);
         }
         Pairs basic = pairs();
         if (!stats.is_null()) {
@@ -175,8 +173,7 @@ private:
     void show_volumes() const {
         std::vector<Row> volumes{{"Name", "ReadOnly", "Source"}};
         for (const auto& [name, value] : node_["HostVolumes"].map()) {
-            volumes.push_back(
-                {name, Doc(value)["ReadOnly"].flag() ? "true" : "false", Doc(value)["Path"].text()}
+            volumes.push_back({name, Doc(value)["ReadOnly"].flag_text(), Doc(value)["Path"].text()}
             );
         }
         std::vector<Row> networks{{"Name", "CIDR", "Interface", "ReservedPorts"}};
@@ -201,8 +198,8 @@ private:
             const Doc info(value);
             rows.push_back(
                 {name,
-                 info["Detected"].flag() ? "true" : "false",
-                 info["Healthy"].flag() ? "true" : "false",
+                 info["Detected"].flag_text(),
+                 info["Healthy"].flag_text(),
                  info["HealthDescription"].text(),
                  context_.time(info["UpdateTime"])}
             );
@@ -317,8 +314,7 @@ private:
         double cpu = 0;
         double memory = 0;
         for (const Value& item : running_) {
-            const auto use =
-                api_.get(api_path({"client", "allocation", Doc(item)["ID"].text(), "stats"}));
+            const auto use = api_.get({"client", "allocation", Doc(item)["ID"].text(), "stats"});
             if (!use) {
                 return;
             }
@@ -381,12 +377,8 @@ private:
     }
 
     void show_map(const char* title, Doc map) const {
-        Pairs pairs;
-        for (const auto& [key, value] : map.map()) {
-            pairs.emplace_back(key, Doc(value).text());
-        }
         context_.ui().section(title);
-        context_.ui().line(key_values(pairs));
+        context_.ui().line(key_values(pairs_of(map)));
     }
 
     Context& context_;
@@ -396,29 +388,18 @@ private:
     Value::List running_;
 };
 
-int list_nodes(Context& context, Api& api) {
-    Query query;
-    if (context.on("os")) {
-        query.emplace_back("os", "true");
-    }
-    for (const auto& [flag, name] :
-         {std::pair("filter", "filter"), std::pair("page-token", "next_token")}) {
-        if (!context.text(flag).empty()) {
-            query.emplace_back(name, context.text(flag));
-        }
-    }
-    if (context.flags().given("per-page")) {
-        query.emplace_back("per_page", fmt::format("{}", context.flags().integer("per-page")));
-    }
-    const auto answer = api.get_newest_first(api_path({"nodes"}), query);
-    if (!answer) {
-        return context.fail("Error querying node status: {}", answer.error().message);
-    }
+Result<int> list_nodes(Context& context, Api& api) {
+    const Query query = context.query(
+        {{"os", "os"}, {"filter", "filter"}, {"page-token", "next_token"}, {"per-page", "per_page"}}
+    );
+    NL_TRY_OR(
+        const Value answer, api.get_newest_first({"nodes"}, query), "Error querying node status"
+    );
     const std::string next = api.next_token();
     if (context.wants_object()) {
-        return context.print_object(*answer, "[]NodeListStub");
+        return context.print_object(answer, "[]NodeListStub");
     }
-    const Value::List& nodes = Doc(*answer).list();
+    const Value::List& nodes = Doc(answer).list();
     if (nodes.empty()) {
         context.line("No nodes registered");
         return 0;
@@ -434,7 +415,7 @@ int list_nodes(Context& context, Api& api) {
     if (context.on("allocs")) {
         for (const Value& item : nodes) {
             const std::string id = Doc(item)["ID"].text();
-            const auto allocations = api.get(api_path({"node", id, "allocations"}));
+            const auto allocations = api.get({"node", id, "allocations"});
             std::int64_t running = 0;
             if (allocations) {
                 for (const Value& alloc : Doc(*allocations).list()) {
@@ -450,80 +431,50 @@ int list_nodes(Context& context, Api& api) {
     return 0;
 }
 
-}  // namespace
-
-int show_node_status(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> show_node_status(Context& context, Api& api) {
     std::string typed = context.argument(0);
     if (context.on("self")) {
-        const auto own = own_node_id(context, *api);
-        if (!own) {
-            return 1;
-        }
-        typed = *own;
+        NL_TRY(typed, own_node_id(api));
     }
     if (typed.empty() && context.on("quiet") && (context.on("verbose") || context.on("json"))) {
-        return context.fail("-quiet cannot be used with -verbose or -json");
+        return failure("-quiet cannot be used with -verbose or -json");
     }
     if (typed.empty()) {
-        return list_nodes(context, *api);
+        return list_nodes(context, api);
     }
-    const auto node = find_node(context, *api, typed);
-    if (!node) {
-        return 1;
-    }
+    NL_TRY(const Value node, find_node(context, api, typed));
     if (context.wants_object()) {
-        return context.print_object(*node, "Node");
+        return context.print_object(node, "Node");
     }
-    return NodeStatus(context, *api, *node).show();
+    return NodeStatus(context, api, node).show();
 }
 
-Command node_status_command() {
-    return {
-        .path = "node status",
-        .usage = "[options] [<node>]",
-        .synopsis = "Show nodes, or one node in detail",
-        .help =
+}  // namespace
+
+void add_node_status_commands(Registry& registry) {
+    registry.add("node status", "Show nodes, or one node in detail", show_node_status)
+        .usage("[options] [<node>]")
+        .arguments(0, 1, "either no arguments or one: <node>")
+        .help(
             "Lists the nodes if there is no argument. With a node's id, or the beginning of one, "
             "shows its\n"
-            "state, what is given out of its resources and used, and its allocations.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite node status\n"
-            "  $ nomad-lite node status -self -verbose",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "self",
-                 .kind = FlagKind::Bool,
-                 .help = "The node of the agent that is asked."},
-                {.name = "short",
-                 .kind = FlagKind::Bool,
-                 .help = "Only the node and its allocations."},
-                {.name = "verbose",
-                 .kind = FlagKind::Bool,
-                 .help = "Show whole ids, drivers, attributes."},
-                {.name = "stats",
-                 .kind = FlagKind::Bool,
-                 .help = "Show each CPU and each disk by itself."},
-                {.name = "os", .kind = FlagKind::Bool, .help = "Show the operating systems."},
-                {.name = "quiet", .kind = FlagKind::Bool, .help = "Only the whole ids."},
-                {.name = "allocs",
-                 .kind = FlagKind::Bool,
-                 .help = "Count each node's running allocations."},
-                {.name = "filter",
-                 .kind = FlagKind::Text,
-                 .help = "Only nodes for which this expression holds."},
-                {.name = "per-page", .kind = FlagKind::Integer, .help = "How many nodes at once."},
-                {.name = "page-token", .kind = FlagKind::Text, .help = "Where the page begins."},
-                page_flag(),
-            } +
-            object_flags(),
-        .arguments = {.least = 0, .most = 1, .words = "either no arguments or one: <node>"},
-        .run = show_node_status,
-        .aliases = {"node-status"},
-    };
+            "state, what is given out of its resources and used, and its allocations."
+        )
+        .example("node status")
+        .example("node status -self -verbose")
+        .bool_flag("self", "The node of the agent that is asked.")
+        .bool_flag("short", "Only the node and its allocations.")
+        .bool_flag("verbose", "Show whole ids, drivers, attributes.")
+        .bool_flag("stats", "Show each CPU and each disk by itself.")
+        .bool_flag("os", "Show the operating systems.")
+        .bool_flag("quiet", "Only the whole ids.")
+        .bool_flag("allocs", "Count each node's running allocations.")
+        .text_flag("filter", "Only nodes for which this expression holds.")
+        .integer_flag("per-page", "How many nodes at once.")
+        .text_flag("page-token", "Where the page begins.")
+        .flag(page_flag())
+        .flags(object_flags())
+        .alias("node-status");
 }
 
 }  // namespace nl::cli

@@ -65,13 +65,10 @@ std::unique_ptr<Api> api_of_url(const Context& context, std::string& path) {
     return http ? std::make_unique<Api>(std::move(*http), std::move(settings)) : nullptr;
 }
 
-int run_operator_api(Context& context) {
+Result<int> run_operator_api(Context& context) {
     std::string path = context.argument(0);
     const std::unique_ptr<Api> other = api_of_url(context, path);
-    Api* api = other != nullptr ? other.get() : context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+    NL_TRY(const auto api, other != nullptr ? Result<Api*>(other.get()) : context.api());
     if (!path.starts_with('/')) {
         path.insert(0, path.starts_with("v1/") ? "/" : "/v1/");
     }
@@ -79,11 +76,7 @@ int run_operator_api(Context& context) {
     std::string body;
     const Duration patience = method.empty() ? kGuessPatience : kAskedPatience;
     if (method != "GET" && method != "DELETE" && context.env().input_within(patience)) {
-        auto text = context.env().read_file("-");
-        if (!text) {
-            return context.fail("Error reading standard input: {}", text.error().message);
-        }
-        body = std::move(*text);
+        NL_TRY_OR(body, context.env().read_file("-"), "Error reading standard input");
     }
     if (method.empty()) {
         method = body.empty() ? "GET" : "POST";
@@ -101,10 +94,7 @@ int run_operator_api(Context& context) {
             header.substr(0, colon), value == std::string::npos ? "" : header.substr(value)
         );
     }
-    Query query;
-    if (!context.text("filter").empty()) {
-        query.emplace_back("filter", context.text("filter"));
-    }
+    const Query query = context.query({{"filter", "filter"}});
     if (context.on("dryrun")) {
         const std::string url = api->settings().address + call_target(api->settings(), path, query);
         context.line("{}", curl_line(context, method, url, headers, !body.empty()));
@@ -134,53 +124,41 @@ int run_operator_api(Context& context) {
                 return 0;
             }
         }
-        return context.fail("Error performing request: {}", done.error().message);
+        return failure("Error performing request: {}", done.error().message);
     }
-    const auto reply = api->exchange(method, path, query, std::move(body), headers);
-    if (!reply) {
-        return context.fail("Error performing request: {}", reply.error().message);
-    }
+    NL_TRY_OR(
+        const auto reply,
+        api->exchange(method, path, query, std::move(body), headers),
+        "Error performing request"
+    );
     if (context.on("verbose")) {
-        context.ui().warn(fmt::format("< {}", reply->status));
-        for (const auto& [name, value] : reply->headers) {
+        context.ui().warn(fmt::format("< {}", reply.status));
+        for (const auto& [name, value] : reply.headers) {
             context.ui().warn(fmt::format("< {}: {}", name, value));
         }
     }
-    context.env().out(reply->body);
+    context.env().out(reply.body);
     return 0;
 }
 
 }  // namespace
 
-Command operator_api_command() {
-    return {
-        .path = "operator api",
-        .usage = "[options] <path>",
-        .synopsis = "Send a request to the HTTP API",
-        .help =
+void add_operator_api_commands(Registry& registry) {
+    registry.add("operator api", "Send a request to the HTTP API", run_operator_api)
+        .argument("path")
+        .help(
             "Sends a request with the usual address, token, region and namespace, and prints the "
             "answer's\n"
-            "body as it is, whatever its status. A piped standard input becomes the body of a "
-            "POST.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite operator api jobs\n"
-            "  $ nomad-lite operator api -X DELETE /v1/job/web\n"
-            "  $ nomad-lite operator api '/v1/event/stream?index=1'",
-        .flags =
-            {
-                {.name = "X",
-                 .kind = FlagKind::Text,
-                 .help = "The method; else GET, or POST with a body."},
-                {.name = "H", .kind = FlagKind::List, .help = "A header: 'Name: value'."},
-                {.name = "filter", .kind = FlagKind::Text, .help = "A filter expression."},
-                {.name = "dryrun", .kind = FlagKind::Bool, .help = "Print a curl command instead."},
-                {.name = "verbose",
-                 .kind = FlagKind::Bool,
-                 .help = "Show request and headers on standard error."},
-            },
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <path>"},
-        .run = run_operator_api,
-    };
+            "body as it is, whatever its status. A piped standard input becomes the body of a POST."
+        )
+        .example("operator api jobs")
+        .example("operator api -X DELETE /v1/job/web")
+        .example("operator api '/v1/event/stream?index=1'")
+        .text_flag("X", "The method; else GET, or POST with a body.")
+        .list_flag("H", "A header: 'Name: value'.")
+        .text_flag("filter", "A filter expression.")
+        .bool_flag("dryrun", "Print a curl command instead.")
+        .bool_flag("verbose", "Show request and headers on standard error.");
 }
 
 }  // namespace nl::cli

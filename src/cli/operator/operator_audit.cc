@@ -2,7 +2,6 @@
 
 #include "agent/audit/audit_sink.h"
 #include "audit/chain.h"
-#include "cli/commands.h"
 #include "cli/context.h"
 
 #include <fstream>
@@ -14,19 +13,15 @@ namespace {
 /// The path of an audit log as this agent's configuration usually has it.
 constexpr const char* kUsualPath = "/var/lib/nomad-lite/audit/audit.log";
 
-int run_verify(Context& context) {
+Result<int> run_verify(Context& context) {
     std::optional<audit::Head> noted;
     if (const std::string text = context.text("head"); !text.empty()) {
-        const auto parsed = audit::Head::parse(text);
-        if (!parsed) {
-            return context.fail("-head: {}", parsed.error().message);
-        }
-        noted = *parsed;
+        NL_TRY_OR(noted, audit::Head::parse(text), "-head");
     }
     const std::string path = context.arguments().empty() ? kUsualPath : context.argument(0);
     const std::vector<std::string> files = agent::audit_files(path);
     if (files.empty()) {
-        return context.fail("There is no audit log at {}", path);
+        return failure("There is no audit log at {}", path);
     }
     audit::Verifier verifier;
     bool is_found = false;
@@ -36,20 +31,16 @@ int run_verify(Context& context) {
         std::uint64_t number = 0;
         while (std::getline(in, line)) {
             ++number;
-            if (const auto taken = verifier.take(line); !taken) {
-                return context.fail("{}:{}: {}", file, number, taken.error().message);
-            }
+            NL_TRY_VOID_OR(verifier.take(line), "{}:{}", file, number);
             is_found = is_found || (noted && *noted == verifier.head());
         }
         if (!in.eof()) {
-            return context.fail("{} cannot be read", file);
+            return failure("{} cannot be read", file);
         }
     }
-    if (const auto whole = verifier.finish(); !whole) {
-        return context.fail("{}: {}", files.back(), whole.error().message);
-    }
+    NL_TRY_VOID_OR(verifier.finish(), "{}", files.back());
     if (noted && !is_found) {
-        return context.fail(
+        return failure(
             "The log does not contain the head {}: its end was cut off, or it was written anew",
             noted->str()
         );
@@ -69,26 +60,23 @@ int run_verify(Context& context) {
 
 }  // namespace
 
-Command operator_audit_verify_command() {
-    return {
-        .path = "operator audit verify",
-        .usage = "[options] [path]",
-        .synopsis = "Check that an audit log is as it was written",
-        .help =
+void add_operator_audit_commands(Registry& registry) {
+    registry
+        .add("operator audit verify", "Check that an audit log is as it was written", run_verify)
+        .usage("[options] [path]")
+        .arguments(0, 1, "one argument: [path]")
+        .help(
             "Reads the files of an audit log, oldest first, and names the first line that was "
-            "changed,\nadded or taken out. The path is that of the file that is written now, or "
-            "its folder.\n\nWhoever can write the files can also write all of them anew, or cut "
-            "off their end. Keep the\nhead that this command prints somewhere else, and give it "
-            "the next time.\n\nExample:\n\n  $ nomad-lite operator audit verify "
-            "/var/lib/nomad-lite/audit/audit.log",
-        .flags =
-            {{.name = "head",
-              .kind = FlagKind::Text,
-              .help = "A head that was noted before, and has to be there."}},
-        .arguments = {.least = 0, .most = 1, .words = "one argument: [path]"},
-        .run = run_verify,
-        .family = Family::Local,
-    };
+            "changed,\n"
+            "added or taken out. The path is that of the file that is written now, or its "
+            "folder.\n\n"
+            "Whoever can write the files can also write all of them anew, or cut off their end. "
+            "Keep the\n"
+            "head that this command prints somewhere else, and give it the next time."
+        )
+        .example("operator audit verify /var/lib/nomad-lite/audit/audit.log")
+        .text_flag("head", "A head that was noted before, and has to be there.")
+        .family(Family::Local);
 }
 
 }  // namespace nl::cli

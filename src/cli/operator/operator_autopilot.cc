@@ -1,6 +1,5 @@
 // operator autopilot: what the leader does about the servers themselves.
 
-#include "cli/commands.h"
 #include "cli/context.h"
 
 #include <array>
@@ -53,45 +52,37 @@ constexpr std::array<Setting, 8> kSettings{{
 std::string shown(Doc value, Setting::Kind kind) {
     switch (kind) {
         case Setting::Kind::Flag:
-            return value.flag() ? "true" : "false";
+            return value.flag_text();
         case Setting::Kind::Number:
-            return fmt::format("{}", value.integer());
+            return value.integer_text();
         case Setting::Kind::Span:
             return value.text();
     }
     return {};
 }
 
-int run_operator_autopilot_get(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"operator", "autopilot", "configuration"}));
-    if (!answer) {
-        return context.fail("Error querying Autopilot configuration: {}", answer.error().message);
-    }
+Result<int> run_operator_autopilot_get(Context& context, Api& api) {
+    NL_TRY_OR(
+        const Value answer,
+        api.get({"operator", "autopilot", "configuration"}),
+        "Error querying Autopilot configuration"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer, "AutopilotConfiguration");
+        return context.print_object(answer, "AutopilotConfiguration");
     }
     for (const Setting& setting : kSettings) {
-        context.line("{} = {}", setting.field, shown(Doc(*answer)[setting.field], setting.kind));
+        context.line("{} = {}", setting.field, shown(Doc(answer)[setting.field], setting.kind));
     }
     return 0;
 }
 
-int run_set(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto present = api->get(api_path({"operator", "autopilot", "configuration"}));
-    if (!present) {
-        return context.fail(
-            "Error querying for Autopilot configuration: {}", present.error().message
-        );
-    }
-    Value::Map config = Doc(*present).map();
+Result<int> run_set(Context& context, Api& api) {
+    NL_TRY_OR(
+        const Value present,
+        api.get({"operator", "autopilot", "configuration"}),
+        "Error querying for Autopilot configuration"
+    );
+    Value::Map config = Doc(present).map();
     for (const Setting& setting : kSettings) {
         const std::string text = context.text(setting.flag);
         if (text.empty()) {
@@ -132,48 +123,42 @@ int run_set(Context& context) {
         }
     }
     // A change made meanwhile by someone else is not overwritten.
-    const auto answer = api->put(
-        api_path({"operator", "autopilot", "configuration"}),
-        {{"cas", fmt::format("{}", Doc(*present)["ModifyIndex"].integer())}},
-        Value(std::move(config))
+    NL_TRY_OR(
+        const Value answer,
+        api.put(
+            {"operator", "autopilot", "configuration"},
+            {{"cas", Doc(present)["ModifyIndex"].integer_text()}},
+            Value(std::move(config))
+        ),
+        "Error setting Autopilot configuration"
     );
-    if (!answer) {
-        return context.fail("Error setting Autopilot configuration: {}", answer.error().message);
-    }
-    if (!Doc(*answer).flag()) {
-        return context.fail("Configuration could not be atomically updated, please try again");
+    if (!Doc(answer).flag()) {
+        return failure("Configuration could not be atomically updated, please try again");
     }
     context.line("Configuration updated!");
     return 0;
 }
 
-int run_health(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto reply = api->exchange("GET", api_path({"operator", "autopilot", "health"}), {}, "");
+Result<int> run_health(Context& context, Api& api) {
+    const auto reply = api.exchange("GET", {"operator", "autopilot", "health"}, {}, "");
     // 429 is the answer of a cluster that is not well.
     if (!reply || (reply->status != 200 && reply->status != 429)) {
-        return context.fail(
+        return failure(
             "Error querying Autopilot health: {}",
             reply ? fmt::format("Unexpected response code: {} ({})", reply->status, reply->body)
                   : reply.error().message
         );
     }
-    const auto answer = parse_json(reply->body);
-    if (!answer) {
-        return context.fail("Error querying Autopilot health: {}", answer.error().message);
-    }
+    NL_TRY_OR(const auto answer, parse_json(reply->body), "Error querying Autopilot health");
     if (context.on("json")) {
-        context.ui().line(write_json(*answer, JsonStyle::Compact));
+        context.ui().line(write_json(answer, JsonStyle::Compact));
         return 0;
     }
     if (context.wants_object()) {
-        return context.print_object(*answer);
+        return context.print_object(answer);
     }
-    const Doc health(*answer);
-    const auto yes_no = [](Doc value) { return std::string(value.flag() ? "true" : "false"); };
+    const Doc health(answer);
+
     std::vector<Row> rows{
         {"ID",
          "Name",
@@ -196,18 +181,18 @@ int run_health(Context& context) {
              one["Address"].text(),
              one["SerfStatus"].text(),
              one["Version"].text(),
-             yes_no(one["Leader"]),
-             yes_no(one["Voter"]),
-             yes_no(one["Healthy"]),
+             one["Leader"].flag_text(),
+             one["Voter"].flag_text(),
+             one["Healthy"].flag_text(),
              one["LastContact"].text(),
-             fmt::format("{}", one["LastTerm"].integer()),
-             fmt::format("{}", one["LastIndex"].integer()),
+             one["LastTerm"].integer_text(),
+             one["LastIndex"].integer_text(),
              one["StableSince"].text()}
         );
     }
     context.line(
         "Healthy: {}\nFailureTolerance: {}\nLeader: {}\nVoters:  \n\t{}\nServers: \n{}\n",
-        yes_no(health["Healthy"]),
+        health["Healthy"].flag_text(),
         health["FailureTolerance"].integer(),
         health["Leader"].text(),
         join(texts(health["Voters"].list()), "\n"),
@@ -216,53 +201,42 @@ int run_health(Context& context) {
     return 0;
 }
 
-}  // namespace
-
-Command operator_autopilot_get_config_command() {
-    return {
-        .path = "operator autopilot get-config",
-        .usage = "[options]",
-        .synopsis = "Show how the servers look after themselves",
-        .help =
-            "Shows Autopilot's settings."
-            "\n\nExample:\n\n  $ nomad-lite operator autopilot get-config",
-        .flags = object_flags(),
-        .arguments = {.surplus_ignored = true},
-        .run = run_operator_autopilot_get,
-    };
-}
-
-Command operator_autopilot_set_config_command() {
+std::vector<FlagSpec> autopilot_flags() {
     std::vector<FlagSpec> flags;
     for (const Setting& setting : kSettings) {
-        flags.push_back({.name = setting.flag, .kind = FlagKind::Text, .help = setting.help});
+        flags.push_back(text_flag(setting.flag, setting.help));
     }
-    return {
-        .path = "operator autopilot set-config",
-        .usage = "[options]",
-        .synopsis = "Change how the servers look after themselves",
-        .help =
-            "Changes what is given and leaves the rest."
-            "\n\nExample:\n\n  $ nomad-lite operator autopilot set-config "
-            "-cleanup-dead-servers=false",
-        .flags = std::move(flags),
-        .arguments = {.surplus_ignored = true},
-        .run = run_set,
-    };
+    return flags;
 }
 
-Command operator_autopilot_health_command() {
-    return {
-        .path = "operator autopilot health",
-        .usage = "[options]",
-        .synopsis = "Show how each server is",
-        .help =
-            "Shows each server's health as the leader sees it."
-            "\n\nExample:\n\n  $ nomad-lite operator autopilot health",
-        .flags = object_flags(),
-        .arguments = {.surplus_ignored = true},
-        .run = run_health,
-    };
+}  // namespace
+
+void add_operator_autopilot_commands(Registry& registry) {
+    registry
+        .add(
+            "operator autopilot get-config",
+            "Show how the servers look after themselves",
+            run_operator_autopilot_get
+        )
+        .ignores_surplus_arguments()
+        .help("Shows Autopilot's settings.")
+        .example("operator autopilot get-config")
+        .flags(object_flags());
+
+    registry
+        .add(
+            "operator autopilot set-config", "Change how the servers look after themselves", run_set
+        )
+        .ignores_surplus_arguments()
+        .help("Changes what is given and leaves the rest.")
+        .example("operator autopilot set-config -cleanup-dead-servers=false")
+        .flags(autopilot_flags());
+
+    registry.add("operator autopilot health", "Show how each server is", run_health)
+        .ignores_surplus_arguments()
+        .help("Shows each server's health as the leader sees it.")
+        .example("operator autopilot health")
+        .flags(object_flags());
 }
 
 }  // namespace nl::cli

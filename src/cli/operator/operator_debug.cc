@@ -2,7 +2,6 @@
 // into elsewhere: agents, logs, metrics, and the state's lists at every interval.
 
 #include "cli/alloc/frames.h"
-#include "cli/commands.h"
 #include "cli/context.h"
 #include "cli/operator/tar.h"
 #include "io/storage/snapshot_archive.h"
@@ -76,18 +75,6 @@ std::string joined(const std::vector<std::string_view>& segments) {
         path += "/" + percent_encode(segment);
     }
     return path;
-}
-
-std::vector<std::string> words_of(const std::string& list) {
-    std::vector<std::string> out;
-    for (std::size_t at = 0; at <= list.size();) {
-        const std::size_t comma = std::min(list.find(',', at), list.size());
-        if (comma > at) {
-            out.push_back(list.substr(at, comma - at));
-        }
-        at = comma + 1;
-    }
-    return out;
 }
 
 /// Files of the bundle by name, gathered by several threads.
@@ -168,7 +155,7 @@ class Debug {
 public:
     Debug(Context& context, Api& api) : context_(context), api_(api) {}
 
-    int run() {
+    Result<int> run() {
         const Duration duration = context_.flags().duration("duration");
         const Duration interval = context_.flags().duration("interval");
         if (duration.ns <= 0 || interval.ns <= 0 || interval > duration) {
@@ -178,16 +165,14 @@ public:
         }
         const std::string lookback = context_.text("log-lookback");
         if (!lookback.empty() && !parse_duration(lookback)) {
-            return context_.fail("Error parsing -log-lookback: \"{}\" is no duration", lookback);
+            return failure("Error parsing -log-lookback: \"{}\" is no duration", lookback);
         }
         if (!lookback.empty() && context_.on("log-file-export")) {
-            return context_.fail(
+            return failure(
                 "Error parsing inputs, -log-file-export and -log-lookback cannot be used together."
             );
         }
-        if (!choose()) {
-            return 1;
-        }
+        NL_TRY_VOID(choose());
         const std::string stamp = time_stamp();
         root_ = "nomad-debug-" + stamp;
         announce(duration, interval);
@@ -207,23 +192,17 @@ private:
         return text + "Z";
     }
 
-    bool choose() {
-        const auto self = api_.get(api_path({"agent", "self"}));
-        if (!self) {
-            context_.fail("Error querying agent info: {}", self.error().message);
-            return false;
-        }
-        region_ = Doc(*self)["config"]["Region"].text();
-        const auto members = api_.get(api_path({"agent", "members"}));
-        const auto nodes = api_.get(api_path({"nodes"}));
+    Result<void> choose() {
+        NL_TRY_OR(const Value self, api_.get({"agent", "self"}), "Error querying agent info");
+        region_ = Doc(self)["config"]["Region"].text();
+        const auto members = api_.get({"agent", "members"});
+        const auto nodes = api_.get({"nodes"});
         if (!members || !nodes) {
-            context_.fail(
-                "Error looking for servers and nodes: {}",
-                (members ? nodes.error() : members.error()).message
+            return failure_of(
+                members ? nodes.error() : members.error(), "Error looking for servers and nodes"
             );
-            return false;
         }
-        const std::vector<std::string> servers = words_of(context_.text("server-id"));
+        const std::vector<std::string> servers = comma_list(context_.text("server-id"));
         const auto wanted_server = [&](const std::string& name) {
             return std::ranges::any_of(servers, [&](const std::string& word) {
                 return word == "all" || word == "leader" || word == name ||
@@ -241,7 +220,7 @@ private:
                 }
             }
         }
-        const std::vector<std::string> ids = words_of(context_.text("node-id"));
+        const std::vector<std::string> ids = comma_list(context_.text("node-id"));
         const std::string node_class = context_.text("node-class");
         const auto most = static_cast<std::size_t>(
             std::max<std::int64_t>(context_.flags().integer("max-nodes"), 0)
@@ -258,9 +237,9 @@ private:
                 chosen_.nodes.push_back(id);
             }
         }
-        bundle_.set("cluster/agent-self.json", write_json(*self, JsonStyle::Indented));
+        bundle_.set("cluster/agent-self.json", write_json(self, JsonStyle::Indented));
         bundle_.set("cluster/members.json", write_json(*members, JsonStyle::Indented));
-        return true;
+        return {};
     }
 
     void announce(Duration duration, Duration interval) const {
@@ -333,8 +312,10 @@ private:
         const auto add = [&](Follower::Source source, std::string file) {
             if (auto api = context_.open_api()) {
                 out.push_back(std::make_unique<Follower>(
-                    std::move(api), std::move(source), std::move(file), bundle_
+                    std::move(*api), std::move(source), std::move(file), bundle_
                 ));
+            } else {
+                context_.ui().error(api.error().message);
             }
         };
         const std::string lookback = context_.text("log-lookback");
@@ -370,7 +351,7 @@ private:
                 {"namespace", "*"},
                 {"index", fmt::format("{}", context_.flags().integer("event-index"))}
             };
-            for (std::string topic : words_of(topics == "all" ? "*" : topics)) {
+            for (std::string topic : comma_list(topics == "all" ? "*" : topics)) {
                 // "job" means "Job:*".
                 std::ranges::transform(topic.begin(), topic.begin() + 1, topic.begin(), [](char c) {
                     return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
@@ -392,7 +373,7 @@ private:
         for (const std::string& server : chosen_.servers) {
             const auto reply = api_.exchange(
                 "GET",
-                api_path({"agent", "pprof", "profile"}),
+                {"agent", "pprof", "profile"},
                 {{"server_id", server},
                  {"seconds", fmt::format("{}", std::max<std::int64_t>(span.ns / seconds(1).ns, 1))}
                 },
@@ -428,7 +409,7 @@ private:
         }
     }
 
-    int write(const std::string& stamp) {
+    Result<int> write(const std::string& stamp) {
         const auto files = bundle_.take();
         std::string index = fmt::format("Made {} of region {}:\n", stamp, region_);
         for (const auto& [name, content] : files) {
@@ -447,10 +428,9 @@ private:
             std::filesystem::create_directories(folder, ignored);
             target = folder + "/" + target;
         }
-        const auto written = context_.env().write_file(target, io::gzip(tar.take()));
-        if (!written) {
-            return context_.fail("Error creating archive: {}", written.error().message);
-        }
+        NL_TRY_VOID_OR(
+            context_.env().write_file(target, io::gzip(tar.take())), "Error creating archive"
+        );
         context_.line("\nCreated debug archive: {}", target);
         return 0;
     }
@@ -463,76 +443,56 @@ private:
     Bundle bundle_;
 };
 
-int run_debug(Context& context) {
-    Api* api = context.api();
-    return api == nullptr ? 1 : Debug(context, *api).run();
+Result<int> run_debug(Context& context, Api& api) {
+    return Debug(context, api).run();
 }
 
-}  // namespace
-
-Command operator_debug_command() {
-    const auto text = [](const char* name, const char* help, const char* fallback) {
-        return FlagSpec{.name = name, .kind = FlagKind::Text, .help = help, .fallback = fallback};
-    };
-    std::vector<FlagSpec> flags{
-        {.name = "duration",
-         .kind = FlagKind::Duration,
-         .help = "How long the logs are followed.",
-         .fallback = "5m"},
-        {.name = "interval",
-         .kind = FlagKind::Duration,
-         .help = "The time between two captures of the lists.",
-         .fallback = "30s"},
-        text("log-level", "The least level of the logs' lines.", "TRACE"),
-        {.name = "log-include-location",
-         .kind = FlagKind::Bool,
-         .help = "With the source's file and line."},
-        {.name = "max-nodes",
-         .kind = FlagKind::Integer,
-         .help = "The most nodes that are asked; 0 is all.",
-         .fallback = "10"},
-        text("node-class", "Only nodes of this class.", ""),
-        text("node-id", "Prefixes of the nodes' ids, or all.", "all"),
-        text("server-id", "Names of servers, leader or all.", "all"),
-        {.name = "stale", .kind = FlagKind::Bool, .help = "Let any server answer."},
-        text("event-topic", "Events to follow: all, or topics as Job,Node:<id>.", "none"),
-        {.name = "event-index",
-         .kind = FlagKind::Integer,
-         .help = "Where the events begin.",
-         .fallback = "0"},
-        text("log-lookback", "Older lines of the system's journal, this far back.", ""),
-        {.name = "log-file-export",
-         .kind = FlagKind::Bool,
-         .help = "The log files of the agents as well."},
-        {.name = "pprof-duration",
-         .kind = FlagKind::Duration,
-         .help = "How long a profile is taken, where enable_debug allows it.",
-         .fallback = "1s"},
-        {.name = "pprof-interval",
-         .kind = FlagKind::Duration,
-         .help = "The time between two profiles.",
-         .fallback = "30s"},
-        text("output", "The folder of the file; else this one.", ""),
-        {.name = "verbose", .kind = FlagKind::Bool, .help = "Print more."},
-    };
+std::vector<FlagSpec> accepted_flags() {
+    std::vector<FlagSpec> flags;
     for (const std::string_view name : kOutsideFlags) {
         flags.push_back(
             {.name = std::string(name), .kind = FlagKind::Text, .help = "Accepted.", .hidden = true}
         );
     }
-    return {
-        .path = "operator debug",
-        .usage = "[options]",
-        .synopsis = "Gather what the servers and nodes say of themselves into one file",
-        .help =
+    return flags;
+}
+
+}  // namespace
+
+void add_operator_debug_commands(Registry& registry) {
+    registry
+        .add(
+            "operator debug",
+            "Gather what the servers and nodes say of themselves into one file",
+            run_debug
+        )
+        .help(
             "Follows the logs of servers and nodes for a while, asks for the lists of jobs, "
-            "allocations,\nnodes and so on at every interval, and writes all of it to a tar.gz.\n\n"
-            "Example:\n\n  $ nomad-lite operator debug -duration 1m -interval 10s",
-        .flags = std::move(flags),
-        .arguments = {},
-        .run = run_debug,
-        .aliases = {"debug"},
-    };
+            "allocations,\n"
+            "nodes and so on at every interval, and writes all of it to a tar.gz."
+        )
+        .example("operator debug -duration 1m -interval 10s")
+        .duration_flag("duration", "How long the logs are followed.", "5m")
+        .duration_flag("interval", "The time between two captures of the lists.", "30s")
+        .text_flag("log-level", "The least level of the logs' lines.", "TRACE")
+        .bool_flag("log-include-location", "With the source's file and line.")
+        .integer_flag("max-nodes", "The most nodes that are asked; 0 is all.", "10")
+        .text_flag("node-class", "Only nodes of this class.")
+        .text_flag("node-id", "Prefixes of the nodes' ids, or all.", "all")
+        .text_flag("server-id", "Names of servers, leader or all.", "all")
+        .bool_flag("stale", "Let any server answer.")
+        .text_flag("event-topic", "Events to follow: all, or topics as Job,Node:<id>.", "none")
+        .integer_flag("event-index", "Where the events begin.", "0")
+        .text_flag("log-lookback", "Older lines of the system's journal, this far back.")
+        .bool_flag("log-file-export", "The log files of the agents as well.")
+        .duration_flag(
+            "pprof-duration", "How long a profile is taken, where enable_debug allows it.", "1s"
+        )
+        .duration_flag("pprof-interval", "The time between two profiles.", "30s")
+        .text_flag("output", "The folder of the file; else this one.")
+        .bool_flag("verbose", "Print more.")
+        .flags(accepted_flags())
+        .alias("debug");
 }
 
 }  // namespace nl::cli

@@ -1,6 +1,5 @@
 // operator import: copies what another cluster has to this one; transfer.cc does it.
 
-#include "cli/commands.h"
 #include "cli/context.h"
 #include "cli/operator/transfer.h"
 #include "cli/requests/connection.h"
@@ -49,7 +48,7 @@ bool is_wanted(const TransferPiece& piece, const std::vector<std::string>& only)
            });
 }
 
-std::unique_ptr<Api> open_source(const Context& context) {
+Result<std::unique_ptr<Api>> open_source(const Context& context) {
     Connection connection = connection_of(context);
     const auto setting = [&](std::string_view flag, std::string& value) {
         if (const std::string given = context.text(flag); !given.empty()) {
@@ -70,23 +69,16 @@ std::unique_ptr<Api> open_source(const Context& context) {
         .basic_auth = {}
     };
     setting("from-token", settings.token);
-    auto http = context.env().connect_http(connection.http);
-    if (!http) {
-        context.ui().error(fmt::format("Error initializing client: {}", http.error().message));
-        return nullptr;
-    }
-    return std::make_unique<Api>(std::move(*http), std::move(settings));
+    NL_TRY_OR(auto http, context.env().connect_http(connection.http), "Error initializing client");
+    return std::make_unique<Api>(std::move(http), std::move(settings));
 }
 
-int run_import(Context& context) {
+Result<int> run_import(Context& context) {
     if (context.text("from").empty()) {
         return context.usage_error("-from is needed: the address of the cluster to copy from");
     }
-    Api* to = context.api();
-    const std::unique_ptr<Api> from = open_source(context);
-    if (to == nullptr || from == nullptr) {
-        return 1;
-    }
+    NL_TRY(const auto to, context.api());
+    NL_TRY(const auto from, open_source(context));
     const bool apply = context.on("apply");
     const Transfer transfer{
         .from = *from,
@@ -94,19 +86,14 @@ int run_import(Context& context) {
         .overwrite = context.on("overwrite"),
         .only = context.flags().list("only")
     };
-    auto pieces = read_pieces(transfer);
-    if (!pieces) {
-        return context.fail(
-            "Error reading from {}: {}", context.text("from"), pieces.error().message
-        );
-    }
-    std::erase_if(*pieces, [&](const TransferPiece& piece) {
+    NL_TRY_OR(auto pieces, read_pieces(transfer), "Error reading from {}", context.text("from"));
+    std::erase_if(pieces, [&](const TransferPiece& piece) {
         return !is_wanted(piece, context.flags().list("only"));
     });
     std::vector<Row> rows{{"Kind", "Name", apply ? "Result" : "Dry run"}};
     std::size_t to_write = 0;
     std::size_t refused = 0;
-    for (TransferPiece& piece : *pieces) {
+    for (TransferPiece& piece : pieces) {
         const bool writes =
             piece.step == TransferPiece::Step::Create || piece.step == TransferPiece::Step::Replace;
         if (apply && writes) {
@@ -119,7 +106,7 @@ int run_import(Context& context) {
         refused += piece.step == TransferPiece::Step::Refused ? 1 : 0;
         rows.push_back({piece.kind, piece.name, told(piece, apply)});
     }
-    if (pieces->empty()) {
+    if (pieces.empty()) {
         context.line("Nothing to copy");
         return 0;
     }
@@ -132,15 +119,15 @@ int run_import(Context& context) {
 
 }  // namespace
 
-Command operator_import_command() {
-    const auto text = [](std::string name, std::string help) {
-        return FlagSpec{.name = std::move(name), .kind = FlagKind::Text, .help = std::move(help)};
-    };
-    return {
-        .path = "operator import",
-        .usage = "[options] -from=<address>",
-        .synopsis = "Copy jobs, policies, variables and more from another cluster",
-        .help =
+void add_operator_import_commands(Registry& registry) {
+    registry
+        .add(
+            "operator import",
+            "Copy jobs, policies, variables and more from another cluster",
+            run_import
+        )
+        .usage("[options] -from=<address>")
+        .help(
             "Copies quotas, namespaces, node pools, ACL policies and roles, variables and jobs "
             "from a\n"
             "cluster of Nomad or nomad-lite to this one. It shows what it would do; -apply does "
@@ -149,33 +136,25 @@ Command operator_import_command() {
             "Jobs start here as soon as they are copied, while they run there: -only copies some "
             "at a time.\n"
             "Batch jobs that have ended are not copied, stopped jobs only when -only names them. "
-            "Nor "
-            "are ACL tokens: make new ones.\n\n"
-            "To go back, swap the addresses.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite operator import -from http://10.0.0.5:4646\n"
-            "  $ nomad-lite operator import -from http://10.0.0.5:4646 -only job/default/web "
-            "-apply",
-        .flags =
-            {text("from", "The address of the cluster to copy from."),
-             {.name = "apply", .kind = FlagKind::Bool, .help = "Write, not only show."},
-             {.name = "overwrite",
-              .kind = FlagKind::Bool,
-              .help = "Replace objects that are here and differ."},
-             {.name = "only",
-              .kind = FlagKind::List,
-              .help =
-                  "Only this: a kind (quota, namespace, node-pool, policy, role, variable, job) "
-                  "or one object of it, as in job/default/web."},
-             text("from-token", "The ACL token's secret there; else NOMAD_FROM_TOKEN."),
-             text("from-region", "The region to ask there; else the agent's own."),
-             text("from-ca-cert", "The authority's certificate there; else that of -ca-cert."),
-             text("from-client-cert", "The client certificate for it; else that of -client-cert."),
-             text("from-client-key", "Its private key; else that of -client-key."),
-             text("from-tls-server-name", "The name to expect in the certificate there.")},
-        .arguments = {},
-        .run = run_import,
-    };
+            "Nor are ACL tokens: make new ones.\n\n"
+            "To go back, swap the addresses."
+        )
+        .example("operator import -from http://10.0.0.5:4646")
+        .example("operator import -from http://10.0.0.5:4646 -only job/default/web -apply")
+        .text_flag("from", "The address of the cluster to copy from.")
+        .bool_flag("apply", "Write, not only show.")
+        .bool_flag("overwrite", "Replace objects that are here and differ.")
+        .list_flag(
+            "only",
+            "Only this: a kind (quota, namespace, node-pool, policy, role, variable, job) or one "
+            "object of it, as in job/default/web."
+        )
+        .text_flag("from-token", "The ACL token's secret there; else NOMAD_FROM_TOKEN.")
+        .text_flag("from-region", "The region to ask there; else the agent's own.")
+        .text_flag("from-ca-cert", "The authority's certificate there; else that of -ca-cert.")
+        .text_flag("from-client-cert", "The client certificate for it; else that of -client-cert.")
+        .text_flag("from-client-key", "Its private key; else that of -client-key.")
+        .text_flag("from-tls-server-name", "The name to expect in the certificate there.");
 }
 
 }  // namespace nl::cli

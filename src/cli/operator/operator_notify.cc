@@ -1,9 +1,6 @@
 // operator notify: whom the servers tell of failures, and whether it works.
 
-#include "cli/commands.h"
 #include "cli/context.h"
-
-#include <algorithm>
 
 namespace nl::cli {
 
@@ -17,33 +14,28 @@ std::string words(Doc list) {
     return out.empty() ? "all" : out;
 }
 
-int run_status(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"operator", "notifications"}));
-    if (!answer) {
-        return context.fail("Error querying notifications: {}", answer.error().message);
-    }
+Result<int> run_status(Context& context, Api& api) {
+    NL_TRY_OR(
+        const Value answer, api.get({"operator", "notifications"}), "Error querying notifications"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer);
+        return context.print_object(answer);
     }
     std::vector<Row> rows{{"Name", "Type", "Kinds", "Sent", "Waiting", "Dropped", "Last Sent"}};
-    for (const Value& item : Doc(*answer).list()) {
+    for (const Value& item : Doc(answer).list()) {
         const Doc one(item);
         rows.push_back(
             {one["Name"].text(),
              one["Type"].text(),
              words(one["Kinds"]),
-             fmt::format("{}", one["Sent"].integer()),
-             fmt::format("{}", one["Waiting"].integer()),
-             fmt::format("{}", one["Dropped"].integer()),
+             one["Sent"].integer_text(),
+             one["Waiting"].integer_text(),
+             one["Dropped"].integer_text(),
              one["LastSent"].text_or("<never>")}
         );
     }
     context.ui().line(table(rows, ""));
-    for (const Value& item : Doc(*answer).list()) {
+    for (const Value& item : Doc(answer).list()) {
         const Doc one(item);
         if (!one["Problem"].text().empty()) {
             context.line(
@@ -57,26 +49,24 @@ int run_status(Context& context) {
     return 0;
 }
 
-int run_test(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_test(Context& context, Api& api) {
     Query query;
     if (!context.arguments().empty()) {
         query.emplace_back("receiver", context.argument(0));
     }
-    const auto answer = api->put(api_path({"operator", "notifications", "test"}), query);
-    if (!answer) {
-        return context.fail("Error testing notifications: {}", answer.error().message);
-    }
+    NL_TRY_OR(
+        const Value answer,
+        api.put({"operator", "notifications", "test"}, query),
+        "Error testing notifications"
+    );
     int code = 0;
-    for (const Value& item : Doc(*answer).list()) {
+    for (const Value& item : Doc(answer).list()) {
         const Doc one(item);
         if (one["Sent"].flag()) {
             context.line("{}: sent", one["Name"].text());
         } else {
-            code = context.fail("{}: not sent: {}", one["Name"].text(), one["Problem"].text());
+            context.error("{}: not sent: {}", one["Name"].text(), one["Problem"].text());
+            code = 1;
         }
     }
     return code;
@@ -84,36 +74,30 @@ int run_test(Context& context) {
 
 }  // namespace
 
-Command operator_notify_status_command() {
-    return {
-        .path = "operator notify status",
-        .usage = "[options]",
-        .synopsis = "List who is told of failures, and whether it works",
-        .help =
+void add_operator_notify_commands(Registry& registry) {
+    registry
+        .add(
+            "operator notify status",
+            "List who is told of failures, and whether it works",
+            run_status
+        )
+        .help(
             "Lists the receivers that the leading server's configuration names (`notify`), how "
-            "many "
-            "messages\neach got from it, and how many wait.\n\nExample:\n\n  $ nomad-lite operator "
-            "notify status",
-        .flags = object_flags(),
-        .arguments = {},
-        .run = run_status,
-    };
-}
+            "many messages\n"
+            "each got from it, and how many wait."
+        )
+        .example("operator notify status")
+        .flags(object_flags());
 
-Command operator_notify_test_command() {
-    return {
-        .path = "operator notify test",
-        .usage = "[options] [receiver]",
-        .synopsis = "Send a message to try notifications out",
-        .help =
+    registry.add("operator notify test", "Send a message to try notifications out", run_test)
+        .usage("[options] [receiver]")
+        .arguments(0, 1, "one argument: [receiver]")
+        .help(
             "Has the leading server send a message to each receiver of notifications, or to the "
-            "one "
-            "that is\nnamed, and says what became of it. Exits with 1 if one did not take it."
-            "\n\nExample:\n\n  $ nomad-lite operator notify test ops",
-        .flags = {},
-        .arguments = {.least = 0, .most = 1, .words = "one argument: [receiver]"},
-        .run = run_test,
-    };
+            "one that is\n"
+            "named, and says what became of it. Exits with 1 if one did not take it."
+        )
+        .example("operator notify test ops");
 }
 
 }  // namespace nl::cli

@@ -1,6 +1,5 @@
 // operator rebalance: how the cluster rebalances by itself.
 
-#include "cli/commands.h"
 #include "cli/context.h"
 
 #include <array>
@@ -38,25 +37,20 @@ std::string config_path() {
     return api_path({"operator", "rebalance", "configuration"});
 }
 
-int run_get(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(config_path());
-    if (!answer) {
-        return context.fail("Error querying rebalancing configuration: {}", answer.error().message);
-    }
+Result<int> run_get(Context& context, Api& api) {
+    NL_TRY_OR(
+        const Value answer, api.get(config_path()), "Error querying rebalancing configuration"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer);
+        return context.print_object(answer);
     }
     std::vector<Row> rows;
     for (const Setting& setting : kSettings) {
-        const Doc value = Doc(*answer)[setting.field];
+        const Doc value = Doc(answer)[setting.field];
         rows.push_back(
             {setting.field,
-             setting.kind == Setting::Kind::Flag     ? std::string(value.flag() ? "true" : "false")
-             : setting.kind == Setting::Kind::Number ? fmt::format("{}", value.integer())
+             setting.kind == Setting::Kind::Flag     ? value.flag_text()
+             : setting.kind == Setting::Kind::Number ? value.integer_text()
                                                      : value.text_or("<none>")}
         );
     }
@@ -64,18 +58,11 @@ int run_get(Context& context) {
     return 0;
 }
 
-int run_set(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto present = api->get(config_path());
-    if (!present) {
-        return context.fail(
-            "Error querying rebalancing configuration: {}", present.error().message
-        );
-    }
-    Value::Map config = Doc(*present).map();
+Result<int> run_set(Context& context, Api& api) {
+    NL_TRY_OR(
+        const Value present, api.get(config_path()), "Error querying rebalancing configuration"
+    );
+    Value::Map config = Doc(present).map();
     bool is_changed = false;
     for (const Setting& setting : kSettings) {
         if (!context.flags().given(setting.flag)) {
@@ -107,55 +94,47 @@ int run_set(Context& context) {
         return context.usage_error("nothing is given to change");
     }
     // A change made meanwhile by someone else is not overwritten.
-    const auto answer = api->put(
-        config_path(),
-        {{"cas", fmt::format("{}", Doc(*present)["ModifyIndex"].integer())}},
-        Value(std::move(config))
+    NL_TRY_OR(
+        const Value answer,
+        api.put(
+            config_path(),
+            {{"cas", Doc(present)["ModifyIndex"].integer_text()}},
+            Value(std::move(config))
+        ),
+        "Error setting rebalancing configuration"
     );
-    if (!answer) {
-        return context.fail("Error setting rebalancing configuration: {}", answer.error().message);
-    }
-    if (!Doc(*answer)["Updated"].flag()) {
-        return context.fail("Somebody else has changed the configuration meanwhile: try again");
+    if (!Doc(answer)["Updated"].flag()) {
+        return failure("Somebody else has changed the configuration meanwhile: try again");
     }
     context.line("Rebalancing configuration updated!");
     return 0;
 }
 
-}  // namespace
-
-Command operator_rebalance_get_config_command() {
-    return {
-        .path = "operator rebalance get-config",
-        .usage = "[options]",
-        .synopsis = "Show how the cluster rebalances by itself",
-        .help =
-            "Shows whether and when the cluster moves instances to better nodes by itself."
-            "\n\nExample:\n\n  $ nomad-lite operator rebalance get-config",
-        .flags = object_flags(),
-        .arguments = {},
-        .run = run_get,
-    };
-}
-
-Command operator_rebalance_set_config_command() {
+std::vector<FlagSpec> rebalance_flags() {
     std::vector<FlagSpec> flags;
     for (const Setting& setting : kSettings) {
-        flags.push_back({.name = setting.flag, .kind = FlagKind::Text, .help = setting.help});
+        flags.push_back(text_flag(setting.flag, setting.help));
     }
-    return {
-        .path = "operator rebalance set-config",
-        .usage = "[options]",
-        .synopsis = "Change how the cluster rebalances by itself",
-        .help =
-            "Changes what is given and leaves the rest.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite operator rebalance set-config -enabled=true -moves-per-hour=10\n"
-            "  $ nomad-lite operator rebalance set-config -enabled=true -schedule='0 3 * * *'",
-        .flags = std::move(flags),
-        .arguments = {},
-        .run = run_set,
-    };
+    return flags;
+}
+
+}  // namespace
+
+void add_operator_rebalance_commands(Registry& registry) {
+    registry
+        .add("operator rebalance get-config", "Show how the cluster rebalances by itself", run_get)
+        .help("Shows whether and when the cluster moves instances to better nodes by itself.")
+        .example("operator rebalance get-config")
+        .flags(object_flags());
+
+    registry
+        .add(
+            "operator rebalance set-config", "Change how the cluster rebalances by itself", run_set
+        )
+        .help("Changes what is given and leaves the rest.")
+        .example("operator rebalance set-config -enabled=true -moves-per-hour=10")
+        .example("operator rebalance set-config -enabled=true -schedule='0 3 * * *'")
+        .flags(rebalance_flags());
 }
 
 }  // namespace nl::cli

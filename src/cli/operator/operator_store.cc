@@ -1,6 +1,5 @@
 // operator store apply and info: where the cluster keeps the outputs of steps.
 
-#include "cli/commands.h"
 #include "cli/context.h"
 #include "cli/settings_file.h"
 #include "cli/text_file.h"
@@ -64,38 +63,25 @@ Result<Value> read_store(Context& context, const std::string& path) {
     return Value(std::move(out));
 }
 
-int run_store_apply(Context& context) {
-    const auto store = read_store(context, context.argument(0));
-    if (!store) {
-        return context.fail("Error reading the store's file: {}", store.error().message);
-    }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    if (const auto answer = api->put(api_path({"operator", "store"}), {}, *store); !answer) {
-        return context.fail("Error setting the store: {}", answer.error().message);
-    }
+Result<int> run_store_apply(Context& context) {
+    NL_TRY_OR(
+        const auto store, read_store(context, context.argument(0)), "Error reading the store's file"
+    );
+    NL_TRY(const auto api, context.api());
+    NL_TRY_VOID_OR(api->put({"operator", "store"}, {}, store), "Error setting the store");
     context.line("Outputs are kept in this store now");
     return 0;
 }
 
-int run_store_info(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto answer = api->get(api_path({"operator", "store"}));
-    if (!answer) {
-        return context.fail("Error reading the store: {}", answer.error().message);
-    }
+Result<int> run_store_info(Context& context, Api& api) {
+    NL_TRY_OR(const Value answer, api.get({"operator", "store"}), "Error reading the store");
     if (context.wants_object()) {
-        return context.print_object(*answer);
+        return context.print_object(answer);
     }
     std::vector<std::pair<std::string, std::string>> lines;
     for (const char* field :
          {"Kind", "Volume", "Endpoint", "Bucket", "Region", "Prefix", "AccessKeyID"}) {
-        if (const std::string text = Doc(*answer)[field].text(); !text.empty()) {
+        if (const std::string text = Doc(answer)[field].text(); !text.empty()) {
             lines.emplace_back(field, text);
         }
     }
@@ -105,36 +91,32 @@ int run_store_info(Context& context) {
 
 }  // namespace
 
-Command operator_store_apply_command() {
-    return {
-        .path = "operator store apply",
-        .usage = "[options] <file>",
-        .synopsis = "Set the store that outputs of steps are kept in",
-        .help =
+void add_operator_store_commands(Registry& registry) {
+    registry
+        .add(
+            "operator store apply",
+            "Set the store that outputs of steps are kept in",
+            run_store_apply
+        )
+        .argument("file")
+        .help(
             "Says where the files that steps keep (`output`) are stored. The file has one block: "
-            "`nodes {}` leaves them on the nodes that ran the steps, as at first; "
-            "`volume { name = \"shared\" }` is a host volume that every node mounts; `s3` has "
-            "bucket, region, access_key_id and secret_access_key, and endpoint for a store that is "
-            "not Amazon's. What another store holds stays there and is not found any more.\n\n"
-            "Example:\n\n  $ nomad-lite operator store apply store.hcl",
-        .flags = {},
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <file>"},
-        .run = run_store_apply,
-    };
-}
+            "`nodes {}` leaves them on the nodes that ran the steps, as at first; `volume { name = "
+            "\"shared\" }` is a host volume that every node mounts; `s3` has bucket, region, "
+            "access_key_id and secret_access_key, and endpoint for a store that is not Amazon's. "
+            "What another store holds stays there and is not found any more."
+        )
+        .example("operator store apply store.hcl");
 
-Command operator_store_info_command() {
-    return {
-        .path = "operator store info",
-        .usage = "[options]",
-        .synopsis = "Show the store that outputs of steps are kept in",
-        .help =
-            "Shows where the files that steps keep are stored, without the secret key.\n\n"
-            "Example:\n\n  $ nomad-lite operator store info",
-        .flags = object_flags(),
-        .arguments = {.least = 0, .most = 0, .words = "no arguments"},
-        .run = run_store_info,
-    };
+    registry
+        .add(
+            "operator store info",
+            "Show the store that outputs of steps are kept in",
+            run_store_info
+        )
+        .help("Shows where the files that steps keep are stored, without the secret key.")
+        .example("operator store info")
+        .flags(object_flags());
 }
 
 }  // namespace nl::cli

@@ -1,6 +1,7 @@
 #include "cli/output/answer_shape.h"
 
 #include "base/check.h"
+#include "base/letters.h"
 #include "base/time.h"
 #include "cli/requests/json.h"
 #include "cli/text_file.h"
@@ -92,7 +93,7 @@ bool is_ours(std::string_view shape, std::string_view key) {
         if (capital && i > 0 && key[i - 1] >= 'a' && key[i - 1] <= 'z') {
             field += '_';
         }
-        field += capital ? static_cast<char>(key[i] - 'A' + 'a') : key[i];
+        field += lower_case(key[i]);
     }
     return wire::is_addition(shape, field);
 }

@@ -207,4 +207,23 @@ std::vector<std::string> texts(const Value::List& list) {
     return out;
 }
 
+std::string table_of(const Value::List& objects, const std::vector<Column>& columns) {
+    std::vector<Row> rows(objects.size() + 1);
+    for (const Column& column : columns) {
+        rows[0].emplace_back(column.title);
+        for (std::size_t i = 0; i < objects.size(); ++i) {
+            rows[i + 1].push_back(column.cell(Doc(objects[i])[column.field]));
+        }
+    }
+    return table(rows);
+}
+
+Pairs pairs_of(Doc map) {
+    Pairs out;
+    for (const auto& [key, value] : map.map()) {
+        out.emplace_back(key, Doc(value).text());
+    }
+    return out;
+}
+
 }  // namespace nl::cli

@@ -7,6 +7,7 @@
 #include "cli/requests/json.h"
 
 #include <cstdint>
+#include <functional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -21,8 +22,21 @@ using Pairs = std::vector<std::pair<std::string, std::string>>;
 /// final newline.
 std::string table(const std::vector<Row>& rows, std::string_view empty = "<none>");
 
+struct Column {
+    std::string_view title;
+    std::string_view field;
+    /// Makes the cell of the field's value.
+    std::function<std::string(Doc)> cell{&Doc::text};
+};
+
+/// A table with a row for each object.
+std::string table_of(const Value::List& objects, const std::vector<Column>& columns);
+
 /// "Key = Value" lines with the keys padded to one width. No final newline.
 std::string key_values(const Pairs& pairs);
+
+/// The entries of a map of texts, such as `Meta`.
+Pairs pairs_of(Doc map);
 
 enum class IdLength : unsigned char { Short, Full };
 

@@ -10,6 +10,14 @@ namespace nl::cli {
 
 namespace {
 
+TEST(Format, ColumnsSayHowTheirFieldsAreShown) {
+    const Value::List objects{Value::Map{{"Name", "web"}, {"Global", true}}, Value::Map{}};
+    EXPECT_EQ(
+        table_of(objects, {{"Name", "Name"}, {"Everywhere", "Global", &Doc::flag_text}}),
+        "Name    Everywhere\nweb     true\n<none>  false"
+    );
+}
+
 TEST(Format, TablesAlignByCharacters) {
     EXPECT_EQ(table({{"ID", "Name"}, {"1", "änne"}, {"22", ""}}), "ID  Name\n1   änne\n22  <none>");
     EXPECT_EQ(table({{"ä", "x"}, {"bb", "y"}}), "ä   x\nbb  y");

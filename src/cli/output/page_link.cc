@@ -24,7 +24,7 @@ bool wanted(const Context& context, Api& api) {
     if (own == false) {
         return false;
     }
-    const auto agent = api.get(api_path({"agent", "self"}));
+    const auto agent = api.get({"agent", "self"});
     if (!agent) {
         return false;
     }
@@ -68,7 +68,7 @@ void show_page_link_above(
 }
 
 FlagSpec page_flag() {
-    return {.name = "ui", .kind = FlagKind::Bool, .help = "Also open it in the web interface."};
+    return bool_flag("ui", "Also open it in the web interface.");
 }
 
 }  // namespace nl::cli

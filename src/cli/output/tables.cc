@@ -170,7 +170,7 @@ std::string node_table(
             row.push_back(node["Address"].text());
             row.push_back(node["Version"].text());
         }
-        row.push_back(node["Drain"].flag() ? "true" : "false");
+        row.push_back(node["Drain"].flag_text());
         row.push_back(node["SchedulingEligibility"].text());
         row.push_back(node["Status"].text());
         if (!columns.running.empty()) {
@@ -303,14 +303,14 @@ std::string deployment_groups(const Context& context, Doc deployment) {
         const bool has_canaries = group["DesiredCanaries"].integer() > 0;
         Row row{name};
         if (auto_revert) {
-            row.push_back(group["AutoRevert"].flag() ? "true" : "false");
+            row.push_back(group["AutoRevert"].flag_text());
         }
         if (canaries) {
-            row.push_back(has_canaries ? (group["Promoted"].flag() ? "true" : "false") : "N/A");
+            row.push_back(has_canaries ? (group["Promoted"].flag_text()) : "N/A");
         }
         row.push_back(group["DesiredTotal"].text());
         if (canaries) {
-            row.push_back(fmt::format("{}", group["DesiredCanaries"].integer()));
+            row.push_back(group["DesiredCanaries"].integer_text());
         }
         row.push_back(group["PlacedAllocs"].text());
         row.push_back(group["HealthyAllocs"].text());

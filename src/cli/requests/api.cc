@@ -57,6 +57,15 @@ std::string api_path(std::initializer_list<std::string_view> segments) {
     return out;
 }
 
+Result<HttpReply> expect_ok(Result<HttpReply> reply) {
+    if (reply && reply->status != 200) {
+        return fail(
+            ErrorCode::Internal, "Unexpected response code: {} ({})", reply->status, reply->body
+        );
+    }
+    return reply;
+}
+
 std::string HttpReply::header(std::string_view lower_case_name) const {
     for (const auto& [name, value] : headers) {
         if (name == lower_case_name) {
@@ -69,15 +78,15 @@ std::string HttpReply::header(std::string_view lower_case_name) const {
 Api::Api(std::unique_ptr<Http> http, ApiSettings settings)
     : http_(std::move(http)), settings_(std::move(settings)) {}
 
-std::string Api::target(const std::string& path, Query query) const {
+std::string call_target(const ApiSettings& settings, const std::string& path, Query query) {
     const auto has = [&](std::string_view name) {
         return std::ranges::any_of(query, [&](const auto& item) { return item.first == name; });
     };
-    if (!settings_.region.empty() && !has("region")) {
-        query.emplace_back("region", settings_.region);
+    if (!settings.region.empty() && !has("region")) {
+        query.emplace_back("region", settings.region);
     }
-    if (!settings_.namespace_.empty() && !has("namespace")) {
-        query.emplace_back("namespace", settings_.namespace_);
+    if (!settings.namespace_.empty() && !has("namespace")) {
+        query.emplace_back("namespace", settings.namespace_);
     }
     std::string out = path;
     char separator = path.find('?') == std::string::npos ? '?' : '&';
@@ -91,14 +100,19 @@ std::string Api::target(const std::string& path, Query query) const {
     return out;
 }
 
-Headers Api::headers() const {
+Headers call_headers(const ApiSettings& settings) {
     Headers out;
-    if (!settings_.token.empty()) {
-        out.emplace_back("X-Nomad-Token", settings_.token);
+    if (!settings.token.empty()) {
+        out.emplace_back("X-Nomad-Token", settings.token);
     }
-    if (!settings_.basic_auth.empty()) {
-        out.emplace_back("Authorization", "Basic " + base64_encode(settings_.basic_auth));
+    if (!settings.basic_auth.empty()) {
+        out.emplace_back("Authorization", "Basic " + base64_encode(settings.basic_auth));
     }
+    return out;
+}
+
+Headers Api::headers() const {
+    Headers out = call_headers(settings_);
     if (const auto trace = telemetry::current_trace()) {
         out.emplace_back(telemetry::kTraceHeader, trace.str());
     }
@@ -168,7 +182,7 @@ std::string Api::why_denied() {
     }
     const auto reply = http_->send(
         {.method = "GET",
-         .target = target(api_path({"acl", "token", "self"}), {}),
+         .target = call_target(settings_, api_path({"acl", "token", "self"}), {}),
          .headers = headers(),
          .body = {}}
     );
@@ -190,11 +204,11 @@ std::string Api::why_denied() {
 }
 
 Result<HttpReply> Api::exchange(
-    const std::string& method, const std::string& path, Query query, std::string body, Headers extra
+    const std::string& method, const ApiPath& path, Query query, std::string body, Headers extra
 ) {
     HttpRequest request{
         .method = method,
-        .target = target(path, std::move(query)),
+        .target = call_target(settings_, path.text, std::move(query)),
         .headers = headers(),
         .body = std::move(body)
     };
@@ -217,7 +231,7 @@ Result<HttpReply> Api::exchange(
 }
 
 Result<Value> Api::call(
-    const std::string& method, const std::string& path, Query query, std::string body
+    const std::string& method, const ApiPath& path, Query query, std::string body
 ) {
     NL_TRY(const HttpReply reply, exchange(method, path, std::move(query), std::move(body)));
     if (reply.status != 200) {
@@ -229,17 +243,21 @@ Result<Value> Api::call(
     auto parsed = parse_json(reply.body);
     if (!parsed) {
         return fail(
-            ErrorCode::Internal, "the answer of {} {} is {}", method, path, parsed.error().message
+            ErrorCode::Internal,
+            "the answer of {} {} is {}",
+            method,
+            path.text,
+            parsed.error().message
         );
     }
     return parsed;
 }
 
-Result<Value> Api::get(const std::string& path, Query query) {
+Result<Value> Api::get(const ApiPath& path, Query query) {
     return call("GET", path, std::move(query), {});
 }
 
-Result<Value> Api::get_newest_first(const std::string& path, Query query) {
+Result<Value> Api::get_newest_first(const ApiPath& path, Query query) {
     NL_TRY(Value answer, get(path, std::move(query)));
     if (Value::List* list = answer.as_list()) {
         std::ranges::stable_sort(*list, std::greater<>{}, [](const Value& item) {
@@ -249,7 +267,7 @@ Result<Value> Api::get_newest_first(const std::string& path, Query query) {
     return answer;
 }
 
-Result<Value> Api::put(const std::string& path, Query query, const Value& body) {
+Result<Value> Api::put(const ApiPath& path, Query query, const Value& body) {
     return call(
         "PUT",
         path,
@@ -258,7 +276,7 @@ Result<Value> Api::put(const std::string& path, Query query, const Value& body) 
     );
 }
 
-Result<Value> Api::post(const std::string& path, Query query, const Value& body) {
+Result<Value> Api::post(const ApiPath& path, Query query, const Value& body) {
     return call(
         "POST",
         path,
@@ -267,7 +285,7 @@ Result<Value> Api::post(const std::string& path, Query query, const Value& body)
     );
 }
 
-Result<Value> Api::remove(const std::string& path, Query query, const Value& body) {
+Result<Value> Api::remove(const ApiPath& path, Query query, const Value& body) {
     return call(
         "DELETE",
         path,
@@ -276,7 +294,7 @@ Result<Value> Api::remove(const std::string& path, Query query, const Value& bod
     );
 }
 
-Result<std::string> Api::get_text(const std::string& path, Query query) {
+Result<std::string> Api::get_text(const ApiPath& path, Query query) {
     NL_TRY(HttpReply reply, exchange("GET", path, std::move(query), {}));
     if (reply.status != 200) {
         return std::unexpected(refusal(reply));
@@ -284,9 +302,12 @@ Result<std::string> Api::get_text(const std::string& path, Query query) {
     return std::move(reply.body);
 }
 
-Result<void> Api::stream(const std::string& path, Query query, const OnBytes& on_bytes) {
+Result<void> Api::stream(const ApiPath& path, Query query, const OnBytes& on_bytes) {
     const HttpRequest request{
-        .method = "GET", .target = target(path, std::move(query)), .headers = headers(), .body = {}
+        .method = "GET",
+        .target = call_target(settings_, path.text, std::move(query)),
+        .headers = headers(),
+        .body = {}
     };
     if (is_bare_word(settings_.address)) {
         return fail(ErrorCode::InvalidArgument, "{}", no_scheme(settings_.address));

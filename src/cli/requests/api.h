@@ -10,7 +10,6 @@
 #include <cstdint>
 #include <initializer_list>
 #include <memory>
-#include <optional>
 #include <string>
 #include <string_view>
 #include <utility>
@@ -25,6 +24,15 @@ std::string api_path(std::initializer_list<std::string_view> segments);
 /// Percent-encodes everything but letters, digits and "-._~".
 std::string percent_encode(std::string_view text);
 
+/// A request's path: `{"job", id}` as `api_path` takes it, or a text that is encoded already.
+struct ApiPath {
+    ApiPath(std::initializer_list<std::string_view> segments) : text(api_path(segments)) {}
+    ApiPath(std::string encoded)
+        : text(std::move(encoded)) {}  // NOLINT(google-explicit-constructor)
+
+    std::string text;
+};
+
 struct ApiSettings {
     std::string address;
     std::string region;
@@ -33,6 +41,14 @@ struct ApiSettings {
     /// "user:password", or empty.
     std::string basic_auth;
 };
+
+/// The path and query of a call, with the settings' region and namespace where the query has none.
+std::string call_target(const ApiSettings& settings, const std::string& path, Query query);
+/// The token, or the user and password.
+Headers call_headers(const ApiSettings& settings);
+
+/// For a reply of `Api::exchange`. Errors: "Unexpected response code: …" unless it is 200.
+Result<HttpReply> expect_ok(Result<HttpReply> reply);
 
 /// How often a command that changes a part of an object begins again because somebody else changed
 /// the object in between.
@@ -44,19 +60,19 @@ public:
 
     /// An answer that is not 200 becomes an Error: `Unexpected response code: 404 (job not found)`;
     /// its code is NotFound, PermissionDenied or Conflict for 404, 403, 409, else Internal.
-    Result<Value> get(const std::string& path, Query query = {});
+    Result<Value> get(const ApiPath& path, Query query = {});
     /// A list with what was made last first, as Nomad's own client hands it to its commands.
-    Result<Value> get_newest_first(const std::string& path, Query query = {});
-    Result<Value> put(const std::string& path, Query query = {}, const Value& body = {});
-    Result<Value> post(const std::string& path, Query query = {}, const Value& body = {});
-    Result<Value> remove(const std::string& path, Query query = {}, const Value& body = {});
+    Result<Value> get_newest_first(const ApiPath& path, Query query = {});
+    Result<Value> put(const ApiPath& path, Query query = {}, const Value& body = {});
+    Result<Value> post(const ApiPath& path, Query query = {}, const Value& body = {});
+    Result<Value> remove(const ApiPath& path, Query query = {}, const Value& body = {});
     /// The body as it came.
-    Result<std::string> get_text(const std::string& path, Query query = {});
-    Result<void> stream(const std::string& path, Query query, const OnBytes& on_bytes);
+    Result<std::string> get_text(const ApiPath& path, Query query = {});
+    Result<void> stream(const ApiPath& path, Query query, const OnBytes& on_bytes);
     /// Whatever the server answers, with its status.
     Result<HttpReply> exchange(
         const std::string& method,
-        const std::string& path,
+        const ApiPath& path,
         Query query,
         std::string body,
         Headers headers = {}
@@ -77,10 +93,10 @@ private:
     Error refusal(const HttpReply& reply);
     std::string why_denied();
     std::string cure(const Error& error) const;
-    std::string target(const std::string& path, Query query) const;
+
     Headers headers() const;
     Result<Value> call(
-        const std::string& method, const std::string& path, Query query, std::string body
+        const std::string& method, const ApiPath& path, Query query, std::string body
     );
 
     std::unique_ptr<Http> http_;

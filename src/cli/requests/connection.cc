@@ -2,8 +2,6 @@
 
 #include "base/bytes.h"
 
-#include <algorithm>
-
 namespace nl::cli {
 namespace {
 
@@ -41,39 +39,6 @@ Connection connection_of(const Context& context) {
         .token = setting("token", "NOMAD_TOKEN"),
         .basic_auth = env.variable("NOMAD_HTTP_AUTH").value_or("")
     };
-    return out;
-}
-
-std::string call_target(const ApiSettings& settings, const std::string& path, Query query) {
-    const auto has = [&](std::string_view name) {
-        return std::ranges::any_of(query, [&](const auto& item) { return item.first == name; });
-    };
-    if (!settings.region.empty() && !has("region")) {
-        query.emplace_back("region", settings.region);
-    }
-    if (!settings.namespace_.empty() && !has("namespace")) {
-        query.emplace_back("namespace", settings.namespace_);
-    }
-    std::string out = path;
-    char separator = path.find('?') == std::string::npos ? '?' : '&';
-    for (const auto& [name, value] : query) {
-        out += separator;
-        out += percent_encode(name);
-        out += '=';
-        out += percent_encode(value);
-        separator = '&';
-    }
-    return out;
-}
-
-Headers call_headers(const ApiSettings& settings) {
-    Headers out;
-    if (!settings.token.empty()) {
-        out.emplace_back("X-Nomad-Token", settings.token);
-    }
-    if (!settings.basic_auth.empty()) {
-        out.emplace_back("Authorization", "Basic " + base64_encode(settings.basic_auth));
-    }
     return out;
 }
 

@@ -13,9 +13,4 @@ struct Connection {
 };
 Connection connection_of(const Context& context);
 
-/// The path and query of a call, with the settings' region and namespace where the query has none.
-std::string call_target(const ApiSettings& settings, const std::string& path, Query query);
-/// The token, or the user and password.
-Headers call_headers(const ApiSettings& settings);
-
 }  // namespace nl::cli

@@ -167,4 +167,12 @@ std::string Doc::text_or(std::string_view fallback) const {
     return found.empty() ? std::string(fallback) : found;
 }
 
+std::string Doc::integer_text() const {
+    return std::to_string(integer());
+}
+
+std::string Doc::flag_text() const {
+    return flag() ? "true" : "false";
+}
+
 }  // namespace nl::cli

@@ -45,6 +45,9 @@ public:
     const Value& value() const;
     /// The text, or the fallback where it is empty.
     std::string text_or(std::string_view fallback) const;
+    /// `integer` and `flag` as text: "0" and "false" for null.
+    std::string integer_text() const;
+    std::string flag_text() const;
 
 private:
     const Value* value_{nullptr};

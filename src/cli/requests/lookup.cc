@@ -1,6 +1,7 @@
 #include "cli/requests/lookup.h"
 
 #include "base/check.h"
+#include "base/letters.h"
 #include "cli/output/tables.h"
 
 #include <algorithm>
@@ -60,7 +61,7 @@ std::string id_prefix(std::string_view typed) {
         if (out.size() == 8 || out.size() == 13 || out.size() == 18 || out.size() == 23) {
             out += '-';
         }
-        out += c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
+        out += c >= 'A' && c <= 'F' ? lower_case(c) : c;
     }
     return out;
 }
@@ -85,7 +86,7 @@ std::string node_matches(const Context& context, const Value::List& nodes) {
              node["Datacenter"].text(),
              node["Name"].text(),
              node["NodeClass"].text(),
-             node["Drain"].flag() ? "true" : "false",
+             node["Drain"].flag_text(),
              node["SchedulingEligibility"].text(),
              node["Status"].text()}
         );
@@ -109,25 +110,22 @@ std::string matches_table(const Context& context, IdNoun noun, const Value::List
 
 }  // namespace
 
-std::optional<FoundJob> find_job(
+Result<FoundJob> find_job(
     Context& context, Api& api, std::string_view typed, std::string_view filter
 ) {
-    if (context.refuses_two_forms()) {
-        return std::nullopt;
-    }
+    NL_TRY_VOID(context.check_one_form());
     const std::string_view kind = filter.starts_with("Periodic") ? "periodic " : "";
     Query query{{"prefix", std::string(typed)}, {"per_page", std::string(kPageSize)}};
     if (!filter.empty()) {
         query.emplace_back("filter", filter);
     }
-    const auto answer = api.get(api_path({"jobs"}), query);
+    const auto answer = api.get({"jobs"}, query);
     if (!answer && answer.error().code == ErrorCode::PermissionDenied) {
         // A token may work with a job without seeing the list: then what was typed is the whole id.
         return FoundJob{.id = std::string(typed), .namespace_ = {}, .stub = {}, .by_prefix = false};
     }
     if (!answer) {
-        context.fail("Error querying job prefix \"{}\": {}", typed, answer.error().message);
-        return std::nullopt;
+        return failure("Error querying job prefix \"{}\": {}", typed, answer.error().message);
     }
     const Value::List& jobs = Doc(*answer).list();
     std::vector<const Value*> exact;
@@ -136,7 +134,7 @@ std::optional<FoundJob> find_job(
             exact.push_back(&job);
         }
     }
-    const auto found = [&](const Value& stub, bool by_prefix) -> std::optional<FoundJob> {
+    const auto found = [&](const Value& stub, bool by_prefix) {
         const Doc job(stub);
         FoundJob out{
             .id = job["ID"].text(),
@@ -153,22 +151,21 @@ std::optional<FoundJob> find_job(
         return found(*exact[0], false);
     }
     if (jobs.empty()) {
-        context.fail("No {}job(s) with prefix or ID \"{}\" found", kind, typed);
+        context.error("No {}job(s) with prefix or ID \"{}\" found", kind, typed);
         tell_other_namespaces(context, api, typed);
-        if (!filter.empty() && api.get(api_path({"job", typed}))) {
-            context.fail("There is a job \"{}\", but not of the kind that this needs", typed);
+        if (!filter.empty() && api.get({"job", typed})) {
+            context.error("There is a job \"{}\", but not of the kind that this needs", typed);
         }
-        return std::nullopt;
+        return printed_failure();
     }
     if (jobs.size() == 1 && exact.empty()) {
         return found(jobs[0], true);
     }
-    context.fail(
+    return failure(
         "Prefix \"{}\" matched multiple jobs\n\n{}",
         typed,
         job_table(context, jobs, api.settings().namespace_ == "*")
     );
-    return std::nullopt;
 }
 
 void tell_other_namespaces(const Context& context, Api& api, std::string_view typed) {
@@ -181,7 +178,7 @@ void tell_other_namespaces(const Context& context, Api& api, std::string_view ty
     if (!typed.empty()) {
         query.emplace_back("prefix", typed);
     }
-    const auto answer = api.get(api_path({"jobs"}), std::move(query));
+    const auto answer = api.get({"jobs"}, std::move(query));
     std::set<std::string> elsewhere;
     if (answer) {
         for (const Value& job : Doc(*answer).list()) {
@@ -189,9 +186,9 @@ void tell_other_namespaces(const Context& context, Api& api, std::string_view ty
         }
     }
     elsewhere.erase(here);
-    const auto known = api.get(api_path({"namespace", here}));
+    const auto known = api.get({"namespace", here});
     if (!known && known.error().code == ErrorCode::NotFound && here != "default") {
-        context.ui().error(fmt::format("There is no namespace \"{}\"", here));
+        context.error("There is no namespace \"{}\"", here);
     }
     if (!elsewhere.empty()) {
         context.ui().error(fmt::format(
@@ -205,7 +202,7 @@ void tell_other_namespaces(const Context& context, Api& api, std::string_view ty
 
 Value::List launches_of(Api& api, const std::string& job) {
     const auto launches = api.get(
-        api_path({"jobs"}),
+        {"jobs"},
         {{"prefix", fmt::format("{}/", job)},
          {"filter", "ParentID == " + write_json(Value(job), JsonStyle::Compact)}}
     );
@@ -231,16 +228,21 @@ void choose_run(const Context& context, Api& api, FoundJob& job) {
     job.id = newest["ID"].text();
 }
 
-std::optional<Value::List> find_all_by_id(
+Result<Value> search_all(Api& api, const std::string& typed) {
+    auto answer = api.post({"search"}, {}, Value::Map{{"Prefix", typed}, {"Context", "all"}});
+    if (!answer) {
+        return failure("Error querying search with id: \"{}\"", answer.error().message);
+    }
+    return answer;
+}
+
+Result<Value::List> find_all_by_id(
     Context& context, Api& api, IdNoun noun, std::string_view typed, std::string_view trouble
 ) {
     const NounWords name = words(noun);
-    if (context.refuses_two_forms()) {
-        return std::nullopt;
-    }
+    NL_TRY_VOID(context.check_one_form());
     if (typed.size() < 2) {
-        context.fail("Identifier must contain at least two characters.");
-        return std::nullopt;
+        return failure("Identifier must contain at least two characters.");
     }
     // An id is unique without its namespace; the object's own is used afterwards.
     const std::string prefix = id_prefix(typed);
@@ -250,7 +252,7 @@ std::optional<Value::List> find_all_by_id(
             "namespace", api.settings().namespace_.empty() ? "*" : api.settings().namespace_
         );
     }
-    const auto answer = api.get_newest_first(api_path({name.list}), query);
+    const auto answer = api.get_newest_first({name.list}, query);
     const bool is_hex =
         typed.find_first_not_of("0123456789abcdefABCDEF-") == std::string_view::npos;
     if (!answer && !is_hex && answer.error().message.find("UUID") != std::string::npos) {
@@ -258,22 +260,20 @@ std::optional<Value::List> find_all_by_id(
         const bool by_job = std::ranges::any_of(context.command().flags, [](const FlagSpec& spec) {
             return spec.name == "job" && spec.kind == FlagKind::Bool;
         });
-        context.fail(
+        return failure(
             "No {}(s) with prefix or id \"{}\" found{}",
             name.singular,
             typed,
             by_job ? "; for an allocation of a job of that name give -job" : ""
         );
-        return std::nullopt;
     }
     if (!answer) {
-        context.fail(
+        return failure(
             "{} {}: {}",
             trouble.empty() ? fmt::format("Error {}", name.asking) : std::string(trouble),
             name.singular,
             answer.error().message
         );
-        return std::nullopt;
     }
     Value::List matches;
     for (const Value& item : Doc(*answer).list()) {
@@ -283,8 +283,7 @@ std::optional<Value::List> find_all_by_id(
         }
     }
     if (matches.empty()) {
-        context.fail("No {}(s) with prefix or id \"{}\" found", name.singular, typed);
-        return std::nullopt;
+        return failure("No {}(s) with prefix or id \"{}\" found", name.singular, typed);
     }
     if (const std::string found = Doc(matches[0])["Namespace"].text();
         matches.size() == 1 && !found.empty()) {
@@ -293,57 +292,47 @@ std::optional<Value::List> find_all_by_id(
     return matches;
 }
 
-std::optional<Value> find_by_id(
+Result<Value> find_by_id(
     Context& context, Api& api, IdNoun noun, std::string_view typed, std::string_view trouble
 ) {
-    auto matches = find_all_by_id(context, api, noun, typed, trouble);
-    if (!matches) {
-        return std::nullopt;
-    }
-    if (matches->size() > 1) {
-        context.fail(
+    NL_TRY(auto matches, find_all_by_id(context, api, noun, typed, trouble));
+    if (matches.size() > 1) {
+        return failure(
             "Prefix matched multiple {}\n\n{}",
             words(noun).plural,
-            matches_table(context, noun, *matches)
+            matches_table(context, noun, matches)
         );
-        return std::nullopt;
     }
-    return std::move(matches->front());
+    return std::move(matches.front());
 }
 
-std::optional<Value> find_allocation(Context& context, Api& api, std::string_view typed) {
-    const auto stub = find_by_id(context, api, IdNoun::Allocation, typed);
-    if (!stub) {
-        return std::nullopt;
-    }
-    auto whole = api.get(api_path({"allocation", Doc(*stub)["ID"].text()}));
-    if (!whole) {
-        context.fail("Error querying allocation: {}", whole.error().message);
-        return std::nullopt;
-    }
-    return std::move(*whole);
+Result<Value> find_allocation(Context& context, Api& api, std::string_view typed) {
+    NL_TRY(const Value stub, find_by_id(context, api, IdNoun::Allocation, typed));
+    NL_TRY_OR(
+        Value whole, api.get({"allocation", Doc(stub)["ID"].text()}), "Error querying allocation"
+    );
+    return whole;
 }
 
-std::optional<Value> find_allocation_of_job(
-    Context& context, Api& api, std::string_view job, std::string_view group
-) {
-    auto found = find_job(context, api, job);
-    if (!found) {
-        return std::nullopt;
+Result<Value> find_named_allocation(Context& context, Api& api) {
+    if (!context.on("job")) {
+        return find_allocation(context, api, context.argument(0));
     }
-    choose_run(context, api, *found);
-    const auto answer = api.get(api_path({"job", found->id, "allocations"}));
-    if (!answer) {
-        context.fail("Error querying job allocations: {}", answer.error().message);
-        return std::nullopt;
-    }
+    const std::string group = context.text("group");
+    NL_TRY(FoundJob found, find_job(context, api, context.argument(0)));
+    choose_run(context, api, found);
+    NL_TRY_OR(
+        const Value answer,
+        api.get({"job", found.id, "allocations"}),
+        "Error querying job allocations"
+    );
     // A running allocation serves best; else the newest.
     const Value* best = nullptr;
     const auto rank = [](const Value& alloc) {
         const bool running = Doc(alloc)["ClientStatus"].text() == "running";
         return std::pair(running, Doc(alloc)["CreateIndex"].integer());
     };
-    for (const Value& alloc : Doc(*answer).list()) {
+    for (const Value& alloc : Doc(answer).list()) {
         if (!group.empty() && Doc(alloc)["TaskGroup"].text() != group) {
             continue;
         }
@@ -352,46 +341,31 @@ std::optional<Value> find_allocation_of_job(
         }
     }
     if (best == nullptr) {
-        if (group.empty()) {
-            context.fail("No allocations found for job \"{}\"", found->id);
-        } else {
-            context.fail("No allocations found for group \"{}\" of job \"{}\"", group, found->id);
-        }
-        return std::nullopt;
+        return group.empty()
+                   ? failure("No allocations found for job \"{}\"", found.id)
+                   : failure(
+                         "No allocations found for group \"{}\" of job \"{}\"", group, found.id
+                     );
     }
-    auto whole = api.get(api_path({"allocation", Doc(*best)["ID"].text()}));
-    if (!whole) {
-        context.fail("Error querying allocation: {}", whole.error().message);
-        return std::nullopt;
-    }
-    return std::move(*whole);
+    NL_TRY_OR(
+        Value whole, api.get({"allocation", Doc(*best)["ID"].text()}), "Error querying allocation"
+    );
+    return whole;
 }
 
-std::optional<Value> find_node(
+Result<Value> find_node(
     Context& context, Api& api, std::string_view typed, std::string_view trouble
 ) {
-    const auto stub = find_by_id(context, api, IdNoun::Node, typed, trouble);
-    if (!stub) {
-        return std::nullopt;
-    }
-    auto whole = api.get(api_path({"node", Doc(*stub)["ID"].text()}));
-    if (!whole) {
-        context.fail("Error querying node info: {}", whole.error().message);
-        return std::nullopt;
-    }
-    return std::move(*whole);
+    NL_TRY(const Value stub, find_by_id(context, api, IdNoun::Node, typed, trouble));
+    NL_TRY_OR(Value whole, api.get({"node", Doc(stub)["ID"].text()}), "Error querying node info");
+    return whole;
 }
 
-std::optional<std::string> own_node_id(Context& context, Api& api) {
-    const auto answer = api.get(api_path({"agent", "self"}));
-    if (!answer) {
-        context.fail("Error querying agent info: {}", answer.error().message);
-        return std::nullopt;
-    }
-    std::string id = Doc(*answer)["stats"]["client"]["node_id"].text();
+Result<std::string> own_node_id(Api& api) {
+    NL_TRY_OR(const Value answer, api.get({"agent", "self"}), "Error querying agent info");
+    std::string id = Doc(answer)["stats"]["client"]["node_id"].text();
     if (id.empty()) {
-        context.fail("Local node not found: the agent does not run a client");
-        return std::nullopt;
+        return failure("Local node not found: the agent does not run a client");
     }
     return id;
 }
@@ -405,9 +379,7 @@ Doc job_group(Doc job, std::string_view group) {
     return {};
 }
 
-std::optional<std::string> choose_task(
-    Context& context, const Value& allocation, std::string_view named
-) {
+Result<std::string> choose_task(Context& context, const Value& allocation, std::string_view named) {
     const Doc alloc(allocation);
     const Doc group = job_group(alloc["Job"], alloc["TaskGroup"].text());
     std::vector<std::string> names;
@@ -422,24 +394,22 @@ std::optional<std::string> choose_task(
             }
         }
         const std::string near = nearest(named, names);
-        context.fail(
+        return failure(
             "Could not find task named: {} in allocation \"{}\"{}; its tasks are: {}",
             named,
             id,
             near.empty() ? "" : fmt::format(" (did you mean \"{}\"?)", near),
             join(names, ", ")
         );
-        return std::nullopt;
     }
     if (names.size() == 1) {
         return names[0];
     }
-    context.fail(
+    return failure(
         "Allocation \"{}\" is running the following tasks:\n  * {}\n\nPlease specify the task.",
         id,
         join(names, "\n  * ")
     );
-    return std::nullopt;
 }
 
 }  // namespace nl::cli

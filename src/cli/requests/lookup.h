@@ -1,11 +1,10 @@
 #pragma once
 // From what a user typed to one object: job ids and the first letters of ids are looked up at the
-// server, an exact match wins, several matches are shown as a table. All print their own failure
-// and then answer nothing; the command returns 1.
+// server, an exact match wins, several matches are shown as a table. Their errors are worded to be
+// a command's own.
 
 #include "cli/context.h"
 
-#include <optional>
 #include <string>
 #include <string_view>
 
@@ -21,7 +20,7 @@ struct FoundJob {
 };
 
 /// From here on the context's API works in the job's own namespace.
-std::optional<FoundJob> find_job(
+Result<FoundJob> find_job(
     Context& context, Api& api, std::string_view typed, std::string_view filter = ""
 );
 
@@ -35,34 +34,34 @@ Value::List launches_of(Api& api, const std::string& job);
 /// run, and says so on standard error. Any other job stays.
 void choose_run(const Context& context, Api& api, FoundJob& job);
 
+/// The ids of every kind that begin so, under "Matches".
+Result<Value> search_all(Api& api, const std::string& typed);
+
 enum class IdNoun : unsigned char { Allocation, Node, Evaluation, Deployment };
 
 /// Every entry of the noun's list whose id starts with what was typed; at least one.
-std::optional<Value::List> find_all_by_id(
+Result<Value::List> find_all_by_id(
     Context& context, Api& api, IdNoun noun, std::string_view typed, std::string_view trouble = ""
 );
 
 /// The entry of the noun's list whose id starts with what was typed. `trouble` takes the place of
 /// "Error querying" where a command words a failed look-up as its own.
-std::optional<Value> find_by_id(
+Result<Value> find_by_id(
     Context& context, Api& api, IdNoun noun, std::string_view typed, std::string_view trouble = ""
 );
 
-/// The whole allocation, looked up by prefix, or with -job a running one of that job.
-std::optional<Value> find_allocation(Context& context, Api& api, std::string_view typed);
-std::optional<Value> find_allocation_of_job(
-    Context& context, Api& api, std::string_view job, std::string_view group
-);
+/// The whole allocation, looked up by prefix.
+Result<Value> find_allocation(Context& context, Api& api, std::string_view typed);
+/// That of the first argument, or with -job one of that job (and of -group), a running one if any.
+Result<Value> find_named_allocation(Context& context, Api& api);
 /// The whole node; "" with `self` asks the agent for its own.
-std::optional<Value> find_node(
+Result<Value> find_node(
     Context& context, Api& api, std::string_view typed, std::string_view trouble = ""
 );
-std::optional<std::string> own_node_id(Context& context, Api& api);
+Result<std::string> own_node_id(Api& api);
 
 /// The task that was named, or the only one of the allocation's group.
-std::optional<std::string> choose_task(
-    Context& context, const Value& allocation, std::string_view named
-);
+Result<std::string> choose_task(Context& context, const Value& allocation, std::string_view named);
 
 /// The group of that name inside an allocation's or a plain job; null when it has none.
 Doc job_group(Doc job, std::string_view group);

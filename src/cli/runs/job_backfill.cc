@@ -5,33 +5,27 @@ namespace nl::cli {
 
 namespace {
 
-int run_job_backfill(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_job_backfill(Context& context, Api& api) {
     const std::string from = context.text("from");
     if (from.empty()) {
         return context.usage_error("Say where to begin, such as -from 2026-03-01");
     }
-    const auto found = find_job(context, *api, context.argument(0));
-    if (!found) {
-        return 1;
-    }
-    const auto answer = api->put(
-        api_path({"job", found->id, "backfill"}),
-        {},
-        Value::Map{
-            {"From", from},
-            {"To", context.text("to")},
-            {"MaxParallel", context.flags().integer("max-parallel")},
-            {"DryRun", context.on("plan")}
-        }
+    NL_TRY(const FoundJob found, find_job(context, api, context.argument(0)));
+    NL_TRY_OR(
+        const Value answer,
+        api.put(
+            {"job", found.id, "backfill"},
+            {},
+            Value::Map{
+                {"From", from},
+                {"To", context.text("to")},
+                {"MaxParallel", context.flags().integer("max-parallel")},
+                {"DryRun", context.on("plan")}
+            }
+        ),
+        "Error making the missing runs"
     );
-    if (!answer) {
-        return context.fail("Error making the missing runs: {}", answer.error().message);
-    }
-    const Doc reply(*answer);
+    const Doc reply(answer);
     for (const std::string& job : texts(reply["Jobs"].list())) {
         context.line("{}", job);
     }
@@ -48,32 +42,19 @@ int run_job_backfill(Context& context) {
 
 }  // namespace
 
-Command job_backfill_command() {
-    return {
-        .path = "job backfill",
-        .usage = "[options] <job>",
-        .synopsis = "Launch a periodic job for days that it missed",
-        .help =
+void add_job_backfill_commands(Registry& registry) {
+    registry.add("job backfill", "Launch a periodic job for days that it missed", run_job_backfill)
+        .argument("job")
+        .help(
             "Launches a periodic job once for each time of its calendar between two days at which "
-            "it\nwas not launched. Each run finds the time it is for in $NOMAD_LAUNCH_TIME.\n\n"
-            "Example:\n\n"
-            "  $ nomad-lite job backfill -from 2026-03-01 -to 2026-03-05 -max-parallel 2 report",
-        .flags =
-            {{.name = "from",
-              .kind = FlagKind::Text,
-              .help = "The first day, such as 2026-03-01, or a time as in RFC 3339."},
-             {.name = "to",
-              .kind = FlagKind::Text,
-              .help = "The last day, which is taken whole, or a time; until now if left out."},
-             {.name = "max-parallel",
-              .kind = FlagKind::Integer,
-              .help = "So many of these runs at once; 0 for no limit."},
-             {.name = "plan",
-              .kind = FlagKind::Bool,
-              .help = "List the missing runs, and launch none."}},
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <job>"},
-        .run = run_job_backfill,
-    };
+            "it\n"
+            "was not launched. Each run finds the time it is for in $NOMAD_LAUNCH_TIME."
+        )
+        .example("job backfill -from 2026-03-01 -to 2026-03-05 -max-parallel 2 report")
+        .text_flag("from", "The first day, such as 2026-03-01, or a time as in RFC 3339.")
+        .text_flag("to", "The last day, which is taken whole, or a time; until now if left out.")
+        .integer_flag("max-parallel", "So many of these runs at once; 0 for no limit.")
+        .bool_flag("plan", "List the missing runs, and launch none.");
 }
 
 }  // namespace nl::cli

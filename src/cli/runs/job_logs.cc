@@ -34,7 +34,7 @@ public:
 
 private:
     void load() {
-        const auto list = api_.get(api_path({"job", job_, "allocations"}));
+        const auto list = api_.get({"job", job_, "allocations"});
         if (!list) {
             return;
         }
@@ -65,32 +65,25 @@ private:
 
 /// A job that the servers have forgotten, if nodes have kept its output.
 std::optional<FoundJob> find_kept_job(Api& api, const std::string& typed) {
-    const auto known = api.get(api_path({"jobs"}), {{"prefix", typed}, {"per_page", "1"}});
+    const auto known = api.get({"jobs"}, {{"prefix", typed}, {"per_page", "1"}});
     if (typed.empty() || !known || !Doc(*known).list().empty()) {
         return std::nullopt;
     }
-    const auto kept = api.get(api_path({"kept-logs"}), {{"job", typed}});
+    const auto kept = api.get({"kept-logs"}, {{"job", typed}});
     if (!kept || Doc(*kept).list().empty()) {
         return std::nullopt;
     }
     return FoundJob{.id = typed, .namespace_ = {}, .stub = {}, .by_prefix = false};
 }
 
-int run_job_logs(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    auto found = find_kept_job(*api, context.argument(0));
+Result<int> run_job_logs(Context& context, Api& api) {
+    auto found = find_kept_job(api, context.argument(0));
     if (!found) {
-        found = find_job(context, *api, context.argument(0));
+        NL_TRY(found, find_job(context, api, context.argument(0)));
     }
-    const std::unique_ptr<Api> other = found ? context.open_api() : nullptr;
-    if (other == nullptr) {
-        return 1;
-    }
-    other->use_namespace(api->settings().namespace_);
-    choose_run(context, *api, *found);
+    NL_TRY(const auto other, context.open_api());
+    other->use_namespace(api.settings().namespace_);
+    choose_run(context, api, *found);
     StepNames names(*other, found->id);
     Query query{{"follow", context.on("f") ? "true" : "false"}};
     if (const std::string step = context.argument(1); !step.empty()) {
@@ -129,39 +122,33 @@ int run_job_logs(Context& context) {
         }
         return true;
     };
-    const auto done = api->stream(api_path({"job", found->id, "logs"}), std::move(query), take);
+    const auto done = api.stream({"job", found->id, "logs"}, std::move(query), take);
     for (const auto& [stream, piece] : begun) {
         if (!piece.second.empty()) {
             print(piece.first, piece.second);
         }
     }
-    return done ? 0 : context.fail("Error reading logs: {}", done.error().message);
+    NL_TRY_VOID_OR(done, "Error reading logs");
+    return 0;
 }
 
 }  // namespace
 
-Command job_logs_command() {
-    return {
-        .path = "job logs",
-        .usage = "[options] <job> [<step>]",
-        .synopsis = "Show the output of all steps of a job",
-        .help =
+void add_job_logs_commands(Registry& registry) {
+    registry.add("job logs", "Show the output of all steps of a job", run_job_logs)
+        .usage("[options] <job> [<step>]")
+        .arguments(1, 2, "one or two arguments: <job> [<step>]")
+        .help(
             "Prints what the tasks of a job have written, each line behind its group, and behind "
             "the\n"
             "number of the copy where there are several. Of a periodic or parameterized job the "
             "newest\n"
-            "run is meant.\n\n"
-            "Examples:\n\n"
-            "  $ nomad-lite job logs -f etl\n"
-            "  $ nomad-lite job logs -failed etl load",
-        .flags =
-            {{.name = "f", .kind = FlagKind::Bool, .help = "Follow the output as it is written."},
-             {.name = "failed",
-              .kind = FlagKind::Bool,
-              .help = "Only of allocations that have failed."}},
-        .arguments = {.least = 1, .most = 2, .words = "one or two arguments: <job> [<step>]"},
-        .run = run_job_logs,
-    };
+            "run is meant."
+        )
+        .example("job logs -f etl")
+        .example("job logs -failed etl load")
+        .bool_flag("f", "Follow the output as it is written.")
+        .bool_flag("failed", "Only of allocations that have failed.");
 }
 
 }  // namespace nl::cli

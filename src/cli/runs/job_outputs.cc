@@ -1,11 +1,9 @@
 // job outputs, alloc keep: files that the steps of a run have kept.
 
-#include "cli/commands.h"
 #include "cli/context.h"
 #include "cli/requests/lookup.h"
 #include "model/runs/output.h"
 
-#include <algorithm>
 #include <filesystem>
 #include <fstream>
 
@@ -35,23 +33,13 @@ Result<void> fetch_output(
                  : Result<void>();
 }
 
-int run_job_outputs(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_job_outputs(Context& context, Api& api) {
     const std::string job = context.argument(0);
     const std::string pattern = context.argument(1);
-    Query query;
-    if (const std::string version = context.text("version"); !version.empty()) {
-        query.emplace_back("version", version);
-    }
-    const auto answer = api->get(api_path({"job", job, "outputs"}), query);
-    if (!answer) {
-        return context.fail("Error reading outputs: {}", answer.error().message);
-    }
+    const Query query = context.query({{"version", "version"}});
+    NL_TRY_OR(const Value answer, api.get({"job", job, "outputs"}, query), "Error reading outputs");
     Value::List found;
-    for (const Value& one : Doc(*answer).list()) {
+    for (const Value& one : Doc(answer).list()) {
         if (pattern.empty() || model::output_matches(pattern, Doc(one)["Path"].text()) ||
             model::output_matches(pattern, Doc(one)["Name"].text())) {
             found.push_back(one);
@@ -61,7 +49,7 @@ int run_job_outputs(Context& context) {
         return context.print_object(Value(std::move(found)));
     }
     if (found.empty()) {
-        return context.fail(
+        return failure(
             "No outputs are kept of job \"{}\"{}",
             job,
             pattern.empty() ? "" : " that match \"" + pattern + "\""
@@ -82,15 +70,16 @@ int run_job_outputs(Context& context) {
         }
         // The run that was listed, whatever has ended since.
         const Query one_file{{"version", file["Run"].text()}, {"file", path}};
-        if (const auto fetched = fetch_output(
-                *api,
+        NL_TRY_VOID_OR(
+            fetch_output(
+                api,
                 api_path({"job", job, "outputs"}),
                 one_file,
                 std::filesystem::path(folder) / path
-            );
-            !fetched) {
-            return context.fail("Error fetching {}: {}", path, fetched.error().message);
-        }
+            ),
+            "Error fetching {}",
+            path
+        );
     }
     context.ui().line(table(rows, ""));
     if (!folder.empty()) {
@@ -103,61 +92,41 @@ int run_job_outputs(Context& context) {
     return 0;
 }
 
-int run_alloc_keep(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto alloc = find_by_id(context, *api, IdNoun::Allocation, context.argument(0));
-    if (!alloc) {
-        return 1;
-    }
-    const auto answer =
-        api->put(api_path({"client", "allocation", Doc(*alloc)["ID"].text(), "keep"}));
-    if (!answer) {
-        return context.fail("Error keeping outputs: {}", answer.error().message);
-    }
-    context.line("{}", Doc(*answer)["Kept"].text());
+Result<int> run_alloc_keep(Context& context, Api& api) {
+    NL_TRY(const Value alloc, find_by_id(context, api, IdNoun::Allocation, context.argument(0)));
+    NL_TRY_OR(
+        const Value answer,
+        api.put({"client", "allocation", Doc(alloc)["ID"].text(), "keep"}),
+        "Error keeping outputs"
+    );
+    context.line("{}", Doc(answer)["Kept"].text());
     return 0;
 }
 
 }  // namespace
 
-Command job_outputs_command() {
-    return {
-        .path = "job outputs",
-        .usage = "[options] <job> [pattern]",
-        .synopsis = "List or fetch the files that a job's steps have kept",
-        .help =
+void add_job_outputs_commands(Registry& registry) {
+    registry
+        .add("job outputs", "List or fetch the files that a job's steps have kept", run_job_outputs)
+        .usage("[options] <job> [pattern]")
+        .arguments(1, 2, "one or two arguments: <job> [pattern]")
+        .help(
             "Shows the files of the job's newest run, or with -to copies them into a folder. A "
             "pattern chooses some: \"*\" stands for any part of a name, \"**\" for any number of "
-            "folders.\n\nExample:\n\n  $ nomad-lite job outputs -to results train 'fit/**'",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "to", .kind = FlagKind::Text, .help = "Copy the files into this folder."},
-                {.name = "version",
-                 .kind = FlagKind::Text,
-                 .help = "Of the run of this version of the job."}
-            } +
-            object_flags(),
-        .arguments = {.least = 1, .most = 2, .words = "one or two arguments: <job> [pattern]"},
-        .run = run_job_outputs,
-    };
-}
+            "folders."
+        )
+        .example("job outputs -to results train 'fit/**'")
+        .text_flag("to", "Copy the files into this folder.")
+        .text_flag("version", "Of the run of this version of the job.")
+        .flags(object_flags());
 
-Command alloc_keep_command() {
-    return {
-        .path = "alloc keep",
-        .usage = "[options] <allocation>",
-        .synopsis = "Take a step's outputs to the store once more",
-        .help =
+    registry.add("alloc keep", "Take a step's outputs to the store once more", run_alloc_keep)
+        .argument("allocation")
+        .help(
             "Stores the files of a step that failed because they could not be kept. They are still "
-            "on its node, and nothing is run again.\n\nExample:\n\n  $ nomad-lite alloc keep "
-            "8ba85cef",
-        .flags = {},
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <allocation>"},
-        .run = run_alloc_keep,
-    };
+            "on its node, and nothing is run again."
+        )
+        .example("alloc keep 8ba85cef");
 }
 
 }  // namespace nl::cli

@@ -47,7 +47,7 @@ public:
         if (told_waiting_ || evaluation.empty()) {
             return;
         }
-        const auto answer = api_.get(api_path({"evaluation", evaluation}));
+        const auto answer = api_.get({"evaluation", evaluation});
         if (!answer || Doc(*answer)["Status"].text() == "pending") {
             return;
         }
@@ -114,8 +114,7 @@ private:
         const std::string& alloc, const std::string& task, const char* kind
     ) {
         return api_.get_text(
-            api_path({"client", "fs", "logs", alloc}),
-            {{"task", task}, {"type", kind}, {"plain", "true"}}
+            {"client", "fs", "logs", alloc}, {{"task", task}, {"type", kind}, {"plain", "true"}}
         );
     }
 
@@ -180,7 +179,7 @@ std::map<std::string, Doc> last_of_each_name(const Value::List& allocations) {
 
 }  // namespace
 
-int wait_for_result(
+Result<int> wait_for_result(
     Context& context, Api& api, const std::string& job_id, const std::string& evaluation_id
 ) {
     Run run(context, api, job_id);
@@ -188,20 +187,18 @@ int wait_for_result(
     Value allocations;
     while (true) {
         // The job first: what is read after its end is all there is.
-        const auto job = api.get(api_path({"job", job_id}));
-        if (!job) {
-            return context.fail("Error waiting for job: {}", job.error().message);
-        }
-        const bool ended = Doc(*job)["Status"].text() == "dead";
-        auto answer = api.get(
-            api_path({"job", job_id, "allocations"}),
-            ended ? Query{} : Query{{"index", fmt::format("{}", index)}, {"wait", kPatience}}
+        NL_TRY_OR(const Value job, api.get({"job", job_id}), "Error waiting for job");
+        const bool ended = Doc(job)["Status"].text() == "dead";
+        NL_TRY_OR(
+            Value answer,
+            api.get(
+                {"job", job_id, "allocations"},
+                ended ? Query{} : Query{{"index", fmt::format("{}", index)}, {"wait", kPatience}}
+            ),
+            "Error reading allocations"
         );
-        if (!answer) {
-            return context.fail("Error reading allocations: {}", answer.error().message);
-        }
         index = api.last_index();
-        allocations = std::move(*answer);
+        allocations = std::move(answer);
         if (ended) {
             break;
         }

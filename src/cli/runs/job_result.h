@@ -12,7 +12,7 @@ namespace nl::cli {
 /// output to standard output, standard error to standard error), allocations in order of their
 /// names. What it waits for and each try again is told on standard error while it happens. Returns
 /// the largest exit code of its tasks; 1 if one failed without one, or if the job is gone.
-int wait_for_result(
+Result<int> wait_for_result(
     Context& context, Api& api, const std::string& job_id, const std::string& evaluation_id
 );
 

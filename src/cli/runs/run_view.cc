@@ -104,7 +104,7 @@ bool is_workflow(Doc job) {
            });
 }
 
-int follow_run(
+Result<int> follow_run(
     Context& context, Api& api, const std::string& job, std::optional<std::int64_t> version
 ) {
     std::map<std::string, std::string> seen;
@@ -117,10 +117,10 @@ int follow_run(
         if (version) {
             query.emplace_back("version", fmt::format("{}", *version));
         }
-        const auto answer = api.get(api_path({"job", job, "run"}), std::move(query));
+        const auto answer = api.get({"job", job, "run"}, std::move(query));
         if (!answer) {
             if (answer.error().code == ErrorCode::NotFound || ++failures > kFailuresMax) {
-                return context.fail("Error reading the run: {}", answer.error().message);
+                return failure("Error reading the run: {}", answer.error().message);
             }
             context.env().sleep(kPause);
             continue;
@@ -167,10 +167,10 @@ void show_steps(const Context& context, Doc run) {
         rows.push_back(
             {step["Name"].text(),
              step["State"].text(),
-             copies.empty() ? fmt::format("{}", step["Count"].integer()) : copies,
+             copies.empty() ? step["Count"].integer_text() : copies,
              fmt::format("{}", step["Attempts"].list().size()),
              step_took(context, step),
-             last["ExitCode"].is_null() ? "" : fmt::format("{}", last["ExitCode"].integer()),
+             last["ExitCode"].is_null() ? "" : last["ExitCode"].integer_text(),
              step["Why"].text()}
         );
     }

@@ -14,7 +14,7 @@ bool is_workflow(Doc job);
 
 /// One line for each step that changes, until the run is over: 0 succeeded, 1 failed, 3 stopped.
 /// `version` null follows the newest run.
-int follow_run(
+Result<int> follow_run(
     Context& context, Api& api, const std::string& job, std::optional<std::int64_t> version
 );
 

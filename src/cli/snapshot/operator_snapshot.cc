@@ -2,7 +2,6 @@
 
 #include "agent/consensus/saved_lists.h"
 #include "agent/consensus/snapshot_keys.h"
-#include "cli/commands.h"
 #include "cli/context.h"
 #include "cli/snapshot/snapshot_bucket.h"
 #include "io/storage/snapshot_archive.h"
@@ -25,28 +24,16 @@ Result<std::string> redacted(std::string_view file) {
     return io::pack_snapshot(unpacked);
 }
 
-int run_redact(Context& context) {
+Result<int> run_redact(Context& context) {
     const std::string file = context.argument(0);
-    const auto content = context.env().read_file(file);
-    if (!content) {
-        return context.fail("Error opening snapshot file: {}", content.error().message);
-    }
-    const auto without = redacted(*content);
-    if (!without) {
-        return context.fail("Failed to redact snapshot: {}", without.error().message);
-    }
-    if (const auto written = context.env().write_file(file, *without); !written) {
-        return context.fail("Failed to redact snapshot: {}", written.error().message);
-    }
+    NL_TRY_OR(const auto content, context.env().read_file(file), "Error opening snapshot file");
+    NL_TRY_OR(const auto without, redacted(content), "Failed to redact snapshot");
+    NL_TRY_VOID_OR(context.env().write_file(file, without), "Failed to redact snapshot");
     context.line("Snapshot redacted");
     return 0;
 }
 
-int run_save(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_save(Context& context, Api& api) {
     std::string file = context.argument(0);
     if (file.empty()) {
         const std::string now = to_rfc3339(context.env().now());
@@ -59,53 +46,36 @@ int run_save(Context& context) {
         );
     }
     if (context.env().file_exists(file)) {
-        return context.fail("Destination file already exists: \"{}\"", file);
+        return failure("Destination file already exists: \"{}\"", file);
     }
     Query query;
     if (context.on("stale")) {
         query.emplace_back("stale", "");
     }
-    const auto reply = api->exchange("GET", api_path({"operator", "snapshot"}), query, "");
-    if (!reply) {
-        return context.fail("Failed to get snapshot from cluster: {}", reply.error().message);
-    }
-    if (reply->status != 200) {
-        return context.fail(
-            "Failed to get snapshot from cluster: Unexpected response code: {} ({})",
-            reply->status,
-            reply->body
-        );
-    }
-    if (const std::string told = reply->header("digest");
-        told != io::snapshot_digest(reply->body)) {
-        return context.fail(
+    NL_TRY_OR(
+        const HttpReply reply,
+        expect_ok(api.exchange("GET", {"operator", "snapshot"}, query, "")),
+        "Failed to get snapshot from cluster"
+    );
+    if (const std::string told = reply.header("digest"); told != io::snapshot_digest(reply.body)) {
+        return failure(
             "Failed to validate snapshot: it does not match the digest that came with it ({})", told
         );
     }
-    if (const auto unpacked = io::unpack_snapshot(reply->body); !unpacked) {
-        return context.fail("Failed to validate snapshot: {}", unpacked.error().message);
-    }
-    std::string content = reply->body;
+    NL_TRY_VOID_OR(io::unpack_snapshot(reply.body), "Failed to validate snapshot");
+    std::string content = reply.body;
     if (context.on("redact")) {
         context.line("Redacting key material from snapshot");
-        auto without = redacted(content);
-        if (!without) {
-            return context.fail("Failed to redact snapshot: {}", without.error().message);
-        }
-        content = std::move(*without);
+        NL_TRY_OR(content, redacted(content), "Failed to redact snapshot");
     }
     const auto& write =
         context.env().write_secret ? context.env().write_secret : context.env().write_file;
-    if (const auto written = write(file, content); !written) {
-        return context.fail("Failed to write snapshot file: {}", written.error().message);
-    }
+    NL_TRY_VOID_OR(write(file, content), "Failed to write snapshot file");
     context.line("State file written to {}", file);
-    const std::string key = context.on("redact") ? "" : reply->header("x-nomad-lite-snapshot-key");
+    const std::string key = context.on("redact") ? "" : reply.header("x-nomad-lite-snapshot-key");
     if (!key.empty()) {
         const std::string beside = file + kKeySuffix;
-        if (const auto written = write(beside, key + "\n"); !written) {
-            return context.fail("Failed to write the snapshot's key: {}", written.error().message);
-        }
+        NL_TRY_VOID_OR(write(beside, key + "\n"), "Failed to write the snapshot's key");
         context.ui().warn(fmt::format(
             "Another cluster can read its variables only with {}: keep that file, too, and apart.",
             beside
@@ -114,65 +84,42 @@ int run_save(Context& context) {
     return 0;
 }
 
-int run_restore(Context& context) {
+Result<int> run_restore(Context& context) {
     if (is_bucket_address(context.argument(0))) {
         return restore_from_bucket(context);
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    auto content = context.env().read_file(context.argument(0));
-    if (!content) {
-        return context.fail("Error opening snapshot file: {}", content.error().message);
-    }
-    if (const auto unpacked = io::unpack_snapshot(*content); !unpacked) {
-        return context.fail("Error reading snapshot file: {}", unpacked.error().message);
-    }
-    Query query;
-    if (context.on("force")) {
-        query.emplace_back("force", "true");
-    }
+    NL_TRY(const auto api, context.api());
+    NL_TRY_OR(
+        auto content, context.env().read_file(context.argument(0)), "Error opening snapshot file"
+    );
+    NL_TRY_VOID_OR(io::unpack_snapshot(content), "Error reading snapshot file");
+    const Query query = context.query({{"force", "force"}});
     Headers headers{{"Content-Type", "application/octet-stream"}};
     if (const std::string beside = context.argument(0) + kKeySuffix;
         context.env().file_exists(beside)) {
-        const auto key = context.env().read_file(beside);
-        if (!key) {
-            return context.fail("Error opening the snapshot's key: {}", key.error().message);
-        }
-        headers.emplace_back("X-Nomad-Lite-Snapshot-Key", key->substr(0, key->find('\n')));
-    }
-    const auto reply = api->exchange(
-        "PUT", api_path({"operator", "snapshot"}), query, std::move(*content), headers
-    );
-    if (!reply) {
-        return context.fail("Failed to get restore snapshot: {}", reply.error().message);
-    }
-    if (reply->status != 200) {
-        return context.fail(
-            "Failed to get restore snapshot: Unexpected response code: {} ({})",
-            reply->status,
-            reply->body
+        NL_TRY_OR(
+            const auto key, context.env().read_file(beside), "Error opening the snapshot's key"
         );
+        headers.emplace_back("X-Nomad-Lite-Snapshot-Key", key.substr(0, key.find('\n')));
     }
+    NL_TRY_VOID_OR(
+        expect_ok(api->exchange("PUT", {"operator", "snapshot"}, query, std::move(content), headers)
+        ),
+        "Failed to get restore snapshot"
+    );
     context.line("Snapshot Restored");
     return 0;
 }
 
-int run_operator_snapshot_inspect(Context& context) {
-    const auto content = context.env().read_file(context.argument(0));
-    if (!content) {
-        return context.fail("Error opening snapshot file: {}", content.error().message);
-    }
-    const auto unpacked = io::unpack_snapshot(*content);
-    if (!unpacked) {
-        return context.fail("Error inspecting snapshot: {}", unpacked.error().message);
-    }
-    const auto meta = parse_json(unpacked->meta);
-    if (!meta) {
-        return context.fail("Error inspecting snapshot: {}", meta.error().message);
-    }
-    const Doc doc(*meta);
+Result<int> run_operator_snapshot_inspect(Context& context) {
+    NL_TRY_OR(
+        const auto content,
+        context.env().read_file(context.argument(0)),
+        "Error opening snapshot file"
+    );
+    NL_TRY_OR(const auto unpacked, io::unpack_snapshot(content), "Error inspecting snapshot");
+    NL_TRY_OR(const auto meta, parse_json(unpacked.meta), "Error inspecting snapshot");
+    const Doc doc(meta);
     Value::List tables = doc["Tables"].list();
     std::ranges::stable_sort(tables, std::greater(), [](const Value& one) {
         return Doc(one)["Size"].integer();
@@ -188,7 +135,7 @@ int run_operator_snapshot_inspect(Context& context) {
         }
         // The fields of the file itself stand beside the two that Nomad's scripts read.
         Value::Map all = doc.map();
-        all.insert_or_assign("Meta", *meta);
+        all.insert_or_assign("Meta", meta);
         all.insert_or_assign("Stats", std::move(stats));
         context.ui().line(write_json(Value(std::move(all)), JsonStyle::Indented));
         return 0;
@@ -200,9 +147,9 @@ int run_operator_snapshot_inspect(Context& context) {
         {"Created", context.time(doc["Created"])},
         {"ID", doc["ID"].text()},
         {"Size", size(doc["Size"].integer())},
-        {"Index", fmt::format("{}", doc["Index"].integer())},
-        {"Term", fmt::format("{}", doc["Term"].integer())},
-        {"Version", fmt::format("{}", doc["Version"].integer())},
+        {"Index", doc["Index"].integer_text()},
+        {"Term", doc["Term"].integer_text()},
+        {"Version", doc["Version"].integer_text()},
     }));
     context.line("");
     std::vector<Row> rows{{"Type", "Count", "Size"}};
@@ -213,9 +160,7 @@ int run_operator_snapshot_inspect(Context& context) {
         total += one["Size"].integer();
         count += one["Count"].integer();
         rows.push_back(
-            {one["Name"].text(),
-             fmt::format("{}", one["Count"].integer()),
-             size(one["Size"].integer())}
+            {one["Name"].text(), one["Count"].integer_text(), size(one["Size"].integer())}
         );
     }
     rows.push_back({"", "", ""});
@@ -224,83 +169,57 @@ int run_operator_snapshot_inspect(Context& context) {
     return 0;
 }
 
-ArgumentRule one_file() {
-    return {.least = 1, .most = 1, .words = "one argument: <file>"};
-}
-
 }  // namespace
 
-Command operator_snapshot_save_command() {
-    return {
-        .path = "operator snapshot save",
-        .usage = "[options] <file>",
-        .synopsis = "Save the servers' whole state to a snapshot file",
-        .help =
+void add_operator_snapshot_commands(Registry& registry) {
+    registry
+        .add("operator snapshot save", "Save the servers' whole state to a snapshot file", run_save)
+        .usage("[options] <file>")
+        .arguments(0, 1, "at most one argument: <file>")
+        .help(
             "Saves what the region's servers hold as one file, which is checked before it is "
             "written. FILE.key is written beside it: without that, another cluster cannot read the "
-            "variables in the file.\n\nExample:\n\n  $ nomad-lite operator snapshot save "
-            "backup.snap",
-        .flags =
-            {{.name = "stale",
-              .kind = FlagKind::Bool,
-              .help = "Let any server answer, also without a leader."},
-             {.name = "redact",
-              .kind = FlagKind::Bool,
-              .help = "Leave out the root keys, so that the file can be given away."}},
-        .arguments = {.least = 0, .most = 1, .words = "at most one argument: <file>"},
-        .run = run_save,
-    };
-}
+            "variables in the file."
+        )
+        .example("operator snapshot save backup.snap")
+        .bool_flag("stale", "Let any server answer, also without a leader.")
+        .bool_flag("redact", "Leave out the root keys, so that the file can be given away.");
 
-Command operator_snapshot_restore_command() {
-    return {
-        .path = "operator snapshot restore",
-        .usage = "[options] <file>",
-        .synopsis = "Replace the servers' whole state by a snapshot file",
-        .help =
+    registry
+        .add(
+            "operator snapshot restore",
+            "Replace the servers' whole state by a snapshot file",
+            run_restore
+        )
+        .argument("file")
+        .help(
             "Replaces everything the servers hold by what the file holds. Tasks that run and are "
             "not part of it are stopped. FILE.key, if it lies beside the file, opens its "
-            "variables; "
-            "a file whose variables nobody could read is refused.\n\nExample:\n\n  $ nomad-lite "
-            "operator snapshot restore "
-            "backup.snap",
-        .flags =
-            {{.name = "force",
-              .kind = FlagKind::Bool,
-              .help = "Restore also if the variables in the file cannot be read afterwards."}},
-        .arguments = one_file(),
-        .run = run_restore,
-    };
-}
+            "variables; a file whose variables nobody could read is refused."
+        )
+        .example("operator snapshot restore backup.snap")
+        .bool_flag("force", "Restore also if the variables in the file cannot be read afterwards.");
 
-Command operator_snapshot_redact_command() {
-    return {
-        .path = "operator snapshot redact",
-        .usage = "[options] <file>",
-        .synopsis = "Remove the root keys from a snapshot file",
-        .help =
+    registry
+        .add("operator snapshot redact", "Remove the root keys from a snapshot file", run_redact)
+        .argument("file")
+        .help(
             "Rewrites the file without the root keys. What they encrypt (variables) cannot be read "
-            "from it any more, also not after a restore.\n\nExample:\n\n  $ nomad-lite operator "
-            "snapshot redact backup.snap",
-        .flags = {},
-        .arguments = one_file(),
-        .run = run_redact,
-        .family = Family::Local,
-    };
-}
+            "from it any more, also not after a restore."
+        )
+        .example("operator snapshot redact backup.snap")
+        .family(Family::Local);
 
-Command operator_snapshot_inspect_command() {
-    return {
-        .path = "operator snapshot inspect",
-        .usage = "[options] <file>",
-        .synopsis = "Show what a snapshot file contains",
-        .help =
-            "Checks the file's hashes and shows its index and how much it holds of what."
-            "\n\nExample:\n\n  $ nomad-lite operator snapshot inspect backup.snap",
-        .flags = {{.name = "json", .kind = FlagKind::Bool, .help = "As JSON."}},
-        .arguments = one_file(),
-        .run = run_operator_snapshot_inspect,
-    };
+    registry
+        .add(
+            "operator snapshot inspect",
+            "Show what a snapshot file contains",
+            run_operator_snapshot_inspect
+        )
+        .argument("file")
+        .help("Checks the file's hashes and shows its index and how much it holds of what.")
+        .example("operator snapshot inspect backup.snap")
+        .bool_flag("json", "As JSON.");
 }
 
 }  // namespace nl::cli

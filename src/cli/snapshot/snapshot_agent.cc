@@ -1,4 +1,3 @@
-#include "cli/snapshot/snapshot_agent.h"
 
 #include "cli/context.h"
 #include "cli/settings_file.h"
@@ -177,30 +176,25 @@ std::string snapshot_name(const Context& context, const Schedule& schedule) {
 }
 
 /// The exit code of `operator snapshot save`.
-int save(Context& context, const Schedule& schedule, const std::string& file) {
-    const Command* command = context.registry().find("operator snapshot save");
-    NL_ASSERT(command != nullptr);
+Result<int> save(Context& context, const Schedule& schedule, const std::string& file) {
+    constexpr std::string_view kSave = "operator snapshot save";
     std::vector<std::string> words = schedule.servers;
     if (schedule.stale) {
         words.emplace_back("-stale");
     }
     words.push_back(file);
-    auto line =
-        parse_flags(command->flags + general_flags(command->family), words, FlagOrder::First);
-    if (!line) {
-        return context.fail("{}", line.error().message);
-    }
+
     if (!schedule.bucket) {
-        Context saving = context.routed(*command, std::move(*line));
-        return command->run(saving);
+        NL_TRY(Context saving, context.routed(kSave, words));
+        return saving.run();
     }
     // The file is on its way only: what is told of it would mislead, but for mistakes.
     std::string said;
     Environment quiet = context.env();
     quiet.out = [](std::string_view) {};
     quiet.err = [&said](std::string_view text) { said += text; };
-    Context saving(quiet, context.registry(), *command, std::move(*line), context.program());
-    const int code = command->run(saving);
+    NL_TRY(Context saving, context.routed(kSave, words, &quiet));
+    const int code = saving.run();
     if (code != 0) {
         context.env().err(said);
     }
@@ -212,14 +206,14 @@ bool save_one(Context& context, const Schedule& schedule) {
     const std::string name = snapshot_name(context, schedule);
     Result<void> kept;
     if (!schedule.bucket) {
-        if (save(context, schedule, schedule.folder + "/" + name) != 0) {
+        if (context.exit_code(save(context, schedule, schedule.folder + "/" + name)) != 0) {
             return false;
         }
         kept = prune(schedule);
     } else {
         const auto folder = PrivateFolder::make();
         const std::string file = folder ? folder->path() + "/" + name : "";
-        if (folder && save(context, schedule, file) != 0) {
+        if (folder && context.exit_code(save(context, schedule, file)) != 0) {
             return false;
         }
         kept =
@@ -235,66 +229,47 @@ bool save_one(Context& context, const Schedule& schedule) {
     return kept.has_value();
 }
 
-int run_snapshot_agent(Context& context) {
-    const auto schedule = schedule_of(context);
-    if (!schedule) {
-        return context.fail("Error reading configuration: {}", schedule.error().message);
-    }
+Result<int> run_snapshot_agent(Context& context) {
+    NL_TRY_OR(const auto schedule, schedule_of(context), "Error reading configuration");
     std::int64_t failures = 0;
     while (true) {
-        failures = save_one(context, *schedule) ? 0 : failures + 1;
-        if (schedule->interval.ns == 0) {
+        failures = save_one(context, schedule) ? 0 : failures + 1;
+        if (schedule.interval.ns == 0) {
             return failures == 0 ? 0 : 1;
         }
-        if (failures >= std::max<std::int64_t>(1, schedule->failures_max)) {
-            return context.fail("{} snapshots failed one after another", failures);
+        if (failures >= std::max<std::int64_t>(1, schedule.failures_max)) {
+            return failure("{} snapshots failed one after another", failures);
         }
-        context.env().sleep(schedule->interval);
+        context.env().sleep(schedule.interval);
     }
 }
 
 }  // namespace
 
-Command snapshot_agent_command() {
-    return {
-        .path = "operator snapshot agent",
-        .usage = "[options] [config_file]",
-        .synopsis = "Save snapshots of the servers' state on a schedule",
-        .help =
+void add_snapshot_agent_commands(Registry& registry) {
+    registry
+        .add(
+            "operator snapshot agent",
+            "Save snapshots of the servers' state on a schedule",
+            run_snapshot_agent
+        )
+        .usage("[options] [config_file]")
+        .arguments(0, 1, "at most one argument: <config_file>")
+        .help(
             "Saves a snapshot at once and then at every interval, as `operator snapshot save` "
-            "does, and "
-            "removes the oldest. Runs until it is stopped; with -interval=0 it saves one and ends. "
-            "The "
-            "configuration file has Nomad's blocks nomad, snapshot, local_storage and aws_storage; "
-            "flags "
-            "stand above it.\n\nExample:\n\n  $ nomad-lite operator snapshot agent -interval=1h "
-            "-retain=48 "
-            "-local-path=/var/backups/nomad",
-        .flags =
-            std::vector<FlagSpec>{
-                {.name = "interval",
-                 .kind = FlagKind::Duration,
-                 .help = "Between two snapshots; 0 saves one and ends.",
-                 .fallback = "1h"},
-                {.name = "retain",
-                 .kind = FlagKind::Integer,
-                 .help = "How many are kept; 0 keeps all.",
-                 .fallback = "30"},
-                {.name = "max-failures",
-                 .kind = FlagKind::Integer,
-                 .help = "Ends with an error after so many failures one after another.",
-                 .fallback = "3"},
-                {.name = "local-path",
-                 .kind = FlagKind::Text,
-                 .help = "The folder for them; this one unless given."},
-                {.name = "stale",
-                 .kind = FlagKind::Bool,
-                 .help = "Let any server answer, also without a leader."}
-            } +
-            bucket_flags(),
-        .arguments = {.least = 0, .most = 1, .words = "at most one argument: <config_file>"},
-        .run = run_snapshot_agent,
-    };
+            "does, and removes the oldest. Runs until it is stopped; with -interval=0 it saves one "
+            "and ends. The configuration file has Nomad's blocks nomad, snapshot, local_storage "
+            "and aws_storage; flags stand above it."
+        )
+        .example("operator snapshot agent -interval=1h -retain=48 -local-path=/var/backups/nomad")
+        .duration_flag("interval", "Between two snapshots; 0 saves one and ends.", "1h")
+        .integer_flag("retain", "How many are kept; 0 keeps all.", "30")
+        .integer_flag(
+            "max-failures", "Ends with an error after so many failures one after another.", "3"
+        )
+        .text_flag("local-path", "The folder for them; this one unless given.")
+        .bool_flag("stale", "Let any server answer, also without a leader.")
+        .flags(bucket_flags());
 }
 
 }  // namespace nl::cli

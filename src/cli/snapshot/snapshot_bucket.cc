@@ -93,28 +93,18 @@ Result<SnapshotBucket> checked(SnapshotBucket out) {
 }  // namespace
 
 std::vector<FlagSpec> bucket_flags() {
-    const auto text = [](std::string name, std::string help, std::string fallback = "") {
-        return FlagSpec{
-            .name = std::move(name),
-            .kind = FlagKind::Text,
-            .help = std::move(help),
-            .fallback = std::move(fallback)
-        };
-    };
     return {
-        text("aws-s3-bucket", "Save into this S3 bucket, and not into a folder."),
-        text("aws-s3-key-prefix", "The snapshots' folder in the bucket.", "nomad-snapshot"),
-        text("aws-s3-region", "The bucket's region; else AWS_REGION."),
-        text("aws-s3-endpoint", "Of a store that is not Amazon's; else AWS_S3_ENDPOINT."),
-        text("aws-access-key-id", "Else AWS_ACCESS_KEY_ID."),
-        text(
+        text_flag("aws-s3-bucket", "Save into this S3 bucket, and not into a folder."),
+        text_flag("aws-s3-key-prefix", "The snapshots' folder in the bucket.", "nomad-snapshot"),
+        text_flag("aws-s3-region", "The bucket's region; else AWS_REGION."),
+        text_flag("aws-s3-endpoint", "Of a store that is not Amazon's; else AWS_S3_ENDPOINT."),
+        text_flag("aws-access-key-id", "Else AWS_ACCESS_KEY_ID."),
+        text_flag(
             "aws-secret-access-key",
             "Other users of this machine can read it here: better set AWS_SECRET_ACCESS_KEY."
         ),
-        {.name = "aws-s3-server-side-encryption",
-         .kind = FlagKind::Bool,
-         .help = "Let the store encrypt them with AES-256."},
-        text("aws-s3-static-snapshot-name", "Keep one snapshot, under this name."),
+        bool_flag("aws-s3-server-side-encryption", "Let the store encrypt them with AES-256."),
+        text_flag("aws-s3-static-snapshot-name", "Keep one snapshot, under this name."),
     };
 }
 
@@ -252,19 +242,24 @@ PrivateFolder::~PrivateFolder() {
     }
 }
 
-int restore_from_bucket(Context& context) {
+Result<int> restore_from_bucket(Context& context) {
     const auto from = bucket_of_address(context, context.argument(0));
     const auto folder = PrivateFolder::make();
     if (!from || !folder) {
-        return context.fail("{}", from ? folder.error().message : from.error().message);
+        return failure("{}", from ? folder.error().message : from.error().message);
     }
-    const auto file = fetch_snapshot(context, *from, folder->path());
-    if (!file) {
-        return context.fail("Error fetching snapshot: {}", file.error().message);
-    }
-    ParsedLine line{.flags = context.flags(), .arguments = {*file}};
-    Context restoring = context.routed(context.command(), std::move(line));
-    return context.command().run(restoring);
+    NL_TRY_OR(
+        const auto file, fetch_snapshot(context, *from, folder->path()), "Error fetching snapshot"
+    );
+    ParsedLine line{.flags = context.flags(), .arguments = {file}};
+    return Context(
+               context.env(),
+               context.registry(),
+               context.command(),
+               std::move(line),
+               context.program()
+    )
+        .run();
 }
 
 }  // namespace nl::cli

@@ -66,6 +66,6 @@ private:
 };
 
 /// `operator snapshot restore` of what lies in a store: fetched first, then restored as a file.
-int restore_from_bucket(Context& context);
+Result<int> restore_from_bucket(Context& context);
 
 }  // namespace nl::cli

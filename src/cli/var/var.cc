@@ -1,6 +1,7 @@
 #include "cli/var/var.h"
 
-#include "cli/commands.h"
+#include "cli/context.h"
+#include "cli/objects.h"
 #include "cli/output/answer_shape.h"
 #include "cli/output/page_link.h"
 #include "cli/output/template.h"
@@ -46,14 +47,10 @@ void show_table(const Context& context, Doc doc) {
     if (doc["CreateTime"].integer() != doc["ModifyTime"].integer()) {
         pairs.emplace_back("Modify Time", context.time(doc["ModifyTime"]));
     }
-    pairs.emplace_back("Check Index", fmt::format("{}", doc["ModifyIndex"].integer()));
+    pairs.emplace_back("Check Index", doc["ModifyIndex"].integer_text());
     context.ui().line(key_values(pairs));
     context.ui().section("Items");
-    Pairs items;
-    for (const auto& [name, value] : doc["Items"].map()) {
-        items.emplace_back(name, Doc(value).text());
-    }
-    context.ui().line(key_values(items));
+    context.ui().line(key_values(pairs_of(doc["Items"])));
 }
 
 void show_variable_link(Context& context, Api& api, const Value& variable) {
@@ -66,28 +63,22 @@ void show_variable_link(Context& context, Api& api, const Value& variable) {
     );
 }
 
-int run_var_get(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_var_get(Context& context, Api& api) {
     const std::string path = context.argument(0);
     const std::string item = context.text("item");
     const std::string form = output_form(context, "table");
-    if (!has_template(context, form)) {
-        return 1;
-    }
-    const auto answer = api->get(variable_path(path));
+    NL_TRY_VOID(check_template(context, form));
+    const auto answer = api.get(variable_path(path));
     if (!answer) {
         return answer.error().code == ErrorCode::NotFound
-                   ? context.fail("Variable not found")
-                   : context.fail("Error retrieving variable: {}", answer.error().message);
+                   ? failure("Variable not found")
+                   : failure("Error retrieving variable: {}", answer.error().message);
     }
     if (!item.empty()) {
         const Value::Map& items = Doc(*answer)["Items"].map();
         const auto found = items.find(item);
         if (found == items.end()) {
-            return context.fail("Variable does not contain \"{}\" item", item);
+            return failure("Variable does not contain \"{}\" item", item);
         }
         // Without a newline, as it is stored.
         context.ui().raw(Doc(found->second).text());
@@ -96,14 +87,10 @@ int run_var_get(Context& context) {
     if (form == "none") {
         return 0;
     }
-    return show_variable(context, *api, *answer, form);
+    return show_variable(context, api, *answer, form);
 }
 
-int run_var_list(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_var_list(Context& context, Api& api) {
     Query query;
     const auto add = [&](const char* name, const std::string& value) {
         if (!value.empty()) {
@@ -117,32 +104,27 @@ int run_var_list(Context& context) {
         add("per_page", fmt::format("{}", context.flags().integer("per-page")));
     }
     const std::string form = output_form(context, "table");
-    if (!has_template(context, form)) {
-        return 1;
-    }
+    NL_TRY_VOID(check_template(context, form));
     const WallTime asked = context.env().now();
-    const auto answer = api->get(api_path({"vars"}), query);
-    if (!answer) {
-        return context.fail("Error retrieving vars: {}", answer.error().message);
-    }
-    const Value::List& variables = Doc(*answer).list();
-    const std::string next = api->next_token();
+    NL_TRY_OR(const Value answer, api.get({"vars"}, query), "Error retrieving vars");
+    const Value::List& variables = Doc(answer).list();
+    const std::string next = api.next_token();
     if (form == "json") {
         // Who asks for pages needs the token of the next one.
         const bool paged = context.flags().integer("per-page") > 0;
         context.ui().line(write_json(
             paged ? Value(Value::Map{
-                        {"Data", *answer},
+                        {"Data", answer},
                         {"QueryMeta",
                          Value::Map{
                              {"KnownLeader", true},
                              {"LastContact", 0},
-                             {"LastIndex", static_cast<std::int64_t>(api->last_index())},
+                             {"LastIndex", static_cast<std::int64_t>(api.last_index())},
                              {"NextToken", next},
                              {"RequestTime", context.env().now().unix_ns - asked.unix_ns}
                          }}
                     })
-                  : *answer,
+                  : answer,
             JsonStyle::Indented
         ));
         return 0;
@@ -151,21 +133,21 @@ int run_var_list(Context& context) {
         std::vector<Row> rows;
         for (const Value& item : variables) {
             rows.push_back({Doc(item)["Path"].text()});
-            if (api->settings().namespace_ == "*") {
+            if (api.settings().namespace_ == "*") {
                 rows.back().insert(rows.back().begin(), Doc(item)["Namespace"].text());
             }
         }
         context.ui().line(table(rows));
     } else if (form == "go-template") {
-        const auto text = expand_template(
-            context.text("template"), shaped_for_template(*answer, "[]VariableMetadata")
+        NL_TRY(
+            const auto text,
+            expand_template(
+                context.text("template"), shaped_for_template(answer, "[]VariableMetadata")
+            )
         );
-        if (!text) {
-            return context.fail("{}", text.error().message);
-        }
-        context.ui().line(*text);
+        context.ui().line(text);
     } else if (form != "table") {
-        return context.fail(
+        return failure(
             "Invalid value for \"-out\"; valid values are [go-template, json, table, terse]"
         );
     } else if (variables.empty()) {
@@ -189,44 +171,41 @@ int run_var_list(Context& context) {
     const std::string prefix = context.argument(0);
     show_page_link(
         context,
-        *api,
+        api,
         prefix.empty() ? "/variables" : "/variables/path/" + prefix,
         prefix.empty() ? "View Nomad variables" : "View Nomad variables at this path"
     );
     return 0;
 }
 
-int run_purge(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+Result<int> run_purge(Context& context, Api& api) {
     const std::string path = context.argument(0);
     Query query;
     if (const std::string index = context.text("check-index"); !index.empty()) {
         if (const auto parsed = parse_integer(index); !parsed || *parsed < 0) {
-            return context.fail("Invalid -check-index value \"{}\": not a whole number", index);
+            return failure("Invalid -check-index value \"{}\": not a whole number", index);
         }
         query.emplace_back("cas", index);
     }
-    const auto reply = api->exchange("DELETE", variable_path(path), query, "");
-    if (!reply) {
-        return context.fail("Error purging variable: {}", reply.error().message);
-    }
-    if (reply->status == 409) {
-        const auto current = parse_json(reply->body);
+    NL_TRY_OR(
+        const auto reply,
+        api.exchange("DELETE", variable_path(path), query, ""),
+        "Error purging variable"
+    );
+    if (reply.status == 409) {
+        const auto current = parse_json(reply.body);
         return current && current->as_map() != nullptr
-                   ? context.fail(
+                   ? failure(
                          "\nCheck-and-Set conflict\n\n    Your provided check-index ({}) does not "
                          "match the server-side index ({}).\n    The variable was not purged.",
                          context.text("check-index"),
                          Doc(*current)["ModifyIndex"].integer()
                      )
-                   : context.fail("Error purging variable: {}", reply->body);
+                   : failure("Error purging variable: {}", reply.body);
     }
-    if (reply->status != 200 && reply->status != 204) {
-        return context.fail(
-            "Error purging variable: Unexpected response code: {} ({})", reply->status, reply->body
+    if (reply.status != 200 && reply.status != 204) {
+        return failure(
+            "Error purging variable: Unexpected response code: {} ({})", reply.status, reply.body
         );
     }
     context.line("Successfully purged variable \"{}\"!", path);
@@ -261,22 +240,16 @@ constexpr std::string_view kItemsNote =
 constexpr std::string_view kDotsNote =
     "Keys in Items may contain dots, but templates read those without more easily.";
 
-int run_var_init(Context& context) {
+Result<int> run_var_init(Context& context) {
     const std::string form = context.text("out");
     if (form != "hcl" && form != "json") {
-        return context.fail("Unknown value for -out flag: \"{}\"; use hcl or json", form);
+        return failure("Unknown value for -out flag: \"{}\"; use hcl or json", form);
     }
     std::string file = context.argument(0);
     if (file.empty()) {
         file = form == "hcl" ? "spec.nv.hcl" : "spec.nv.json";
     }
-    if (context.env().file_exists(file)) {
-        return context.fail("File \"{}\" already exists", file);
-    }
-    const auto written = context.env().write_file(file, form == "hcl" ? kHclExample : kJsonExample);
-    if (!written) {
-        return context.fail("Failed to write \"{}\": {}", file, written.error().message);
-    }
+    NL_TRY_VOID(write_example(context, file, "File", form == "hcl" ? kHclExample : kJsonExample));
     if (!context.on("quiet")) {
         if (form == "json") {
             // What the example in HCL says in its comments.
@@ -305,38 +278,37 @@ std::string output_form(const Context& context, std::string_view on_terminal) {
     return context.env().out_is_terminal ? std::string(on_terminal) : "json";
 }
 
-bool has_template(const Context& context, std::string_view form) {
+Result<void> check_template(const Context& context, std::string_view form) {
     const bool given = !context.text("template").empty();
     if (form == "go-template" && !given) {
-        context.fail(
+        return failure(
             "A template must be supplied using '-template' when using go-template formatting"
         );
-        return false;
     }
     if (form != "go-template" && given) {
-        context.fail("The '-template' flag is only valid when using 'go-template' formatting");
-        return false;
+        return failure("The '-template' flag is only valid when using 'go-template' formatting");
     }
-    return true;
+    return {};
 }
 
-int show_variable(Context& context, Api& api, const Value& variable, const std::string& form) {
+Result<int> show_variable(
+    Context& context, Api& api, const Value& variable, const std::string& form
+) {
     const Doc doc(variable);
     if (form == "json") {
         context.ui().line(shaped_json(variable, "Variable", 2));
     } else if (form == "hcl") {
         context.ui().line(as_hcl(doc));
     } else if (form == "go-template") {
-        const auto text =
-            expand_template(context.text("template"), shaped_for_template(variable, "Variable"));
-        if (!text) {
-            return context.fail("{}", text.error().message);
-        }
-        context.ui().line(*text);
+        NL_TRY(
+            const auto text,
+            expand_template(context.text("template"), shaped_for_template(variable, "Variable"))
+        );
+        context.ui().line(text);
     } else if (form == "table") {
         show_table(context, doc);
     } else {
-        return context.fail(
+        return failure(
             "Invalid value for \"-out\"; valid values are [go-template, hcl, json, none, table]"
         );
     }
@@ -344,83 +316,42 @@ int show_variable(Context& context, Api& api, const Value& variable, const std::
     return 0;
 }
 
-Command var_get_command() {
-    return {
-        .path = "var get",
-        .usage = "[options] <path>",
-        .synopsis = "Read a variable",
-        .help =
-            "Prints a variable: as a table on a terminal, as JSON elsewhere.\n\nExample:\n\n"
-            "  $ nomad-lite var get -item password app/db",
-        .flags =
-            {
-                text_flag("item", "Print only the value of this item."),
-                text_flag("out", "go-template, hcl, json, none or table."),
-                text_flag("template", "A Go template, with -out go-template."),
-                page_flag(),
-            },
-        .arguments = one_argument("path"),
-        .run = run_var_get,
-    };
-}
+void add_var_commands(Registry& registry) {
+    registry.add("var get", "Read a variable", run_var_get)
+        .argument("path")
+        .help("Prints a variable: as a table on a terminal, as JSON elsewhere.")
+        .example("var get -item password app/db")
+        .text_flag("item", "Print only the value of this item.")
+        .text_flag("out", "go-template, hcl, json, none or table.")
+        .text_flag("template", "A Go template, with -out go-template.")
+        .flag(page_flag());
 
-Command var_list_command() {
-    return {
-        .path = "var list",
-        .usage = "[options] [<prefix>]",
-        .synopsis = "List variables",
-        .help =
-            "Lists the variables whose paths begin with the prefix."
-            "\n\nExample:\n\n  $ nomad-lite var list nomad/jobs",
-        .flags =
-            {
-                text_flag("out", "go-template, json, table or terse."),
-                text_flag("template", "A Go template, with -out go-template."),
-                text_flag("filter", "A filter expression."),
-                text_flag("page-token", "Where the page begins."),
-                {.name = "per-page",
-                 .kind = FlagKind::Integer,
-                 .help = "Variables on a page; 0 for all.",
-                 .fallback = "0"},
-                page_flag(),
-            },
-        .arguments =
-            {.least = 0, .most = 1, .words = "flags and either no arguments or one: <prefix>"},
-        .run = run_var_list,
-    };
-}
+    registry.add("var list", "List variables", run_var_list)
+        .usage("[options] [<prefix>]")
+        .arguments(0, 1, "flags and either no arguments or one: <prefix>")
+        .help("Lists the variables whose paths begin with the prefix.")
+        .example("var list nomad/jobs")
+        .text_flag("out", "go-template, json, table or terse.")
+        .text_flag("template", "A Go template, with -out go-template.")
+        .text_flag("filter", "A filter expression.")
+        .text_flag("page-token", "Where the page begins.")
+        .integer_flag("per-page", "Variables on a page; 0 for all.", "0")
+        .flag(page_flag());
 
-Command var_purge_command() {
-    return {
-        .path = "var purge",
-        .usage = "[options] <path>",
-        .synopsis = "Delete a variable",
-        .help =
-            "Deletes a variable for good."
-            "\n\nExample:\n\n  $ nomad-lite var purge app/db",
-        .flags = {text_flag("check-index", "Only if the variable's index is this one.")},
-        .arguments = one_argument("path"),
-        .run = run_purge,
-    };
-}
+    registry.add("var purge", "Delete a variable", run_purge)
+        .argument("path")
+        .help("Deletes a variable for good.")
+        .example("var purge app/db")
+        .text_flag("check-index", "Only if the variable's index is this one.");
 
-Command var_init_command() {
-    return {
-        .path = "var init",
-        .usage = "[options] [<filename>]",
-        .synopsis = "Write an example of a variable specification",
-        .help =
-            "Writes an example that `var put` can read."
-            "\n\nExample:\n\n  $ nomad-lite var init secret.nv.hcl",
-        .flags =
-            {
-                {.name = "out", .kind = FlagKind::Text, .help = "hcl or json.", .fallback = "hcl"},
-                {.name = "quiet", .kind = FlagKind::Bool, .help = "Print nothing."},
-            },
-        .arguments = {.least = 0, .most = 1, .words = "no arguments or one: <filename>"},
-        .run = run_var_init,
-        .family = Family::Local,
-    };
+    registry.add("var init", "Write an example of a variable specification", run_var_init)
+        .usage("[options] [<filename>]")
+        .arguments(0, 1, "no arguments or one: <filename>")
+        .help("Writes an example that `var put` can read.")
+        .example("var init secret.nv.hcl")
+        .text_flag("out", "hcl or json.", "hcl")
+        .bool_flag("quiet", "Print nothing.")
+        .family(Family::Local);
 }
 
 }  // namespace nl::cli

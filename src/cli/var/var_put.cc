@@ -1,10 +1,9 @@
 // `var put` and `var lock`: what writes a variable.
-#include "cli/commands.h"
+#include "cli/context.h"
+#include "cli/hcl_input.h"
 #include "cli/output/page_link.h"
 #include "cli/text_file.h"
 #include "cli/var/var.h"
-#include "hcl/body.h"
-#include "hcl/eval.h"
 
 #include <signal.h>
 #include <spawn.h>
@@ -24,43 +23,25 @@ namespace {
 
 /// The specification of a variable in HCL: path, namespace, modify_index and items.
 Result<Value> parse_hcl_spec(const std::string& text) {
-    hcl::SourceNames names;
-    hcl::Diagnostics diagnostics;
-    std::size_t steps = 0;
-    std::size_t made = 0;
-    hcl::EvalContext context;
-    context.steps = &steps;
-    const auto document =
-        hcl::read_document(text, names.add("input"), names, diagnostics, hcl::Language::Hcl1);
+    HclInput input(text, "input");
+    const hcl::BodyContent content = input.top({{"items", 0}});
     Value::Map out;
-    if (!diagnostics.has_errors()) {
-        const hcl::BodyContent content =
-            document->view().read({{"items", 0}}, context, diagnostics, made);
-        for (const hcl::BodyAttribute& attribute : content.attributes) {
-            const Value value = hcl::to_plain(attribute.evaluate(context, diagnostics));
-            if (attribute.name == "path" || attribute.name == "namespace") {
-                out.insert_or_assign(attribute.name == "path" ? "Path" : "Namespace", value);
-            } else if (attribute.name == "items") {
-                out.insert_or_assign("Items", with_texts(value));
-            } else if (attribute.name == "modify_index") {
-                out.insert_or_assign("ModifyIndex", value);
-            } else if (attribute.name != "create_index") {
-                return fail(ErrorCode::InvalidArgument, "unexpected key {}", attribute.name);
-            }
-        }
-        for (const hcl::BodyBlock& block : content.blocks) {
-            Value::Map items;
-            for (const auto& item : block.body.read({}, context, diagnostics, made).attributes) {
-                items.insert_or_assign(
-                    item.name, hcl::to_plain(item.evaluate(context, diagnostics))
-                );
-            }
-            out.insert_or_assign("Items", with_texts(Value(std::move(items))));
+    for (const hcl::BodyAttribute& attribute : content.attributes) {
+        const Value value = input.value(attribute);
+        if (attribute.name == "path" || attribute.name == "namespace") {
+            out.insert_or_assign(attribute.name == "path" ? "Path" : "Namespace", value);
+        } else if (attribute.name == "items") {
+            out.insert_or_assign("Items", with_texts(value));
+        } else if (attribute.name == "modify_index") {
+            out.insert_or_assign("ModifyIndex", value);
+        } else if (attribute.name != "create_index") {
+            return fail(ErrorCode::InvalidArgument, "unexpected key {}", attribute.name);
         }
     }
-    if (diagnostics.has_errors()) {
-        return fail(ErrorCode::InvalidArgument, "{}", hcl::first_error(diagnostics, names));
+    for (const hcl::BodyBlock& block : content.blocks) {
+        out.insert_or_assign("Items", with_texts(input.values(input.read(block.body))));
     }
+    NL_TRY_VOID(input.status());
     return Value(std::move(out));
 }
 
@@ -181,12 +162,12 @@ Result<Value::Map> read_arguments(const Context& context, const std::vector<std:
     return out;
 }
 
-int conflict(const Context& context, std::uint64_t asked, const std::string& body) {
+Result<int> conflict(std::uint64_t asked, const std::string& body) {
     const auto current = parse_json(body);
     if (!current || current->as_map() == nullptr) {
-        return context.fail("Error writing variable: {}", body);
+        return failure("Error writing variable: {}", body);
     }
-    return context.fail(
+    return failure(
         "\nCheck-and-Set conflict\n\n    Your provided check-index ({}) does not match the "
         "server-side index ({}).\n    Read the variable again, or overwrite it with -force or with "
         "-check-index={}.",
@@ -196,27 +177,26 @@ int conflict(const Context& context, std::uint64_t asked, const std::string& bod
     );
 }
 
-int run_put(Context& context) {
-    auto read = read_arguments(context, context.arguments());
-    if (!read) {
-        return context.fail("Failed to parse variable data: {}", read.error().message);
-    }
-    Value::Map& body = *read;
+Result<int> run_put(Context& context) {
+    NL_TRY_OR(
+        Value::Map body,
+        read_arguments(context, context.arguments()),
+        "Failed to parse variable data"
+    );
+
     const std::string path = Doc(body.contains("Path") ? body.at("Path") : Value()).text();
     if (path.empty()) {
         return context.usage_error("Unable to determine the variable's path: give it as argument");
     }
     if (Doc(body.at("Items")).map().empty()) {
-        return context.fail("A variable needs at least one item, written key=value");
+        return failure("A variable needs at least one item, written key=value");
     }
     const std::string form = output_form(context, "none");
-    if (!has_template(context, form)) {
-        return 1;
-    }
+    NL_TRY_VOID(check_template(context, form));
     const bool force = context.on("force");
     const std::string check = context.text("check-index");
     if (force && !check.empty()) {
-        return context.fail("The -check-index and -force flags are mutually exclusive");
+        return failure("The -check-index and -force flags are mutually exclusive");
     }
     std::uint64_t index = static_cast<std::uint64_t>(
         body.contains("ModifyIndex") ? Doc(body.at("ModifyIndex")).integer() : 0
@@ -224,14 +204,11 @@ int run_put(Context& context) {
     if (!check.empty()) {
         const auto parsed = parse_integer(check);
         if (!parsed || *parsed < 0) {
-            return context.fail("Invalid -check-index value \"{}\": not a whole number", check);
+            return failure("Invalid -check-index value \"{}\": not a whole number", check);
         }
         index = static_cast<std::uint64_t>(*parsed);
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+    NL_TRY(const auto api, context.api());
     Query query;
     if (!force) {
         query.emplace_back("cas", fmt::format("{}", index));
@@ -239,26 +216,24 @@ int run_put(Context& context) {
     if (!api->settings().namespace_.empty()) {
         body.insert_or_assign("Namespace", api->settings().namespace_);
     }
-    const auto reply = api->exchange(
-        "PUT", variable_path(path), query, write_json(Value(body), JsonStyle::Compact)
+    NL_TRY_OR(
+        const auto reply,
+        api->exchange(
+            "PUT", variable_path(path), query, write_json(Value(body), JsonStyle::Compact)
+        ),
+        "Error creating variable"
     );
-    if (!reply) {
-        return context.fail("Error creating variable: {}", reply.error().message);
+    if (reply.status == 409) {
+        return conflict(index, reply.body);
     }
-    if (reply->status == 409) {
-        return conflict(context, index, reply->body);
-    }
-    if (reply->status != 200) {
-        return context.fail(
-            "Error creating variable: Unexpected response code: {} ({})", reply->status, reply->body
+    if (reply.status != 200) {
+        return failure(
+            "Error creating variable: Unexpected response code: {} ({})", reply.status, reply.body
         );
     }
-    const auto made = parse_json(reply->body);
-    if (!made) {
-        return context.fail("Error creating variable: {}", made.error().message);
-    }
+    NL_TRY_OR(const auto made, parse_json(reply.body), "Error creating variable");
     const std::string done = fmt::format(
-        "Created variable \"{}\" with modify index {}", path, Doc(*made)["ModifyIndex"].integer()
+        "Created variable \"{}\" with modify index {}", path, Doc(made)["ModifyIndex"].integer()
     );
     warn_of_keys(context, Doc(body.at("Items")).map());
     if (form == "none") {
@@ -266,7 +241,7 @@ int run_put(Context& context) {
         show_page_link(
             context,
             *api,
-            fmt::format("/variables/var/{}@{}", path, Doc(*made)["Namespace"].text()),
+            fmt::format("/variables/var/{}@{}", path, Doc(made)["Namespace"].text()),
             "View variable details"
         );
         return 0;
@@ -274,7 +249,7 @@ int run_put(Context& context) {
     if (context.on("verbose")) {
         context.ui().error(done);
     }
-    return show_variable(context, *api, *made, form);
+    return show_variable(context, *api, made, form);
 }
 
 // ---- locks
@@ -314,7 +289,7 @@ int run_program(
     }
 }
 
-int run_lock(Context& context) {
+Result<int> run_lock(Context& context) {
     constexpr Duration kPause = milliseconds(100);
     const std::string path = context.argument(0);
     std::vector<std::string> words = context.arguments();
@@ -327,13 +302,10 @@ int run_lock(Context& context) {
     for (const auto& [flag, name] : {std::pair("ttl", "TTL"), std::pair("delay", "Lock Delay")}) {
         const std::string given = context.text(flag);
         if (!given.empty() && !parse_duration(given)) {
-            return context.fail("Invalid {}: time: invalid duration \"{}\"", name, given);
+            return failure("Invalid {}: time: invalid duration \"{}\"", name, given);
         }
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+    NL_TRY(const auto api, context.api());
     Value::Map lock;
     if (const std::string ttl = context.text("ttl"); !ttl.empty()) {
         lock.emplace("TTL", ttl);
@@ -361,11 +333,11 @@ int run_lock(Context& context) {
         }
         const bool taken = reply && reply->status == 409;
         if (taken && context.on("early-return")) {
-            return context.fail("Lock is already held");
+            return failure("Lock is already held");
         }
         if (!taken &&
             (!reply || reply->status < 500 || ++failures > context.flags().integer("max-retry"))) {
-            return context.fail(
+            return failure(
                 "Error acquiring lock: {}",
                 reply ? fmt::format("Unexpected response code: {} ({})", reply->status, reply->body)
                       : reply.error().message
@@ -394,89 +366,57 @@ int run_lock(Context& context) {
         return !lost;
     });
     if (lost) {
-        return context.fail("The lock on \"{}\" was lost while the command ran", path);
+        return failure("The lock on \"{}\" was lost while the command ran", path);
     }
     if (const auto reply = send("lock-release", mine); !reply || reply->status != 200) {
-        return context.fail(
-            "Error releasing lock: {}", reply ? reply->body : reply.error().message
-        );
+        return failure("Error releasing lock: {}", reply ? reply->body : reply.error().message);
     }
     return code;
 }
 
 }  // namespace
 
-Command var_put_command() {
-    return {
-        .path = "var put",
-        .usage = "[options] <path> [<key>=<value>]...",
-        .synopsis = "Write a variable",
-        .help =
+void add_var_put_commands(Registry& registry) {
+    registry.add("var put", "Write a variable", run_put)
+        .usage("[options] <path> [<key>=<value>]...")
+        .arguments(1, kManyArguments, "at least one argument: <path>")
+        .help(
             "Writes a variable with the items given, or with a specification from a file (@file) "
-            "or "
-            "from\nstandard input (-). A value may be @file or - as well. Unless -force is given, "
-            "an "
-            "existing\nvariable is only overwritten if its index is the one given.\n\nExamples:\n\n"
-            "  $ nomad-lite var put app/db user=u password=@secret.txt\n"
-            "  $ nomad-lite var put @spec.nv.hcl",
-        .flags =
-            {
-                {.name = "force", .kind = FlagKind::Bool, .help = "Overwrite whatever is there."},
-                {.name = "verbose", .kind = FlagKind::Bool, .help = "Print more."},
-                text_flag(
-                    "check-index", "Only if the variable's index is this one; 0: if there is none."
-                ),
-                text_flag(
-                    "in",
-                    "The form of a specification, hcl or json, if its first character misleads."
-                ),
-                text_flag("out", "go-template, hcl, json, none or table."),
-                text_flag("template", "A Go template, with -out go-template."),
-                page_flag(),
-            },
-        .arguments = {.least = 1, .most = kManyArguments, .words = "at least one argument: <path>"},
-        .run = run_put,
-    };
-}
+            "or from\n"
+            "standard input (-). A value may be @file or - as well. Unless -force is given, an "
+            "existing\n"
+            "variable is only overwritten if its index is the one given."
+        )
+        .example("var put app/db user=u password=@secret.txt")
+        .example("var put @spec.nv.hcl")
+        .bool_flag("force", "Overwrite whatever is there.")
+        .bool_flag("verbose", "Print more.")
+        .text_flag("check-index", "Only if the variable's index is this one; 0: if there is none.")
+        .text_flag(
+            "in", "The form of a specification, hcl or json, if its first character misleads."
+        )
+        .text_flag("out", "go-template, hcl, json, none or table.")
+        .text_flag("template", "A Go template, with -out go-template.")
+        .flag(page_flag());
 
-Command var_lock_command() {
-    return {
-        .path = "var lock",
-        .usage = "[options] <lock path> <command>...",
-        .synopsis = "Run a command while holding a variable's lock",
-        .help =
+    registry.add("var lock", "Run a command while holding a variable's lock", run_lock)
+        .usage("[options] <lock path> <command>...")
+        .arguments(0, kManyArguments, "at least two arguments: <lock path> and <command>")
+        .help(
             "Waits for the lock of a variable, runs the command while renewing the lock, and "
-            "releases it.\nThe exit code is the command's.\n\nExample:\n\n"
-            "  $ nomad-lite var lock backup/lock ./backup.sh",
-        .flags =
-            {
-                text_flag("ttl", "How long the lock lives without being renewed."),
-                text_flag("delay", "How long nobody may take the lock after it was lost."),
-                {.name = "shell",
-                 .kind = FlagKind::Bool,
-                 .help = "Run the command through a shell.",
-                 .fallback = "true"},
-                {.name = "early-return",
-                 .kind = FlagKind::Bool,
-                 .help = "Fail at once if the lock is held."},
-                {.name = "max-retry",
-                 .kind = FlagKind::Integer,
-                 .help = "How many failed requests to the servers are tried again.",
-                 .fallback = "5"},
-                {.name = "backoff",
-                 .kind = FlagKind::Duration,
-                 .help = "How long to wait between attempts to get the lock.",
-                 .fallback = "1s"},
-                {.name = "verbose", .kind = FlagKind::Bool, .help = "Print more."},
-                {.name = "out", .kind = FlagKind::Text, .help = "Accepted.", .hidden = true},
-            },
-        .arguments =
-            {.least = 0,
-             .most = kManyArguments,
-             .words = "at least two arguments: <lock path> and <command>"},
-        .run = run_lock,
-        .runs_a_program = true,
-    };
+            "releases it.\n"
+            "The exit code is the command's."
+        )
+        .example("var lock backup/lock ./backup.sh")
+        .text_flag("ttl", "How long the lock lives without being renewed.")
+        .text_flag("delay", "How long nobody may take the lock after it was lost.")
+        .bool_flag("shell", "Run the command through a shell.", "true")
+        .bool_flag("early-return", "Fail at once if the lock is held.")
+        .integer_flag("max-retry", "How many failed requests to the servers are tried again.", "5")
+        .duration_flag("backoff", "How long to wait between attempts to get the lock.", "1s")
+        .bool_flag("verbose", "Print more.")
+        .flag({.name = "out", .kind = FlagKind::Text, .help = "Accepted.", .hidden = true})
+        .runs_a_program();
 }
 
 }  // namespace nl::cli

@@ -1,10 +1,10 @@
 // Volumes, their claims, and CSI plugins.
 #include "cli/context.h"
+#include "cli/objects.h"
 #include "cli/output/tables.h"
 #include "cli/requests/lookup.h"
 
 #include <algorithm>
-#include <optional>
 #include <utility>
 
 namespace nl::cli {
@@ -18,111 +18,57 @@ std::string ratio(Doc one, const char* what) {
     );
 }
 
-Query type_query(const Context& context, const char* type) {
-    Query query{{"type", type}};
-    for (const auto& [flag, name] :
-         {std::pair("node", "node_id"), std::pair("node-pool", "node_pool")}) {
-        if (!context.text(flag).empty()) {
-            query.emplace_back(name, context.text(flag));
-        }
-    }
-    return query;
-}
-
-std::string host_volume_table(const Context& context, const Value::List& volumes) {
-    std::vector<Row> rows{{"ID", "Name", "Namespace", "Plugin ID", "Node ID", "Node Pool", "State"}
-    };
-    for (const Value& item : volumes) {
-        const Doc one(item);
-        rows.push_back(
-            {short_id(one["ID"].text(), context.id_length()),
-             one["Name"].text(),
-             one["Namespace"].text(),
-             one["PluginID"].text(),
-             short_id(one["NodeID"].text(), context.id_length()),
-             one["NodePool"].text(),
-             one["State"].text()}
+std::string volume_table(const Context& context, const Value::List& volumes, bool host) {
+    if (host) {
+        return table_of(
+            volumes,
+            {{"ID", "ID", context.id_cell()},
+             {"Name", "Name"},
+             {"Namespace", "Namespace"},
+             {"Plugin ID", "PluginID"},
+             {"Node ID", "NodeID", context.id_cell()},
+             {"Node Pool", "NodePool"},
+             {"State", "State"}}
         );
     }
-    return table(rows);
+    return table_of(
+        volumes,
+        {{"ID", "ID"},
+         {"Name", "Name"},
+         {"Namespace", "Namespace"},
+         {"Plugin ID", "PluginID"},
+         {"Schedulable", "Schedulable", &Doc::flag_text},
+         {"Access Mode", "AccessMode"}}
+    );
 }
 
-void show_host_volumes(const Context& context, const Value::List& volumes) {
-    context.ui().line(host_volume_table(context, volumes));
-}
-
-std::string csi_volume_table(const Value::List& volumes) {
-    std::vector<Row> rows{{"ID", "Name", "Namespace", "Plugin ID", "Schedulable", "Access Mode"}};
-    for (const Value& item : volumes) {
-        const Doc one(item);
-        rows.push_back(
-            {one["ID"].text(),
-             one["Name"].text(),
-             one["Namespace"].text(),
-             one["PluginID"].text(),
-             one["Schedulable"].flag() ? "true" : "false",
-             one["AccessMode"].text()}
-        );
-    }
-    return table(rows);
-}
-
-void show_csi_volumes(const Context& context, const Value::List& volumes) {
-    context.ui().line(csi_volume_table(volumes));
-}
-
-/// The volumes of one kind; the failure is printed.
-std::optional<Value> volumes_of(
-    Context& context, Api& api, const char* kind, const std::string& prefix = ""
-) {
-    Query query = type_query(context, kind);
-    if (!prefix.empty()) {
-        query.emplace_back("prefix", prefix);
-    }
-    auto answer = api.get(api_path({"volumes"}), std::move(query));
-    if (!answer) {
-        context.fail("Error querying {} volumes: {}", kind, answer.error().message);
-        return std::nullopt;
-    }
-    if (Value::List* list = answer->as_list()) {
-        std::ranges::sort(*list, {}, [](const Value& item) { return Doc(item)["ID"].text(); });
-    }
-    return std::move(*answer);
-}
-
-int list_kind(Context& context, Api& api, const char* kind) {
+Result<int> list_kind(Context& context, Api& api, const char* kind) {
     const bool host = std::string_view(kind) == "host";
     if (!context.wants_object()) {
         context.ui().line(
             context.ui().bold(host ? "Dynamic Host Volumes" : "Container Storage Interface")
         );
     }
-    const auto found = volumes_of(context, api, kind);
-    if (!found) {
-        return 1;
+    Query query = context.query({{"node", "node_id"}, {"node-pool", "node_pool"}});
+    query.emplace(query.begin(), "type", kind);
+    NL_TRY_OR(Value found, api.get({"volumes"}, query), "Error querying {} volumes", kind);
+    if (Value::List* list = found.as_list()) {
+        std::ranges::sort(*list, {}, [](const Value& item) { return Doc(item)["ID"].text(); });
     }
-    const Value::List& volumes = Doc(*found).list();
+    const Value::List& volumes = Doc(found).list();
     if (volumes.empty()) {
-        context.fail("No {} volumes", host ? "dynamic host" : "CSI");
+        context.error("No {} volumes", host ? "dynamic host" : "CSI");
         return 0;
     }
     if (context.wants_object()) {
-        return context.print_object(*found, host ? "[]HostVolumeStub" : "[]CSIVolumeListStub");
+        return context.print_object(found, host ? "[]HostVolumeStub" : "[]CSIVolumeListStub");
     }
-    if (host) {
-        show_host_volumes(context, volumes);
-    } else {
-        show_csi_volumes(context, volumes);
-    }
+    context.ui().line(volume_table(context, volumes, host));
     return 0;
 }
 
-std::string yes_no(Doc value) {
-    return value.flag() ? "true" : "false";
-}
-
 void show_volume_details(const Context& context, Doc one, bool host) {
-    const auto number = [&](const char* key) { return fmt::format("{}", one[key].integer()); };
+    const auto number = [&](const char* key) { return one[key].integer_text(); };
     const auto size = [&](const char* key) {
         return binary_size(static_cast<std::uint64_t>(one[key].integer()));
     };
@@ -147,7 +93,7 @@ void show_volume_details(const Context& context, Doc one, bool host) {
         add("Provider", one["Provider"].text());
         add("Version", one["ProviderVersion"].text());
         add("Capacity", size("Capacity"));
-        add("Schedulable", yes_no(one["Schedulable"]));
+        add("Schedulable", one["Schedulable"].flag_text());
         add("Controllers Healthy", number("ControllersHealthy"));
         add("Controllers Expected", number("ControllersExpected"));
         add("Nodes Healthy", number("NodesHealthy"));
@@ -160,27 +106,24 @@ void show_volume_details(const Context& context, Doc one, bool host) {
     if (context.on("short")) {
         return;
     }
-    std::vector<Row> rows{{"Access Mode", "Attachment Mode"}};
-    for (const Value& item : one["RequestedCapabilities"].list()) {
-        rows.push_back({Doc(item)["AccessMode"].text(), Doc(item)["AttachmentMode"].text()});
-    }
     context.ui().section("Capabilities");
-    context.ui().line(table(rows));
+    context.ui().line(table_of(
+        one["RequestedCapabilities"].list(),
+        {{"Access Mode", "AccessMode"}, {"Attachment Mode", "AttachmentMode"}}
+    ));
     context.ui().section("Allocations");
     context.ui().line(allocation_table(context, one["Allocations"].list()));
 }
 
-/// The volume of that kind whose id (of host volumes also whose name) begins so; nothing after
-/// having said why in `trouble`.
-std::optional<Value> find_volume(
-    Context& context, Api& api, const char* kind, const std::string& typed, std::string& trouble
-) {
-    const auto answer = api.get(api_path({"volumes"}), {{"type", kind}, {"prefix", typed}});
-    if (!answer) {
-        trouble = fmt::format("Error listing {} volumes: {}", kind, answer.error().message);
-        return std::nullopt;
-    }
-    const Value::List& found = Doc(*answer).list();
+/// The volume of that kind whose id (of host volumes also whose name) begins so.
+Result<Value> find_volume(Context& context, Api& api, const char* kind, const std::string& typed) {
+    NL_TRY_OR(
+        const Value answer,
+        api.get({"volumes"}, {{"type", kind}, {"prefix", typed}}),
+        "Error listing {} volumes",
+        kind
+    );
+    const Value::List& found = Doc(answer).list();
     std::vector<const Value*> exact;
     for (const Value& item : found) {
         if (Doc(item)["ID"].text() == typed || Doc(item)["Name"].text() == typed) {
@@ -191,72 +134,66 @@ std::optional<Value> find_volume(
         return found.size() == 1 ? found.front() : *exact.front();
     }
     if (found.empty()) {
-        trouble = fmt::format(
+        return failure(
             "Error listing {} volumes: no volumes with prefix or ID \"{}\" found", kind, typed
         );
-        return std::nullopt;
     }
-    trouble = fmt::format(
+    return failure(
         "Prefix matched multiple {} volumes\n\n{}",
         kind,
-        std::string_view(kind) == "host" ? host_volume_table(context, found)
-                                         : csi_volume_table(found)
+        volume_table(context, found, std::string_view(kind) == "host")
     );
-    return std::nullopt;
 }
 
-int show_volume(Context& context) {
+Result<int> show_volume(Context& context) {
     const std::string typed = context.argument(0);
     const std::string type = context.text("type");
     const bool narrowed = !context.text("node").empty() || !context.text("node-pool").empty();
     if (!type.empty() && type != "host" && type != "csi") {
-        return context.fail("No such volume type \"{}\"", type);
+        return failure("No such volume type \"{}\"", type);
     }
     if (type == "csi" && narrowed) {
-        return context.fail("-node and -node-pool can only be used with -type host");
+        return failure("-node and -node-pool can only be used with -type host");
     }
     if (!typed.empty() && narrowed) {
-        return context.fail("-node or -node-pool options can only be used when no ID is provided");
+        return failure("-node or -node-pool options can only be used when no ID is provided");
     }
-    Api* api = context.api();
-    if (api == nullptr || context.refuses_two_forms()) {
-        return 1;
-    }
+    NL_TRY(const auto api, context.api());
+    NL_TRY_VOID(context.check_one_form());
     if (typed.empty() && !type.empty()) {
         return list_kind(context, *api, type.c_str());
     }
     if (typed.empty()) {
-        const int host = list_kind(context, *api, "host");
+        const int host = context.exit_code(list_kind(context, *api, "host"));
         context.line("");
-        return std::max(host, list_kind(context, *api, "csi"));
+        return std::max(host, context.exit_code(list_kind(context, *api, "csi")));
     }
     std::vector<std::string> troubles;
     for (const char* kind : {"host", "csi"}) {
         if (!type.empty() && type != kind) {
             continue;
         }
-        std::string trouble;
-        const auto stub = find_volume(context, *api, kind, typed, trouble);
+        const auto stub = find_volume(context, *api, kind, typed);
         if (!stub) {
-            troubles.push_back(std::move(trouble));
+            troubles.push_back(stub.error().message);
             continue;
         }
         const std::string id = Doc(*stub)["ID"].text();
-        const auto answer = api->get(
-            api_path({"volume", kind, id}), {{"namespace", Doc(*stub)["Namespace"].text()}}
+        NL_TRY_OR(
+            const Value answer,
+            api->get({"volume", kind, id}, {{"namespace", Doc(*stub)["Namespace"].text()}}),
+            "Error querying {} volume",
+            kind
         );
-        if (!answer) {
-            return context.fail("Error querying {} volume: {}", kind, answer.error().message);
-        }
         if (context.wants_object()) {
             return context.print_object(
-                *answer, std::string_view(kind) == "host" ? "HostVolume" : "CSIVolume"
+                answer, std::string_view(kind) == "host" ? "HostVolume" : "CSIVolume"
             );
         }
-        show_volume_details(context, *answer, std::string_view(kind) == "host");
+        show_volume_details(context, answer, std::string_view(kind) == "host");
         return 0;
     }
-    return context.fail("{}", join(troubles, "\n"));
+    return failure("{}", join(troubles, "\n"));
 }
 
 std::string kind_of(const Context& context) {
@@ -271,41 +208,36 @@ Headers secrets_header(const Context& context) {
     return joined.empty() ? Headers{} : Headers{{"X-Nomad-CSI-Secrets", joined}};
 }
 
-int remove(Context& context, const std::string& path, Query query, const std::string& done) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto reply = api->exchange("DELETE", path, std::move(query), {}, secrets_header(context));
-    if (!reply) {
-        return context.fail("Error deleting volume: {}", reply.error().message);
-    }
-    if (reply->status != 200) {
-        return context.fail(
-            "Error deleting volume: Unexpected response code: {} ({})", reply->status, reply->body
-        );
-    }
+Result<int> remove(
+    Context& context, const std::string& path, Query query, const std::string& done
+) {
+    NL_TRY(const auto api, context.api());
+    NL_TRY_VOID_OR(
+        expect_ok(api->exchange("DELETE", path, std::move(query), {}, secrets_header(context))),
+        "Error deleting volume"
+    );
     context.ui().line(done);
     return 0;
 }
 
-/// The whole id for the beginning of one, as lists show it. Nothing after saying why not.
-std::optional<std::string> whole_id(
+/// The whole id for the beginning of one, as lists show it.
+Result<std::string> whole_id(
     Context& context, const std::string& path, const char* type, const char* nouns
 ) {
     constexpr std::size_t kIdChars = 36;
     const std::string typed = context.argument(0);
-    Api* api = context.api();
-    if (api == nullptr || typed.size() >= kIdChars) {
-        return api == nullptr ? std::nullopt : std::optional(typed);
+    NL_TRY(const auto api, context.api());
+    if (typed.size() >= kIdChars) {
+        return typed;
     }
-    const auto answer = api->get(path, {{"type", type}, {"prefix", typed}});
-    if (!answer) {
-        context.fail("Error querying {}: {}", nouns, answer.error().message);
-        return std::nullopt;
-    }
+    NL_TRY_OR(
+        const Value answer,
+        api->get(path, {{"type", type}, {"prefix", typed}}),
+        "Error querying {}",
+        nouns
+    );
     std::vector<std::string> found;
-    for (const Value& item : Doc(*answer).list()) {
+    for (const Value& item : Doc(answer).list()) {
         if (const std::string id = Doc(item)["ID"].text(); id.starts_with(typed)) {
             found.push_back(id);
         }
@@ -314,37 +246,25 @@ std::optional<std::string> whole_id(
         return found.front();
     }
     if (found.empty()) {
-        context.fail("no {} with prefix or ID \"{}\" found", nouns, typed);
-    } else {
-        context.fail("Prefix \"{}\" matched multiple {}:\n{}", typed, nouns, join(found, "\n"));
+        return failure("no {} with prefix or ID \"{}\" found", nouns, typed);
     }
-    return std::nullopt;
+    return failure("Prefix \"{}\" matched multiple {}:\n{}", typed, nouns, join(found, "\n"));
 }
 
-int delete_volume(Context& context) {
+Result<int> delete_volume(Context& context) {
     std::string id = context.argument(0);
     if (kind_of(context) == "host") {
-        const auto whole = whole_id(context, api_path({"volumes"}), "host", "volumes");
-        if (!whole) {
-            return 1;
-        }
-        id = *whole;
+        NL_TRY(id, whole_id(context, api_path({"volumes"}), "host", "volumes"));
     }
-    Query query;
-    if (context.on("force")) {
-        query.emplace_back("force", "true");
-    }
+    const Query query = context.query({{"force", "force"}});
     const std::string path = kind_of(context) == "host" ? api_path({"volume", "host", id})
                                                         : api_path({"volume", "csi", id, "delete"});
     return remove(context, path, query, fmt::format("Successfully deleted volume \"{}\"!", id));
 }
 
-int deregister_volume(Context& context) {
+Result<int> deregister_volume(Context& context) {
     const std::string id = context.argument(0);
-    Query query;
-    if (context.on("force")) {
-        query.emplace_back("force", "true");
-    }
+    const Query query = context.query({{"force", "force"}});
     return remove(
         context,
         api_path({"volume", "csi", id}),
@@ -353,79 +273,46 @@ int deregister_volume(Context& context) {
     );
 }
 
-int detach_volume(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto node = find_by_id(context, *api, IdNoun::Node, context.argument(1));
-    if (!node) {
-        return 1;
-    }
+Result<int> detach_volume(Context& context, Api& api) {
+    NL_TRY(const Value node, find_by_id(context, api, IdNoun::Node, context.argument(1)));
     return remove(
         context,
         api_path({"volume", "csi", context.argument(0), "detach"}),
-        {{"node", Doc(*node)["ID"].text()}},
+        {{"node", Doc(node)["ID"].text()}},
         fmt::format("Successfully detached volume \"{}\"!", context.argument(0))
     );
 }
 
-int list_claims(Context& context) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    Query query;
-    for (const auto& [flag, name] :
-         {std::pair("job", "job_id"),
-          std::pair("group", "task_group"),
-          std::pair("volume-name", "volume_name")}) {
-        if (!context.text(flag).empty()) {
-            query.emplace_back(name, context.text(flag));
-        }
-    }
+Result<int> list_claims(Context& context, Api& api) {
+    Query query =
+        context.query({{"job", "job_id"}, {"group", "task_group"}, {"volume-name", "volume_name"}});
     if (!context.argument(0).empty()) {
         query.emplace_back("prefix", context.argument(0));
     }
-    const auto answer = api->get(api_path({"volumes", "claims"}), query);
-    if (!answer) {
-        return context.fail(
-            "Error querying task group host volume claims: {}", answer.error().message
-        );
-    }
-    if (context.wants_object()) {
-        return context.print_object(*answer, "[]TaskGroupHostVolumeClaim");
-    }
-    if (Doc(*answer).list().empty()) {
-        context.line("No task group host volume claims found");
-        return 0;
-    }
-    std::vector<Row> rows{{"ID", "Namespace", "Job ID", "Volume ID", "Volume Name"}};
-    for (const Value& item : Doc(*answer).list()) {
-        const Doc one(item);
-        rows.push_back(
-            {short_id(one["ID"].text(), context.id_length()),
-             one["Namespace"].text(),
-             one["JobID"].text(),
-             short_id(one["VolumeID"].text(), context.id_length()),
-             one["VolumeName"].text()}
-        );
-    }
-    context.ui().line(table(rows));
-    return 0;
+    const Listing listing{
+        .path = {"volumes", "claims"},
+        .query = std::move(query),
+        .trouble = "Error querying task group host volume claims",
+        .shape = "[]TaskGroupHostVolumeClaim",
+        .none = "No task group host volume claims found",
+        .columns =
+            {{"ID", "ID", context.id_cell()},
+             {"Namespace", "Namespace"},
+             {"Job ID", "JobID"},
+             {"Volume ID", "VolumeID", context.id_cell()},
+             {"Volume Name", "VolumeName"}},
+    };
+    return list_objects(context, api, listing);
 }
 
-int delete_claim(Context& context) {
-    const auto whole = whole_id(context, api_path({"volumes", "claims"}), "host", "claims");
-    if (!whole) {
-        return 1;
-    }
-    const std::string& id = *whole;
+Result<int> delete_claim(Context& context) {
+    NL_TRY(
+        const std::string id, whole_id(context, api_path({"volumes", "claims"}), "host", "claims")
+    );
+
     if (!context.on("y")) {
         if (!context.env().in_is_terminal) {
-            return context.fail(
-                "This command requires -y option when running in non-interactive mode"
-            );
+            return failure("This command requires -y option when running in non-interactive mode");
         }
         context.ui().warn(
             "The allocation that holds this claim may get another volume when it is placed again."
@@ -446,25 +333,19 @@ int delete_claim(Context& context) {
     );
 }
 
-int show_plugins(Context& context) {
+Result<int> show_plugins(Context& context) {
     if (!context.text("type").empty() && context.text("type") != "csi") {
         return context.usage_error(fmt::format("Unsupported plugin type: {}", context.text("type"))
         );
     }
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
+    NL_TRY(const auto api, context.api());
     const std::string id = context.argument(0);
     if (!id.empty()) {
-        const auto answer = api->get(api_path({"plugin", "csi", id}));
-        if (!answer) {
-            return context.fail("Error querying plugin: {}", answer.error().message);
-        }
+        NL_TRY_OR(const Value answer, api->get({"plugin", "csi", id}), "Error querying plugin");
         if (context.wants_object()) {
-            return context.print_object(*answer, "CSIPlugin");
+            return context.print_object(answer, "CSIPlugin");
         }
-        const Doc one(*answer);
+        const Doc one(answer);
         context.ui().line(key_values({
             {"ID", one["ID"].text()},
             {"Provider", one["Provider"].text()},
@@ -482,22 +363,21 @@ int show_plugins(Context& context) {
         }
         return 0;
     }
-    const auto answer = api->get(api_path({"plugins"}), {{"type", "csi"}});
-    if (!answer) {
-        return context.fail("Error querying CSI plugins: {}", answer.error().message);
-    }
+    NL_TRY_OR(
+        const Value answer, api->get({"plugins"}, {{"type", "csi"}}), "Error querying CSI plugins"
+    );
     if (context.wants_object()) {
-        return context.print_object(*answer, "[]CSIPluginListStub");
+        return context.print_object(answer, "[]CSIPluginListStub");
     }
     context.line("{}", context.ui().bold("Container Storage Interface"));
-    if (Doc(*answer).list().empty()) {
+    if (Doc(answer).list().empty()) {
         context.ui().error("No CSI plugins");
         return 0;
     }
     std::vector<Row> rows{
         {"ID", "Provider", "Controllers Healthy/Expected", "Nodes Healthy/Expected"}
     };
-    for (const Value& item : Doc(*answer).list()) {
+    for (const Value& item : Doc(answer).list()) {
         const Doc one(item);
         rows.push_back(
             {one["ID"].text(),
@@ -510,115 +390,76 @@ int show_plugins(Context& context) {
     return 0;
 }
 
-FlagSpec text_flag(const char* name, const char* help, const char* fallback = "") {
-    return {.name = name, .kind = FlagKind::Text, .help = help, .fallback = fallback};
-}
-FlagSpec bool_flag(const char* name, const char* help) {
-    return {.name = name, .kind = FlagKind::Bool, .help = help};
+FlagSpec secret_flag() {
+    return list_flag("secret", "A secret for the plugin: key=value.");
 }
 
 }  // namespace
 
-std::vector<Command> volume_commands() {
-    const FlagSpec secret{
-        .name = "secret", .kind = FlagKind::List, .help = "A secret for the plugin: key=value."
-    };
-    const ArgumentRule one{.least = 1, .most = 1, .words = "one argument: <vol id>"};
-    std::vector<Command> out;
-    out.push_back({
-        .path = "volume status",
-        .usage = "[options] [<id>]",
-        .synopsis = "List volumes or show one",
-        .help = "Lists volumes, or shows the one whose id begins with the argument.\n\n"
-                "Examples:\n\n"
-                "  $ nomad-lite volume status -type host\n"
-                "  $ nomad-lite volume status 5a1c",
-        .flags = object_flags() +
-                 std::vector<FlagSpec>{
-                     text_flag("type", "host or csi; both unless given."),
-                     text_flag("node", "Host volumes of this node."),
-                     text_flag("node-pool", "Host volumes of this pool."),
-                     bool_flag("short", "Only the volume."),
-                     bool_flag("verbose", "Show whole ids."),
-                 },
-        .arguments = {.least = 0, .most = 1, .words = "either no arguments or one: <id>"},
-        .run = show_volume,
-    });
-    out.push_back({
-        .path = "volume delete",
-        .usage = "[options] <vol id>",
-        .synopsis = "Delete a volume and what it holds",
-        .help = "Deletes a volume. What it holds is gone.\n\n"
-                "Example:\n\n  $ nomad-lite volume delete -type host 5a1c",
-        .flags =
-            {text_flag("type", "host or csi.", "csi"),
-             bool_flag("force", "Even if its node is lost."),
-             secret},
-        .arguments = one,
-        .run = delete_volume,
-    });
-    out.push_back({
-        .path = "volume deregister",
-        .usage = "[options] <id>",
-        .synopsis = "Forget a CSI volume",
-        .help = "Forgets a CSI volume without deleting it.\n\n"
-                "Example:\n\n  $ nomad-lite volume deregister database",
-        .flags = {bool_flag("force", "Even if it is claimed."), secret},
-        .arguments = one,
-        .run = deregister_volume,
-    });
-    out.push_back({
-        .path = "volume detach",
-        .usage = "[options] <vol id> <node id>",
-        .synopsis = "Detach a CSI volume from a node",
-        .help = "Detaches a CSI volume from a node that does not use it any more.\n\n"
-                "Example:\n\n  $ nomad-lite volume detach database 46f1",
-        .flags = {secret},
-        .arguments = {.least = 2, .most = 2, .words = "two arguments: <vol id> <node id>"},
-        .run = detach_volume,
-    });
-    out.push_back({
-        .path = "volume claim list",
-        .usage = "[options] [<claim id>]",
-        .synopsis = "List claims to sticky host volumes",
-        .help = "Lists which groups hold on to which host volumes.\n\n"
-                "Example:\n\n  $ nomad-lite volume claim list -job db",
-        .flags = object_flags() +
-                 std::vector<FlagSpec>{
-                     text_flag("job", "Of this job."),
-                     text_flag("group", "Of this group."),
-                     text_flag("volume-name", "To this volume."),
-                     bool_flag("verbose", "Show whole ids."),
-                 },
-        .arguments = {.least = 0, .most = 1, .words = "either no arguments or one: <claim id>"},
-        .run = list_claims,
-    });
-    out.push_back({
-        .path = "volume claim delete",
-        .usage = "[options] <id>",
-        .synopsis = "Let go of a host volume",
-        .help = "Deletes a claim; the group may be placed elsewhere then.\n\n"
-                "Example:\n\n  $ nomad-lite volume claim delete 5a1c",
-        .flags = {bool_flag("y", "Do not ask."), secret},
-        .arguments = {.least = 1, .most = 1, .words = "one argument: <id>"},
-        .run = delete_claim,
-    });
-    out.push_back({
-        .path = "plugin status",
-        .usage = "[options] [<plugin>]",
-        .synopsis = "List CSI plugins or show one",
-        .help = "Lists CSI plugins, or shows one.\n\n"
-                "Example:\n\n  $ nomad-lite plugin status ebs",
-        .flags = object_flags() +
-                 std::vector<FlagSpec>{
-                     text_flag("type", "csi."),
-                     bool_flag("short", "Without allocations."),
-                     bool_flag("verbose", "Show whole ids."),
-                 },
-        .arguments = {.least = 0, .most = 1, .words = "either no arguments or one: <plugin>"},
-        .run = show_plugins,
-    });
-    return out;
+void add_volume_commands(Registry& registry) {
+    registry.add("volume status", "List volumes or show one", show_volume)
+        .usage("[options] [<id>]")
+        .arguments(0, 1, "either no arguments or one: <id>")
+        .help("Lists volumes, or shows the one whose id begins with the argument.")
+        .example("volume status -type host")
+        .example("volume status 5a1c")
+        .flags(object_flags())
+        .text_flag("type", "host or csi; both unless given.")
+        .text_flag("node", "Host volumes of this node.")
+        .text_flag("node-pool", "Host volumes of this pool.")
+        .bool_flag("short", "Only the volume.")
+        .flag(verbose_flag());
+
+    registry.add("volume delete", "Delete a volume and what it holds", delete_volume)
+        .argument("vol id")
+        .help("Deletes a volume. What it holds is gone.")
+        .example("volume delete -type host 5a1c")
+        .text_flag("type", "host or csi.", "csi")
+        .bool_flag("force", "Even if its node is lost.")
+        .flag(secret_flag());
+
+    registry.add("volume deregister", "Forget a CSI volume", deregister_volume)
+        .argument("vol id")
+        .usage("[options] <id>")
+        .help("Forgets a CSI volume without deleting it.")
+        .example("volume deregister database")
+        .bool_flag("force", "Even if it is claimed.")
+        .flag(secret_flag());
+
+    registry.add("volume detach", "Detach a CSI volume from a node", detach_volume)
+        .usage("[options] <vol id> <node id>")
+        .arguments(2, 2, "two arguments: <vol id> <node id>")
+        .help("Detaches a CSI volume from a node that does not use it any more.")
+        .example("volume detach database 46f1")
+        .flag(secret_flag());
+
+    registry.add("volume claim list", "List claims to sticky host volumes", list_claims)
+        .usage("[options] [<claim id>]")
+        .arguments(0, 1, "either no arguments or one: <claim id>")
+        .help("Lists which groups hold on to which host volumes.")
+        .example("volume claim list -job db")
+        .flags(object_flags())
+        .text_flag("job", "Of this job.")
+        .text_flag("group", "Of this group.")
+        .text_flag("volume-name", "To this volume.")
+        .flag(verbose_flag());
+
+    registry.add("volume claim delete", "Let go of a host volume", delete_claim)
+        .argument("id")
+        .help("Deletes a claim; the group may be placed elsewhere then.")
+        .example("volume claim delete 5a1c")
+        .bool_flag("y", "Do not ask.")
+        .flag(secret_flag());
+
+    registry.add("plugin status", "List CSI plugins or show one", show_plugins)
+        .usage("[options] [<plugin>]")
+        .arguments(0, 1, "either no arguments or one: <plugin>")
+        .help("Lists CSI plugins, or shows one.")
+        .example("plugin status ebs")
+        .flags(object_flags())
+        .text_flag("type", "csi.")
+        .bool_flag("short", "Without allocations.")
+        .flag(verbose_flag());
 }
 
 }  // namespace nl::cli

@@ -1,23 +1,20 @@
 // volume snapshot: snapshots of CSI volumes, which their plugins make and keep.
 
-#include "cli/commands.h"
 #include "cli/context.h"
 
 #include <algorithm>
-#include <optional>
 
 namespace nl::cli {
 
 namespace {
 
-/// key=value pairs of a flag that may be given several times; nothing after saying what is wrong.
-std::optional<Value::Map> pairs_of(Context& context, const char* flag) {
+/// key=value pairs of a flag that may be given several times.
+Result<Value::Map> flag_pairs(Context& context, const char* flag) {
     Value::Map out;
     for (const std::string& pair : context.flags().list(flag)) {
         const std::size_t equals = pair.find('=');
         if (equals == std::string::npos || equals == 0) {
-            context.fail("Error parsing -{}: \"{}\" is not key=value", flag, pair);
-            return {};
+            return failure("Error parsing -{}: \"{}\" is not key=value", flag, pair);
         }
         out.insert_or_assign(pair.substr(0, equals), pair.substr(equals + 1));
     }
@@ -25,13 +22,10 @@ std::optional<Value::Map> pairs_of(Context& context, const char* flag) {
 }
 
 /// Secrets travel in a header, so that no log of addresses shows them.
-std::optional<Headers> secrets_header(Context& context) {
-    const auto secrets = pairs_of(context, "secret");
-    if (!secrets) {
-        return {};
-    }
+Result<Headers> secrets_header(Context& context) {
+    NL_TRY(const Value::Map secrets, flag_pairs(context, "secret"));
     std::string text;
-    for (const auto& [key, value] : *secrets) {
+    for (const auto& [key, value] : secrets) {
         text += fmt::format("{}{}={}", text.empty() ? "" : ",", key, Doc(value).text());
     }
     return text.empty() ? Headers{} : Headers{{"X-Nomad-CSI-Secrets", text}};
@@ -52,114 +46,91 @@ void show(const Context& context, Doc list) {
              one["ExternalSourceVolumeID"].text(),
              size_of(one),
              context.time(WallTime{one["CreateTime"].integer() * 1'000'000'000}),
-             one["IsReady"].flag() ? "true" : "false"}
+             one["IsReady"].flag_text()}
         );
     }
     context.ui().line(table(rows));
 }
 
-int refused(Context& context, const char* what, const HttpReply& reply) {
-    return context.fail("{}: Unexpected response code: {} ({})", what, reply.status, reply.body);
-}
-
-int create_snapshot(Context& context) {
-    Api* api = context.api();
-    const auto parameters = pairs_of(context, "parameter");
-    const auto secrets = pairs_of(context, "secret");
-    if (api == nullptr || !parameters || !secrets) {
-        return 1;
+Result<int> create_snapshot(Context& context, Api& api) {
+    const auto parameters = flag_pairs(context, "parameter");
+    const auto secrets = flag_pairs(context, "secret");
+    if (!parameters && !secrets) {
+        context.ui().error(parameters.error().message);
     }
+    NL_TRY_VOID(secrets);
+    NL_TRY_VOID(parameters);
     Value::Map snapshot{
         {"SourceVolumeID", context.argument(0)},
         {"Name", context.argument(1)},
         {"Parameters", *parameters},
         {"Secrets", *secrets},
     };
-    const auto answer = api->put(
-        api_path({"volumes", "snapshot"}),
-        {},
-        Value(Value::Map{{"Snapshots", Value::List{Value(std::move(snapshot))}}})
+    NL_TRY_OR(
+        const Value answer,
+        api.put(
+            {"volumes", "snapshot"},
+            {},
+            Value(Value::Map{{"Snapshots", Value::List{Value(std::move(snapshot))}}})
+        ),
+        "Error snapshotting volume"
     );
-    if (!answer) {
-        return context.fail("Error snapshotting volume: {}", answer.error().message);
-    }
-    show(context, Doc(*answer)["Snapshots"]);
+    show(context, Doc(answer)["Snapshots"]);
     return 0;
 }
 
-int remove_snapshot(Context& context) {
-    Api* api = context.api();
-    auto headers = secrets_header(context);
-    if (api == nullptr || !headers) {
-        return 1;
-    }
-    const auto reply = api->exchange(
-        "DELETE",
-        api_path({"volumes", "snapshot"}),
-        {{"plugin_id", context.argument(0)}, {"snapshot_id", context.argument(1)}},
-        "",
-        std::move(*headers)
+Result<int> remove_snapshot(Context& context, Api& api) {
+    NL_TRY(Headers headers, secrets_header(context));
+    NL_TRY_VOID_OR(
+        expect_ok(api.exchange(
+            "DELETE",
+            {"volumes", "snapshot"},
+            {{"plugin_id", context.argument(0)}, {"snapshot_id", context.argument(1)}},
+            "",
+            std::move(headers)
+        )),
+        "Error deleting snapshot"
     );
-    if (!reply) {
-        return context.fail("Error deleting snapshot: {}", reply.error().message);
-    }
-    if (reply->status != 200) {
-        return refused(context, "Error deleting snapshot", *reply);
-    }
     context.line("Successfully deleted snapshot \"{}\"!", context.argument(1));
     return 0;
 }
 
 /// The plugin that is named, or the only one there is.
-std::optional<std::string> plugin_of(Context& context, Api& api) {
+Result<std::string> plugin_of(Context& context, Api& api) {
     const std::string wanted = context.text("plugin");
-    const auto plugins = api.get(api_path({"plugins"}), {{"type", "csi"}, {"prefix", wanted}});
-    if (!plugins) {
-        context.fail("Error querying CSI plugins: {}", plugins.error().message);
-        return {};
-    }
-    const Value::List& list = Doc(*plugins).list();
+    NL_TRY_OR(
+        const Value plugins,
+        api.get({"plugins"}, {{"type", "csi"}, {"prefix", wanted}}),
+        "Error querying CSI plugins"
+    );
+    const Value::List& list = Doc(plugins).list();
     if (list.size() == 1) {
         return Doc(list.front())["ID"].text();
     }
     if (list.empty()) {
-        context.fail("No plugins(s) with prefix or ID \"{}\" found", wanted);
-    } else {
-        context.fail("{} CSI plugins fit: say -plugin <id>", list.size());
+        return failure("No plugins(s) with prefix or ID \"{}\" found", wanted);
     }
-    return {};
+    return failure("{} CSI plugins fit: say -plugin <id>", list.size());
 }
 
-int list(Context& context) {
-    Api* api = context.api();
-    auto headers = secrets_header(context);
-    if (api == nullptr || !headers) {
-        return 1;
-    }
-    const auto plugin = plugin_of(context, *api);
-    if (!plugin) {
-        return 1;
-    }
+Result<int> list(Context& context, Api& api) {
+    NL_TRY(Headers headers, secrets_header(context));
+    NL_TRY(const auto plugin, plugin_of(context, api));
     Query query{
-        {"plugin_id", *plugin}, {"per_page", fmt::format("{}", context.flags().integer("per-page"))}
+        {"plugin_id", plugin}, {"per_page", fmt::format("{}", context.flags().integer("per-page"))}
     };
     if (const std::string token = context.text("page-token"); !token.empty()) {
         query.emplace_back("next_token", token);
     }
-    const auto reply = api->exchange(
-        "GET", api_path({"volumes", "snapshot"}), std::move(query), "", std::move(*headers)
+    NL_TRY_OR(
+        const HttpReply reply,
+        expect_ok(
+            api.exchange("GET", {"volumes", "snapshot"}, std::move(query), "", std::move(headers))
+        ),
+        "Error querying CSI snapshots"
     );
-    if (!reply) {
-        return context.fail("Error querying CSI snapshots: {}", reply.error().message);
-    }
-    if (reply->status != 200) {
-        return refused(context, "Error querying CSI snapshots", *reply);
-    }
-    const auto answer = parse_json(reply->body);
-    if (!answer) {
-        return context.fail("Error querying CSI snapshots: {}", answer.error().message);
-    }
-    const Doc found(*answer);
+    NL_TRY_OR(const auto answer, parse_json(reply.body), "Error querying CSI snapshots");
+    const Doc found(answer);
     if (found["Snapshots"].list().empty()) {
         context.line("No snapshots");
         return 0;
@@ -169,56 +140,38 @@ int list(Context& context) {
     return 0;
 }
 
-FlagSpec flag(const char* name, FlagKind kind, const char* help, const char* fallback = "") {
-    return {.name = name, .kind = kind, .help = help, .fallback = fallback};
+FlagSpec secret_flag() {
+    return list_flag("secret", "A secret the plugin asks for: key=value.");
 }
 
 }  // namespace
 
-std::vector<Command> volume_snapshot_commands() {
-    const FlagSpec secret =
-        flag("secret", FlagKind::List, "A secret the plugin asks for: key=value.");
-    std::vector<Command> out;
-    out.push_back({
-        .path = "volume snapshot create",
-        .usage = "[options] <volume id> [<snapshot name>]",
-        .synopsis = "Snapshot a CSI volume",
-        .help = "Has the volume's plugin make a snapshot of it.\n\n"
-                "Example:\n\n  $ nomad-lite volume snapshot create database before-upgrade",
-        .flags =
-            {flag("parameter", FlagKind::List, "For the plugin: key=value."),
-             secret,
-             flag("verbose", FlagKind::Bool, "Show whole ids.")},
-        .arguments = {.least = 1, .most = 2, .words = "one or two arguments: <volume id> [<name>]"},
-        .run = create_snapshot,
-    });
-    out.push_back({
-        .path = "volume snapshot delete",
-        .usage = "[options] <plugin id> <snapshot id>",
-        .synopsis = "Delete a snapshot of a CSI volume",
-        .help = "Has the plugin delete a snapshot it keeps.\n\n"
-                "Example:\n\n  $ nomad-lite volume snapshot delete ebs snap-12345",
-        .flags = {secret},
-        .arguments =
-            {.least = 2, .most = 2, .words = "two arguments: <plugin id> and <snapshot id>"},
-        .run = remove_snapshot,
-    });
-    out.push_back({
-        .path = "volume snapshot list",
-        .usage = "[options] [-plugin plugin_id]",
-        .synopsis = "List the snapshots a CSI plugin keeps",
-        .help = "Lists what the plugin keeps, whatever made it.\n\n"
-                "Example:\n\n  $ nomad-lite volume snapshot list -plugin ebs",
-        .flags =
-            {flag("plugin", FlagKind::Text, "The plugin; needed where there are several."),
-             secret,
-             flag("per-page", FlagKind::Integer, "How many at once.", "30"),
-             flag("page-token", FlagKind::Text, "Where the page begins."),
-             flag("verbose", FlagKind::Bool, "Show whole ids.")},
-        .arguments = {},
-        .run = list,
-    });
-    return out;
+void add_volume_snapshot_commands(Registry& registry) {
+    registry.add("volume snapshot create", "Snapshot a CSI volume", create_snapshot)
+        .usage("[options] <volume id> [<snapshot name>]")
+        .arguments(1, 2, "one or two arguments: <volume id> [<name>]")
+        .help("Has the volume's plugin make a snapshot of it.")
+        .example("volume snapshot create database before-upgrade")
+        .list_flag("parameter", "For the plugin: key=value.")
+        .flag(secret_flag())
+        .flag(verbose_flag());
+
+    registry.add("volume snapshot delete", "Delete a snapshot of a CSI volume", remove_snapshot)
+        .usage("[options] <plugin id> <snapshot id>")
+        .arguments(2, 2, "two arguments: <plugin id> and <snapshot id>")
+        .help("Has the plugin delete a snapshot it keeps.")
+        .example("volume snapshot delete ebs snap-12345")
+        .flag(secret_flag());
+
+    registry.add("volume snapshot list", "List the snapshots a CSI plugin keeps", list)
+        .usage("[options] [-plugin plugin_id]")
+        .help("Lists what the plugin keeps, whatever made it.")
+        .example("volume snapshot list -plugin ebs")
+        .text_flag("plugin", "The plugin; needed where there are several.")
+        .flag(secret_flag())
+        .integer_flag("per-page", "How many at once.", "30")
+        .text_flag("page-token", "Where the page begins.")
+        .flag(verbose_flag());
 }
 
 }  // namespace nl::cli

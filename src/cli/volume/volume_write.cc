@@ -1,5 +1,6 @@
 #include "cli/acl/policy_override.h"
 #include "cli/context.h"
+#include "cli/objects.h"
 #include "cli/text_file.h"
 #include "hcl/body.h"
 #include "hcl/syntax/json.h"
@@ -161,33 +162,29 @@ constexpr std::array<std::string_view, 14> kKnown{
     "parameters"
 };
 
-/// The volume as the API takes it, or nothing after having said what is wrong.
-std::optional<Value> read_volume(Context& context) {
-    const auto text = read_text(context, context.argument(0));
-    if (!text) {
-        context.fail("Error reading input: {}", text.error().message);
-        return std::nullopt;
-    }
+/// The volume as the API takes it.
+Result<Value> read_volume(Context& context) {
+    NL_TRY_OR(
+        const std::string text, read_text(context, context.argument(0)), "Error reading input"
+    );
     hcl::SourceNames names;
     const std::uint32_t file = names.add(context.argument(0));
     hcl::Diagnostics found;
     std::size_t steps = 0;
-    const auto document = hcl::read_document(*text, file, names, found, hcl::Language::Hcl1);
+    const auto document = hcl::read_document(text, file, names, found, hcl::Language::Hcl1);
     Value::Map given;
     if (!found.has_errors()) {
         given = plain(document->view(), {.steps = &steps}, found);
     }
     if (found.has_errors()) {
-        context.fail("Error decoding the volume definition: {}", hcl::all_errors(found, names));
-        return std::nullopt;
+        return failure("Error decoding the volume definition: {}", hcl::all_errors(found, names));
     }
     const std::string type = field(given, "type");
     if (type != "host") {
-        context.fail(
+        return failure(
             "Error unknown volume type: {}",
             type.empty() ? "none is given; \"host\" is" : type + " (\"host\" is known)"
         );
-        return std::nullopt;
     }
     for (const auto& [key, value] : given) {
         if (std::ranges::find(kKnown, key) == kKnown.end()) {
@@ -215,12 +212,8 @@ std::optional<Value> read_volume(Context& context) {
           std::pair("capacity_max", "RequestedCapacityMaxBytes"),
           std::pair("capacity", "CapacityBytes")}) {
         if (const std::string value = field(given, from); !value.empty()) {
-            const auto bytes = read_size(value);
-            if (!bytes) {
-                context.fail("Error: {}: {}", from, bytes.error().message);
-                return std::nullopt;
-            }
-            out.insert_or_assign(to, *bytes);
+            NL_TRY_OR(const auto bytes, read_size(value), "Error: {}", from);
+            out.insert_or_assign(to, bytes);
         }
     }
     const auto each = [&](const char* block, auto act) {
@@ -259,20 +252,20 @@ std::optional<Value> read_volume(Context& context) {
 }
 
 /// Says when the volume is there; its plugin may take a while to make it.
-int follow_volume(Context& context, Api& api, Doc volume) {
+Result<int> follow_volume(Context& context, Api& api, Doc volume) {
     const std::string id = volume["ID"].text();
     const auto now = [&] { return context.time(context.env().now()); };
     context.line("==> {}: Monitoring volume \"{}\"...", now(), short_id(id, context.id_length()));
     std::uint64_t index = 0;
     while (true) {
-        const auto answer = api.get(
-            api_path({"volume", "host", id}), {{"index", fmt::format("{}", index)}, {"wait", "5s"}}
+        NL_TRY_OR(
+            const Value answer,
+            api.get({"volume", "host", id}, {{"index", fmt::format("{}", index)}, {"wait", "5s"}}),
+            "==> {}",
+            now()
         );
-        if (!answer) {
-            return context.fail("==> {}: {}", now(), answer.error().message);
-        }
         index = api.last_index();
-        const std::string state = Doc(*answer)["State"].text();
+        const std::string state = Doc(answer)["State"].text();
         if (state == "ready") {
             context.line(
                 "==> {}: Volume \"{}\" ready",
@@ -282,7 +275,7 @@ int follow_volume(Context& context, Api& api, Doc volume) {
             return 0;
         }
         if (state == "unavailable") {
-            return context.fail(
+            return failure(
                 "==> {}: The node could not make the volume: {} node status {} tells its events",
                 now(),
                 context.program(),
@@ -292,26 +285,19 @@ int follow_volume(Context& context, Api& api, Doc volume) {
     }
 }
 
-int make(Context& context, const char* verb, const char* done) {
-    Api* api = context.api();
-    if (api == nullptr) {
-        return 1;
-    }
-    const auto body = read_volume(context);
-    if (!body) {
-        return 1;
-    }
+Result<int> make(Context& context, Api& api, const char* verb, const char* done) {
+    NL_TRY(const auto body, read_volume(context));
     const bool create = std::string_view(verb) == "create";
-    const auto answer = api->put(api_path({"volume", "host", verb}), {}, *body);
-    if (!answer) {
-        return context.fail(
-            "Error {} volume: {}", create ? "creating" : "registering", answer.error().message
-        );
-    }
-    if (const std::string warnings = Doc(*answer)["Warnings"].text(); !warnings.empty()) {
+    NL_TRY_OR(
+        const Value answer,
+        api.put({"volume", "host", verb}, {}, body),
+        "Error {} volume",
+        create ? "creating" : "registering"
+    );
+    if (const std::string warnings = Doc(answer)["Warnings"].text(); !warnings.empty()) {
         context.line("{}", context.ui().yellow(fmt::format("Volume Warnings:\n{}\n", warnings)));
     }
-    const Doc volume = Doc(*answer)["Volume"];
+    const Doc volume = Doc(answer)["Volume"];
     const bool wait = create && !context.on("detach");
     context.line(
         "{}{} host volume {} with ID {}",
@@ -324,102 +310,60 @@ int make(Context& context, const char* verb, const char* done) {
         return 0;
     }
     if (const std::string ns = volume["Namespace"].text(); !ns.empty()) {
-        api->use_namespace(ns);
+        api.use_namespace(ns);
     }
-    return follow_volume(context, *api, volume);
+    return follow_volume(context, api, volume);
 }
 
-int run_volume_write_create(Context& context) {
-    return make(context, "create", "Created");
+Result<int> run_volume_write_create(Context& context, Api& api) {
+    return make(context, api, "create", "Created");
 }
-int run_register(Context& context) {
-    return make(context, "register", "Registered");
+Result<int> run_register(Context& context, Api& api) {
+    return make(context, api, "register", "Registered");
 }
 
-int run_volume_write_init(Context& context) {
+Result<int> run_volume_write_init(Context& context) {
     const bool json = context.on("json");
     const std::string usual = json ? "volume.json" : "volume.hcl";
     const std::string name = context.argument(0).empty() ? usual : context.argument(0);
     if (context.text("type") == "csi") {
-        return context.fail(
-            "Error: CSI volumes are not known here; for a host volume say -type host"
-        );
+        return failure("Error: CSI volumes are not known here; for a host volume say -type host");
     }
-    if (context.env().file_exists(name)) {
-        return context.fail("Volume specification \"{}\" already exists", name);
-    }
-    const auto written =
-        context.env().write_file(name, std::string(json ? kJsonExample : kExample));
-    if (!written) {
-        return context.fail("Failed to write \"{}\": {}", name, written.error().message);
-    }
+    NL_TRY_VOID(write_example(context, name, "Volume specification", json ? kJsonExample : kExample)
+    );
     context.line("Example volume specification written to {}", name);
     return 0;
 }
 
-ArgumentRule one(const char* words) {
-    return {.least = 1, .most = 1, .words = words};
-}
-
 }  // namespace
 
-Command volume_create_command() {
-    return {
-        .path = "volume create",
-        .usage = "[options] <input>",
-        .synopsis = "Create a volume",
-        .help =
+void add_volume_write_commands(Registry& registry) {
+    registry.add("volume create", "Create a volume", run_volume_write_create)
+        .argument("input")
+        .help(
             "Creates a dynamic host volume from a file (or - for standard input) and waits until "
             "it is there."
-            "\n\nExample:\n\n  $ nomad-lite volume create data.volume.hcl",
-        .flags =
-            {
-                {.name = "detach", .kind = FlagKind::Bool, .help = "Do not wait until it is there."
-                },
-                {.name = "verbose", .kind = FlagKind::Bool, .help = "Show whole ids."},
-                policy_override_flag(),
-                {.name = "id", .kind = FlagKind::Text, .help = "Update the volume of this id."},
-            },
-        .arguments = one("one argument: <input>"),
-        .run = run_volume_write_create,
-    };
-}
+        )
+        .example("volume create data.volume.hcl")
+        .bool_flag("detach", "Do not wait until it is there.")
+        .flag(verbose_flag())
+        .flag(policy_override_flag())
+        .text_flag("id", "Update the volume of this id.");
 
-Command volume_register_command() {
-    return {
-        .path = "volume register",
-        .usage = "[options] <input>",
-        .synopsis = "Register a volume that exists",
-        .help =
-            "Registers a directory that exists on a node as a host volume.\n\n"
-            "Example:\n\n"
-            "  $ nomad-lite volume register data.volume.hcl",
-        .flags =
-            {
-                policy_override_flag(),
-                {.name = "id", .kind = FlagKind::Text, .help = "Update the volume of this id."},
-            },
-        .arguments = one("one argument: <input>"),
-        .run = run_register,
-    };
-}
+    registry.add("volume register", "Register a volume that exists", run_register)
+        .argument("input")
+        .help("Registers a directory that exists on a node as a host volume.")
+        .example("volume register data.volume.hcl")
+        .flag(policy_override_flag())
+        .text_flag("id", "Update the volume of this id.");
 
-Command volume_init_command() {
-    return {
-        .path = "volume init",
-        .usage = "[options] [filename]",
-        .synopsis = "Write an example volume specification",
-        .help =
-            "Writes an example, volume.hcl unless another name is given."
-            "\n\nExample:\n\n  $ nomad-lite volume init -type=host data.volume.hcl",
-        .flags =
-            {
-                {.name = "type", .kind = FlagKind::Text, .help = "host or csi."},
-                {.name = "json", .kind = FlagKind::Bool, .help = "JSON instead of HCL."},
-            },
-        .arguments = {.least = 0, .most = 1, .words = "at most one argument: [filename]"},
-        .run = run_volume_write_init,
-    };
+    registry.add("volume init", "Write an example volume specification", run_volume_write_init)
+        .usage("[options] [filename]")
+        .arguments(0, 1, "at most one argument: [filename]")
+        .help("Writes an example, volume.hcl unless another name is given.")
+        .example("volume init -type=host data.volume.hcl")
+        .text_flag("type", "host or csi.")
+        .bool_flag("json", "JSON instead of HCL.");
 }
 
 }  // namespace nl::cli

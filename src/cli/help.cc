@@ -1,0 +1,285 @@
+#include "cli/help.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <array>
+#include <utility>
+
+namespace nl::cli {
+
+namespace {
+
+constexpr std::size_t kSynopsisColumn = 24;
+constexpr std::size_t kHelpWidth = 92;
+
+// What people type all day stands first in the list of everything.
+constexpr std::array<std::string_view, 7> kCommon{
+    "run", "stop", "status", "alloc", "job", "node", "agent"
+};
+
+constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_view>>({
+    {"acl", "Work with ACL tokens, policies and roles"},
+    {"acl auth-method", "Work with auth methods"},
+    {"acl binding-rule", "Work with binding rules"},
+    {"acl policy", "Work with ACL policies"},
+    {"acl role", "Work with ACL roles"},
+    {"acl token", "Work with ACL tokens"},
+    {"alloc", "Look at allocations and act on them"},
+    {"bench", "Put load on a cluster"},
+    {"cluster",
+     "Rebalance nodes; look at the batch queue's servers, hand over leadership, drain one"},
+    {"config", "Check configurations"},
+    {"completion", "Print shell completion scripts"},
+    {"deployment", "Look at deployments and steer them"},
+    {"eval", "Look at evaluations"},
+    {"job", "Submit, look at, change and stop jobs"},
+    {"job import", "Turn files of other systems into job files"},
+    {"job periodic", "Work with periodic jobs"},
+    {"job tag", "Name versions of a job"},
+    {"license", "Nomad's licence: there is none here"},
+    {"log", "Read the replicated log of the batch queue"},
+    {"monitor", "Follow an agent's log, or copy what is written"},
+    {"namespace", "Work with namespaces"},
+    {"node", "Look at nodes, drain them, set their eligibility"},
+    {"node identity", "Show and renew a node's identity"},
+    {"node intro", "Introduce new nodes"},
+    {"node meta", "Read and change a node's metadata while it runs"},
+    {"node pool", "Work with node pools"},
+    {"operator", "Look after the servers"},
+    {"operator audit", "Check the record of who did what"},
+    {"operator autopilot", "Read and change autopilot's settings"},
+    {"operator gossip", "Work with the gossip keyring"},
+    {"operator gossip keyring", "List, install, choose and remove gossip keys"},
+    {"operator notify", "See and try who is told of failures"},
+    {"operator raft", "Look at Raft's peers and move leadership"},
+    {"operator rebalance", "Read and change how the cluster rebalances by itself"},
+    {"operator root", "Work with the root keyring"},
+    {"operator root keyring", "List, rotate and remove root keys"},
+    {"operator scheduler", "Read and change the scheduler's settings"},
+    {"operator snapshot", "Save, restore and look into the servers' whole state"},
+    {"plugin", "Look at CSI plugins"},
+    {"quota", "Work with quotas"},
+    {"recommendation", "Recommendations of Nomad's Enterprise edition"},
+    {"scaling", "Look at scaling policies"},
+    {"sentinel", "Work with admission policies"},
+    {"server", "Look at servers, join them, remove them"},
+    {"service", "Look at registered services"},
+    {"setup", "Prepare Vault for tasks; say what takes Consul's place"},
+    {"system", "Clean up and repair the cluster's records"},
+    {"system reconcile", "Repair counts that the servers keep"},
+    {"tls", "Make certificates for servers, clients and the command line"},
+    {"tls ca", "Make and look at certificate authorities"},
+    {"tls cert", "Make and look at certificates"},
+    {"var", "Work with variables"},
+    {"volume", "Work with volumes"},
+    {"volume claim", "Work with claims to sticky host volumes"},
+    {"volume snapshot", "Work with snapshots of CSI volumes"},
+});
+
+std::string indented(std::string_view text, std::string_view by) {
+    std::string out;
+    std::size_t start = 0;
+    while (start <= text.size()) {
+        const std::size_t end = std::min(text.find('\n', start), text.size());
+        const std::string_view line = text.substr(start, end - start);
+        if (!line.empty()) {
+            out += by;
+            out += line;
+        }
+        out += '\n';
+        start = end + 1;
+    }
+    return out;
+}
+
+std::string wrapped(std::string_view text, std::size_t width) {
+    std::string out;
+    std::size_t column = 0;
+    std::size_t start = 0;
+    while (start < text.size()) {
+        const std::size_t end = std::min(text.find(' ', start), text.size());
+        const std::size_t length = end - start;
+        if (column > 0 && column + 1 + length > width) {
+            out += '\n';
+            column = 0;
+        } else if (column > 0) {
+            out += ' ';
+            ++column;
+        }
+        out += text.substr(start, length);
+        column += length;
+        start = end + 1;
+    }
+    return out;
+}
+
+/// Paragraphs are filled to the width; examples, which begin with a space, stay as one types them.
+std::string filled(std::string_view text) {
+    std::string out;
+    std::string paragraph;
+    const auto end_paragraph = [&] {
+        if (!paragraph.empty()) {
+            out += wrapped(paragraph, kHelpWidth) + '\n';
+            paragraph.clear();
+        }
+    };
+    for (std::size_t start = 0; start < text.size();) {
+        const std::size_t end = std::min(text.find('\n', start), text.size());
+        const std::string_view line = text.substr(start, end - start);
+        if (line.empty() || line.starts_with(' ')) {
+            end_paragraph();
+            out += line;
+            out += '\n';
+        } else {
+            paragraph += paragraph.empty() ? "" : " ";
+            paragraph += line;
+        }
+        start = end + 1;
+    }
+    end_paragraph();
+    if (!out.empty()) {
+        out.pop_back();  // the last line's end
+    }
+    return out;
+}
+
+std::string flag_help(const std::vector<FlagSpec>& flags) {
+    std::string out;
+    for (const FlagSpec& spec : flags) {
+        if (spec.hidden) {
+            continue;
+        }
+        std::string_view value;
+        switch (spec.kind) {
+            case FlagKind::Bool:
+                break;
+            case FlagKind::Text:
+            case FlagKind::List:
+                value = "=<value>";
+                break;
+            case FlagKind::Integer:
+                value = "=<number>";
+                break;
+            case FlagKind::Duration:
+                value = "=<duration>";
+                break;
+        }
+        const std::string alias =
+            spec.alias.empty() ? "" : fmt::format(", -{}{}", spec.alias, value);
+        std::string text = spec.help;
+        if (!spec.fallback.empty()) {
+            text += fmt::format(" Default: {}.", spec.fallback);
+        }
+        if (spec.kind == FlagKind::List) {
+            text += " May be given several times.";
+        }
+        out += fmt::format(
+            "\n  -{}{}{}\n{}", spec.name, value, alias, indented(wrapped(text, kHelpWidth), "    ")
+        );
+    }
+    return out;
+}
+
+}  // namespace
+
+std::string group_synopsis(std::string_view path) {
+    for (const auto& [name, synopsis] : kGroups) {
+        if (name == path) {
+            return std::string(synopsis);
+        }
+    }
+    return "";
+}
+
+std::string called_as(std::string text, std::string_view program) {
+    constexpr std::string_view kWritten = "nomad-lite ";
+    std::size_t at = program == "nomad-lite" ? std::string::npos : text.find(kWritten);
+    while (at != std::string::npos) {
+        text.replace(at, kWritten.size() - 1, program);
+        at = text.find(kWritten, at + program.size());
+    }
+    return text;
+}
+
+std::string description(const Command& command) {
+    std::string out = command.help;
+    if (!command.examples.empty()) {
+        out += command.examples.size() == 1 ? "\n\nExample:\n" : "\n\nExamples:\n";
+    }
+    for (const std::string& example : command.examples) {
+        out += "\n  $ nomad-lite " + example;
+    }
+    return out;
+}
+
+std::string command_help(const Command& command, std::string_view program) {
+    std::string out = fmt::format(
+        "Usage: {} {}{}{}\n", program, command.path, command.usage.empty() ? "" : " ", command.usage
+    );
+    if (!command.aliases.empty()) {
+        out += "Also:";
+        for (const std::string& alias : command.aliases) {
+            out += fmt::format(" {} {}", program, alias);
+        }
+        out += '\n';
+    }
+    out += '\n';
+    out += indented(filled(called_as(description(command), program)), "  ");
+    const auto& general = general_flags(command.family);
+    if (!command.flags.empty()) {
+        out += fmt::format("\nOptions:\n{}", flag_help(command.flags));
+    }
+    if (!general.empty()) {
+        out += fmt::format("\nGeneral options:\n{}", flag_help(general));
+    }
+    if (command.batch_queue_form != nullptr) {
+        out += "\nWith -a or -o the command talks to the batch queue over gRPC:\n";
+        out += flag_help(general_flags(Family::BatchQueue));
+    }
+    while (out.ends_with("\n\n")) {
+        out.pop_back();
+    }
+    return out;
+}
+
+std::string group_help(const Registry& registry, std::string_view path, std::string_view program) {
+    std::string out = path.empty()
+                          ? fmt::format("Usage: {} <command> [options] [arguments]\n\n", program)
+                          : fmt::format(
+                                "Usage: {} {} <subcommand> [options] [arguments]\n\n  {}.\n\n",
+                                program,
+                                path,
+                                group_synopsis(path)
+                            );
+    const auto add = [&](const std::string& word) {
+        const std::string full = path.empty() ? word : fmt::format("{} {}", path, word);
+        const Command* command = registry.find(full);
+        const std::string synopsis = registry.is_group(full) && !group_synopsis(full).empty()
+                                         ? group_synopsis(full)
+                                     : command != nullptr ? command->synopsis
+                                                          : group_synopsis(full);
+        out += fmt::format("    {:<{}}{}\n", word, kSynopsisColumn, synopsis);
+    };
+    if (path.empty()) {
+        out += "Common commands:\n";
+        for (const std::string_view word : kCommon) {
+            add(std::string(word));
+        }
+    }
+    out += path.empty() ? "\nOther commands:\n" : "Subcommands:\n";
+    for (const std::string& word : registry.next_words(path)) {
+        if (!path.empty() || std::ranges::find(kCommon, word) == kCommon.end()) {
+            add(word);
+        }
+    }
+    out += fmt::format(
+        "\nHelp for one of them: {} {}<{}> -help\n",
+        program,
+        path.empty() ? "" : fmt::format("{} ", path),
+        path.empty() ? "command" : "subcommand"
+    );
+    return out;
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,41 @@
+#pragma once
+// How a command fails: it returns an Error, whose message Context::run prints on standard error
+// before the program exits with 1. The messages are Nomad's, so they begin with a capital.
+
+#include "base/error.h"
+
+#include <string_view>
+#include <utility>
+
+namespace nl::cli {
+
+/// `return failure("No job \"{}\" found", id);`
+template <class... Args>
+[[nodiscard]] std::unexpected<Error> failure(fmt::format_string<Args...> format, Args&&... args) {
+    return fail(ErrorCode::Internal, format, std::forward<Args>(args)...);
+}
+
+/// "<what>: <the cause's message>", with the cause's code.
+[[nodiscard]] std::unexpected<Error> failure_of(const Error& cause, std::string_view what);
+
+/// A failure that has been printed in several parts already: nothing more is.
+[[nodiscard]] std::unexpected<Error> printed_failure();
+
+}  // namespace nl::cli
+
+/// As NL_TRY, with words before the error's message (a format and its arguments):
+/// `NL_TRY_OR(const Value job, api.get(path), "Error querying job");`
+#define NL_TRY_OR(declaration, expression, ...)                                            \
+    auto NL_CONCAT(nl_try_, __LINE__) = (expression);                                      \
+    if (!NL_CONCAT(nl_try_, __LINE__)) {                                                   \
+        return failure_of(NL_CONCAT(nl_try_, __LINE__).error(), fmt::format(__VA_ARGS__)); \
+    }                                                                                      \
+    declaration = std::move(*NL_CONCAT(nl_try_, __LINE__))
+
+/// As NL_TRY_OR, where there is no value or it is not needed.
+#define NL_TRY_VOID_OR(expression, ...)                                         \
+    do {                                                                        \
+        if (const auto nl_try_result = (expression); !nl_try_result) {          \
+            return failure_of(nl_try_result.error(), fmt::format(__VA_ARGS__)); \
+        }                                                                       \
+    } while (false)
