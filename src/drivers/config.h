@@ -4,7 +4,6 @@
 // taken as HCL and JSON clients send them: a block is a list with one map, a number may stand for a
 // string and back. An unknown option is refused. The structs of tasks, and how any
 // of them names its options and says what is required: jobspec/driver_configs.h.
-// Include only in the .cc files of drivers: the templates are costly to compile.
 
 #include "base/codec.h"
 #include "base/error.h"
@@ -13,11 +12,9 @@
 #include "base/value.h"
 #include "jobspec/driver_configs.h"
 
-#include <algorithm>
 #include <array>
-#include <charconv>
-#include <concepts>
 #include <optional>
+#include <span>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -29,193 +26,105 @@ std::optional<std::string> text_of(const Value& value);
 
 namespace detail {
 
-inline std::unexpected<Error> bad(const std::string& where, std::string_view wanted) {
-    return fail(ErrorCode::InvalidArgument, "config: {} must be {}", where, wanted);
-}
+/// Where a value stands, for messages.
+struct OptionPlace {
+    /// "mount.bind_options"; empty for the whole block.
+    std::string path;
+    std::string_view owner;
 
-/// The option nearest to a mistyped one, as " (is \"x\" meant?)", or "".
-std::string nearest(std::string_view word, const std::vector<std::string_view>& known);
+    OptionPlace inside(std::string_view name) const;
+};
 
-template <class T>
-Result<void> read_config_struct(
-    const Value::Map& map, T& out, const std::string& prefix, std::string_view owner
+/// A field of a struct, without its type, so that one loop reads all structs.
+struct OptionField {
+    std::string_view name;
+    void* field;
+    Result<void> (*read)(const Value& value, void* field, const OptionPlace& place);
+};
+
+Result<void> read_fields(
+    const ValueMap& map,
+    std::span<const OptionField> fields,
+    std::span<const std::string_view> required,
+    const OptionPlace& place
+);
+
+using ReadMap = Result<void> (*)(const ValueMap& map, void* out, const OptionPlace& place);
+/// Of a map, or of each of a list of them. `wanted` is what else it must be, for the error.
+Result<void> read_maps(
+    const Value& value, void* out, const OptionPlace& place, std::string_view wanted, ReadMap read
+);
+/// Of a map, or of a list of one at most.
+Result<void> read_one_map(const Value& value, void* out, const OptionPlace& place, ReadMap read);
+std::unexpected<Error> wrong_option(const OptionPlace& place, std::string_view wanted);
+
+Result<void> read_option(const Value& value, Value& out, const OptionPlace& place);
+Result<void> read_option(const Value& value, bool& out, const OptionPlace& place);
+Result<void> read_option(const Value& value, std::string& out, const OptionPlace& place);
+Result<void> read_option(const Value& value, Duration& out, const OptionPlace& place);
+Result<void> read_option(const Value& value, std::int64_t& out, const OptionPlace& place);
+Result<void> read_option(const Value& value, double& out, const OptionPlace& place);
+Result<void> read_option(
+    const Value& value, std::vector<std::string>& out, const OptionPlace& place
 );
 
 template <class T>
-Result<void> read_option(
-    const Value& value, T& out, const std::string& where, std::string_view owner
-) {
-    if constexpr (std::is_same_v<T, Value>) {
-        out = value;
-        return {};
-    } else if constexpr (kIsOptional<T>) {
-        typename T::value_type inner{};
-        NL_TRY_VOID(read_option(value, inner, where, owner));
-        out = std::move(inner);
-        return {};
-    } else if constexpr (std::is_same_v<T, bool>) {
-        const auto text = text_of(value);
-        if (!text || (*text != "true" && *text != "false" && *text != "1" && *text != "0")) {
-            return bad(where, "true or false");
-        }
-        out = *text == "true" || *text == "1";
-        return {};
-    } else if constexpr (std::is_same_v<T, std::string>) {
-        auto text = text_of(value);
-        if (!text) {
-            return bad(where, "a string");
-        }
-        out = std::move(*text);
-        return {};
-    } else if constexpr (std::is_same_v<T, Duration>) {
-        if (const std::int64_t* ns = value.as_int()) {
-            out = nanoseconds(*ns);
-            return {};
-        }
-        const auto text = text_of(value);
-        auto parsed = text ? parse_duration(*text) : Result<Duration>(bad(where, ""));
-        if (!parsed || parsed->ns < 0) {
-            return bad(where, "a duration such as \"30s\"");
-        }
-        out = *parsed;
-        return {};
-    } else if constexpr (std::is_integral_v<T>) {
-        const auto text = text_of(value);
-        std::int64_t number = 0;
-        const bool ok = text && !text->empty() && [&] {
-            const auto [end, error] =
-                std::from_chars(text->data(), text->data() + text->size(), number);
-            return error == std::errc{} && end == text->data() + text->size();
-        }();
-        if (!ok) {
-            return bad(where, "a whole number");
-        }
-        out = static_cast<T>(number);
-        return {};
-    } else if constexpr (std::is_same_v<T, double>) {
-        const double* number = value.as_double();
-        const std::int64_t* whole = value.as_int();
-        if (number == nullptr && whole == nullptr) {
-            return bad(where, "a number");
-        }
-        out = number != nullptr ? *number : static_cast<double>(*whole);
-        return {};
-    } else if constexpr (kIsStringMap<T>) {
-        const auto add = [&](const Value::Map& map) -> Result<void> {
-            for (const auto& [key, item] : map) {
-                typename T::mapped_type one{};
-                NL_TRY_VOID(read_option(item, one, where + "." + key, owner));
-                out.insert_or_assign(key, std::move(one));
-            }
-            return {};
-        };
-        if (const Value::Map* map = value.as_map()) {
-            return add(*map);
-        }
-        if (const Value::List* list = value.as_list()) {
-            for (const Value& item : *list) {
-                if (item.as_map() == nullptr) {
-                    return bad(where, "a map");
-                }
-                NL_TRY_VOID(add(*item.as_map()));
-            }
-            return {};
-        }
-        return bad(where, "a map");
-    } else if constexpr (kIsVector<T>) {
-        using Item = typename T::value_type;
-        constexpr const char* kWanted = HasFields<Item> ? "a block" : "a list of strings";
-        const auto add = [&](const Value& item) -> Result<void> {
-            Item one{};
-            if constexpr (HasFields<Item>) {
-                if (item.as_map() == nullptr) {
-                    return bad(where, kWanted);
-                }
-                NL_TRY_VOID(read_config_struct(*item.as_map(), one, where + ".", owner));
-            } else {
-                if (!text_of(item)) {
-                    return bad(where, kWanted);
-                }
-                NL_TRY_VOID(read_option(item, one, where, owner));
-            }
-            out.push_back(std::move(one));
-            return {};
-        };
-        if (const Value::List* list = value.as_list()) {
-            for (const Value& item : *list) {
-                NL_TRY_VOID(add(item));
-            }
-            return {};
-        }
-        if (HasFields<Item> && value.as_map() != nullptr) {
-            return add(value);
-        }
-        return bad(where, kWanted);
-    } else if constexpr (kIsBox<T>) {
-        const Value::Map* map = value.as_map();
-        if (const Value::List* list = value.as_list()) {
-            if (list->empty()) {
-                return {};
-            }
-            map = list->size() == 1 ? list->front().as_map() : nullptr;
-        }
-        if (map == nullptr) {
-            return bad(where, "one block");
-        }
-        return read_config_struct(*map, out.ensure(), where + ".", owner);
-    } else {
-        static_assert(HasFields<T>);
-        const Value::Map* map = value.as_map();
-        if (map == nullptr) {
-            return bad(where, "a block");
-        }
-        return read_config_struct(*map, out, where + ".", owner);
-    }
+Result<void> read_field(const Value& value, void* field, const OptionPlace& place) {
+    return read_option(value, *static_cast<T*>(field), place);
 }
 
 template <class T>
-Result<void> read_config_struct(
-    const Value::Map& map, T& out, const std::string& prefix, std::string_view owner
-) {
-    std::vector<std::string_view> known;
-    Result<void> result;
-    visit_fields(out, [&](FieldInfo info, auto& member) {
-        const std::string_view name = jobspec::option_name(info.name);
-        known.push_back(name);
-        const auto at = map.find(name);
-        if (result && at != map.end() && !at->second.is_null()) {
-            result = read_option(at->second, member, prefix + std::string(name), owner);
-        }
+Result<void> read_struct(const ValueMap& map, T& out, const OptionPlace& place) {
+    std::vector<OptionField> fields;
+    visit_fields(out, [&]<class Member>(FieldInfo info, Member& member) {
+        fields.push_back({jobspec::option_name(info.name), &member, read_field<Member>});
     });
-    if (!result) {
-        return result;
-    }
-    for (const auto& [key, value] : map) {
-        if (std::ranges::find(known, key) == known.end()) {
-            return fail(
-                ErrorCode::InvalidArgument,
-                "config: there is no option \"{}{}\" in {}{}",
-                prefix,
-                key,
-                owner,
-                nearest(key, known)
-            );
-        }
-    }
     if constexpr (requires { T::kRequired; }) {
-        for (const std::string_view name : T::kRequired) {
-            const auto at = map.find(name);
-            if (at == map.end() || at->second.is_null() || at->second == Value("")) {
-                return fail(
-                    ErrorCode::InvalidArgument,
-                    "config: missing required argument \"{}{}\"",
-                    prefix,
-                    name
-                );
-            }
-        }
+        return read_fields(map, fields, T::kRequired, place);
+    } else {
+        return read_fields(map, fields, {}, place);
     }
-    return {};
+}
+
+template <HasFields T>
+Result<void> read_option(const Value& value, T& out, const OptionPlace& place) {
+    if (value.as_map() == nullptr) {
+        return wrong_option(place, "a block");
+    }
+    return read_struct(*value.as_map(), out, place);
+}
+
+template <class T>
+Result<void> read_option(const Value& value, std::optional<T>& out, const OptionPlace& place) {
+    return read_option(value, out.emplace(), place);
+}
+
+template <class T>
+Result<void> read_option(const Value& value, Box<T>& out, const OptionPlace& place) {
+    const ReadMap read = [](const ValueMap& map, void* box, const OptionPlace& at) {
+        return read_struct(map, static_cast<Box<T>*>(box)->ensure(), at);
+    };
+    return read_one_map(value, &out, place, read);
+}
+
+template <HasFields T>
+Result<void> read_option(const Value& value, std::vector<T>& out, const OptionPlace& place) {
+    const ReadMap add = [](const ValueMap& map, void* list, const OptionPlace& at) {
+        return read_struct(map, static_cast<std::vector<T>*>(list)->emplace_back(), at);
+    };
+    return read_maps(value, &out, place, "a block", add);
+}
+
+template <class T>
+Result<void> read_option(const Value& value, Map<T>& out, const OptionPlace& place) {
+    const ReadMap add = [](const ValueMap& map, void* all, const OptionPlace& at) -> Result<void> {
+        for (const auto& [key, item] : map) {
+            T& one = (*static_cast<Map<T>*>(all))[key] = T{};
+            NL_TRY_VOID(read_option(item, one, at.inside(key)));
+        }
+        return {};
+    };
+    return read_maps(value, &out, place, "a map", add);
 }
 
 }  // namespace detail
@@ -224,7 +133,7 @@ Result<void> read_config_struct(
 template <class T>
 Result<T> read_config(std::string_view owner, const ValueMap& map) {
     T out{};
-    NL_TRY_VOID(detail::read_config_struct(map, out, "", owner));
+    NL_TRY_VOID(detail::read_struct(map, out, {"", owner}));
     return out;
 }
 
