@@ -1222,17 +1222,17 @@ TEST(BatchQueue, StatusFollowsTheAllocation) {
                     .as_string();
     };
     const std::string failing = submit("false");
-    EXPECT_EQ(status(failing), batch_queue::Status::Pending);
+    EXPECT_EQ(status(failing), batch_queue::JobStatus::Pending);
     const Uuid alloc = rig.place(failing, node);
-    EXPECT_EQ(status(failing), batch_queue::Status::Running);
+    EXPECT_EQ(status(failing), batch_queue::JobStatus::Running);
     rig.report(alloc, model::AllocClientStatus::Failed, 7);
     const auto view = batch_queue::find_job(rig.store.snapshot(), failing);
-    EXPECT_EQ(view->status, batch_queue::Status::Failed);
+    EXPECT_EQ(view->status, batch_queue::JobStatus::Failed);
     EXPECT_EQ(view->exit_code, std::optional(7));
     EXPECT_EQ(view->executed_by, 3U);
     const std::string cancelled = submit("sleep 100");
     EXPECT_EQ(rig.ask("DELETE", "/api/jobs/" + cancelled).status, 200);
-    EXPECT_EQ(status(cancelled), batch_queue::Status::Cancelled);
+    EXPECT_EQ(status(cancelled), batch_queue::JobStatus::Cancelled);
     EXPECT_EQ(
         batch_queue::find_job(rig.store.snapshot(), "not-a-uuid").error().code,
         ErrorCode::InvalidArgument
@@ -1248,25 +1248,25 @@ TEST(BatchQueue, ListsInPagesWithFilters) {
     }
     const auto state = rig.store.snapshot();
     std::vector<std::string> seen;
-    batch_queue::ListFilter filter;
+    batch_queue::ListJobsRequest filter;
     filter.page_size = 3;
     do {
         const auto page = batch_queue::list_jobs(state, filter);
         ASSERT_TRUE(page.has_value());
         EXPECT_EQ(page->total_count, 7U);
         for (const auto& job : page->jobs) {
-            seen.push_back(job.id);
+            seen.push_back(job.job_id);
         }
         filter.page_token = page->next_page_token;
     } while (!filter.page_token.empty());
     EXPECT_EQ(std::set(seen.begin(), seen.end()).size(), 7U);
     EXPECT_EQ(seen.size(), 7U);
-    batch_queue::ListFilter odd;
-    odd.command_substring = "oDD";
+    batch_queue::ListJobsRequest odd;
+    odd.command_filter = "oDD";
     EXPECT_EQ(batch_queue::list_jobs(state, odd)->total_count, 3U);
-    odd.status = batch_queue::Status::Running;
+    odd.status_filter = batch_queue::JobStatus::Running;
     EXPECT_EQ(batch_queue::list_jobs(state, odd)->total_count, 0U);
-    batch_queue::ListFilter bad;
+    batch_queue::ListJobsRequest bad;
     bad.page_token = "nonsense";
     EXPECT_EQ(batch_queue::list_jobs(state, bad).error().code, ErrorCode::InvalidArgument);
 }
@@ -1280,16 +1280,11 @@ TEST(BatchQueue, DescribesTheLog) {
     const auto line =
         batch_queue::describe(encode(batch_queue::submit_command(*job, context)), context.state)
             .front();
-    EXPECT_EQ(line.kind, batch_queue::LogCommand::Kind::Submit);
-    EXPECT_EQ(line.command, "echo hi");
-    EXPECT_EQ(line.image, std::optional<std::string>("alpine:3"));
-    EXPECT_EQ(
-        batch_queue::describe("", context.state).front().kind, batch_queue::LogCommand::Kind::Other
-    );
-    EXPECT_EQ(
-        batch_queue::describe("garbage\xff", context.state).front().kind,
-        batch_queue::LogCommand::Kind::Other
-    );
+    ASSERT_TRUE(line.submit_job);
+    EXPECT_EQ(line.submit_job->command, "echo hi");
+    EXPECT_EQ(line.submit_job->image, std::optional<std::string>("alpine:3"));
+    EXPECT_EQ(batch_queue::describe("", context.state).front(), batch_queue::Command{});
+    EXPECT_EQ(batch_queue::describe("garbage\xff", context.state).front(), batch_queue::Command{});
 }
 
 }  // namespace

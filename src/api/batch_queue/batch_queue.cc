@@ -4,6 +4,7 @@
 #include "api/batch_queue/batch_queue_payload.h"
 #include "api/handling/writing.h"
 #include "api/status.h"
+#include "base/letters.h"
 #include "client/task/http_answer.h"
 #include "jobspec/canonicalize.h"
 #include "state/commands/alloc.h"
@@ -27,14 +28,6 @@ constexpr std::string_view kGroup = "job";
 constexpr std::int64_t kMemoryMb = 256;
 constexpr std::int64_t kCpuMhz = 100;
 constexpr std::int64_t kPriority = 50;
-
-std::string lower(std::string_view text) {
-    std::string out(text);
-    std::ranges::transform(out, out.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
-    return out;
-}
 
 std::int64_t to_ms(std::int64_t ns) {
     return ns / 1'000'000;
@@ -105,37 +98,37 @@ void take_task(const model::TaskState& task, JobView& out) {
     }
 }
 
-Status status_of(const model::Job& job, const std::optional<state::AllocView>& alloc) {
+JobStatus status_of(const model::Job& job, const std::optional<state::AllocView>& alloc) {
     if (alloc && alloc->client_status() == model::AllocClientStatus::Complete &&
         !(job.stop && alloc->server_terminal())) {
-        return Status::Completed;
+        return JobStatus::Completed;
     }
     if (job.stop) {
-        return Status::Cancelled;
+        return JobStatus::Cancelled;
     }
     if (!alloc) {
-        return Status::Pending;
+        return JobStatus::Pending;
     }
     switch (alloc->client_status()) {
         case model::AllocClientStatus::Pending:
         case model::AllocClientStatus::Unknown:
-            return Status::Pending;
+            return JobStatus::Pending;
         case model::AllocClientStatus::Running:
-            return Status::Running;
+            return JobStatus::Running;
         case model::AllocClientStatus::Complete:
-            return Status::Completed;
+            return JobStatus::Completed;
         case model::AllocClientStatus::Failed:
-            return Status::Failed;
+            return JobStatus::Failed;
         case model::AllocClientStatus::Lost:
             // It runs again elsewhere: a lost batch allocation is replaced.
-            return Status::Pending;
+            return JobStatus::Pending;
     }
     NL_UNREACHABLE();
 }
 
 JobView view_of(const state::Snapshot& state, const model::Job& job) {
     JobView out;
-    out.id = job.id;
+    out.job_id = job.id;
     out.command = meta_of(job, kMetaCommand);
     out.created_at_ms = to_ms(job.submit_time);
     const auto alloc = last_alloc(state, job);
@@ -167,12 +160,23 @@ JobView view_of(const state::Snapshot& state, const model::Job& job) {
     return out;
 }
 
-bool passes(const JobView& job, const ListFilter& filter, const std::string& substring) {
-    return (filter.status == Status::Unspecified || job.status == filter.status) &&
-           (filter.worker_id == 0 || job.assigned_worker == filter.worker_id) &&
+JobInfo info_of(JobView job) {
+    return {
+        .job_id = std::move(job.job_id),
+        .command = std::move(job.command),
+        .status = job.status,
+        .assigned_worker = job.assigned_worker,
+        .created_at_ms = job.created_at_ms,
+        .completed_at_ms = job.completed_at_ms
+    };
+}
+
+bool passes(const JobView& job, const ListJobsRequest& filter, const std::string& substring) {
+    return (filter.status_filter == JobStatus::Unspecified || job.status == filter.status_filter) &&
+           (filter.worker_id_filter == 0 || job.assigned_worker == filter.worker_id_filter) &&
            (filter.created_after_ms == 0 || job.created_at_ms >= filter.created_after_ms) &&
            (filter.created_before_ms == 0 || job.created_at_ms <= filter.created_before_ms) &&
-           (substring.empty() || lower(job.command).find(substring) != std::string::npos);
+           (substring.empty() || lower_case(job.command).find(substring) != std::string::npos);
 }
 
 /// The jobs in order of creation, each with its place in it.
@@ -207,26 +211,8 @@ Result<std::shared_ptr<const model::Job>> batch_queue_job(
 
 }  // namespace
 
-std::string_view to_string(Status status) {
-    switch (status) {
-        case Status::Unspecified:
-            return "UNSPECIFIED";
-        case Status::Pending:
-            return "PENDING";
-        case Status::Running:
-            return "RUNNING";
-        case Status::Completed:
-            return "COMPLETED";
-        case Status::Failed:
-            return "FAILED";
-        case Status::Cancelled:
-            return "CANCELLED";
-    }
-    NL_UNREACHABLE();
-}
-
-std::string status_word(Status status) {
-    return lower(to_string(status));
+std::string status_word(JobStatus status) {
+    return lower_case(to_string(status));
 }
 
 Result<model::JobSpec> command_spec(
@@ -343,7 +329,7 @@ Result<JobView> find_job(const state::Snapshot& state, std::string_view id) {
     return view_of(state, *job);
 }
 
-Result<Status> job_status(const state::Snapshot& state, std::string_view id) {
+Result<JobStatus> job_status(const state::Snapshot& state, std::string_view id) {
     NL_TRY(const auto job, batch_queue_job(state, id));
     return status_of(*job, last_alloc(state, *job));
 }
@@ -352,9 +338,7 @@ Result<state::Command> cancel_command(std::string_view id, const Context& contex
     NL_TRY(const auto job, batch_queue_job(context.state, id));
     const JobView view = view_of(context.state, *job);
     if (is_terminal(view.status)) {
-        return fail(
-            ErrorCode::FailedPrecondition, "job is already {}", lower(to_string(view.status))
-        );
+        return fail(ErrorCode::FailedPrecondition, "job is already {}", status_word(view.status));
     }
     commands::JobDeregister command;
     command.namespace_ = job->namespace_;
@@ -363,7 +347,7 @@ Result<state::Command> cancel_command(std::string_view id, const Context& contex
     return state::make_command(command, context.wall, context.entropy[2]);
 }
 
-Result<JobPage> list_jobs(const state::Snapshot& state, const ListFilter& filter) {
+Result<ListJobsResponse> list_jobs(const state::Snapshot& state, const ListJobsRequest& filter) {
     std::pair<Index, std::string> from;
     if (!filter.page_token.empty()) {
         // The token is where the page starts: "<index>.<id>" in URL-safe base64.
@@ -382,8 +366,8 @@ Result<JobPage> list_jobs(const state::Snapshot& state, const ListFilter& filter
     }
     const std::uint32_t size =
         filter.page_size == 0 ? kPageSizeDefault : std::min(filter.page_size, kPageSizeMax);
-    const std::string substring = lower(filter.command_substring);
-    JobPage out;
+    const std::string substring = lower_case(filter.command_filter);
+    ListJobsResponse out;
     for (const auto& [index, job] : by_creation(state)) {
         JobView view = view_of(state, *job);
         if (!passes(view, filter, substring)) {
@@ -394,7 +378,7 @@ Result<JobPage> list_jobs(const state::Snapshot& state, const ListFilter& filter
             continue;
         }
         if (out.jobs.size() < size) {
-            out.jobs.push_back(std::move(view));
+            out.jobs.push_back(info_of(std::move(view)));
         } else if (out.next_page_token.empty()) {
             out.next_page_token = base64url_encode(fmt::format("{}.{}", index, job->id));
         }
@@ -402,14 +386,22 @@ Result<JobPage> list_jobs(const state::Snapshot& state, const ListFilter& filter
     return out;
 }
 
-std::vector<JobView> all_jobs(const state::Snapshot& state, const ListFilter& filter) {
-    const std::string substring = lower(filter.command_substring);
+std::vector<JobView> all_jobs(const state::Snapshot& state, const ListJobsRequest& filter) {
+    const std::string substring = lower_case(filter.command_filter);
     std::vector<JobView> out;
     for (const auto& [index, job] : by_creation(state)) {
         JobView view = view_of(state, *job);
         if (passes(view, filter, substring)) {
             out.push_back(std::move(view));
         }
+    }
+    return out;
+}
+
+std::vector<JobInfo> stream_jobs(const state::Snapshot& state, const StreamJobsRequest& filter) {
+    std::vector<JobInfo> out;
+    for (JobView& job : all_jobs(state, {.status_filter = filter.status_filter})) {
+        out.push_back(info_of(std::move(job)));
     }
     return out;
 }
@@ -477,12 +469,12 @@ JobView with_output(JobView job, Result<Output> written, const state::Snapshot& 
         job.output = std::move(written->output);
         if (!written->error.empty()) {
             job.error = std::move(written->error);
-        } else if (job.status == Status::Failed && job.error.empty() && job.exit_code) {
+        } else if (job.status == JobStatus::Failed && job.error.empty() && job.exit_code) {
             job.error = fmt::format("Exit code: {}", *job.exit_code);
         }
         return job;
     }
-    if (job.status != Status::Completed && job.status != Status::Failed) {
+    if (job.status != JobStatus::Completed && job.status != JobStatus::Failed) {
         return job;
     }
     const model::Node* node = state.node(job.node_id);
@@ -492,7 +484,7 @@ JobView with_output(JobView job, Result<Output> written, const state::Snapshot& 
         }
         return job;
     }
-    job.status = Status::Running;
+    job.status = JobStatus::Running;
     job.exit_code.reset();
     job.completed_at_ms.reset();
     job.http_status.reset();
@@ -502,21 +494,23 @@ JobView with_output(JobView job, Result<Output> written, const state::Snapshot& 
 
 namespace {
 
-LogCommand submitted(const model::Job& job) {
-    LogCommand out;
-    out.kind = LogCommand::Kind::Submit;
+void add_submission(const commands::JobRegister& registered, std::vector<Command>& all) {
+    if (registered.job == nullptr || !is_batch_queue_job(*registered.job)) {
+        return;
+    }
+    const model::Job& job = *registered.job;
+    SubmitJobCommand& out = all.emplace_back().submit_job.ensure();
     out.job_id = job.id;
     out.command = meta_of(job, kMetaCommand);
     if (const std::string image = meta_of(job, kMetaImage); !image.empty()) {
         out.image = image;
     }
     out.created_at_ms = to_ms(job.submit_time);
-    return out;
 }
 
 /// The queue's jobs among what a plan places, with the server beside each one's node.
 void add_assignments(
-    const commands::PlanResults& results, const state::Snapshot& state, std::vector<LogCommand>& out
+    const commands::PlanResults& results, const state::Snapshot& state, std::vector<Command>& out
 ) {
     for (const commands::AcceptedPlan& plan : results.plans) {
         const auto job =
@@ -525,8 +519,7 @@ void add_assignments(
             continue;
         }
         for (const commands::AcceptedPlacement& placement : plan.placements) {
-            LogCommand& one = out.emplace_back();
-            one.kind = LogCommand::Kind::Assign;
+            AssignJobCommand& one = out.emplace_back().assign_job.ensure();
             one.job_id = job->id;
             one.worker_id = placement.node < plan.nodes.size()
                                 ? server_of(state, plan.nodes[placement.node])
@@ -535,18 +528,18 @@ void add_assignments(
     }
 }
 
-Status status_of(model::AllocClientStatus status) {
+JobStatus status_of(model::AllocClientStatus status) {
     switch (status) {
         case model::AllocClientStatus::Running:
-            return Status::Running;
+            return JobStatus::Running;
         case model::AllocClientStatus::Complete:
-            return Status::Completed;
+            return JobStatus::Completed;
         case model::AllocClientStatus::Failed:
-            return Status::Failed;
+            return JobStatus::Failed;
         case model::AllocClientStatus::Pending:
         case model::AllocClientStatus::Lost:
         case model::AllocClientStatus::Unknown:
-            return Status::Pending;
+            return JobStatus::Pending;
     }
     NL_UNREACHABLE();
 }
@@ -554,23 +547,22 @@ Status status_of(model::AllocClientStatus status) {
 void add_updates(
     const commands::AllocClientUpdate& update,
     const state::Snapshot& state,
-    std::vector<LogCommand>& out
+    std::vector<Command>& out
 ) {
     for (const model::AllocStatus& report : update.reports) {
         const auto alloc = state.alloc(report.alloc_id);
         // What happens before a job runs is no command of the original's.
         if (!alloc || !is_batch_queue_job(alloc->job()) ||
-            status_of(report.client_status) == Status::Pending) {
+            status_of(report.client_status) == JobStatus::Pending) {
             continue;
         }
         JobView view;
         if (const auto task = report.task_states.find(kTask); task != report.task_states.end()) {
             take_task(task->second, view);
         }
-        LogCommand& one = out.emplace_back();
-        one.kind = LogCommand::Kind::Update;
+        UpdateJobStatusCommand& one = out.emplace_back().update_job_status.ensure();
         one.job_id = alloc->job_id();
-        one.worker_id = server_of(state, alloc->node_id());
+        one.executed_by = server_of(state, alloc->node_id());
         one.status = status_of(report.client_status);
         if (is_terminal(one.status)) {
             one.exit_code = view.exit_code;
@@ -581,12 +573,12 @@ void add_updates(
 
 }  // namespace
 
-std::vector<LogCommand> describe(const Bytes& entry, const state::Snapshot& state) {
-    std::vector<LogCommand> out;
+std::vector<Command> describe(const Bytes& entry, const state::Snapshot& state) {
+    std::vector<Command> out;
     const auto command = entry.empty() ? std::unexpected(Error{ErrorCode::NotFound, ""})
                                        : decode<state::Command>(entry);
     if (!command) {
-        return {LogCommand{}};
+        return {Command{}};
     }
     const BytesView body = command->body.bytes;
     const auto given = [&]<class Body>(std::type_identity<Body>) -> std::optional<Body> {
@@ -595,25 +587,17 @@ std::vector<LogCommand> describe(const Bytes& entry, const state::Snapshot& stat
         return decoded ? std::optional<Body>(std::move(*decoded)) : std::nullopt;
     };
     if (const auto job = given(std::type_identity<commands::JobRegister>{})) {
-        if (job->job != nullptr && is_batch_queue_job(*job->job)) {
-            out.push_back(submitted(*job->job));
-        }
+        add_submission(*job, out);
     } else if (const auto jobs = given(std::type_identity<commands::JobBatchRegister>{})) {
         for (const commands::JobRegister& one : jobs->jobs) {
-            if (one.job != nullptr && is_batch_queue_job(*one.job)) {
-                out.push_back(submitted(*one.job));
-            }
+            add_submission(one, out);
         }
     } else if (const auto stop = given(std::type_identity<commands::JobDeregister>{})) {
         if (Uuid::parse(stop->job_id).value_or(Uuid{}) != Uuid{}) {
-            LogCommand& one = out.emplace_back();
-            one.kind = LogCommand::Kind::Cancel;
-            one.job_id = stop->job_id;
+            out.emplace_back().cancel_job.ensure().job_id = stop->job_id;
         }
     } else if (const auto node = given(std::type_identity<commands::NodeRegister>{})) {
-        LogCommand& one = out.emplace_back();
-        one.kind = LogCommand::Kind::RegisterWorker;
-        one.worker_id = server_of(state, node->node.id);
+        out.emplace_back().register_worker.ensure().worker_id = server_of(state, node->node.id);
     } else if (const auto plans = given(std::type_identity<commands::PlanResults>{})) {
         add_assignments(*plans, state, out);
     } else if (const auto update = given(std::type_identity<commands::AllocClientUpdate>{})) {

@@ -2,12 +2,13 @@
 // What the original program's gRPC service and dashboard mean on this cluster: its jobs are
 // ordinary batch jobs in namespace `default` whose id is a UUID, marked by a meta key. Pure
 // functions over a snapshot; the gRPC side and the dashboard routes call them. Texts of errors are
-// the original's. Source: nomad_lite.md (the original's interfaces).
+// the original's.
 
 #include "api/context.h"
 #include "api/outcome.h"
 #include "base/error.h"
 #include "model/job/job.h"
+#include "request/batch_queue_messages.h"
 #include "state/command.h"
 #include "state/commands/job.h"
 #include "state/snapshot.h"
@@ -20,6 +21,8 @@
 
 namespace nl::api::batch_queue {
 
+using namespace request::batch_queue;
+
 inline constexpr std::size_t kCommandBytesMax = 1024;
 inline constexpr std::uint32_t kPageSizeDefault = 100;
 inline constexpr std::uint32_t kPageSizeMax = 1000;
@@ -31,40 +34,13 @@ inline constexpr std::string_view kMetaImage = "nomad_lite.image";
 inline constexpr std::string_view kMetaServerId = "nomad_lite.server_id";
 inline constexpr std::string_view kTask = "main";
 
-/// Numbers as in the original's protocol.
-enum class Status : std::uint8_t {
-    Unspecified = 0,
-    Pending = 1,
-    Running = 2,
-    Completed = 3,
-    Failed = 4,
-    Cancelled = 5,
-};
-/// "PENDING".
-std::string_view to_string(Status status);
 /// "pending", as the dashboard has it.
-std::string status_word(Status status);
-constexpr bool is_terminal(Status status) {
-    return status == Status::Completed || status == Status::Failed || status == Status::Cancelled;
-}
+std::string status_word(JobStatus status);
 
-struct JobView {
-    std::string id;
+/// What callers are told of a job, and what it takes to find the rest. `output`, and `error` as far
+/// as the job wrote it, come of with_output().
+struct JobView : GetJobStatusResponse {
     std::string command;
-    Status status{};
-    /// Server ids; 0: none.
-    std::uint64_t assigned_worker{};
-    std::uint64_t executed_by{};
-    std::optional<std::int32_t> exit_code;
-    std::int64_t created_at_ms{};
-    std::optional<std::int64_t> completed_at_ms;
-    /// What went wrong. Of with_output() both are what it wrote, if it did.
-    std::string error;
-    std::string output;
-    /// What an HTTP request was answered.
-    std::optional<std::int32_t> http_status;
-    /// A job that has to complete before this one begins; "" for none.
-    std::string waits_for;
     /// Where its output is; nil before it is placed.
     Uuid alloc_id;
     Uuid node_id;
@@ -95,29 +71,16 @@ state::Command submit_command(const model::Job& job, const Context& context);
 /// Errors: InvalidArgument (no UUID), NotFound.
 Result<JobView> find_job(const state::Snapshot& state, std::string_view id);
 /// Only what has become of it, whatever it comes after.
-Result<Status> job_status(const state::Snapshot& state, std::string_view id);
+Result<JobStatus> job_status(const state::Snapshot& state, std::string_view id);
 
 /// Errors: InvalidArgument, NotFound, FailedPrecondition (`job is already completed`).
 Result<state::Command> cancel_command(std::string_view id, const Context& context);
 
-struct ListFilter {
-    std::uint32_t page_size{};
-    std::string page_token;
-    Status status{};
-    std::uint64_t worker_id{};
-    std::string command_substring;
-    std::int64_t created_after_ms{};
-    std::int64_t created_before_ms{};
-};
-struct JobPage {
-    std::vector<JobView> jobs;
-    std::string next_page_token;
-    std::uint32_t total_count{};
-};
 /// In order of creation. Errors: InvalidArgument (the token).
-Result<JobPage> list_jobs(const state::Snapshot& state, const ListFilter& filter);
+Result<ListJobsResponse> list_jobs(const state::Snapshot& state, const ListJobsRequest& filter);
 /// All, without pages.
-std::vector<JobView> all_jobs(const state::Snapshot& state, const ListFilter& filter);
+std::vector<JobView> all_jobs(const state::Snapshot& state, const ListJobsRequest& filter);
+std::vector<JobInfo> stream_jobs(const state::Snapshot& state, const StreamJobsRequest& filter);
 
 /// Of a job's output that is shown at most, each of both streams.
 inline constexpr std::size_t kOutputBytesMax = 1 << 20;
@@ -139,20 +102,8 @@ Result<std::string> output_answer(Response response);
 /// is an error the job runs, unless the node that has it is gone.
 JobView with_output(JobView job, Result<Output> written, const state::Snapshot& state);
 
-/// One thing that an entry of the log did, in the original's words.
-struct LogCommand {
-    enum class Kind : std::uint8_t { Other, Submit, Cancel, Assign, Update, RegisterWorker };
-    Kind kind{};
-    std::string job_id;
-    std::string command;
-    std::optional<std::string> image;
-    std::int64_t created_at_ms{};
-    std::uint64_t worker_id{};
-    Status status{};
-    std::optional<std::int32_t> exit_code;
-    std::optional<std::int64_t> completed_at_ms;
-};
-/// All that an entry did, at least one: entries that are no business of the queue are `Other`.
-std::vector<LogCommand> describe(const Bytes& entry, const state::Snapshot& state);
+/// All that an entry of the log did, in the original's words; one command with nothing set for an
+/// entry that is no business of the queue.
+std::vector<Command> describe(const Bytes& entry, const state::Snapshot& state);
 
 }  // namespace nl::api::batch_queue

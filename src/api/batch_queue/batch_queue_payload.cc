@@ -13,10 +13,8 @@
 namespace nl::api::batch_queue {
 namespace {
 
-constexpr std::int64_t kUsualPriority = 50;
-/// The original's sandbox: 256 MiB and a tenth of a core.
+/// The original's sandbox: 256 MiB.
 constexpr std::int64_t kTaskMemoryMb = 256;
-constexpr std::int64_t kTaskCpuMhz = 100;
 /// Beside each request of an HTTP callback: its pause before the next one.
 constexpr Duration kPauseMax = seconds(60);
 constexpr Duration kRestartPause = seconds(1);
@@ -85,7 +83,7 @@ Result<void> check_size(std::string_view what, const std::string& bytes) {
     return {};
 }
 
-Result<Making> make_task(const HttpCallback& http, const Submission& all) {
+Result<Making> make_task(const HttpCallback& http, const SubmitJobRequest& all) {
     if (http.url.empty()) {
         return fail(ErrorCode::InvalidArgument, "http: url is missing");
     }
@@ -118,7 +116,7 @@ Result<Making> make_task(const HttpCallback& http, const Submission& all) {
     return out;
 }
 
-Result<Making> make_task(const WasmModule& wasm, const Submission&) {
+Result<Making> make_task(const WasmModule& wasm) {
     if (wasm.url.empty() == wasm.module.empty()) {
         return fail(
             ErrorCode::InvalidArgument, "wasm: either url or module has to be given, and not both"
@@ -153,7 +151,7 @@ Result<Making> make_task(const WasmModule& wasm, const Submission&) {
     return out;
 }
 
-Result<Making> make_task(const DockerImage& docker, const Submission&) {
+Result<Making> make_task(const DockerImage& docker) {
     if (docker.image.empty()) {
         return fail(ErrorCode::InvalidArgument, "docker: image is missing");
     }
@@ -178,11 +176,15 @@ Result<Making> make_task(const DockerImage& docker, const Submission&) {
     return out;
 }
 
-Result<Making> make_task(std::monostate, const Submission& all) {
-    return fail(ErrorCode::InvalidArgument, "{} is no payload", all.command);
+/// Of the kinds of payload at most one is set: that is protobuf's rule.
+Result<Making> make_task(const SubmitJobRequest& what) {
+    if (what.http) {
+        return make_task(*what.http, what);
+    }
+    return what.wasm ? make_task(*what.wasm) : make_task(*what.docker);
 }
 
-Result<void> check_limits(const Submission& what, const Context& context) {
+Result<void> check_limits(const SubmitJobRequest& what, const Context& context) {
     const std::int64_t most = context.agent->limits.job_priority_max;
     if (what.timeout_ms < 0 || what.timeout_ms > kTimeoutMax.ms()) {
         return fail(
@@ -234,19 +236,19 @@ std::vector<std::string> jobs_before(const model::Job& job) {
 
 /// Of a job that others wait for. One that was collected had completed: the others would have been
 /// cancelled long ago if not.
-Status outcome_of(const state::Snapshot& state, const std::string& id) {
-    return job_status(state, id).value_or(Status::Completed);
+JobStatus outcome_of(const state::Snapshot& state, const std::string& id) {
+    return job_status(state, id).value_or(JobStatus::Completed);
 }
 
 /// The first of those before it that did not succeed; "" if there is none.
 std::string failed_before(const state::Snapshot& state, const model::Job& job) {
     for (const std::string& id : jobs_before(job)) {
-        const Status status = outcome_of(state, id);
-        if (status == Status::Failed || status == Status::Cancelled) {
+        const JobStatus status = outcome_of(state, id);
+        if (status == JobStatus::Failed || status == JobStatus::Cancelled) {
             return fmt::format(
                 "it comes after job {}, which {}",
                 id,
-                status == Status::Failed ? "failed" : "was cancelled"
+                status == JobStatus::Failed ? "failed" : "was cancelled"
             );
         }
     }
@@ -255,8 +257,8 @@ std::string failed_before(const state::Snapshot& state, const model::Job& job) {
 
 }  // namespace
 
-Result<model::Job> make_job(const Submission& what, const Uuid& id, const Context& context) {
-    const bool is_typed = !std::holds_alternative<std::monostate>(what.payload);
+Result<model::Job> make_job(const SubmitJobRequest& what, const Uuid& id, const Context& context) {
+    const bool is_typed = what.http || what.wasm || what.docker;
     const bool is_blank = what.command.find_first_not_of(" \t\r\n") == std::string::npos;
     if (is_typed && (!is_blank || what.image)) {
         return fail(
@@ -269,9 +271,7 @@ Result<model::Job> make_job(const Submission& what, const Uuid& id, const Contex
     Making making;
     model::JobSpec spec;
     if (is_typed) {
-        NL_TRY(
-            making, std::visit([&](const auto& one) { return make_task(one, what); }, what.payload)
-        );
+        NL_TRY(making, make_task(what));
         NL_TRY(spec, command_spec("-", std::nullopt, id, context));
         model::TaskSpec& task = spec.task_groups.front().tasks.front();
         making.task.name = task.name;

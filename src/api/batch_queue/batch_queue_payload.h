@@ -15,7 +15,6 @@
 #include <set>
 #include <string>
 #include <string_view>
-#include <variant>
 #include <vector>
 
 namespace nl::api::batch_queue {
@@ -28,43 +27,8 @@ inline constexpr Duration kTimeoutMax = hours(24 * 7);
 /// Meta key of a job: ids of those that it comes after, with spaces between.
 inline constexpr std::string_view kMetaAfter = "nomad_lite.after";
 
-struct HttpCallback {
-    std::string url;
-    std::string method;
-    StringMap headers;
-    std::string body;
-    std::vector<std::string> expect;
-};
-struct WasmModule {
-    /// One of the two.
-    std::string url;
-    std::string module;
-    std::vector<std::string> args;
-    StringMap env;
-    std::uint32_t memory_mb{};
-    std::uint64_t fuel{};
-};
-struct DockerImage {
-    std::string image;
-    std::vector<std::string> entrypoint;
-    std::vector<std::string> args;
-    StringMap env;
-};
-
-struct Submission {
-    std::string command;
-    std::optional<std::string> image;
-    std::variant<std::monostate, HttpCallback, WasmModule, DockerImage> payload;
-    /// Of one attempt; 0: kRunMax.
-    std::int64_t timeout_ms{};
-    std::uint32_t retries{};
-    /// 0: as without.
-    std::uint32_t priority{};
-    std::vector<std::string> after;
-};
-
 /// The job of a submission. Errors: InvalidArgument, NotFound (a job that it should come after).
-Result<model::Job> make_job(const Submission& what, const Uuid& id, const Context& context);
+Result<model::Job> make_job(const SubmitJobRequest& what, const Uuid& id, const Context& context);
 
 /// Whether the job has not been let go yet: it waits for others, and nothing evaluates it.
 bool is_waiting(const state::Snapshot& state, const model::Job& job);

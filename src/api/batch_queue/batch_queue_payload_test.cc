@@ -14,7 +14,7 @@ namespace {
 using testing::ClusterRig;
 using ::testing::HasSubstr;
 
-std::string submit_to(ClusterRig& rig, batch_queue::Submission what, std::uint8_t number) {
+std::string submit_to(ClusterRig& rig, batch_queue::SubmitJobRequest what, std::uint8_t number) {
     Uuid id;
     id.bytes.fill(number);
     const auto job = batch_queue::make_job(what, id, rig.context());
@@ -23,14 +23,14 @@ std::string submit_to(ClusterRig& rig, batch_queue::Submission what, std::uint8_
     return id.str();
 }
 
-batch_queue::Submission command(std::vector<std::string> after = {}) {
-    batch_queue::Submission out;
+batch_queue::SubmitJobRequest command(std::vector<std::string> after = {}) {
+    batch_queue::SubmitJobRequest out;
     out.command = "true";
     out.after = std::move(after);
     return out;
 }
 
-batch_queue::Status status_in(ClusterRig& rig, const std::string& id) {
+batch_queue::JobStatus status_in(ClusterRig& rig, const std::string& id) {
     return batch_queue::find_job(rig.store.snapshot(), id)->status;
 }
 
@@ -58,7 +58,7 @@ TEST(BatchQueuePayload, AJobWaitsForThoseBeforeIt) {
     // Once.
     EXPECT_FALSE(settle(rig, second));
     EXPECT_EQ(batch_queue::find_job(rig.store.snapshot(), second)->waits_for, "");
-    EXPECT_EQ(status_in(rig, second), batch_queue::Status::Pending);
+    EXPECT_EQ(status_in(rig, second), batch_queue::JobStatus::Pending);
 }
 
 TEST(BatchQueuePayload, AFailureCancelsAllThatComesAfter) {
@@ -71,8 +71,8 @@ TEST(BatchQueuePayload, AFailureCancelsAllThatComesAfter) {
     EXPECT_FALSE(settle(rig, third));
     EXPECT_TRUE(settle(rig, second));
     EXPECT_TRUE(settle(rig, third));
-    EXPECT_EQ(status_in(rig, second), batch_queue::Status::Cancelled);
-    EXPECT_EQ(status_in(rig, third), batch_queue::Status::Cancelled);
+    EXPECT_EQ(status_in(rig, second), batch_queue::JobStatus::Cancelled);
+    EXPECT_EQ(status_in(rig, third), batch_queue::JobStatus::Cancelled);
     EXPECT_THAT(
         batch_queue::find_job(rig.store.snapshot(), third)->error, HasSubstr("was cancelled")
     );
@@ -124,8 +124,8 @@ TEST(BatchQueuePayload, WhatDecidesAboutAJobThatWaitsWakesIt) {
 
 TEST(BatchQueuePayload, ListsShowNoSecretsOfAnAddress) {
     ClusterRig rig;
-    batch_queue::Submission what;
-    what.payload = batch_queue::HttpCallback{
+    batch_queue::SubmitJobRequest what;
+    what.http = batch_queue::HttpCallback{
         .url = "https://me:s3cret@host.test/a?token=s3cret", .body = std::string("\0", 1)
     };
     const std::string id = submit_to(rig, what, 1);
@@ -137,11 +137,11 @@ TEST(BatchQueuePayload, ListsShowNoSecretsOfAnAddress) {
 
 TEST(BatchQueuePayload, WhatIsNoJob) {
     ClusterRig rig;
-    batch_queue::Submission both = command();
-    both.payload = batch_queue::DockerImage{.image = "alpine"};
-    batch_queue::Submission high = command();
+    batch_queue::SubmitJobRequest both = command();
+    both.docker = batch_queue::DockerImage{.image = "alpine"};
+    batch_queue::SubmitJobRequest high = command();
     high.priority = 101;
-    batch_queue::Submission none;
+    batch_queue::SubmitJobRequest none;
     for (const auto& [what, words] :
          {std::pair(both, "either a command or a payload"),
           std::pair(high, "priority must be from 1 to 100"),

@@ -99,7 +99,7 @@ Outcome submit(const Request& request, const PathValues&, const Context& context
         batch_queue::submit_command(*job, context),
         [id = job->id](const Context&, const Applied&) -> Outcome {
             return submit_response(
-                200, true, id, {}, batch_queue::status_word(batch_queue::Status::Pending)
+                200, true, id, {}, batch_queue::status_word(batch_queue::JobStatus::Pending)
             );
         }
     );
@@ -131,10 +131,10 @@ Value time_or_null(std::optional<std::int64_t> ms) {
 }
 
 Value job_value(batch_queue::JobView job) {
-    const bool went_wrong =
-        job.status == batch_queue::Status::Failed || job.status == batch_queue::Status::Cancelled;
+    const bool went_wrong = job.status == batch_queue::JobStatus::Failed ||
+                            job.status == batch_queue::JobStatus::Cancelled;
     return Value::Map{
-        {"id", std::move(job.id)},
+        {"id", std::move(job.job_id)},
         {"command", std::move(job.command)},
         {"status", batch_queue::status_word(job.status)},
         {"executed_by",

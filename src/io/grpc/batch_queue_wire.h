@@ -1,8 +1,8 @@
 #pragma once
-// The protobuf form (proto3) of the structs of batch_queue_types.h, made from their field lists,
-// whose numbers are those of proto/scheduler.proto. Saves a hand-written copy in each direction for
-// every message; batch_queue_wire_test holds it against protobuf's own. Source: protobuf.dev,
-// "Encoding".
+// The protobuf form (proto3) of the structs of request/batch_queue_messages.h, made from their
+// field lists, whose numbers are those of proto/scheduler.proto. Saves a hand-written copy in each
+// direction for every message; batch_queue_wire_test holds it against protobuf's own. Source:
+// protobuf.dev, "Encoding".
 
 #include "base/codec.h"
 #include "base/fields.h"

@@ -426,18 +426,6 @@ public:
     ) override {
         reply(batch_queue::GetJobOutputResponse{request.job_id, "o", "e", true});
     }
-    void worker_heartbeat(
-        batch_queue::WorkerHeartbeatRequest,
-        batch_queue::Reply<batch_queue::WorkerHeartbeatResponse> reply
-    ) override {
-        reply(batch_queue::WorkerHeartbeatResponse{});
-    }
-    void forward_job_status(
-        batch_queue::ForwardJobStatusRequest,
-        batch_queue::Reply<batch_queue::ForwardJobStatusResponse> reply
-    ) override {
-        reply(batch_queue::ForwardJobStatusResponse{});
-    }
 
     batch_queue::Reply<batch_queue::TransferLeadershipResponse> forgotten;
 };

@@ -4,9 +4,10 @@
 #include "io/internal/grpc_support.h"
 #include "scheduler.grpc.pb.h"
 
+#include <atomic>
 #include <memory>
-#include <mutex>
 #include <utility>
+#include <variant>
 
 namespace nl::io {
 
@@ -18,20 +19,17 @@ using Context = ::grpc::CallbackServerContext;
 /// Who ends a call: the answer or the caller's going away, whichever comes first.
 class Claim {
 public:
-    bool take() {
-        const std::lock_guard lock(mutex_);
-        return !std::exchange(is_taken_, true);
-    }
+    bool take() { return !is_taken_.exchange(true); }
 
 private:
-    std::mutex mutex_;
-    bool is_taken_{false};
+    std::atomic<bool> is_taken_{false};
 };
 
 const ::grpc::Status kGone(::grpc::StatusCode::CANCELLED, "the caller went away");
 const ::grpc::Status kMalformed(
     ::grpc::StatusCode::INVALID_ARGUMENT, "the request is not of its protobuf form"
 );
+const ::grpc::Status kTooLarge(::grpc::StatusCode::INTERNAL, "the answer is too large");
 
 class UnaryReactor final : public ::grpc::ServerUnaryReactor {
 public:
@@ -44,91 +42,96 @@ public:
     void OnDone() override { delete this; }
 };
 
-/// Carries a call out, once whoever keeps a record of calls has it. `go_on` gets what hears of the
-/// call's end, or why it is refused.
-void announced(
-    batch_queue::BatchQueueHandler* handler,
-    const Context& context,
-    const char* method,
-    std::string job_id,
-    batch_queue::GoOn go_on
-) {
-    if (!handler->keeps_record()) {
-        go_on(batch_queue::CallEnded{});
-        return;
+struct Call {
+    batch_queue::BatchQueueHandler& handler;
+    const Context& context;
+    /// "/scheduler.SchedulerService/SubmitJob".
+    const char* method;
+    /// "" where the request names none.
+    std::string job_id{};
+
+    void admit(batch_queue::GoOn go_on) const {
+        const auto describe = [this] {
+            return batch_queue::CallInfo{
+                .method = method,
+                .peer = peer_address(context.peer()),
+                .names = names_of(context.auth_context().get()),
+                .object = job_id.empty() ? "" : "job/" + job_id
+            };
+        };
+        handler.admit(describe, std::move(go_on));
     }
-    handler->announce(
-        {.method = method,
-         .peer = peer_address(context.peer()),
-         .names = names_of(context.auth_context().get()),
-         .object = job_id.empty() ? "" : "job/" + std::move(job_id)},
-        std::move(go_on)
-    );
+};
+
+/// Once the call is admitted, `ask` gets its Reply, and `send` the response that is given to it.
+/// Whoever has the claim may touch the reactor and gRPC's messages: they live until Finish.
+template <class Response, class Reactor, class Ask, class Send>
+Reactor* carry_out(const Call& call, Reactor* reactor, Ask ask, Send send) {
+    call.admit([reactor, claim = reactor->claim, ask = std::move(ask), send](
+                   const Result<batch_queue::CallEnded>& admitted
+               ) {
+        batch_queue::Reply<Response> reply =
+            [reactor, claim, send, ended = admitted.value_or(nullptr)](Result<Response> result) {
+                if (ended) {
+                    ended(result ? Result<void>() : std::unexpected(result.error()));
+                }
+                if (!claim->take()) {
+                    return;
+                }
+                if (result) {
+                    send(std::move(*result));
+                } else {
+                    reactor->Finish(to_status(result.error()));
+                }
+            };
+        if (admitted) {
+            ask(std::move(reply));
+        } else {
+            reply(std::unexpected(admitted.error()));
+        }
+    });
+    return reactor;
 }
 
 /// Turns the request into its plain struct, hands it over with a Reply, and the answer back.
-template <class Request, class Response, class In, class Out>
+template <class Request, class Response>
 ::grpc::ServerUnaryReactor* unary(
-    const Context& context,
-    const char* name,
-    const In* in,
-    Out* out,
-    batch_queue::BatchQueueHandler* handler,
+    Call call,
+    const google::protobuf::MessageLite& in,
+    google::protobuf::MessageLite* out,
     void (batch_queue::BatchQueueHandler::*method)(Request, batch_queue::Reply<Response>)
 ) {
     auto* reactor = new UnaryReactor();
-    auto request = batch_queue::from_protobuf<Request>(in->SerializeAsString());
+    auto request = batch_queue::from_protobuf<Request>(in.SerializeAsString());
     if (!request) {
         if (reactor->claim->take()) {
             reactor->Finish(kMalformed);
         }
         return reactor;
     }
-    std::string job_id;
     if constexpr (requires { request->job_id; }) {
-        job_id = request->job_id;
+        call.job_id = request->job_id;
     }
-    // Whoever has the claim may touch reactor and `out`: they live until Finish.
-    announced(
-        handler,
-        context,
-        name,
-        std::move(job_id),
-        [reactor, out, claim = reactor->claim, handler, method, r = std::move(*request)](
-            Result<batch_queue::CallEnded> ended
-        ) {
-            if (!ended) {
-                if (claim->take()) {
-                    reactor->Finish(to_status(ended.error()));
-                }
-                return;
-            }
-            (handler->*method)(
-                r,
-                [reactor, out, claim, e = std::move(*ended)](Result<Response> result) {
-                    if (e) {
-                        e(result ? Result<void>() : std::unexpected(result.error()));
-                    }
-                    if (!claim->take()) {
-                        return;
-                    }
-                    if (!result) {
-                        reactor->Finish(to_status(result.error()));
-                        return;
-                    }
-                    batch_queue::repair_text(*result);
-                    const bool is_read = out->ParseFromString(batch_queue::to_protobuf(*result));
-                    reactor->Finish(
-                        is_read ? ::grpc::Status::OK
-                                : ::grpc::Status(
-                                      ::grpc::StatusCode::INTERNAL, "the answer is too large"
-                                  )
-                    );
-                }
-            );
-        }
+    const auto send = [reactor, out](Response response) {
+        batch_queue::repair_text(response);
+        const bool is_read = out->ParseFromString(batch_queue::to_protobuf(response));
+        reactor->Finish(is_read ? ::grpc::Status::OK : kTooLarge);
+    };
+    return carry_out<Response>(
+        call, reactor, std::bind_front(method, &call.handler, std::move(*request)), send
     );
-    return reactor;
+}
+
+/// Nodes report through their own sessions; the reports of the original's workers are answered and
+/// change nothing.
+::grpc::ServerUnaryReactor* take_report(const Call& call) {
+    auto* reactor = new UnaryReactor();
+    return carry_out<std::monostate>(
+        call,
+        reactor,
+        [](const batch_queue::Reply<std::monostate>& reply) { reply(std::monostate{}); },
+        [reactor](std::monostate) { reactor->Finish(::grpc::Status::OK); }
+    );
 }
 
 class JobsReactor final : public ::grpc::ServerWriteReactor<batch_queue_pb::JobInfo> {
@@ -170,20 +173,14 @@ private:
 };
 
 // One line for each call of the interface.
-#define NL_BATCH_QUEUE_CALL(Service, Method, verb)                                 \
-    ::grpc::ServerUnaryReactor* Method(                                            \
-        Context* context,                                                          \
-        const batch_queue_pb::Method##Request* in,                                 \
-        batch_queue_pb::Method##Response* out                                      \
-    ) override {                                                                   \
-        return unary<batch_queue::Method##Request, batch_queue::Method##Response>( \
-            *context,                                                              \
-            "/scheduler." #Service "/" #Method,                                    \
-            in,                                                                    \
-            out,                                                                   \
-            handler_,                                                              \
-            &batch_queue::BatchQueueHandler::verb                                  \
-        );                                                                         \
+#define NL_BATCH_QUEUE_CALL(Service, Method, verb)                                \
+    ::grpc::ServerUnaryReactor* Method(                                           \
+        Context* context,                                                         \
+        const batch_queue_pb::Method##Request* in,                                \
+        batch_queue_pb::Method##Response* out                                     \
+    ) override {                                                                  \
+        const Call call{*handler_, *context, "/scheduler." #Service "/" #Method}; \
+        return unary(call, *in, out, &batch_queue::BatchQueueHandler::verb);      \
     }
 
 class SchedulerService final : public batch_queue_pb::SchedulerService::CallbackService {
@@ -207,41 +204,13 @@ public:
         const batch_queue::StreamJobsRequest request{
             .status_filter = static_cast<batch_queue::JobStatus>(in->status_filter())
         };
-        announced(
-            handler_,
-            *context,
-            "/scheduler.SchedulerService/StreamJobs",
-            "",
-            [reactor, claim = reactor->claim, handler = handler_, request](
-                Result<batch_queue::CallEnded> ended
-            ) {
-                if (!ended) {
-                    if (claim->take()) {
-                        reactor->Finish(to_status(ended.error()));
-                    }
-                    return;
-                }
-                handler->stream_jobs(
-                    request,
-                    [reactor,
-                     claim,
-                     e = std::move(*ended)](Result<std::vector<batch_queue::JobInfo>> jobs) {
-                        if (e) {
-                            e(jobs ? Result<void>() : std::unexpected(jobs.error()));
-                        }
-                        if (!claim->take()) {
-                            return;
-                        }
-                        if (jobs) {
-                            reactor->begin(std::move(*jobs));
-                        } else {
-                            reactor->Finish(to_status(jobs.error()));
-                        }
-                    }
-                );
-            }
+        using Jobs = std::vector<batch_queue::JobInfo>;
+        return carry_out<Jobs>(
+            {*handler_, *context, "/scheduler.SchedulerService/StreamJobs"},
+            reactor,
+            std::bind_front(&batch_queue::BatchQueueHandler::stream_jobs, handler_, request),
+            [reactor](Jobs jobs) { reactor->begin(std::move(jobs)); }
         );
-        return reactor;
     }
 
 private:
@@ -253,8 +222,17 @@ public:
     explicit InternalService(batch_queue::BatchQueueHandler* handler) : handler_(handler) {}
 
     NL_BATCH_QUEUE_CALL(InternalService, GetJobOutput, get_job_output)
-    NL_BATCH_QUEUE_CALL(InternalService, WorkerHeartbeat, worker_heartbeat)
-    NL_BATCH_QUEUE_CALL(InternalService, ForwardJobStatus, forward_job_status)
+
+    ::grpc::ServerUnaryReactor*
+    WorkerHeartbeat(Context* context, const batch_queue_pb::WorkerHeartbeatRequest*, batch_queue_pb::WorkerHeartbeatResponse*)
+        override {
+        return take_report({*handler_, *context, "/scheduler.InternalService/WorkerHeartbeat"});
+    }
+    ::grpc::ServerUnaryReactor*
+    ForwardJobStatus(Context* context, const batch_queue_pb::ForwardJobStatusRequest*, batch_queue_pb::ForwardJobStatusResponse*)
+        override {
+        return take_report({*handler_, *context, "/scheduler.InternalService/ForwardJobStatus"});
+    }
 
 private:
     batch_queue::BatchQueueHandler* handler_;

@@ -1,0 +1,69 @@
+#include "agent/batch_queue/waiting_jobs.h"
+
+#include "api/batch_queue/batch_queue_payload.h"
+#include "io/clock.h"
+
+#include <utility>
+
+namespace nl::agent {
+namespace {
+
+/// How often it is looked whether this server leads; and until one
+/// is looked at again whose command was lost.
+constexpr Duration kLeadingPoll = seconds(1);
+constexpr Duration kSettleAgain = milliseconds(500);
+
+}  // namespace
+
+WaitingJobs::WaitingJobs(ApiBackend& server, io::EventLoop& loop) : server_(server), loop_(loop) {
+    loop_.run_at(io::now() + kLeadingPoll, [this] { follow_leadership(); });
+}
+
+// Only the leader lets them go. What it waits for is found in the state whenever another term has
+// begun, which is when everything that was accepted before is applied here.
+void WaitingJobs::follow_leadership() {
+    const bool leads = server_.leader().self;
+    const api::Context context = server_.context();
+    const std::uint64_t term = leads ? context.cluster.term.value : 0;
+    if (std::exchange(leading_term_, term) != term) {
+        for (const auto& [id, end_watch] : std::exchange(waiting_, {})) {
+            end_watch();
+        }
+        if (term != 0) {
+            for (const std::string& id : api::batch_queue::waiting_jobs(context.state)) {
+                look_at(id);
+            }
+        }
+    }
+    loop_.run_at(io::now() + kLeadingPoll, [this] { follow_leadership(); });
+}
+
+void WaitingJobs::add(const std::string& id) {
+    loop_.must_post([this, id] { look_at(id); });
+}
+
+void WaitingJobs::look_at(const std::string& id) {
+    if (const auto known = waiting_.extract(id); !known.empty()) {
+        known.mapped()();
+    }
+    if (!server_.leader().self) {
+        // The next leader finds it in the state.
+        return;
+    }
+    const api::Context context = server_.context();
+    if (const auto command = api::batch_queue::settle(id, context)) {
+        server_.propose(*command, [this, id](const Result<api::Applied>& applied) {
+            if (!applied || !applied->result) {
+                loop_.run_at(io::now() + kSettleAgain, [this, id] { look_at(id); });
+            }
+        });
+    } else if (api::batch_queue::is_waiting(context.state, id)) {
+        waiting_[id] = server_.watch(
+            api::batch_queue::awaited_changes(context.state, id),
+            context.state.index(),
+            [this, id] { add(id); }
+        );
+    }
+}
+
+}  // namespace nl::agent
