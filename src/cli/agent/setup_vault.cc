@@ -220,20 +220,15 @@ Result<int> check_jobs(Context& context) {
     if (context.wants_object()) {
         return context.print_object(answer, "VaultWorkloadIdentityUpgradeCheck");
     }
-    const Doc doc(answer);
-    std::vector<Row> jobs{{"ID", "Namespace", "Type", "Status"}};
-    for (const Value& item : doc["JobsWithoutVaultIdentity"].list()) {
-        const Doc job(item);
-        jobs.push_back(
-            {job["ID"].text(), job["Namespace"].text(), job["Type"].text(), job["Status"].text()}
-        );
-    }
-    if (jobs.size() == 1) {
+    const Value::List& jobs = Doc(answer)["JobsWithoutVaultIdentity"].list();
+    if (jobs.empty()) {
         context.line("Nomad cluster is ready to use workload identities with Vault.");
         return 0;
     }
     context.ui().section("Jobs Without Workload Identity for Vault");
-    context.ui().line(table(jobs));
+    context.ui().line(table_of(
+        jobs, {{"ID", "ID"}, {"Namespace", "Namespace"}, {"Type", "Type"}, {"Status", "Status"}}
+    ));
     context.line("");
     context.line("Submit them again once the servers' vault block has a default_identity.");
     return 0;

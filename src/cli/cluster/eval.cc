@@ -131,34 +131,20 @@ void show_preempted(const Context& context, Doc eval) {
     if (allocations.empty()) {
         return;
     }
-    const IdLength length = context.id_length();
-    std::vector<Row> rows{
-        {"ID",
-         "Job ID",
-         "Node ID",
-         "Task Group",
-         "Version",
-         "Desired",
-         "Status",
-         "Created",
-         "Modified"}
+    const auto ago = [&context](Doc time) { return context.ago(time); };
+    const std::vector<Column> columns{
+        {"ID", "ID", context.id_cell()},
+        {"Job ID", "JobID"},
+        {"Node ID", "NodeID", context.id_cell()},
+        {"Task Group", "TaskGroup"},
+        {"Version", "JobVersion"},
+        {"Desired", "DesiredStatus"},
+        {"Status", "ClientStatus"},
+        {"Created", "CreateTime", ago},
+        {"Modified", "ModifyTime", ago},
     };
-    for (const Value& item : allocations) {
-        const Doc alloc(item);
-        rows.push_back(
-            {short_id(alloc["ID"].text(), length),
-             alloc["JobID"].text(),
-             short_id(alloc["NodeID"].text(), length),
-             alloc["TaskGroup"].text(),
-             alloc["JobVersion"].text(),
-             alloc["DesiredStatus"].text(),
-             alloc["ClientStatus"].text(),
-             context.ago(alloc["CreateTime"]),
-             context.ago(alloc["ModifyTime"])}
-        );
-    }
     context.ui().section("Preempted Allocations");
-    context.ui().line(table(rows));
+    context.ui().line(table_of(allocations, columns));
 }
 
 Result<int> run_eval_status(Context& context, Api& api) {

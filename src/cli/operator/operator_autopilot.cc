@@ -159,44 +159,27 @@ Result<int> run_health(Context& context, Api& api) {
     }
     const Doc health(answer);
 
-    std::vector<Row> rows{
-        {"ID",
-         "Name",
-         "Address",
-         "SerfStatus",
-         "Version",
-         "Leader",
-         "Voter",
-         "Healthy",
-         "LastContact",
-         "LastTerm",
-         "LastIndex",
-         "StableSince"}
+    const std::vector<Column> columns{
+        {"ID", "ID"},
+        {"Name", "Name"},
+        {"Address", "Address"},
+        {"SerfStatus", "SerfStatus"},
+        {"Version", "Version"},
+        {"Leader", "Leader", &Doc::flag_text},
+        {"Voter", "Voter", &Doc::flag_text},
+        {"Healthy", "Healthy", &Doc::flag_text},
+        {"LastContact", "LastContact"},
+        {"LastTerm", "LastTerm", &Doc::integer_text},
+        {"LastIndex", "LastIndex", &Doc::integer_text},
+        {"StableSince", "StableSince"},
     };
-    for (const Value& item : health["Servers"].list()) {
-        const Doc one(item);
-        rows.push_back(
-            {one["ID"].text(),
-             one["Name"].text(),
-             one["Address"].text(),
-             one["SerfStatus"].text(),
-             one["Version"].text(),
-             one["Leader"].flag_text(),
-             one["Voter"].flag_text(),
-             one["Healthy"].flag_text(),
-             one["LastContact"].text(),
-             one["LastTerm"].integer_text(),
-             one["LastIndex"].integer_text(),
-             one["StableSince"].text()}
-        );
-    }
     context.line(
         "Healthy: {}\nFailureTolerance: {}\nLeader: {}\nVoters:  \n\t{}\nServers: \n{}\n",
         health["Healthy"].flag_text(),
         health["FailureTolerance"].integer(),
         health["Leader"].text(),
         join(texts(health["Voters"].list()), "\n"),
-        table(rows)
+        table_of(health["Servers"].list(), columns)
     );
     return 0;
 }

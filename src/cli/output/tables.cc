@@ -35,15 +35,10 @@ std::string job_status_word(Doc job) {
 }
 
 std::string job_table(const Context& context, const Value::List& jobs, bool with_namespace) {
-    std::vector<Row> rows;
-    Row title{"ID"};
+    std::vector<Row> rows{{"ID", "Type", "Priority", "Status", "Submit Date"}};
     if (with_namespace) {
-        title.emplace_back("Namespace");
+        rows[0].insert(rows[0].begin() + 1, "Namespace");
     }
-    for (const char* word : {"Type", "Priority", "Status", "Submit Date"}) {
-        title.emplace_back(word);
-    }
-    rows.push_back(std::move(title));
     for (const Value& item : jobs) {
         const Doc job(item);
         Row row{job["ID"].text()};
@@ -130,56 +125,28 @@ std::string allocation_table(
 std::string node_table(
     const Context& context, const Value::List& nodes, const NodeColumns& columns
 ) {
-    const IdLength length = context.id_length();
-    const bool verbose = length == IdLength::Full;
-    Row title{"ID"};
+    std::vector<Column> shown{{"ID", "ID", context.id_cell()}};
     if (!columns.brief) {
-        title.emplace_back("Node Pool");
+        shown.push_back({"Node Pool", "NodePool"});
     }
-    for (const char* word : {"DC", "Name", "Class"}) {
-        title.emplace_back(word);
-    }
+    shown.insert(shown.end(), {{"DC", "Datacenter"}, {"Name", "Name"}, {"Class", "NodeClass"}});
     if (columns.os) {
-        title.emplace_back("OS");
+        shown.push_back({"OS", "Attributes", [](Doc all) { return all["os.name"].text(); }});
     }
-    const bool with_address = verbose && !columns.brief;
-    if (with_address) {
-        title.emplace_back("Address");
-        title.emplace_back("Version");
+    if (context.id_length() == IdLength::Full && !columns.brief) {
+        shown.insert(shown.end(), {{"Address", "Address"}, {"Version", "Version"}});
     }
-    for (const char* word : {"Drain", "Eligibility", "Status"}) {
-        title.emplace_back(word);
-    }
+    shown.push_back({"Drain", "Drain", &Doc::flag_text});
+    shown.push_back({"Eligibility", "SchedulingEligibility"});
+    shown.push_back({"Status", "Status"});
+    const auto running = [&columns](Doc id) {
+        const auto count = columns.running.find(id.text());
+        return count == columns.running.end() ? "0" : count->second;
+    };
     if (!columns.running.empty()) {
-        title.emplace_back("Running Allocs");
+        shown.push_back({"Running Allocs", "ID", running});
     }
-    std::vector<Row> rows{std::move(title)};
-    for (const Value& item : nodes) {
-        const Doc node(item);
-        Row row{short_id(node["ID"].text(), length)};
-        if (!columns.brief) {
-            row.push_back(node["NodePool"].text());
-        }
-        for (const char* field : {"Datacenter", "Name", "NodeClass"}) {
-            row.push_back(node[field].text());
-        }
-        if (columns.os) {
-            row.push_back(node["Attributes"]["os.name"].text());
-        }
-        if (with_address) {
-            row.push_back(node["Address"].text());
-            row.push_back(node["Version"].text());
-        }
-        row.push_back(node["Drain"].flag_text());
-        row.push_back(node["SchedulingEligibility"].text());
-        row.push_back(node["Status"].text());
-        if (!columns.running.empty()) {
-            const auto count = columns.running.find(node["ID"].text());
-            row.push_back(count == columns.running.end() ? "0" : count->second);
-        }
-        rows.push_back(std::move(row));
-    }
-    return table(rows);
+    return table_of(nodes, shown);
 }
 
 std::string run_result(const Context& context, Doc run) {

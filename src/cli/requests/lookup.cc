@@ -78,20 +78,16 @@ std::string even_prefix(std::string prefix) {
 std::string node_matches(const Context& context, const Value::List& nodes) {
     const IdLength length =
         context.command().path == "node status" ? context.id_length() : IdLength::Full;
-    std::vector<Row> rows{{"ID", "DC", "Name", "Class", "Drain", "Eligibility", "Status"}};
-    for (const Value& item : nodes) {
-        const Doc node(item);
-        rows.push_back(
-            {short_id(node["ID"].text(), length),
-             node["Datacenter"].text(),
-             node["Name"].text(),
-             node["NodeClass"].text(),
-             node["Drain"].flag_text(),
-             node["SchedulingEligibility"].text(),
-             node["Status"].text()}
-        );
-    }
-    return table(rows);
+    return table_of(
+        nodes,
+        {{"ID", "ID", [length](Doc id) { return short_id(id.text(), length); }},
+         {"DC", "Datacenter"},
+         {"Name", "Name"},
+         {"Class", "NodeClass"},
+         {"Drain", "Drain", &Doc::flag_text},
+         {"Eligibility", "SchedulingEligibility"},
+         {"Status", "Status"}}
+    );
 }
 
 std::string matches_table(const Context& context, IdNoun noun, const Value::List& list) {
