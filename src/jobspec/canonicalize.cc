@@ -1,7 +1,8 @@
 #include "jobspec/canonicalize.h"
 
+#include "base/letters.h"
 #include "jobspec/admit.h"
-#include "wire/names.h"
+#include "jobspec/shape.h"
 
 #include <algorithm>
 
@@ -100,9 +101,8 @@ model::ReschedulePolicySpec default_reschedule(std::string_view type) {
 /// The http driver tries again by itself, where that can do no harm: unless the job says so, nobody
 /// else does.
 bool retries_itself(const model::TaskGroupSpec& group) {
-    return !group.tasks.empty() && std::ranges::all_of(group.tasks, [](const auto& task) {
-        return task.driver == "http";
-    });
+    return !group.tasks.empty() &&
+           std::ranges::all_of(group.tasks, [](const auto& task) { return task.driver == "http"; });
 }
 
 model::MigrateStrategySpec default_migrate() {
@@ -173,9 +173,7 @@ void defaults(model::TemplateSpec& t) {
     if (!t.change_signal) {
         t.change_signal = t.change_mode == "signal" ? "SIGHUP" : "";
     } else {
-        for (char& c : *t.change_signal) {
-            c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-        }
+        t.change_signal = upper_case(*t.change_signal);
     }
     if (t.change_script) {
         fill(t.change_script->command, "");
@@ -423,65 +421,6 @@ void canonicalize_group(TaskGroupSpec& group, const JobSpec& job) {
     }
 }
 
-// ---- between the two forms
-
-template <class From, class To>
-void convert(const From& from, To& to);
-
-template <class From, class To>
-void convert_struct(const From& from, To& to) {
-    // Both forms come from one list, so the n-th member of one is the n-th of the other; its type
-    // follows from a visit of its own.
-    std::size_t at = 0;
-    visit_fields(from, [&](FieldInfo info, const auto& member) {
-        std::size_t inner = 0;
-        const std::size_t wanted = at++;
-        if (wire::only_as_written(From::kNlTypeName, info.name)) {
-            // Whoever reads the job and sends it back could not send it: it would be a change.
-            return;
-        }
-        visit_fields(to, [&](FieldInfo other, auto& target) {
-            if (inner++ == wanted) {
-                NL_ASSERT(other.number == info.number);
-                using F = std::remove_cvref_t<decltype(member)>;
-                using T = std::remove_cvref_t<decltype(target)>;
-                if constexpr (requires { convert(std::declval<const F&>(), std::declval<T&>()); }) {
-                    convert(member, target);
-                }
-            }
-        });
-    });
-}
-
-template <class From, class To>
-void convert(const From& from, To& to) {
-    if constexpr (std::is_same_v<From, To>) {
-        to = from;
-    } else if constexpr (kIsOptional<From> && !kIsOptional<To>) {
-        if constexpr (std::is_same_v<typename From::value_type, To>) {
-            to = from ? *from : To{};
-        }
-    } else if constexpr (kIsOptional<To> && !kIsOptional<From>) {
-        if constexpr (std::is_same_v<typename To::value_type, From>) {
-            to = from;
-        }
-    } else if constexpr (kIsBox<From> && kIsBox<To>) {
-        to.reset();
-        if (from) {
-            convert(*from, to.ensure());
-        }
-    } else if constexpr (kIsVector<From> && kIsVector<To>) {
-        to.clear();
-        for (const auto& item : from) {
-            convert(item, to.emplace_back());
-        }
-    } else if constexpr (HasFields<From> && HasFields<To>) {
-        if constexpr (From::kNlTypeName == To::kNlTypeName) {
-            convert_struct(from, to);
-        }
-    }
-}
-
 }  // namespace
 
 void canonicalize(JobSpec& job) {
@@ -568,7 +507,7 @@ model::Job to_job(const JobSpec& spec, const AdmitOptions& options) {
         }
     }
     model::Job job;
-    convert_struct(full, job);
+    convert(job_spec_shape(), &full, job_shape(), &job);
     if (job.datacenters.empty()) {
         job.datacenters = {"*"};
     }
@@ -607,7 +546,7 @@ model::Job to_job(const JobSpec& spec, const AdmitOptions& options) {
 
 JobSpec to_spec(const model::Job& job) {
     JobSpec spec;
-    convert_struct(job, spec);
+    convert(job_shape(), &job, job_spec_shape(), &spec);
     return spec;
 }
 

@@ -1,6 +1,7 @@
 // Numbers and times that no job can mean, wherever they stand in it: one walk over all fields, so
 // that none is forgotten. What Nomad has words for is found by the checks of each block.
 
+#include "jobspec/shape.h"
 #include "jobspec/validate/findings.h"
 
 #include <array>
@@ -8,7 +9,6 @@
 #include <span>
 #include <string>
 #include <string_view>
-#include <type_traits>
 
 namespace nl::jobspec {
 namespace {
@@ -69,39 +69,54 @@ class NumberWalk {
 public:
     NumberWalk(NumberFault fault, Mistakes& out) : fault_(fault), out_(out) {}
 
-    template <class T>
-    void visit(const FieldPath& where, std::string_view field, const T& value) {
-        if constexpr (std::is_same_v<T, std::int64_t>) {
-            number(where, field, value);
-        } else if constexpr (std::is_same_v<T, Duration>) {
-            time(where, value);
-        } else if constexpr (kIsOptional<T> || kIsBox<T>) {
-            if (value) {
-                visit(where, field, *value);
+    void visit(
+        const FieldPath& where, std::string_view field, const Shape& shape, const void* value
+    ) {
+        if (shape.kind == Shape::Kind::Whole) {
+            number(where, field, *static_cast<const std::int64_t*>(value));
+        } else if (shape.kind == Shape::Kind::Time) {
+            time(where, *static_cast<const Duration*>(value));
+        } else if (shape.kind == Shape::Kind::Wholes) {
+            const auto& numbers = *static_cast<const std::vector<std::int64_t>*>(value);
+            for (std::size_t i = 0; i < numbers.size(); ++i) {
+                number(FieldPath(&where, i, ""), field, numbers[i]);
             }
-        } else if constexpr (kIsVector<T>) {
-            for (std::size_t i = 0; i < value.size(); ++i) {
-                visit(FieldPath(&where, i, name_of(value[i])), field, value[i]);
+        } else if (shape.nullable != nullptr) {
+            if (const void* held = shape.nullable->get(value)) {
+                visit(where, field, *shape.item, held);
             }
-        } else if constexpr (kIsStringMap<T>) {
-            for (const auto& [key, one] : value) {
-                visit(FieldPath::of_key(&where, key), field, one);
+        } else if (shape.list != nullptr) {
+            const Items items = items_of(shape, value);
+            for (std::size_t i = 0; i < items.count; ++i) {
+                visit_noun(
+                    FieldPath(&where, i, name_of(*shape.item, items[i])), *shape.item, items[i]
+                );
             }
-        } else if constexpr (HasFields<T>) {
-            visit_fields(value, [&](const FieldInfo& info, const auto& member) {
-                visit(FieldPath(&where, info.name), info.name, member);
+        } else if (shape.map != nullptr) {
+            each_in_map(shape, value, [&](std::string_view key, const void* item) {
+                visit_noun(FieldPath::of_key(&where, key), *shape.item, item);
             });
+        } else if (shape.kind == Shape::Kind::Noun) {
+            visit_noun(where, shape, value);
         }
     }
 
 private:
-    template <class T>
-    static std::string_view name_of(const T& item) {
-        if constexpr (requires { std::string_view(item.name); }) {
-            return item.name;
-        } else {
+    void visit_noun(const FieldPath& where, const Shape& shape, const void* noun) {
+        for (const Field& field : shape.fields) {
+            // Most fields are texts, and this is on the way of every job that is registered.
+            if (field.shape->kind != Shape::Kind::Text) {
+                visit(FieldPath(&where, field.name), field.name, *field.shape, field.in(noun));
+            }
+        }
+    }
+
+    static std::string_view name_of(const Shape& shape, const void* noun) {
+        const Field* name = shape.field("name");
+        if (name == nullptr || name->shape->kind != Shape::Kind::Text) {
             return {};
         }
+        return *static_cast<const std::string*>(name->in(noun));
     }
 
     static bool is_in(std::string_view field, std::span<const std::string_view> list) {
@@ -109,7 +124,7 @@ private:
     }
 
     void number(const FieldPath& where, std::string_view field, std::int64_t value) {
-        if (is_in(field, kMoments)) {
+        if ((value >= 0 && value <= kNumberMax) || is_in(field, kMoments)) {
             return;
         }
         if (fault_ == NumberFault::Huge && (value > kNumberMax || value < -kNumberMax)) {
@@ -136,7 +151,7 @@ private:
 }  // namespace
 
 void check_numbers(const model::Job& job, NumberFault fault, Mistakes& out) {
-    NumberWalk(fault, out).visit(FieldPath(), "", job);
+    NumberWalk(fault, out).visit(FieldPath(), "", job_shape(), &job);
 }
 
 }  // namespace nl::jobspec
