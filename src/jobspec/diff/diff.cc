@@ -5,7 +5,6 @@
 
 #include <algorithm>
 #include <charconv>
-#include <set>
 
 namespace nl::jobspec {
 namespace {
@@ -27,13 +26,13 @@ template <class T>
 void own_fields(
     const T* before,
     const T* after,
-    std::initializer_list<std::string_view> without,
-    const std::function<void(const T&, Texts&)>& only_edited,
+    Names without,
+    void (*only_edited)(const T&, Texts&),
     std::vector<FieldDiff>& out
 ) {
-    Texts old = before != nullptr ? texts_of(*before, without) : Texts{};
-    Texts now = after != nullptr ? texts_of(*after, without) : Texts{};
-    if (before != nullptr && after != nullptr && only_edited) {
+    Texts old = plain_texts(shape_of<T>(), before, without);
+    Texts now = plain_texts(shape_of<T>(), after, without);
+    if (before != nullptr && after != nullptr) {
         only_edited(*before, old);
         only_edited(*after, now);
     }
@@ -56,35 +55,10 @@ void by_name(const List& before, const List& after, F each) {
     }
 }
 
-/// The task without what the servers keep in it.
-Task content(Task task) {
-    for (auto& policy : task.scaling_policies) {
-        policy.id.clear();
-        policy.target.clear();
-        policy.namespace_.clear();
-        policy.create_index = {};
-        policy.modify_index = {};
-    }
-    return task;
-}
-
-TaskGroup content(TaskGroup group) {
-    if (group.scaling) {
-        group.scaling->id.clear();
-        group.scaling->target.clear();
-        group.scaling->namespace_.clear();
-        group.scaling->create_index = {};
-        group.scaling->modify_index = {};
-    }
-    for (Task& task : group.tasks) {
-        task = content(std::move(task));
-    }
-    return group;
-}
-
 template <class T>
 std::string kind_of(const T* before, const T* after) {
-    const bool same = before != nullptr && after != nullptr && content(*before) == content(*after);
+    const bool same =
+        before != nullptr && after != nullptr && same_content(shape_of<T>(), before, after);
     return std::string(
         before == nullptr  ? kAdded
         : after == nullptr ? kDeleted
@@ -93,47 +67,18 @@ std::string kind_of(const T* before, const T* after) {
     );
 }
 
-Objects secrets(
-    const std::vector<model::Secret>& before,
-    const std::vector<model::Secret>& after,
-    DiffContext context
-) {
-    return by_key<model::Secret>(
-        {.name = "Secret",
-         .texts =
-             [](const model::Secret& s) {
-                 Texts out = texts_of(s);
-                 for (auto& [name, value] : flattened(ValueMap{{"Config", Value(s.config)}})) {
-                     out.emplace(name, value);
-                 }
-                 return out;
-             },
-         .context = context},
-        before,
-        after,
-        [](const model::Secret& s) { return s.name; }
-    );
+Texts secret_texts(const model::Secret& secret) {
+    Texts out = texts_of(secret);
+    out.merge(flattened(ValueMap{{"Config", Value(secret.config)}}));
+    return out;
 }
 
-Objects actions(
-    const std::vector<model::Action>& before,
-    const std::vector<model::Action>& after,
-    DiffContext context
-) {
-    return by_place<model::Action>(
-        {.name = "Action",
-         .parts = [context](
-                      const model::Action& old, const model::Action& now, Objects& out
-                  ) { add(text_set("Args", old.args, now.args, context), out); },
-         .context = context},
-        before,
-        after
-    );
+void action_parts(const model::Action& old, const model::Action& now, Parts& out) {
+    out.text_set("Args", old.args, now.args);
 }
 
-const Box<model::TaskScheduleCron>& cron_of(const Box<model::TaskSchedule>& schedule) {
-    static const Box<model::TaskScheduleCron> kNo;
-    return schedule ? schedule->cron : kNo;
+int artifact_likeness(const model::TaskArtifact& old, const model::TaskArtifact& now, bool) {
+    return old.relative_dest == now.relative_dest ? 1 : 0;
 }
 
 std::string text_of_after(const std::vector<model::Dependency>& after) {
@@ -156,53 +101,44 @@ model::TaskDiff task_diff(
         [](const Task& task, Texts& to) { to.emplace("After", text_of_after(task.after)); },
         out.fields
     );
-    static const Task kEmpty{};
-    const Task& old = before != nullptr ? *before : kEmpty;
-    const Task& now = after != nullptr ? *after : kEmpty;
-    Objects& to = out.objects;
-    add(constraints(old.constraints, now.constraints, context), to);
-    add(affinities(old.affinities, now.affinities, context), to);
-    add(config("Config", old.config, now.config, context), to);
-    add(resources(old.resources, now.resources, context), to);
-    add(plain("LogConfig", old.log_config, now.log_config, context), to);
-    add(plain("DispatchPayload", old.dispatch_payload, now.dispatch_payload, context), to);
-    add(by_likeness<model::TaskArtifact>(
-            {.name = "Artifact", .context = context},
-            old.artifacts,
-            now.artifacts,
-            [](const model::TaskArtifact& a, std::size_t, const model::TaskArtifact& b, std::size_t
-            ) { return a.relative_dest == b.relative_dest ? 1 : 0; }
-        ),
-        to);
-    add(services(old.services, now.services, context), to);
-    add(object<model::Vault>({.name = "Vault", .context = context}, old.vault, now.vault), to);
-    add(secrets(old.secrets, now.secrets, context), to);
-    add(plain("Consul", old.consul, now.consul, context), to);
-    add(templates(old.templates, now.templates, context), to);
-    add(object(identity_form(context), old.identity, now.identity), to);
-    add(identities(old.identities, now.identities, context), to);
-    add(actions(old.actions, now.actions, context), to);
-    add(volume_mounts(old.volume_mounts, now.volume_mounts, context), to);
-    add(plain("Schedule", cron_of(old.schedule), cron_of(now.schedule), context), to);
+    const Task& old = or_empty(before);
+    const Task& now = or_empty(after);
+    Parts parts(context, out.objects);
+    parts.list(kConstraintForm, old.constraints, now.constraints);
+    parts.list(kAffinityForm, old.affinities, now.affinities);
+    parts.config("Config", old.config, now.config);
+    parts.object(kResourcesForm, old.resources, now.resources);
+    parts.plain("LogConfig", old.log_config, now.log_config);
+    parts.plain("DispatchPayload", old.dispatch_payload, now.dispatch_payload);
+    parts.list(
+        {.name = "Artifact", .match = Match::Likeness, .likeness = artifact_likeness},
+        old.artifacts,
+        now.artifacts
+    );
+    parts.list(kServiceForm, old.services, now.services);
+    parts.object({.name = "Vault"}, old.vault, now.vault);
+    parts.list(
+        {.name = "Secret", .texts = secret_texts, .match = Match::Key, .key = name_as_key},
+        old.secrets,
+        now.secrets
+    );
+    parts.plain("Consul", old.consul, now.consul);
+    parts.list(kTemplateForm, old.templates, now.templates);
+    parts.object(kIdentityForm, old.identity, now.identity);
+    parts.list(kIdentityForm, old.identities, now.identities);
+    parts.list({.name = "Action", .parts = action_parts}, old.actions, now.actions);
+    parts.list(kVolumeMountForm, old.volume_mounts, now.volume_mounts);
+    parts.plain("Schedule", or_empty(old.schedule.get()).cron, or_empty(now.schedule.get()).cron);
     if (before != nullptr && after != nullptr) {
-        add(object<model::TaskLifecycleConfig>(
-                {.name = "Lifecycle", .context = context}, old.lifecycle, now.lifecycle
-            ),
-            to);
-        add(object<model::RestartPolicy>(
-                {.name = "RestartPolicy", .context = context},
-                old.restart_policy,
-                now.restart_policy
-            ),
-            to);
-        add(object<model::TaskCSIPluginConfig>(
-                {.name = "CSIPluginConfig", .context = context},
-                old.csi_plugin_config,
-                now.csi_plugin_config
-            ),
-            to);
+        parts.object({.name = "Lifecycle"}, old.lifecycle, now.lifecycle);
+        parts.object({.name = "RestartPolicy"}, old.restart_policy, now.restart_policy);
+        parts.object({.name = "CSIPluginConfig"}, old.csi_plugin_config, now.csi_plugin_config);
     }
     return out;
+}
+
+Texts disconnect_texts(const model::DisconnectStrategy& disconnect) {
+    return texts_of(disconnect, {}, Absent::Shown);
 }
 
 model::TaskGroupDiff group_diff(
@@ -215,7 +151,7 @@ model::TaskGroupDiff group_diff(
         {"Name"},
         [](const TaskGroup& group, Texts& to) {
             const auto time = [&](const char* field, const std::optional<Duration>& value) {
-                to.emplace(field, value ? text_of(*value) : "");
+                to.emplace(field, value ? std::to_string(value->ns) : "");
             };
             time("ShutdownDelay", group.shutdown_delay);
             time("MaxRunDuration", group.max_run_duration);
@@ -225,129 +161,68 @@ model::TaskGroupDiff group_diff(
         },
         out.fields
     );
-    static const TaskGroup kEmpty{};
-    const TaskGroup& old = before != nullptr ? *before : kEmpty;
-    const TaskGroup& now = after != nullptr ? *after : kEmpty;
-    Objects& to = out.objects;
-    add(constraints(old.constraints, now.constraints, context), to);
-    add(affinities(old.affinities, now.affinities, context), to);
+    const TaskGroup& old = or_empty(before);
+    const TaskGroup& now = or_empty(after);
+    Parts parts(context, out.objects);
+    parts.list(kConstraintForm, old.constraints, now.constraints);
+    parts.list(kAffinityForm, old.affinities, now.affinities);
     if (before != nullptr && after != nullptr) {
-        add(spreads(old.spreads, now.spreads, context), to);
+        parts.list(kSpreadForm, old.spreads, now.spreads);
     }
-    add(plain("RestartPolicy", old.restart_policy, now.restart_policy, context), to);
-    add(plain("Migrate", old.migrate, now.migrate, context), to);
-    add(plain("ReschedulePolicy", old.reschedule_policy, now.reschedule_policy, context), to);
-    add(plain("EphemeralDisk", old.ephemeral_disk, now.ephemeral_disk, context), to);
-    add(plain("Consul", old.consul, now.consul, context), to);
-    add(plain("Update", old.update, now.update, context, {"Stagger"}), to);
-    add(object<model::DisconnectStrategy>(
-            {.name = "Disconnect",
-             .texts = [](const model::DisconnectStrategy& d
-                      ) { return texts_of(d, {}, Absent::Shown); },
-             .context = context},
-            old.disconnect,
-            now.disconnect
-        ),
-        to);
-    add(networks(old.networks, now.networks, context), to);
-    add(scaling(old.scaling, now.scaling), to);
-    add(services(old.services, now.services, context), to);
-    add(volumes(old.volumes, now.volumes, context), to);
+    parts.plain("RestartPolicy", old.restart_policy, now.restart_policy);
+    parts.plain("Migrate", old.migrate, now.migrate);
+    parts.plain("ReschedulePolicy", old.reschedule_policy, now.reschedule_policy);
+    parts.plain("EphemeralDisk", old.ephemeral_disk, now.ephemeral_disk);
+    parts.plain("Consul", old.consul, now.consul);
+    parts.plain("Update", old.update, now.update, {"Stagger"});
+    parts.object({.name = "Disconnect", .texts = disconnect_texts}, old.disconnect, now.disconnect);
+    parts.list(kNetworkForm, old.networks, now.networks);
+    parts.object(kScalingForm, old.scaling, now.scaling);
+    parts.list(kServiceForm, old.services, now.services);
+    add_volumes(old.volumes, now.volumes, parts);
     by_name(old.tasks, now.tasks, [&](const std::string& task, const Task* a, const Task* b) {
         out.tasks.push_back(task_diff(task, a, b, context));
     });
     return out;
 }
 
-std::optional<ObjectDiff> periodic(const Job& old, const Job& now, DiffContext context) {
-    using model::PeriodicConfig;
-    return object(
-        Form<PeriodicConfig>{
-            .name = "Periodic",
-            .parts =
-                [](const PeriodicConfig& a, const PeriodicConfig& b, Objects& out) {
-                    if (a.specs != b.specs) {
-                        add(text_set("Specs", a.specs, b.specs, DiffContext::WholeObjects), out);
-                    }
-                },
-            .context = context
-        },
-        old.periodic,
-        now.periodic
-    );
+void periodic_parts(
+    const model::PeriodicConfig& old, const model::PeriodicConfig& now, Parts& out
+) {
+    if (old.specs != now.specs) {
+        out.with(DiffContext::WholeObjects).text_set("Specs", old.specs, now.specs);
+    }
 }
 
-std::optional<ObjectDiff> parameterized(const Job& old, const Job& now, DiffContext context) {
-    using model::ParameterizedJobConfig;
-    return object(
-        Form<ParameterizedJobConfig>{
-            .name = "ParameterizedJob",
-            .parts =
-                [context](
-                    const ParameterizedJobConfig& a, const ParameterizedJobConfig& b, Objects& out
-                ) {
-                    add(text_set("MetaOptional", a.meta_optional, b.meta_optional, context), out);
-                    add(text_set("MetaRequired", a.meta_required, b.meta_required, context), out);
-                },
-            .context = context
-        },
-        old.parameterized_job,
-        now.parameterized_job
-    );
+void parameterized_parts(
+    const model::ParameterizedJobConfig& old, const model::ParameterizedJobConfig& now, Parts& out
+) {
+    out.text_set("MetaOptional", old.meta_optional, now.meta_optional);
+    out.text_set("MetaRequired", old.meta_required, now.meta_required);
 }
 
-std::optional<ObjectDiff> multiregion(const Job& old, const Job& now, DiffContext context) {
-    using model::Multiregion;
-    using model::MultiregionRegion;
-    const Form<MultiregionRegion> region{
-        .name = "Region",
-        .parts =
-            [](const MultiregionRegion& a, const MultiregionRegion& b, Objects& out) {
-                if (a.datacenters != b.datacenters) {
-                    add(text_set(
-                            "Datacenters", a.datacenters, b.datacenters, DiffContext::WholeObjects
-                        ),
-                        out);
-                }
-            },
-        .context = context
-    };
-    return object(
-        Form<Multiregion>{
-            .name = "Multiregion",
-            .parts =
-                [&](const Multiregion& a, const Multiregion& b, Objects& out) {
-                    add(plain("Strategy", a.strategy, b.strategy, context), out);
-                    add(plain("Failover", a.failover, b.failover, context), out);
-                    add(by_key(
-                            region,
-                            a.regions,
-                            b.regions,
-                            [](const MultiregionRegion& r) { return r.name; }
-                        ),
-                        out);
-                    sort(out);
-                },
-            .context = context
-        },
-        old.multiregion,
-        now.multiregion
-    );
+void region_parts(
+    const model::MultiregionRegion& old, const model::MultiregionRegion& now, Parts& out
+) {
+    if (old.datacenters != now.datacenters) {
+        out.with(DiffContext::WholeObjects)
+            .text_set("Datacenters", old.datacenters, now.datacenters);
+    }
 }
 
-std::optional<ObjectDiff> ui(const Job& old, const Job& now, DiffContext context) {
-    using model::JobUIConfig;
-    const Form<model::JobUILink> link{.name = "Link", .context = context};
-    return object(
-        Form<JobUIConfig>{
-            .name = "UI",
-            .parts = [&](const JobUIConfig& a, const JobUIConfig& b, Objects& out
-                     ) { add(by_place(link, a.links, b.links), out); },
-            .context = context
-        },
-        old.ui,
-        now.ui
+void multiregion_parts(const model::Multiregion& old, const model::Multiregion& now, Parts& out) {
+    out.plain("Strategy", old.strategy, now.strategy);
+    out.plain("Failover", old.failover, now.failover);
+    out.list(
+        {.name = "Region", .parts = region_parts, .match = Match::Key, .key = name_as_key},
+        old.regions,
+        now.regions
     );
+    out.sort();
+}
+
+void ui_parts(const model::JobUIConfig& old, const model::JobUIConfig& now, Parts& out) {
+    out.list({.name = "Link"}, old.links, now.links);
 }
 
 std::int64_t number(const std::string& text) {
@@ -411,18 +286,16 @@ model::JobDiff diff(const Job* before, const Job* after, DiffContext context) {
         [](const Job& job, Texts& to) { to.emplace("After", text_of_after(job.after)); },
         out.fields
     );
-    static const Job kEmpty{};
-    const Job& old = before != nullptr ? *before : kEmpty;
-    const Job& now = after != nullptr ? *after : kEmpty;
-    Objects& to = out.objects;
-    if (std::set(old.datacenters.begin(), old.datacenters.end()) !=
-        std::set(now.datacenters.begin(), now.datacenters.end())) {
-        add(text_set("Datacenters", old.datacenters, now.datacenters, context), to);
+    const Job& old = or_empty(before);
+    const Job& now = or_empty(after);
+    Parts parts(context, out.objects);
+    if (!same_set(old.datacenters, now.datacenters)) {
+        parts.text_set("Datacenters", old.datacenters, now.datacenters);
     }
-    add(constraints(old.constraints, now.constraints, context), to);
-    add(affinities(old.affinities, now.affinities, context), to);
+    parts.list(kConstraintForm, old.constraints, now.constraints);
+    parts.list(kAffinityForm, old.affinities, now.affinities);
     if (before != nullptr && after != nullptr) {
-        add(spreads(old.spreads, now.spreads, context), to);
+        parts.list(kSpreadForm, old.spreads, now.spreads);
     }
     by_name(
         old.task_groups,
@@ -431,10 +304,16 @@ model::JobDiff diff(const Job* before, const Job* after, DiffContext context) {
             out.task_groups.push_back(group_diff(name, a, b, context));
         }
     );
-    add(periodic(old, now, context), to);
-    add(parameterized(old, now, context), to);
-    add(multiregion(old, now, context), to);
-    add(ui(old, now, context), to);
+    parts.object({.name = "Periodic", .parts = periodic_parts}, old.periodic, now.periodic);
+    parts.object(
+        {.name = "ParameterizedJob", .parts = parameterized_parts},
+        old.parameterized_job,
+        now.parameterized_job
+    );
+    parts.object(
+        {.name = "Multiregion", .parts = multiregion_parts}, old.multiregion, now.multiregion
+    );
+    parts.object({.name = "UI", .parts = ui_parts}, old.ui, now.ui);
     out.type = before == nullptr                                   ? kAdded
                : after == nullptr                                  ? kDeleted
                : changed(out.fields, out.objects, out.task_groups) ? kEdited

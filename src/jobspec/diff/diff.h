@@ -2,7 +2,6 @@
 // The difference between two versions of a job, as a plan and the list of versions report it:
 // fields and objects that were added, deleted or edited, by the names they have in JSON; groups and
 // tasks matched by name. `annotate` adds what a scheduler's dry run says the changes come to.
-// Source: Nomad HTTP API 1.2; jobspec.md section 8.
 
 #include "model/allocation/plan_annotations.h"
 #include "model/answers/job_diff.h"

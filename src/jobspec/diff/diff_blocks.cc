@@ -4,76 +4,37 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
-
 namespace nl::jobspec::differences {
-
-Objects constraints(
-    const std::vector<model::Constraint>& before,
-    const std::vector<model::Constraint>& after,
-    DiffContext context
-) {
-    return by_content<model::Constraint>({.name = "Constraint", .context = context}, before, after);
-}
-
-Objects affinities(
-    const std::vector<model::Affinity>& before,
-    const std::vector<model::Affinity>& after,
-    DiffContext context
-) {
-    return by_content<model::Affinity>({.name = "Affinity", .context = context}, before, after);
-}
-
-Objects spreads(
-    const std::vector<model::Spread>& before,
-    const std::vector<model::Spread>& after,
-    DiffContext context
-) {
-    const Form<model::SpreadTarget> target{.name = "SpreadTarget", .context = context};
-    return by_key<model::Spread>(
-        {.name = "Spread",
-         .parts =
-             [&](const model::Spread& old, const model::Spread& now, Objects& out) {
-                 add(by_key(
-                         target,
-                         old.spread_target,
-                         now.spread_target,
-                         [](const model::SpreadTarget& t) { return t.value; }
-                     ),
-                     out);
-             },
-         .context = context},
-        before,
-        after,
-        [](const model::Spread& s) { return s.attribute; }
-    );
-}
-
 namespace {
 
-Objects ports(
+using model::NetworkResource;
+using model::Template;
+
+constexpr Form<model::SpreadTarget> kSpreadTargetForm{
+    .name = "SpreadTarget",
+    .match = Match::Key,
+    .key = [](const auto& target) { return target.value; },
+};
+
+void add_ports(
     std::string_view name,
     const std::vector<model::Port>& before,
     const std::vector<model::Port>& after,
-    DiffContext context,
-    bool dynamic
+    Names without,
+    Parts& out
 ) {
     std::map<std::string_view, std::pair<Texts, Texts>> all;
-    const auto texts = [&](const model::Port& port) {
-        return dynamic ? texts_of(port, {"Value", "IgnoreCollision"}) : texts_of(port);
-    };
     for (const model::Port& port : before) {
-        all[port.label].first = texts(port);
+        all[port.label].first = texts_of(port, without);
     }
     for (const model::Port& port : after) {
-        all[port.label].second = texts(port);
+        all[port.label].second = texts_of(port, without);
     }
-    Objects out;
+    const std::size_t first = out.size();
     for (const auto& [label, pair] : all) {
-        add(by_fields(name, pair.first, pair.second, context), out);
+        out.fields(name, pair.first, pair.second);
     }
-    sort(out);
-    return out;
+    out.sort(first);
 }
 
 Texts dns_texts(const model::DNSConfig& dns) {
@@ -89,237 +50,153 @@ Texts dns_texts(const model::DNSConfig& dns) {
     return out;
 }
 
-Texts args_of(const Box<model::CNIConfig>& cni) {
-    return cni ? Texts(cni->args.begin(), cni->args.end()) : Texts{};
-}
-
-}  // namespace
-
-Objects networks(
-    const std::vector<model::NetworkResource>& before,
-    const std::vector<model::NetworkResource>& after,
-    DiffContext context
-) {
-    using model::NetworkResource;
-    return by_content<NetworkResource>(
-        {.name = "Network",
-         .texts = [](const NetworkResource& n
-                  ) { return texts_of(n, {"Device", "CIDR", "IP", "MBits"}); },
-         .parts =
-             [context](const NetworkResource& old, const NetworkResource& now, Objects& out) {
-                 add(ports("Static Port", old.reserved_ports, now.reserved_ports, context, false),
-                     out);
-                 add(ports("Dynamic Port", old.dynamic_ports, now.dynamic_ports, context, true),
-                     out);
-                 add(object<model::DNSConfig>(
-                         {.name = "DNS", .texts = dns_texts, .context = context}, old.dns, now.dns
-                     ),
-                     out);
-                 add(by_fields("CNIConfig", args_of(old.cni), args_of(now.cni), context), out);
-             },
-         .context = context},
-        before,
-        after
+void network_parts(const NetworkResource& old, const NetworkResource& now, Parts& out) {
+    add_ports("Static Port", old.reserved_ports, now.reserved_ports, {}, out);
+    add_ports(
+        "Dynamic Port", old.dynamic_ports, now.dynamic_ports, {"Value", "IgnoreCollision"}, out
     );
+    out.object({.name = "DNS", .texts = dns_texts}, old.dns, now.dns);
+    out.fields("CNIConfig", or_empty(old.cni.get()).args, or_empty(now.cni.get()).args);
 }
 
-std::optional<ObjectDiff> resources(
-    const Box<model::Resources>& before, const Box<model::Resources>& after, DiffContext context
+void device_parts(
+    const model::RequestedDevice& old, const model::RequestedDevice& now, Parts& out
 ) {
-    using model::RequestedDevice;
-    using model::Resources;
-    const Form<RequestedDevice> device{
-        .name = "Device",
-        .parts =
-            [context](const RequestedDevice& old, const RequestedDevice& now, Objects& out) {
-                if (!both(old, now)) {
-                    return;
-                }
-                add(constraints(old.constraints, now.constraints, context), out);
-                add(affinities(old.affinities, now.affinities, context), out);
-            },
-        .context = context
-    };
-    const Form<model::NUMA> numa{
-        .name = "NUMA",
-        .parts =
-            [](const model::NUMA& old, const model::NUMA& now, Objects& out) {
-                if (both(old, now)) {
-                    add(text_set("Devices", old.devices, now.devices, DiffContext::OnlyChanges),
-                        out);
-                }
-            },
-        .context = context
-    };
-    const Form<Resources> form{
-        .name = "Resources",
-        .parts =
-            [&](const Resources& old, const Resources& now, Objects& out) {
-                add(networks(old.networks, now.networks, context), out);
-                add(by_key(
-                        device,
-                        old.devices,
-                        now.devices,
-                        [](const RequestedDevice& d) { return d.name; }
-                    ),
-                    out);
-                add(object(numa, old.numa, now.numa), out);
-            },
-        .context = context
-    };
-    return object(form, before, after);
-}
-
-Form<model::WorkloadIdentity> identity_form(DiffContext context) {
-    using model::WorkloadIdentity;
-    return {
-        .name = "Identity",
-        .parts =
-            [context](const WorkloadIdentity& old, const WorkloadIdentity& now, Objects& out) {
-                add(text_set("Audience", old.audience, now.audience, context), out);
-                if (both(old, now)) {
-                    add(text_set(
-                            "ExtraClaims",
-                            old.extra_claims,
-                            now.extra_claims,
-                            DiffContext::OnlyChanges
-                        ),
-                        out);
-                }
-            },
-        .context = context
-    };
-}
-
-Objects identities(
-    const std::vector<model::WorkloadIdentity>& before,
-    const std::vector<model::WorkloadIdentity>& after,
-    DiffContext context
-) {
-    return by_key(identity_form(context), before, after, [](const model::WorkloadIdentity& id) {
-        return id.name;
-    });
-}
-
-Objects volume_mounts(
-    const std::vector<model::VolumeMount>& before,
-    const std::vector<model::VolumeMount>& after,
-    DiffContext context
-) {
-    return by_place<model::VolumeMount>({.name = "VolumeMount", .context = context}, before, after);
-}
-
-Objects templates(
-    const std::vector<model::Template>& before,
-    const std::vector<model::Template>& after,
-    DiffContext context
-) {
-    using model::Template;
-    const Form<model::WaitConfig> wait{
-        .name = "Template",
-        .texts = [](const model::WaitConfig& w) { return texts_of(w, {}, Absent::Shown); },
-        .context = context
-    };
-    const Form<model::ChangeScript> script{
-        .name = "ChangeScript",
-        .parts = [context](
-                     const model::ChangeScript& old, const model::ChangeScript& now, Objects& out
-                 ) { add(text_set("Args", old.args, now.args, context), out); },
-        .context = context
-    };
-    const auto texts = [](const Template& t) {
-        Texts out = texts_of(t);
-        if (t.uid) {
-            out.emplace("Uid", text_of(*t.uid));
-        }
-        if (t.gid) {
-            out.emplace("Gid", text_of(*t.gid));
-        }
-        return out;
-    };
-    return by_likeness<Template>(
-        {.name = "Template",
-         .texts = texts,
-         .parts =
-             [&](const Template& old, const Template& now, Objects& out) {
-                 add(object(wait, old.wait, now.wait), out);
-                 add(object(script, old.change_script, now.change_script), out);
-             },
-         .context = context},
-        before,
-        after,
-        [](const Template& old, std::size_t, const Template& now, std::size_t) {
-            return old.dest_path == now.dest_path ? 1 : 0;
-        }
-    );
-}
-
-Objects volumes(
-    const Map<model::VolumeRequest>& before,
-    const Map<model::VolumeRequest>& after,
-    DiffContext context
-) {
-    using model::CSIMountOptions;
-    using model::VolumeRequest;
-    const Form<CSIMountOptions> options{
-        .name = "MountOptions",
-        .parts = [context](
-                     const CSIMountOptions& old, const CSIMountOptions& now, Objects& out
-                 ) { add(text_set("MountFlags", old.mount_flags, now.mount_flags, context), out); },
-        .context = context
-    };
-    const Form<VolumeRequest> form{
-        .name = "Volume",
-        .parts = [&](const VolumeRequest& old, const VolumeRequest& now, Objects& out
-                 ) { add(object(options, old.mount_options, now.mount_options), out); },
-        .context = context
-    };
-    Objects out;
-    const auto find = [](const Map<VolumeRequest>& map, const std::string& name) {
-        const auto found = map.find(name);
-        return found == map.end() ? nullptr : &found->second;
-    };
-    for (const auto& [name, old] : before) {
-        add(object(form, &old, find(after, name)), out);
+    if (both(old, now)) {
+        out.list(kConstraintForm, old.constraints, now.constraints);
+        out.list(kAffinityForm, old.affinities, now.affinities);
     }
-    for (const auto& [name, now] : after) {
-        if (!before.contains(name)) {
-            add(object<VolumeRequest>(form, nullptr, &now), out);
-        }
+}
+
+void numa_parts(const model::NUMA& old, const model::NUMA& now, Parts& out) {
+    if (both(old, now)) {
+        out.with(DiffContext::OnlyChanges).text_set("Devices", old.devices, now.devices);
+    }
+}
+
+void resources_parts(const model::Resources& old, const model::Resources& now, Parts& out) {
+    out.list(kNetworkForm, old.networks, now.networks);
+    out.list(
+        {.name = "Device", .parts = device_parts, .match = Match::Key, .key = name_as_key},
+        old.devices,
+        now.devices
+    );
+    out.object({.name = "NUMA", .parts = numa_parts}, old.numa, now.numa);
+}
+
+void identity_parts(
+    const model::WorkloadIdentity& old, const model::WorkloadIdentity& now, Parts& out
+) {
+    out.text_set("Audience", old.audience, now.audience);
+    if (both(old, now)) {
+        out.with(DiffContext::OnlyChanges)
+            .text_set("ExtraClaims", old.extra_claims, now.extra_claims);
+    }
+}
+
+Texts template_texts(const Template& t) {
+    Texts out = texts_of(t);
+    if (t.uid) {
+        out.emplace("Uid", std::to_string(*t.uid));
+    }
+    if (t.gid) {
+        out.emplace("Gid", std::to_string(*t.gid));
     }
     return out;
 }
 
-std::optional<ObjectDiff> scaling(
-    const Box<model::ScalingPolicy>& before, const Box<model::ScalingPolicy>& after
-) {
-    using model::ScalingPolicy;
-    // Who keeps the policy, and since when, is none of the job's content.
-    const auto content = [](const Box<ScalingPolicy>& policy) {
-        Box<ScalingPolicy> out = policy;
-        if (out) {
-            out->id.clear();
-            out->target.clear();
-            out->namespace_.clear();
-            out->create_index = {};
-            out->modify_index = {};
-        }
-        return out;
-    };
-    return object(
-        Form<ScalingPolicy>{
-            .name = "Scaling",
-            .texts = [](const ScalingPolicy& p
-                     ) { return texts_of(p, {"ID", "Type", "Target", "Namespace"}); },
-            .parts =
-                [](const ScalingPolicy& old, const ScalingPolicy& now, Objects& out) {
-                    // Unchanged parts of a policy are no context: it can be of any size.
-                    add(config("Policy", old.policy, now.policy, DiffContext::OnlyChanges), out);
-                },
-        },
-        content(before),
-        content(after)
+constexpr Form<model::WaitConfig> kWaitForm{
+    .name = "Template",
+    .texts = [](const auto& wait) { return texts_of(wait, {}, Absent::Shown); },
+};
+
+void script_parts(const model::ChangeScript& old, const model::ChangeScript& now, Parts& out) {
+    out.text_set("Args", old.args, now.args);
+}
+
+void template_parts(const Template& old, const Template& now, Parts& out) {
+    out.object(kWaitForm, old.wait, now.wait);
+    out.object(
+        {.name = "ChangeScript", .parts = script_parts}, old.change_script, now.change_script
     );
+}
+
+void mount_parts(const model::CSIMountOptions& old, const model::CSIMountOptions& now, Parts& out) {
+    out.text_set("MountFlags", old.mount_flags, now.mount_flags);
+}
+
+void volume_parts(const model::VolumeRequest& old, const model::VolumeRequest& now, Parts& out) {
+    out.object(
+        {.name = "MountOptions", .parts = mount_parts}, old.mount_options, now.mount_options
+    );
+}
+
+void spread_parts(const model::Spread& old, const model::Spread& now, Parts& out) {
+    out.list(kSpreadTargetForm, old.spread_target, now.spread_target);
+}
+
+void scaling_parts(const model::ScalingPolicy& old, const model::ScalingPolicy& now, Parts& out) {
+    // Unchanged parts of a policy are no context: it can be of any size.
+    out.with(DiffContext::OnlyChanges).config("Policy", old.policy, now.policy);
+}
+
+}  // namespace
+
+constexpr Form<model::Constraint> kConstraintForm{.name = "Constraint", .match = Match::Content};
+constexpr Form<model::Affinity> kAffinityForm{.name = "Affinity", .match = Match::Content};
+constexpr Form<model::Resources> kResourcesForm{.name = "Resources", .parts = resources_parts};
+constexpr Form<model::VolumeMount> kVolumeMountForm{.name = "VolumeMount"};
+
+constexpr Form<model::Spread> kSpreadForm{
+    .name = "Spread",
+    .parts = spread_parts,
+    .match = Match::Key,
+    .key = [](const auto& spread) { return spread.attribute; },
+};
+
+constexpr Form<NetworkResource> kNetworkForm{
+    .name = "Network",
+    .texts = [](const auto& n) { return texts_of(n, {"Device", "CIDR", "IP", "MBits"}); },
+    .parts = network_parts,
+    .match = Match::Content,
+};
+
+constexpr Form<model::WorkloadIdentity> kIdentityForm{
+    .name = "Identity",
+    .parts = identity_parts,
+    .match = Match::Key,
+    .key = name_as_key,
+};
+
+constexpr Form<Template> kTemplateForm{
+    .name = "Template",
+    .texts = template_texts,
+    .parts = template_parts,
+    .match = Match::Likeness,
+    .likeness = [](const auto& a, const auto& b, bool
+                ) { return a.dest_path == b.dest_path ? 1 : 0; },
+};
+
+constexpr Form<model::ScalingPolicy> kScalingForm{
+    .name = "Scaling",
+    .texts = [](const auto& policy) { return texts_of(policy, {"Type"}); },
+    .parts = scaling_parts,
+    .only_changes = true,
+};
+
+void add_volumes(
+    const Map<model::VolumeRequest>& before, const Map<model::VolumeRequest>& after, Parts& out
+) {
+    constexpr Form<model::VolumeRequest> kForm{.name = "Volume", .parts = volume_parts};
+    for (const auto& [name, old] : before) {
+        const auto now = after.find(name);
+        out.object(kForm, &old, now == after.end() ? nullptr : &now->second);
+    }
+    for (const auto& [name, now] : after) {
+        if (!before.contains(name)) {
+            out.object<model::VolumeRequest>(kForm, nullptr, &now);
+        }
+    }
 }
 
 }  // namespace nl::jobspec::differences

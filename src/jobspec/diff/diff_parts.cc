@@ -1,10 +1,12 @@
 #include "jobspec/diff/diff_parts.h"
 
+#include "base/bytes.h"
 #include "wire/value_json.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <optional>
 #include <set>
 
 namespace nl::jobspec::differences {
@@ -72,6 +74,76 @@ FieldDiff field(
     };
 }
 
+/// Who keeps a policy, and since when, is none of the job's content.
+bool is_kept_by_servers(const Shape& noun, const Field& field) {
+    constexpr std::string_view kKept[] = {
+        "id", "target", "namespace_", "create_index", "modify_index"
+    };
+    return noun.noun == "ScalingPolicy" && std::ranges::find(kKept, field.name) != std::end(kKept);
+}
+
+bool is_unset(const Shape& shape, const void* value) {
+    return shape.type->is_default(*shape.type, value);
+}
+
+/// Nothing for what is no scalar.
+std::optional<std::string> scalar_text(const Shape& shape, const void* value) {
+    if (shape.kind == Shape::Kind::Text) {
+        return *static_cast<const std::string*>(value);
+    }
+    if (shape.kind == Shape::Kind::Flag) {
+        return *static_cast<const bool*>(value) ? "true" : "false";
+    }
+    if (shape.kind == Shape::Kind::Whole) {
+        return std::to_string(*static_cast<const std::int64_t*>(value));
+    }
+    if (shape.kind == Shape::Kind::Unsigned) {
+        return std::to_string(*static_cast<const std::uint64_t*>(value));
+    }
+    if (shape.kind == Shape::Kind::Time) {
+        return std::to_string(static_cast<const Duration*>(value)->ns);
+    }
+    if (shape.kind == Shape::Kind::Bytes) {
+        return base64_encode(static_cast<const Blob*>(value)->bytes);
+    }
+    return std::nullopt;
+}
+
+bool same_lists(const Shape& item, const Items& a, const Items& b) {
+    bool same = a.count == b.count;
+    for (std::size_t i = 0; same && i < a.count; ++i) {
+        same = same_content(item, a[i], b[i]);
+    }
+    return same;
+}
+
+bool same_maps(const Shape& shape, const void* a, const void* b) {
+    if (shape.map->size(a) != shape.map->size(b)) {
+        return false;
+    }
+    std::vector<std::pair<std::string_view, const void*>> others;
+    each_in_map(shape, b, [&](std::string_view key, const void* item) {
+        others.emplace_back(key, item);
+    });
+    bool same = true;
+    auto other = others.begin();
+    each_in_map(shape, a, [&](std::string_view key, const void* item) {
+        same = same && key == other->first && same_content(*shape.item, item, other->second);
+        ++other;
+    });
+    return same;
+}
+
+/// Whether one of the first `count` items has the same content.
+bool is_among(const Shape& shape, const void* noun, const Items& items, std::size_t count) {
+    for (std::size_t i = 0; i < count; ++i) {
+        if (same_content(shape, noun, items[i])) {
+            return true;
+        }
+    }
+    return false;
+}
+
 }  // namespace
 
 void compare_texts(
@@ -111,31 +183,192 @@ Texts flattened(const ValueMap& value) {
     return out;
 }
 
-Texts flattened(const Map<std::vector<std::string>>& value) {
+bool same_content(const Shape& shape, const void* a, const void* b) {
+    if (shape.is_plain()) {
+        return shape.equal(a, b);
+    }
+    if (shape.nullable != nullptr) {
+        const void* in_a = shape.nullable->get(a);
+        const void* in_b = shape.nullable->get(b);
+        return in_a == nullptr || in_b == nullptr ? in_a == in_b
+                                                  : same_content(*shape.item, in_a, in_b);
+    }
+    if (shape.list != nullptr) {
+        return same_lists(*shape.item, items_of(shape, a), items_of(shape, b));
+    }
+    if (shape.map != nullptr) {
+        return same_maps(shape, a, b);
+    }
+    for (const Field& one : shape.fields) {
+        if (!same_content(*one.shape, one.in(a), one.in(b)) && !is_kept_by_servers(shape, one)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+bool is_empty(const Shape& shape, const void* noun) {
+    return std::ranges::all_of(shape.fields, [&](const Field& one) {
+        return is_unset(*one.shape, one.in(noun));
+    });
+}
+
+bool same_set(const std::vector<std::string>& a, const std::vector<std::string>& b) {
+    return std::set(a.begin(), a.end()) == std::set(b.begin(), b.end());
+}
+
+Texts plain_texts(const Shape& shape, const void* noun, Names without, Absent optionals) {
     Texts out;
-    for (const auto& [key, items] : value) {
-        for (std::size_t i = 0; i < items.size(); ++i) {
-            out.emplace(fmt::format("{}[{}]", key, i), items[i]);
+    if (noun == nullptr) {
+        return out;
+    }
+    for (const Field& one : shape.fields) {
+        const void* value = one.in(noun);
+        // What Nomad does not know is told only where it is used.
+        if (one.only_as_written || (one.addition && is_unset(*one.shape, value)) ||
+            is_kept_by_servers(shape, one) ||
+            std::ranges::find(without, one.json_name) != without.end()) {
+            continue;
+        }
+        std::optional<std::string> text = scalar_text(*one.shape, value);
+        if (one.shape->kind == Shape::Kind::Optional && optionals == Absent::Shown) {
+            const void* held = one.shape->nullable->get(value);
+            text = held != nullptr ? scalar_text(*one.shape->item, held) : "nil";
+        }
+        if (text) {
+            out.emplace(one.json_name, std::move(*text));
+        } else if (one.shape->kind == Shape::Kind::TextMap) {
+            for (const auto& [key, item] : *static_cast<const StringMap*>(value)) {
+                out.emplace(one.json_name + "[" + key + "]", item);
+            }
         }
     }
     return out;
 }
 
-void sort(Objects& objects) {
-    std::ranges::stable_sort(objects, [](const ObjectDiff& a, const ObjectDiff& b) {
-        return compare(a, b) < 0;
-    });
+void Parts::sort(std::size_t first) {
+    std::stable_sort(
+        out_.begin() + static_cast<std::ptrdiff_t>(first),
+        out_.end(),
+        [](const ObjectDiff& a, const ObjectDiff& b) { return compare(a, b) < 0; }
+    );
 }
 
-void add(Objects many, Objects& to) {
-    to.insert(to.end(), std::make_move_iterator(many.begin()), std::make_move_iterator(many.end()));
+void Parts::add_object(const AnyForm& form, const void* before, const void* after) {
+    if (before == after ||
+        (before != nullptr && after != nullptr && same_content(form.shape, before, after))) {
+        return;
+    }
+    ObjectDiff out{.name = std::string(form.name)};
+    out.type = before == nullptr ? kAdded : after == nullptr ? kDeleted : kEdited;
+    const auto texts = [&](const void* noun) {
+        return noun != nullptr && form.texts != nullptr ? form.texts(form.form, noun)
+                                                        : plain_texts(form.shape, noun);
+    };
+    const DiffContext own = form.only_changes ? DiffContext::OnlyChanges : context_;
+    compare_texts(texts(before), texts(after), own, out.fields);
+    if (form.parts != nullptr) {
+        Parts inner(context_, out.objects);
+        form.parts(form.form, before, after, inner);
+    }
+    out_.push_back(std::move(out));
 }
 
-std::optional<ObjectDiff> by_fields(
-    std::string_view name, const Texts& before, const Texts& after, DiffContext context
+void Parts::add_list(const AnyForm& form, const Items& before, const Items& after) {
+    const std::size_t first = size();
+    switch (form.match) {
+        case Match::Place:
+            by_place(form, before, after);
+            break;
+        case Match::Key:
+            by_key(form, before, after);
+            break;
+        case Match::Content:
+            by_content(form, before, after);
+            break;
+        case Match::Likeness:
+            by_likeness(form, before, after);
+            break;
+    }
+    sort(first);
+}
+
+void Parts::by_place(const AnyForm& form, const Items& before, const Items& after) {
+    for (std::size_t i = 0; i < std::max(before.count, after.count); ++i) {
+        add_object(
+            form, i < before.count ? before[i] : nullptr, i < after.count ? after[i] : nullptr
+        );
+    }
+}
+
+void Parts::by_key(const AnyForm& form, const Items& before, const Items& after) {
+    std::map<std::string, std::pair<const void*, const void*>> all;
+    for (std::size_t i = 0; i < before.count; ++i) {
+        all[form.key(form.form, before[i])].first = before[i];
+    }
+    for (std::size_t i = 0; i < after.count; ++i) {
+        all[form.key(form.form, after[i])].second = after[i];
+    }
+    for (const auto& [key, pair] : all) {
+        add_object(form, pair.first, pair.second);
+    }
+}
+
+void Parts::by_content(const AnyForm& form, const Items& before, const Items& after) {
+    const auto is_new = [&](const Items& here, std::size_t i, const Items& there) {
+        return !is_among(form.shape, here[i], there, there.count) &&
+               !is_among(form.shape, here[i], here, i);
+    };
+    for (std::size_t i = 0; i < before.count; ++i) {
+        if (is_new(before, i, after)) {
+            add_object(form, before[i], nullptr);
+        }
+    }
+    for (std::size_t i = 0; i < after.count; ++i) {
+        if (is_new(after, i, before)) {
+            add_object(form, nullptr, after[i]);
+        }
+    }
+}
+
+void Parts::by_likeness(const AnyForm& form, const Items& before, const Items& after) {
+    if (before.count == 1 && after.count == 1) {
+        add_object(form, before[0], after[0]);
+        return;
+    }
+    std::vector<bool> taken(after.count, false);
+    for (std::size_t i = 0; i < before.count; ++i) {
+        int best = 0;
+        std::size_t match = after.count;
+        for (std::size_t j = 0; j < after.count; ++j) {
+            const int likeness =
+                taken[j] ? 0 : form.likeness(form.form, before[i], after[j], i == j);
+            if (likeness > best) {
+                best = likeness;
+                match = j;
+            }
+        }
+        if (match < after.count) {
+            taken[match] = true;
+        }
+        add_object(form, before[i], match < after.count ? after[match] : nullptr);
+    }
+    for (std::size_t j = 0; j < after.count; ++j) {
+        if (!taken[j]) {
+            add_object(form, nullptr, after[j]);
+        }
+    }
+}
+
+void Parts::add_plain(
+    std::string_view name, const Shape& shape, const void* before, const void* after, Names without
 ) {
+    fields(name, plain_texts(shape, before, without), plain_texts(shape, after, without));
+}
+
+void Parts::fields(std::string_view name, const Texts& before, const Texts& after) {
     ObjectDiff out{.name = std::string(name)};
-    compare_texts(before, after, context, out.fields);
+    compare_texts(before, after, context_, out.fields);
     const auto has = [&](std::string_view type) {
         return std::ranges::any_of(out.fields, [&](const FieldDiff& f) { return f.type == type; });
     };
@@ -146,16 +379,15 @@ std::optional<ObjectDiff> by_fields(
     } else if (added || deleted) {
         out.type = added ? kAdded : kDeleted;
     } else {
-        return std::nullopt;
+        return;
     }
-    return out;
+    out_.push_back(std::move(out));
 }
 
-std::optional<ObjectDiff> text_set(
+void Parts::text_set(
     std::string_view name,
     const std::vector<std::string>& before,
-    const std::vector<std::string>& after,
-    DiffContext context
+    const std::vector<std::string>& after
 ) {
     const std::set<std::string> old(before.begin(), before.end());
     const std::set<std::string> now(after.begin(), after.end());
@@ -167,7 +399,7 @@ std::optional<ObjectDiff> text_set(
     for (const std::string& text : all) {
         const bool here = now.contains(text);
         if (here && old.contains(text)) {
-            if (context == DiffContext::WholeObjects) {
+            if (context_ == DiffContext::WholeObjects) {
                 out.fields.push_back(field(kNone, name, text, text));
             }
             continue;
@@ -181,22 +413,20 @@ std::optional<ObjectDiff> text_set(
         return compare(a, b) < 0;
     });
     if (out.fields.empty()) {
-        return std::nullopt;
+        return;
     }
     out.type = added && deleted ? kEdited : added ? kAdded : deleted ? kDeleted : kNone;
-    return out;
+    out_.push_back(std::move(out));
 }
 
-std::optional<ObjectDiff> config(
-    std::string_view name, const ValueMap& before, const ValueMap& after, DiffContext context
-) {
+void Parts::config(std::string_view name, const ValueMap& before, const ValueMap& after) {
     if (before == after) {
-        return std::nullopt;
+        return;
     }
     ObjectDiff out{.name = std::string(name)};
     out.type = before.empty() ? kAdded : after.empty() ? kDeleted : kEdited;
-    compare_texts(flattened(before), flattened(after), context, out.fields);
-    return out;
+    compare_texts(flattened(before), flattened(after), context_, out.fields);
+    out_.push_back(std::move(out));
 }
 
 }  // namespace nl::jobspec::differences

@@ -4,8 +4,6 @@
 
 #include <fmt/format.h>
 
-#include <set>
-
 namespace nl::jobspec::differences {
 namespace {
 
@@ -17,7 +15,6 @@ using model::ConsulHTTPHeaderModifiers;
 using model::ConsulIngressConfigEntry;
 using model::ConsulIngressListener;
 using model::ConsulIngressService;
-using model::ConsulLinkedService;
 using model::ConsulProxy;
 using model::ConsulSidecarService;
 using model::ConsulTerminatingConfigEntry;
@@ -41,375 +38,215 @@ std::vector<std::string> as_texts(const std::vector<std::int64_t>& numbers) {
     return out;
 }
 
-/// Makes the objects of connect blocks; the context is that of the whole difference.
-struct ConnectForms {
-    DiffContext context;
+void tls_parts(const ConsulGatewayTLSConfig& old, const ConsulGatewayTLSConfig& now, Parts& out) {
+    out.text_set("CipherSuites", old.cipher_suites, now.cipher_suites);
+    out.plain("SDS", old.sds, now.sds);
+}
 
-    std::optional<ObjectDiff> tls(
-        const Box<ConsulGatewayTLSConfig>& before, const Box<ConsulGatewayTLSConfig>& after
-    ) const {
-        return object(
-            Form<ConsulGatewayTLSConfig>{
-                .name = "TLS",
-                .parts =
-                    [c = context](
-                        const ConsulGatewayTLSConfig& old,
-                        const ConsulGatewayTLSConfig& now,
-                        Objects& out
-                    ) {
-                        add(text_set("CipherSuites", old.cipher_suites, now.cipher_suites, c), out);
-                        add(plain("SDS", old.sds, now.sds, c), out);
-                    },
-                .context = context
-            },
-            before,
-            after
-        );
-    }
-
-    std::optional<ObjectDiff> headers(
-        std::string_view name,
-        const Box<ConsulHTTPHeaderModifiers>& before,
-        const Box<ConsulHTTPHeaderModifiers>& after
-    ) const {
-        return object(
-            Form<ConsulHTTPHeaderModifiers>{
-                .name = name,
-                .parts = [c = context](
-                             const ConsulHTTPHeaderModifiers& old,
-                             const ConsulHTTPHeaderModifiers& now,
-                             Objects& out
-                         ) { add(text_set("Remove", old.remove, now.remove, c), out); },
-                .context = context
-            },
-            before,
-            after
-        );
-    }
-
-    std::optional<ObjectDiff> ingress(
-        const Box<ConsulIngressConfigEntry>& before, const Box<ConsulIngressConfigEntry>& after
-    ) const {
-        const Form<ConsulIngressService> service{
-            .name = "ConsulIngressService",
-            .texts =
-                [](const ConsulIngressService& s) {
-                    Texts out = texts_of(
-                        s, {"MaxConnections", "MaxPendingRequests", "MaxConcurrentRequests"}
-                    );
-                    const auto limit = [&](const char* name, std::int64_t n) {
-                        if (n != 0) {
-                            out.emplace(name, std::to_string(n));
-                        }
-                    };
-                    limit("MaxConnections", s.max_connections);
-                    limit("MaxPendingRequests", s.max_pending_requests);
-                    limit("MaxConcurrentRequests", s.max_concurrent_requests);
-                    return out;
-                },
-            .parts =
-                [this](
-                    const ConsulIngressService& old, const ConsulIngressService& now, Objects& out
-                ) {
-                    add(text_set("Hosts", old.hosts, now.hosts, context), out);
-                    add(tls(old.tls, now.tls), out);
-                    add(headers("RequestHeaders", old.request_headers, now.request_headers), out);
-                    add(headers("ResponseHeaders", old.response_headers, now.response_headers),
-                        out);
-                },
-            .context = context
-        };
-        const Form<ConsulIngressListener> listener{
-            .name = "Listener",
-            .parts =
-                [&](const ConsulIngressListener& old, const ConsulIngressListener& now, Objects& out
-                ) {
-                    add(by_key(
-                            service,
-                            old.services,
-                            now.services,
-                            [](const ConsulIngressService& s) { return s.name; }
-                        ),
-                        out);
-                },
-            .context = context
-        };
-        return object(
-            Form<ConsulIngressConfigEntry>{
-                .name = "Ingress",
-                .parts =
-                    [&](const ConsulIngressConfigEntry& old,
-                        const ConsulIngressConfigEntry& now,
-                        Objects& out) {
-                        add(tls(old.tls, now.tls), out);
-                        add(by_key(
-                                listener,
-                                old.listeners,
-                                now.listeners,
-                                [](const ConsulIngressListener& l) {
-                                    return fmt::format("{}/{}", l.protocol, l.port);
-                                }
-                            ),
-                            out);
-                    },
-                .context = context
-            },
-            before,
-            after
-        );
-    }
-
-    std::optional<ObjectDiff> gateway_proxy(
-        const Box<ConsulGatewayProxy>& before, const Box<ConsulGatewayProxy>& after
-    ) const {
-        return object(
-            Form<ConsulGatewayProxy>{
-                .name = "Proxy",
-                .texts =
-                    [](const ConsulGatewayProxy& p) {
-                        Texts out = texts_of(p);
-                        out.insert_or_assign("ConnectTimeout", to_string(p.connect_timeout));
-                        return out;
-                    },
-                .parts =
-                    [c = context](
-                        const ConsulGatewayProxy& old, const ConsulGatewayProxy& now, Objects& out
-                    ) {
-                        ValueMap was;
-                        ValueMap is;
-                        for (const auto& [name, a] : old.envoy_gateway_bind_addresses) {
-                            was.emplace(name, joined(a));
-                        }
-                        for (const auto& [name, a] : now.envoy_gateway_bind_addresses) {
-                            is.emplace(name, joined(a));
-                        }
-                        add(config("EnvoyGatewayBindAddresses", was, is, c), out);
-                        add(config("Config", old.config, now.config, c), out);
-                    },
-                .context = context
-            },
-            before,
-            after
-        );
-    }
-
-    std::optional<ObjectDiff> gateway(
-        const Box<ConsulGateway>& before, const Box<ConsulGateway>& after
-    ) const {
-        const Form<ConsulLinkedService> linked{.name = "Service", .context = context};
-        const Form<ConsulTerminatingConfigEntry> terminating{
-            .name = "Terminating",
-            .parts =
-                [&](const ConsulTerminatingConfigEntry& old,
-                    const ConsulTerminatingConfigEntry& now,
-                    Objects& out) {
-                    add(by_key(
-                            linked,
-                            old.services,
-                            now.services,
-                            [](const ConsulLinkedService& s) { return s.name; }
-                        ),
-                        out);
-                },
-            .context = context
-        };
-        return object(
-            Form<ConsulGateway>{
-                .name = "Gateway",
-                .parts =
-                    [&](const ConsulGateway& old, const ConsulGateway& now, Objects& out) {
-                        add(gateway_proxy(old.proxy, now.proxy), out);
-                        add(ingress(old.ingress, now.ingress), out);
-                        add(object(terminating, old.terminating, now.terminating), out);
-                        add(object<model::ConsulMeshConfigEntry>(
-                                {.name = "Mesh", .context = context}, old.mesh, now.mesh
-                            ),
-                            out);
-                    },
-                .context = context
-            },
-            before,
-            after
-        );
-    }
-
-    std::optional<ObjectDiff> transparent_proxy(
-        const Box<ConsulTransparentProxy>& before, const Box<ConsulTransparentProxy>& after
-    ) const {
-        return object(
-            Form<ConsulTransparentProxy>{
-                .name = "TransparentProxy",
-                .parts =
-                    [](const ConsulTransparentProxy& old,
-                       const ConsulTransparentProxy& now,
-                       Objects& out) {
-                        const auto set = [&](std::string_view name,
-                                             const std::vector<std::string>& was,
-                                             const std::vector<std::string>& is) {
-                            if (std::set<std::string>(was.begin(), was.end()) !=
-                                std::set<std::string>(is.begin(), is.end())) {
-                                add(text_set(name, was, is, DiffContext::WholeObjects), out);
-                            }
-                        };
-                        set("ExcludeInboundPorts",
-                            old.exclude_inbound_ports,
-                            now.exclude_inbound_ports);
-                        set("ExcludeOutboundPorts",
-                            as_texts(old.exclude_outbound_ports),
-                            as_texts(now.exclude_outbound_ports));
-                        set("ExcludeOutboundCIDRs",
-                            old.exclude_outbound_cidrs,
-                            now.exclude_outbound_cidrs);
-                        set("ExcludeUIDs", old.exclude_uids, now.exclude_uids);
-                    },
-                .context = context
-            },
-            before,
-            after
-        );
-    }
-
-    std::optional<ObjectDiff> proxy(const Box<ConsulProxy>& before, const Box<ConsulProxy>& after)
-        const {
-        const Form<ConsulUpstream> upstream{
-            .name = "ConsulUpstreams",
-            .parts =
-                [c = context](const ConsulUpstream& old, const ConsulUpstream& now, Objects& out) {
-                    add(plain("MeshGateway", old.mesh_gateway, now.mesh_gateway, c), out);
-                    if (both(old, now)) {
-                        add(config("Config", old.config, now.config, c), out);
-                    }
-                },
-            .context = context
-        };
-        const Form<model::ConsulExposeConfig> expose{
-            .name = "Expose",
-            .parts =
-                [c = context](
-                    const model::ConsulExposeConfig& old,
-                    const model::ConsulExposeConfig& now,
-                    Objects& out
-                ) {
-                    add(by_content<model::ConsulExposePath>(
-                            {.name = "Paths", .context = c}, old.paths, now.paths
-                        ),
-                        out);
-                },
-            .context = context
-        };
-        return object(
-            Form<ConsulProxy>{
-                .name = "ConsulProxy",
-                .parts =
-                    [&](const ConsulProxy& old, const ConsulProxy& now, Objects& out) {
-                        add(by_key(
-                                upstream,
-                                old.upstreams,
-                                now.upstreams,
-                                [](const ConsulUpstream& u) {
-                                    return u.datacenter + "/" + u.destination_name;
-                                }
-                            ),
-                            out);
-                        add(object(expose, old.expose, now.expose), out);
-                        add(transparent_proxy(old.transparent_proxy, now.transparent_proxy), out);
-                        add(config("Config", old.config, now.config, context), out);
-                    },
-                .context = context
-            },
-            before,
-            after
-        );
-    }
-
-    std::optional<ObjectDiff> sidecar_task(
-        const Box<SidecarTask>& before, const Box<SidecarTask>& after
-    ) const {
-        return object(
-            Form<SidecarTask>{
-                .name = "SidecarTask",
-                .parts =
-                    [c = context](const SidecarTask& old, const SidecarTask& now, Objects& out) {
-                        add(config("Config", old.config, now.config, c), out);
-                        add(resources(old.resources, now.resources, c), out);
-                        add(identities(old.identities, now.identities, c), out);
-                        add(plain("LogConfig", old.log_config, now.log_config, c), out);
-                        add(volume_mounts(old.volume_mounts, now.volume_mounts, c), out);
-                    },
-            },
-            before,
-            after
-        );
-    }
-
-    std::optional<ObjectDiff> connect(
-        const Box<ConsulConnect>& before, const Box<ConsulConnect>& after
-    ) const {
-        const Form<ConsulSidecarService> sidecar{
-            .name = "SidecarService",
-            .parts =
-                [this](
-                    const ConsulSidecarService& old, const ConsulSidecarService& now, Objects& out
-                ) {
-                    add(proxy(old.proxy, now.proxy), out);
-                    if (both(old, now)) {
-                        add(text_set("Tags", old.tags, now.tags, DiffContext::OnlyChanges), out);
-                    }
-                },
-            .context = context
-        };
-        return object(
-            Form<ConsulConnect>{
-                .name = "ConsulConnect",
-                .parts =
-                    [&](const ConsulConnect& old, const ConsulConnect& now, Objects& out) {
-                        add(object(sidecar, old.sidecar_service, now.sidecar_service), out);
-                        add(sidecar_task(old.sidecar_task, now.sidecar_task), out);
-                        add(gateway(old.gateway, now.gateway), out);
-                    },
-                .context = context
-            },
-            before,
-            after
-        );
-    }
-};
-
-std::optional<ObjectDiff> header(
-    const Map<std::vector<std::string>>& before,
-    const Map<std::vector<std::string>>& after,
-    DiffContext context
+void header_parts(
+    const ConsulHTTPHeaderModifiers& old, const ConsulHTTPHeaderModifiers& now, Parts& out
 ) {
-    if (before == after) {
-        return std::nullopt;
-    }
-    ObjectDiff out{.name = "Header"};
-    out.type = before.empty() ? kAdded : after.empty() ? kDeleted : kEdited;
-    compare_texts(flattened(before), flattened(after), context, out.fields);
+    out.text_set("Remove", old.remove, now.remove);
+}
+
+Texts ingress_service_texts(const ConsulIngressService& s) {
+    Texts out = texts_of(s, {"MaxConnections", "MaxPendingRequests", "MaxConcurrentRequests"});
+    const auto limit = [&](const char* name, std::int64_t n) {
+        if (n != 0) {
+            out.emplace(name, std::to_string(n));
+        }
+    };
+    limit("MaxConnections", s.max_connections);
+    limit("MaxPendingRequests", s.max_pending_requests);
+    limit("MaxConcurrentRequests", s.max_concurrent_requests);
     return out;
 }
 
-Form<ServiceCheck> check_form(DiffContext context) {
-    return {
-        .name = "Check",
-        .parts =
-            [context](const ServiceCheck& old, const ServiceCheck& now, Objects& out) {
-                add(header(old.header, now.header, context), out);
-                add(object<model::CheckRestart>(
-                        {.name = "CheckRestart", .context = context},
-                        old.check_restart,
-                        now.check_restart
-                    ),
-                    out);
-                if (both(old, now) && old.args != now.args) {
-                    const auto list = [](const std::vector<std::string>& args) {
-                        return ValueMap{{"Args", Value(Value::List(args.begin(), args.end()))}};
-                    };
-                    add(config("Args", list(old.args), list(now.args), context), out);
-                }
-            },
-        .context = context
+void ingress_service_parts(
+    const ConsulIngressService& old, const ConsulIngressService& now, Parts& out
+) {
+    out.text_set("Hosts", old.hosts, now.hosts);
+    out.object({.name = "TLS", .parts = tls_parts}, old.tls, now.tls);
+    out.object(
+        {.name = "RequestHeaders", .parts = header_parts}, old.request_headers, now.request_headers
+    );
+    out.object(
+        {.name = "ResponseHeaders", .parts = header_parts},
+        old.response_headers,
+        now.response_headers
+    );
+}
+
+void listener_parts(
+    const ConsulIngressListener& old, const ConsulIngressListener& now, Parts& out
+) {
+    constexpr Form<ConsulIngressService> kService{
+        .name = "ConsulIngressService",
+        .texts = ingress_service_texts,
+        .parts = ingress_service_parts,
+        .match = Match::Key,
+        .key = name_as_key,
     };
+    out.list(kService, old.services, now.services);
+}
+
+void ingress_parts(
+    const ConsulIngressConfigEntry& old, const ConsulIngressConfigEntry& now, Parts& out
+) {
+    constexpr Form<ConsulIngressListener> kListener{
+        .name = "Listener",
+        .parts = listener_parts,
+        .match = Match::Key,
+        .key = [](const auto& l) { return fmt::format("{}/{}", l.protocol, l.port); },
+    };
+    out.object({.name = "TLS", .parts = tls_parts}, old.tls, now.tls);
+    out.list(kListener, old.listeners, now.listeners);
+}
+
+Texts gateway_proxy_texts(const ConsulGatewayProxy& proxy) {
+    Texts out = texts_of(proxy);
+    out.insert_or_assign("ConnectTimeout", to_string(proxy.connect_timeout));
+    return out;
+}
+
+ValueMap bind_addresses(const ConsulGatewayProxy& proxy) {
+    ValueMap out;
+    for (const auto& [name, address] : proxy.envoy_gateway_bind_addresses) {
+        out.emplace(name, joined(address));
+    }
+    return out;
+}
+
+void gateway_proxy_parts(const ConsulGatewayProxy& old, const ConsulGatewayProxy& now, Parts& out) {
+    out.config("EnvoyGatewayBindAddresses", bind_addresses(old), bind_addresses(now));
+    out.config("Config", old.config, now.config);
+}
+
+void terminating_parts(
+    const ConsulTerminatingConfigEntry& old, const ConsulTerminatingConfigEntry& now, Parts& out
+) {
+    out.list(
+        {.name = "Service", .match = Match::Key, .key = name_as_key}, old.services, now.services
+    );
+}
+
+void gateway_parts(const ConsulGateway& old, const ConsulGateway& now, Parts& out) {
+    out.object(
+        {.name = "Proxy", .texts = gateway_proxy_texts, .parts = gateway_proxy_parts},
+        old.proxy,
+        now.proxy
+    );
+    out.object({.name = "Ingress", .parts = ingress_parts}, old.ingress, now.ingress);
+    out.object(
+        {.name = "Terminating", .parts = terminating_parts}, old.terminating, now.terminating
+    );
+    out.object({.name = "Mesh"}, old.mesh, now.mesh);
+}
+
+void transparent_proxy_parts(
+    const ConsulTransparentProxy& old, const ConsulTransparentProxy& now, Parts& out
+) {
+    using List = std::vector<std::string>;
+    const auto set = [&](std::string_view name, const List& was, const List& is) {
+        if (!same_set(was, is)) {
+            out.with(DiffContext::WholeObjects).text_set(name, was, is);
+        }
+    };
+    set("ExcludeInboundPorts", old.exclude_inbound_ports, now.exclude_inbound_ports);
+    set("ExcludeOutboundPorts",
+        as_texts(old.exclude_outbound_ports),
+        as_texts(now.exclude_outbound_ports));
+    set("ExcludeOutboundCIDRs", old.exclude_outbound_cidrs, now.exclude_outbound_cidrs);
+    set("ExcludeUIDs", old.exclude_uids, now.exclude_uids);
+}
+
+void upstream_parts(const ConsulUpstream& old, const ConsulUpstream& now, Parts& out) {
+    out.plain("MeshGateway", old.mesh_gateway, now.mesh_gateway);
+    if (both(old, now)) {
+        out.config("Config", old.config, now.config);
+    }
+}
+
+void expose_parts(
+    const model::ConsulExposeConfig& old, const model::ConsulExposeConfig& now, Parts& out
+) {
+    out.list({.name = "Paths", .match = Match::Content}, old.paths, now.paths);
+}
+
+void proxy_parts(const ConsulProxy& old, const ConsulProxy& now, Parts& out) {
+    constexpr Form<ConsulUpstream> kUpstream{
+        .name = "ConsulUpstreams",
+        .parts = upstream_parts,
+        .match = Match::Key,
+        .key = [](const auto& u) { return u.datacenter + "/" + u.destination_name; },
+    };
+    out.list(kUpstream, old.upstreams, now.upstreams);
+    out.object({.name = "Expose", .parts = expose_parts}, old.expose, now.expose);
+    out.object(
+        {.name = "TransparentProxy", .parts = transparent_proxy_parts},
+        old.transparent_proxy,
+        now.transparent_proxy
+    );
+    out.config("Config", old.config, now.config);
+}
+
+void sidecar_task_parts(const SidecarTask& old, const SidecarTask& now, Parts& out) {
+    out.config("Config", old.config, now.config);
+    out.object(kResourcesForm, old.resources, now.resources);
+    out.list(kIdentityForm, old.identities, now.identities);
+    out.plain("LogConfig", old.log_config, now.log_config);
+    out.list(kVolumeMountForm, old.volume_mounts, now.volume_mounts);
+}
+
+void sidecar_service_parts(
+    const ConsulSidecarService& old, const ConsulSidecarService& now, Parts& out
+) {
+    out.object({.name = "ConsulProxy", .parts = proxy_parts}, old.proxy, now.proxy);
+    if (both(old, now)) {
+        out.with(DiffContext::OnlyChanges).text_set("Tags", old.tags, now.tags);
+    }
+}
+
+void connect_parts(const ConsulConnect& old, const ConsulConnect& now, Parts& out) {
+    out.object(
+        {.name = "SidecarService", .parts = sidecar_service_parts},
+        old.sidecar_service,
+        now.sidecar_service
+    );
+    out.object(
+        {.name = "SidecarTask", .parts = sidecar_task_parts, .only_changes = true},
+        old.sidecar_task,
+        now.sidecar_task
+    );
+    out.object({.name = "Gateway", .parts = gateway_parts}, old.gateway, now.gateway);
+}
+
+Value list_value(const std::vector<std::string>& texts) {
+    return Value::List(texts.begin(), texts.end());
+}
+
+ValueMap header_value(const ServiceCheck& check) {
+    ValueMap out;
+    for (const auto& [name, texts] : check.header) {
+        out.emplace(name, list_value(texts));
+    }
+    return out;
+}
+
+void check_parts(const ServiceCheck& old, const ServiceCheck& now, Parts& out) {
+    out.config("Header", header_value(old), header_value(now));
+    out.object({.name = "CheckRestart"}, old.check_restart, now.check_restart);
+    if (both(old, now)) {
+        out.config("Args", {{"Args", list_value(old.args)}}, {{"Args", list_value(now.args)}});
+    }
+}
+
+void publish_parts(const model::ServicePublish& old, const model::ServicePublish& now, Parts& out) {
+    out.text_set("Hosts", old.hosts, now.hosts);
+}
+
+std::string publish_key(const model::ServicePublish& p) {
+    return fmt::format("{}{}{}", p.port, p.hosts.empty() ? "" : p.hosts.front(), p.path);
 }
 
 /// Only what is set.
@@ -424,67 +261,39 @@ Texts weights_texts(const model::ServiceWeights& w) {
     return out;
 }
 
+void service_parts(const Service& old, const Service& now, Parts& out) {
+    out.text_set("CanaryTags", old.canary_tags, now.canary_tags);
+    out.text_set("Tags", old.tags, now.tags);
+    out.list(
+        {.name = "Check", .parts = check_parts, .match = Match::Key, .key = name_as_key},
+        old.checks,
+        now.checks
+    );
+    out.list(
+        {.name = "Publish", .parts = publish_parts, .match = Match::Key, .key = publish_key},
+        old.publish,
+        now.publish
+    );
+    out.object({.name = "ConsulConnect", .parts = connect_parts}, old.connect, now.connect);
+    out.object(kIdentityForm, old.identity, now.identity);
+    out.object({.name = "Weights", .texts = weights_texts}, old.weights, now.weights);
+}
+
 /// Services have no id of their own: name, port and place together say which is which.
-int likeness(const Service& old, std::size_t old_at, const Service& now, std::size_t now_at) {
+int service_likeness(const Service& old, const Service& now, bool same_place) {
     constexpr int kEnough = 3;
-    const int score = (old_at == now_at ? 1 : 0) + (old.port_label == now.port_label ? 2 : 0) +
+    const int score = (same_place ? 1 : 0) + (old.port_label == now.port_label ? 2 : 0) +
                       (old.name == now.name ? 3 : 0);
     return score >= kEnough ? score : 0;
 }
 
 }  // namespace
 
-Objects services(
-    const std::vector<Service>& before, const std::vector<Service>& after, DiffContext context
-) {
-    const ConnectForms forms{context};
-    return by_likeness<Service>(
-        {.name = "Service",
-         .parts =
-             [&](const Service& old, const Service& now, Objects& out) {
-                 add(text_set("CanaryTags", old.canary_tags, now.canary_tags, context), out);
-                 add(text_set("Tags", old.tags, now.tags, context), out);
-                 add(by_key(
-                         check_form(context),
-                         old.checks,
-                         now.checks,
-                         [](const ServiceCheck& c) { return c.name; }
-                     ),
-                     out);
-                 add(by_key(
-                         Form<model::ServicePublish>{
-                             .name = "Publish",
-                             .parts =
-                                 [&](const model::ServicePublish& was,
-                                     const model::ServicePublish& is,
-                                     Objects& parts) {
-                                     add(text_set("Hosts", was.hosts, is.hosts, context), parts);
-                                 },
-                             .context = context
-                         },
-                         old.publish,
-                         now.publish,
-                         [](const model::ServicePublish& p) {
-                             return fmt::format(
-                                 "{}{}{}", p.port, p.hosts.empty() ? "" : p.hosts.front(), p.path
-                             );
-                         }
-                     ),
-                     out);
-                 add(forms.connect(old.connect, now.connect), out);
-                 add(object(identity_form(context), old.identity, now.identity), out);
-                 add(object<model::ServiceWeights>(
-                         {.name = "Weights", .texts = weights_texts, .context = context},
-                         old.weights,
-                         now.weights
-                     ),
-                     out);
-             },
-         .context = context},
-        before,
-        after,
-        likeness
-    );
-}
+constexpr Form<Service> kServiceForm{
+    .name = "Service",
+    .parts = service_parts,
+    .match = Match::Likeness,
+    .likeness = service_likeness,
+};
 
 }  // namespace nl::jobspec::differences
