@@ -4,7 +4,7 @@
 #include "base/rng.h"
 #include "hcl/syntax/format.h"
 #include "jobspec/canonicalize.h"
-#include "jobspec/hcl/decoder.h"
+#include "jobspec/hcl/rules.h"
 #include "jobspec/jobspec.h"
 #include "wire/json.h"
 
@@ -100,7 +100,7 @@ std::string alone(const Path& path, const std::string& argument, const std::stri
             out += fmt::format(" \"{}\"", label_for(*rule, i));
         }
         out += " {\n";
-        for (const ArgumentRule& a : rule->inside().arguments) {
+        for (const ArgumentRule& a : rule->inside->arguments) {
             if (a.required && (rule != path.back() || a.name != argument)) {
                 out += fmt::format("{} = \"1\"\n", a.name);
             }
@@ -169,7 +169,7 @@ std::size_t count_arguments(const Rules& rules, int depth) {
     std::size_t count = rules.arguments.size();
     for (const BlockRule& rule : rules.blocks) {
         if (rule.inside != nullptr && depth > 0) {
-            count += count_arguments(rule.inside(), depth - 1);
+            count += count_arguments(*rule.inside, depth - 1);
         }
     }
     return count;
@@ -223,7 +223,7 @@ public:
                 }
                 if (rule.inside != nullptr) {
                     path.push_back(&rule);
-                    node.inside = body(rule.inside(), path);
+                    node.inside = body(*rule.inside, path);
                     path.pop_back();
                 } else if (rule.type == "config" || rule.type == "policy") {
                     node.inside = free_form();

@@ -25,6 +25,23 @@ std::vector<std::string_view> names_of(const List& list, Name name) {
 
 }  // namespace
 
+Decoder::Inside::Inside(Decoder& decoder, Place place)
+    : decoder_(decoder), outer_(decoder.place_), place_(std::make_shared<Place>(std::move(place))) {
+    place_->parent = outer_;
+    decoder.place_ = place_;
+}
+
+Decoder::Inside::Inside(Decoder& decoder, std::string_view field, std::size_t index)
+    : Inside(decoder, Place{.field = std::string(field), .in = Place::In::List, .index = index}) {}
+
+Decoder::Inside::~Inside() {
+    decoder_.place_ = outer_;
+}
+
+void Decoder::note_empty(std::string_view field, bool is_map) {
+    given_empty_.push_back({place_, std::string(field), is_map});
+}
+
 void Decoder::refuse_argument(const Rules& rules, const BodyAttribute& a) {
     const auto block = std::ranges::find(rules.blocks, a.name, &BlockRule::type);
     std::string advice;
@@ -95,6 +112,9 @@ bool Decoder::labels_fit(const BlockRule& rule, const BodyBlock& block) {
 }
 
 void Decoder::read(const Rules& rules, void* target, const hcl::BodyView& body) {
+    if (rules.preset != nullptr) {
+        rules.preset(target);
+    }
     std::vector<hcl::BlockShape> shapes;
     shapes.reserve(rules.blocks.size());
     for (const BlockRule& rule : rules.blocks) {
@@ -160,11 +180,12 @@ void Decoder::read(const Rules& rules, void* target, const hcl::BodyView& body) 
             return;
         }
     }
+    const auto owner = [target](Part part) { return part != nullptr ? part(target) : target; };
     for (const auto& [rule, attribute] : arguments) {
-        rule->set(target, *attribute, *this);
+        rule->read(*rule, owner(rule->part), *attribute, *this);
     }
     for (const auto& [rule, from] : found) {
-        rule->read(target, *from, *this);
+        rule->read(*rule, owner(rule->part), *from, *this);
     }
 }
 
@@ -461,6 +482,27 @@ bool Decoder::assign(const BodyAttribute& from, Map<std::vector<std::string>>& t
         }
     }
     return true;
+}
+
+template <class M>
+void Decoder::map_block(const hcl::BodyView& body, M& to) {
+    const hcl::BodyContent content = body.read({}, context_, diagnostics_, made_);
+    for (const hcl::BodyBlock& b : content.blocks) {
+        refuse_block({}, b);
+    }
+    for (const hcl::BodyAttribute& a : content.attributes) {
+        typename M::mapped_type value{};
+        assign(a, value);
+        to.insert_or_assign(a.name, std::move(value));
+    }
+}
+
+void Decoder::assign(const hcl::BodyView& body, StringMap& to) {
+    map_block(body, to);
+}
+
+void Decoder::assign(const hcl::BodyView& body, Map<std::vector<std::string>>& to) {
+    map_block(body, to);
 }
 
 ValueMap Decoder::free_form(const hcl::BodyView& body) {

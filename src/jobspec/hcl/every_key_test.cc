@@ -1,9 +1,9 @@
 // Every argument of every block in every type of job: what somebody writes is refused, kept or
 // spoken of, never dropped; and a job that is read and sent back is the same job. Driven by the
-// tables that read the language (rules_*.cc), so that a new argument is asked about, too.
+// tables that read the language (rules.h), so that a new argument is asked about, too.
 
 #include "jobspec/canonicalize.h"
-#include "jobspec/hcl/decoder.h"
+#include "jobspec/hcl/rules.h"
 #include "jobspec/jobspec.h"
 #include "jobspec/validate/ignored.h"
 #include "jobspec/validate/validate.h"
@@ -71,7 +71,7 @@ std::string written(const Around& around, const std::string& line, std::string_v
             around[depth + 1]->type == "check_restart") {
             out += "check {}\n";  // It is for the service's checks.
         }
-        for (const ArgumentRule& other : rule->inside().arguments) {
+        for (const ArgumentRule& other : rule->inside->arguments) {
             if (other.required && (rule != around.back() || other.name != argument)) {
                 out += fmt::format("{} = \"1\"\n", other.name);
             }
@@ -139,7 +139,7 @@ void each_argument(
     for (const BlockRule& block : rules.blocks) {
         if (block.inside != nullptr) {
             around.push_back(&block);
-            each_argument(block.inside(), around, call);
+            each_argument(*block.inside, around, call);
             around.pop_back();
         }
     }

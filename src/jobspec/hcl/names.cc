@@ -1,7 +1,7 @@
 #include "jobspec/hcl/names.h"
 
 #include "jobspec/driver_options.h"
-#include "jobspec/hcl/decoder.h"
+#include "jobspec/hcl/rules.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -15,10 +15,10 @@ Value names_in(const Rules& rules, std::vector<const Rules*>& all) {
     for (const BlockRule& rule : rules.blocks) {
         Value& table = blocks[std::string(rule.type)];
         if (rule.inside != nullptr) {
-            const auto known = std::ranges::find(all, &rule.inside());
+            const auto known = std::ranges::find(all, rule.inside);
             table = static_cast<std::int64_t>(known - all.begin());
             if (known == all.end()) {
-                all.push_back(&rule.inside());
+                all.push_back(rule.inside);
             }
         }
     }

@@ -1,7 +1,7 @@
 #include "hcl/body.h"
 #include "hcl/syntax/parser.h"
 #include "jobspec/hcl/decoder.h"
-#include "jobspec/hcl/sugar.h"
+#include "jobspec/hcl/special_rules.h"
 #include "jobspec/hcl/variables.h"
 #include "jobspec/jobspec.h"
 #include "jobspec/step_graph.h"
@@ -61,31 +61,10 @@ void put_in_order(JobTarget& target, const Decoder& decoder, hcl::Diagnostics& d
     target.noun.task_groups = std::move(steps);
 }
 
-}  // namespace
-
-Result<ParseOutput> parse(const ParseInput& input) {
-    hcl::SourceNames names;
-    hcl::Diagnostics unshared;
-    hcl::Diagnostics& diagnostics = input.diagnostics != nullptr ? *input.diagnostics : unshared;
-    const std::uint32_t file = names.add(input.filename);
-    const auto document = hcl::read_document(input.source, file, names, diagnostics);
-    if (diagnostics.has_errors()) {
-        return refuse(first_error(diagnostics, names));
-    }
-
-    hcl::FunctionEnvironment environment{
-        .now = input.now, .entropy = input.entropy, .files = input.files
-    };
-    const hcl::FunctionTable functions = hcl::standard_functions();
-    std::size_t steps = 0;
-    std::size_t made = 0;
-    hcl::Scope root;
-    hcl::EvalContext context{
-        .scope = &root, .functions = &functions, .environment = &environment, .steps = &steps
-    };
-    const std::vector<std::string_view> sources{document->source};
-
-    const hcl::BodyContent top = document->view().read(kTopLevel, context, diagnostics, made);
+/// Refuses whatever does not belong at the top of a file. Null if there is no job block.
+const hcl::BodyBlock* find_job_block(
+    const hcl::BodyContent& top, const hcl::SourceNames& names, hcl::Diagnostics& diagnostics
+) {
     const hcl::BodyBlock* job_block = nullptr;
     for (const hcl::BodyAttribute& a : top.attributes) {
         diagnostics.error(
@@ -132,6 +111,66 @@ Result<ParseOutput> parse(const ParseInput& input) {
             job_block = &b;
         }
     }
+    return job_block;
+}
+
+/// After a mistake `out` is of no use.
+void read_job(
+    const hcl::BodyBlock& block, Decoder& decoder, hcl::Diagnostics& diagnostics, ParseOutput& out
+) {
+    JobTarget target;
+    target.noun.id = block.labels.at(0);
+    target.noun.name = block.labels.at(0);
+    decoder.read(job_rules(), &target, block.body);
+    if (diagnostics.has_errors()) {
+        return;
+    }
+    std::vector<model::TaskGroupSpec>& own = target.tasks;
+    auto& groups = target.noun.task_groups;
+    if (is_workflow(target)) {
+        put_in_order(target, decoder, diagnostics);
+    } else {
+        groups.insert(
+            groups.begin(), std::make_move_iterator(own.begin()), std::make_move_iterator(own.end())
+        );
+    }
+    for (model::TaskGroupSpec& group : groups) {
+        push_down(target.sugar, group);
+    }
+    if (own.empty()) {
+        // Tasks of the job itself move the groups; what is in them is not followed there.
+        out.given_empty = decoder.given_empty();
+    }
+    std::ranges::copy(decoder.warnings(), std::back_inserter(out.warnings));
+    out.job = std::move(target.noun);
+}
+
+}  // namespace
+
+Result<ParseOutput> parse(const ParseInput& input) {
+    hcl::SourceNames names;
+    hcl::Diagnostics unshared;
+    hcl::Diagnostics& diagnostics = input.diagnostics != nullptr ? *input.diagnostics : unshared;
+    const std::uint32_t file = names.add(input.filename);
+    const auto document = hcl::read_document(input.source, file, names, diagnostics);
+    if (diagnostics.has_errors()) {
+        return refuse(first_error(diagnostics, names));
+    }
+
+    hcl::FunctionEnvironment environment{
+        .now = input.now, .entropy = input.entropy, .files = input.files
+    };
+    const hcl::FunctionTable functions = hcl::standard_functions();
+    std::size_t steps = 0;
+    std::size_t made = 0;
+    hcl::Scope root;
+    hcl::EvalContext context{
+        .scope = &root, .functions = &functions, .environment = &environment, .steps = &steps
+    };
+    const std::vector<std::string_view> sources{document->source};
+
+    const hcl::BodyContent top = document->view().read(kTopLevel, context, diagnostics, made);
+    const hcl::BodyBlock* job_block = find_job_block(top, names, diagnostics);
     if (diagnostics.has_errors()) {
         return refuse(all_errors(diagnostics, names));
     }
@@ -158,35 +197,11 @@ Result<ParseOutput> parse(const ParseInput& input) {
         return refuse(fmt::format("{}: 'job' block not found", input.filename));
     }
 
-    JobTarget target;
-    target.noun.id = job_block->labels.at(0);
-    target.noun.name = job_block->labels.at(0);
     Decoder decoder(context, names, diagnostics);
-    decoder.read(job_rules(), &target, job_block->body);
+    read_job(*job_block, decoder, diagnostics, out);
     if (diagnostics.has_errors()) {
         return refuse(all_errors(diagnostics, names));
     }
-    std::vector<model::TaskGroupSpec>& own = target.tasks;
-    auto& groups = target.noun.task_groups;
-    if (is_workflow(target)) {
-        put_in_order(target, decoder, diagnostics);
-        if (diagnostics.has_errors()) {
-            return refuse(all_errors(diagnostics, names));
-        }
-    } else {
-        groups.insert(
-            groups.begin(), std::make_move_iterator(own.begin()), std::make_move_iterator(own.end())
-        );
-    }
-    for (model::TaskGroupSpec& group : groups) {
-        push_down(target.sugar, group);
-    }
-    if (own.empty()) {
-        // Tasks of the job itself move the groups; what is in them is not followed there.
-        out.given_empty = decoder.given_empty();
-    }
-    std::ranges::copy(decoder.warnings(), std::back_inserter(out.warnings));
-    out.job = std::move(target.noun);
     return out;
 }
 

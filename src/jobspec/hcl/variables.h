@@ -1,7 +1,7 @@
 #pragma once
 // A job file's variables and locals: declarations, where values come from (default, environment,
 // files, flags, each over the one before), types, validation rules, and locals that may refer to
-// each other. Not part of the module's interface. Source: jobspec.md section 1.1.
+// each other. Not part of the module's interface.
 
 #include "hcl/body.h"
 #include "jobspec/jobspec.h"

@@ -1,0 +1,268 @@
+// What a job file may say beyond the fields of its job, groups and tasks: vault and secret blocks
+// above the tasks they are meant for, short forms of what a task runs, tasks directly under the
+// job, and `in_order`.
+
+#include "jobspec/hcl/special_rules.h"
+#include "jobspec/step_graph.h"
+
+#include <algorithm>
+
+namespace nl::jobspec {
+namespace {
+
+using hcl::BodyBlock;
+using model::JobSpec;
+using model::TaskGroupSpec;
+using model::TaskSpec;
+
+/// What a group's rules fill.
+struct GroupTarget {
+    TaskGroupSpec noun;
+    Sugar sugar;
+    /// Its tasks come one after another; and where each says what it comes after.
+    bool in_order{false};
+    std::vector<hcl::Range> tasks{};
+};
+
+/// What a task's rules fill: it has the short forms of what it runs, which are written out at once.
+struct WrittenTask {
+    TaskSpec noun{};
+    std::string run{};
+    std::string image{};
+    hcl::Range place{};
+    /// Of a task of the job itself: a group of its own, whose words it takes.
+    TaskGroupSpec* group{nullptr};
+};
+
+/// Words that make a group a step of a workflow.
+constexpr std::string_view kStepWords[] = {
+    "after", "type", "when", "each", "max_parallel", "max_failed", "output", "reuse"
+};
+
+/// Marks a configuration that was made of `image` until its group's ports are known; no driver has
+/// an option of this name.
+constexpr std::string_view kShortImage = "image only";
+
+/// `run` and `image` as the driver's configuration.
+void write_out(WrittenTask& from, Decoder& d) {
+    if (from.run.empty() && from.image.empty()) {
+        return;
+    }
+    TaskSpec& task = from.noun;
+    const auto refuse = [&](std::string detail) {
+        d.error("Unsuitable short form", std::move(detail), from.place);
+    };
+    for (const std::string_view reference : {"${from.", "${each."}) {
+        if (from.run.find(reference) != std::string::npos) {
+            refuse(fmt::format(
+                "A shell would execute what {}...}} stands for. Use the environment variable of "
+                "that value instead, in double quotes.",
+                reference
+            ));
+            return;
+        }
+    }
+    if (task.config.contains("command") || task.config.contains("image") ||
+        task.config.contains("entrypoint")) {
+        refuse("Write either run and image, or what the driver's config block says of them.");
+        return;
+    }
+    if (task.driver.empty()) {
+        task.driver = from.image.empty() ? "exec" : "docker";
+    }
+    if (!from.image.empty()) {
+        task.config.insert_or_assign("image", from.image);
+        task.config.insert_or_assign(std::string(kShortImage), true);
+    }
+    if (!from.run.empty() && from.image.empty()) {
+        task.config.insert_or_assign("command", "/bin/sh");
+        task.config.insert_or_assign("args", Value::List{"-ec", from.run});
+    } else if (!from.run.empty()) {
+        task.config.insert_or_assign("entrypoint", Value::List{"/bin/sh", "-ec", from.run});
+    }
+}
+
+/// A container that is named by its image alone publishes the ports of its group.
+void publish_ports(TaskGroupSpec& group) {
+    Value::List labels;
+    for (const auto& network : group.networks) {
+        for (const auto* ports : {&network.reserved_ports, &network.dynamic_ports}) {
+            for (const auto& port : *ports) {
+                labels.emplace_back(port.label);
+            }
+        }
+    }
+    for (TaskSpec& task : group.tasks) {
+        if (const auto at = task.config.find(kShortImage); at != task.config.end()) {
+            task.config.erase(at);
+            if (!labels.empty() && !task.config.contains("ports")) {
+                task.config.insert_or_assign("ports", labels);
+            }
+        }
+    }
+}
+
+/// What `in_order` says of a group's tasks, and whether what they wait for makes sense.
+void order_tasks(GroupTarget& group, std::string_view job_type, Decoder& d) {
+    TaskSpec* before = nullptr;
+    for (TaskSpec& task : group.noun.tasks) {
+        if (!group.in_order || (task.lifecycle && !task.lifecycle->hook.empty())) {
+            continue;
+        }
+        if (task.after.empty() && before != nullptr) {
+            task.after.push_back({before->name, ""});
+        }
+        before = &task;
+    }
+    const auto waits = [](const TaskSpec& task) { return !task.after.empty(); };
+    if (std::ranges::none_of(group.noun.tasks, waits)) {
+        return;
+    }
+    const std::string_view type =
+        group.noun.type.empty() ? job_type : std::string_view(group.noun.type);
+    const auto named = named_tasks(group.noun, type == "batch" || type == "sysbatch");
+    for (const StepMistake& mistake : find_mistakes(named, Among::Tasks)) {
+        d.error("Unsuitable order", mistake.text, group.tasks.at(mistake.step));
+    }
+}
+
+/// Adds the task to `to`. `at`: its place among the tasks that are written beside it.
+void read_task(
+    const BlockRule& rule, const BodyBlock& b, std::size_t at, TaskGroupSpec& to, Decoder& d
+) {
+    const Decoder::Inside inside(d, "Tasks", at);
+    WrittenTask written{.place = b.header_range, .group = &to};
+    TaskSpec& task = written.noun;
+    task.name = b.labels.at(0);
+    d.read(*rule.inside, &written, b.body);
+    write_out(written, d);
+    if (task.identity && task.identities.empty()) {
+        d.note_empty("Identities", false);
+    }
+    to.tasks.push_back(std::move(task));
+}
+
+void read_grouped_task(const BlockRule& rule, void* owner, const BodyBlock& b, Decoder& d) {
+    auto& group = *static_cast<GroupTarget*>(owner);
+    // The group's own place, which the tasks' must not take.
+    std::optional<hcl::Range> own = d.leave_after();
+    read_task(rule, b, group.noun.tasks.size(), group.noun, d);
+    group.tasks.push_back(d.take_after(b.header_range));
+    d.put_after(std::move(own));
+}
+
+void read_own_task(const BlockRule& rule, void* owner, const BodyBlock& b, Decoder& d) {
+    std::vector<TaskGroupSpec>& groups = static_cast<JobTarget*>(owner)->tasks;
+    TaskGroupSpec& group = groups.emplace_back();
+    group.name = b.labels.at(0);
+    read_task(rule, b, groups.size() - 1, group, d);
+    d.note_step(true, b.header_range);
+    publish_ports(group);
+}
+
+void read_group(const BlockRule& rule, void* owner, const BodyBlock& b, Decoder& d) {
+    auto& job = *static_cast<JobSpec*>(owner);
+    const Decoder::Inside inside(d, "TaskGroups", job.task_groups.size());
+    GroupTarget group;
+    group.noun.name = b.labels.at(0);
+    d.read(*rule.inside, &group, b.body);
+    d.note_step(false, b.header_range);
+    order_tasks(group, job.type.value_or("service"), d);
+    publish_ports(group.noun);
+    push_down(group.sugar, group.noun);
+    job.task_groups.push_back(std::move(group.noun));
+}
+
+void read_shared_vault(const BlockRule& rule, void* owner, const BodyBlock& b, Decoder& d) {
+    const Decoder::Inside inside(d, Place{.field = "Vault"});
+    d.read(*rule.inside, &static_cast<Sugar*>(owner)->vault.emplace(), b.body);
+}
+
+void read_shared_secret(const BlockRule& rule, void* owner, const BodyBlock& b, Decoder& d) {
+    model::Secret& secret = static_cast<Sugar*>(owner)->secrets.emplace_back();
+    secret.name = b.labels.at(0);
+    d.read(*rule.inside, &secret, b.body);
+}
+
+template <class Target, auto Member>
+void* part_of(void* target) {
+    return &(static_cast<Target*>(target)->*Member);
+}
+
+/// Rules for a noun become rules for a target that holds it.
+void move_into(Rules& rules, Part part) {
+    for (ArgumentRule& rule : rules.arguments) {
+        rule.part = part;
+    }
+    for (BlockRule& rule : rules.blocks) {
+        rule.part = part;
+    }
+}
+
+/// The blocks of a task that may stand above it, too.
+void add_shared_blocks(Rules& to, const Rules& task, Part sugar) {
+    for (BlockRule rule : task.blocks) {
+        if (rule.type == "vault" || rule.type == "secret") {
+            rule.read = rule.type == "vault" ? read_shared_vault : read_shared_secret;
+            rule.field = nullptr;
+            rule.part = sugar;
+            to.blocks.push_back(std::move(rule));
+        }
+    }
+}
+
+/// Of a task of the job itself. It has no tasks beside it to come after; its group has.
+Rules own_task_rules(Rules group) {
+    Rules rules = *group.block("task").inside;
+    std::erase_if(rules.arguments, [](const ArgumentRule& rule) { return rule.name == "after"; });
+    move_into(group, [](void* task) -> void* { return static_cast<WrittenTask*>(task)->group; });
+    for (const std::string_view word : kStepWords) {
+        rules.arguments.push_back(group.argument(word));
+    }
+    // How often the group is tried again elsewhere belongs to a step as much as its order does.
+    rules.blocks.push_back(group.block("reschedule"));
+    return rules;
+}
+
+}  // namespace
+
+void add_task_sugar(Rules& rules) {
+    move_into(rules, part_of<WrittenTask, &WrittenTask::noun>);
+    rules.arguments.push_back(member_argument<WrittenTask, &WrittenTask::run>("run"));
+    rules.arguments.push_back(member_argument<WrittenTask, &WrittenTask::image>("image"));
+}
+
+void add_group_sugar(Rules& rules) {
+    move_into(rules, part_of<GroupTarget, &GroupTarget::noun>);
+    rules.read = read_group;
+    rules.arguments.push_back(member_argument<GroupTarget, &GroupTarget::in_order>("in_order"));
+    BlockRule& task = rules.block("task");
+    task.read = read_grouped_task;
+    task.part = nullptr;
+    add_shared_blocks(rules, *task.inside, part_of<GroupTarget, &GroupTarget::sugar>);
+}
+
+void add_job_sugar(Rules& rules, RuleBook& book) {
+    move_into(rules, part_of<JobTarget, &JobTarget::noun>);
+    rules.arguments.push_back(member_argument<JobTarget, &JobTarget::in_order>("in_order"));
+    const Rules& task = book.keep(own_task_rules(*rules.block("group").inside));
+    rules.blocks.push_back(
+        {.type = "task",
+         .read = read_own_task,
+         .labels = {"name"},
+         .times = Times::Many,
+         .inside = &task}
+    );
+    add_shared_blocks(rules, task, part_of<JobTarget, &JobTarget::sugar>);
+}
+
+void push_down(const Sugar& sugar, TaskGroupSpec& group) {
+    for (TaskSpec& task : group.tasks) {
+        if (sugar.vault && !task.vault) {
+            task.vault = sugar.vault;
+        }
+        task.secrets.insert(task.secrets.end(), sugar.secrets.begin(), sugar.secrets.end());
+    }
+}
+
+}  // namespace nl::jobspec
