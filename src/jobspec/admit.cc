@@ -1,5 +1,6 @@
 #include "jobspec/admit.h"
 
+#include "base/letters.h"
 #include "model/job/service_provider.h"
 
 #include <fmt/format.h>
@@ -19,12 +20,6 @@ using model::TaskGroup;
 
 constexpr std::int64_t kDefaultPriority = 50;
 constexpr Duration kDefaultKillTimeout = seconds(5);
-
-void to_upper(std::string& text) {
-    for (char& c : text) {
-        c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-    }
-}
 
 /// "${JOB}-api" with the names a service may be built of.
 void spell_out(std::string& name, const Job& job, const TaskGroup& group, std::string_view task) {
@@ -77,7 +72,7 @@ void admit_identity(model::WorkloadIdentity& identity) {
     if (identity.name == "default") {
         identity.audience = {std::string(kDefaultAudience)};
     }
-    to_upper(identity.change_signal);
+    identity.change_signal = upper_case(identity.change_signal);
 }
 
 void admit_networks(std::vector<model::NetworkResource>& networks) {
@@ -126,7 +121,7 @@ void admit_task(Task& task, const Job& job, const TaskGroup& group) {
         task.kill_timeout = kDefaultKillTimeout;
     }
     if (task.vault) {
-        to_upper(task.vault->change_signal);
+        task.vault->change_signal = upper_case(task.vault->change_signal);
     }
     for (auto& identity : task.identities) {
         admit_identity(identity);

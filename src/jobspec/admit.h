@@ -1,8 +1,7 @@
 #pragma once
 // What servers add to a job they take in: names spelled out, identities every task has, and the
 // constraints that follow from what the job uses, so that it is placed only where that works. Pure
-// and idempotent; works on the stored form. Source: jobspec.md section 4, "Implied constraints";
-// sections 5 and 6, defaults.
+// and idempotent; works on the stored form.
 
 #include "jobspec/canonicalize.h"
 #include "model/job/job.h"

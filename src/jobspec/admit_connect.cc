@@ -1,6 +1,5 @@
 // What a Consul mesh adds to a group: the task of each sidecar and gateway, the ports they listen
-// on, and what a node must have to run them. Idempotent: such a task is known by its kind. Source:
-// Nomad's jobspec reference, 6, "connect".
+// on, and what a node must have to run them. Idempotent: such a task is known by its kind.
 #include "jobspec/admit.h"
 
 #include <fmt/format.h>

@@ -2,7 +2,7 @@
 // From a job as written to a job as scheduled. `canonicalize` fills in every default the client
 // side of Nomad knows (they depend on the job's type, and a task's block merges over its group's, a
 // group's over its job's); `to_job` turns the result into the form that is stored, with the
-// servers' own defaults. Both are pure and idempotent. Source: jobspec.md sections 2 to 6.
+// servers' own defaults. Both are pure and idempotent.
 
 #include "model/job/job.h"
 

@@ -2,7 +2,6 @@
 // Job files to jobs as written: HCL or the JSON form of HCL, with variables, locals, functions and
 // the sugar Nomad's parser knows. References to names that are neither variables nor locals are
 // kept as text for the node to fill in. Pure: time, entropy, files and environment are handed in.
-// Source: jobspec.md sections 1 to 6.
 
 #include "base/error.h"
 #include "base/time.h"

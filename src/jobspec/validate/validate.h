@@ -1,7 +1,6 @@
 #pragma once
 // Whether a job makes sense: every rule that needs no cluster to be checked, all broken ones at
-// once and in Nomad's words. Works on the stored form. Source: jobspec.md sections 2 to 6, the
-// rules marked "Server".
+// once and in Nomad's words. Works on the stored form.
 
 #include "expr/zone.h"
 #include "jobspec/driver_options.h"

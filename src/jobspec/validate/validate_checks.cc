@@ -9,14 +9,6 @@ namespace {
 using model::Service;
 using model::ServiceCheck;
 
-std::string upper(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) {
-        c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-    }
-    return out;
-}
-
 /// Whether it is a URL with a scheme; a check asks for a path.
 bool is_absolute(std::string_view path) {
     const std::size_t colon = path.find(':');
@@ -144,7 +136,7 @@ std::string nomad_problem(const ServiceCheck& c) {
     }
     if (c.type == "http" && !c.method.empty() &&
         !one_of(
-            upper(c.method),
+            upper_case(c.method),
             {"GET", "HEAD", "POST", "PUT", "PATCH", "DELETE", "CONNECT", "OPTIONS", "TRACE"}
         )) {
         return fmt::format("method type {} not supported in Nomad http check", quoted(c.method));

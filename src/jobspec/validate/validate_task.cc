@@ -475,13 +475,7 @@ void check_vault(const model::Vault& v, Mistakes& out) {
 /// A directory and log files are named after the task; file systems take 255 bytes.
 constexpr std::size_t kMaxTaskNameBytes = 200;
 
-void check_task(const Task& task, const TaskGroup& group, const model::Job& job, Mistakes& out) {
-    if (task.name.empty()) {
-        out.add("Missing task name");
-    }
-    if (task.max_run_duration && *task.max_run_duration <= Duration{}) {
-        out.add("task max_run_duration must be greater than zero");
-    }
+static void check_task_name(const Task& task, Mistakes& out) {
     if (task.name == "alloc" || task.name == "." || task.name == "..") {
         out.add("Task cannot be named \"{}\"", task.name);
     }
@@ -493,9 +487,11 @@ void check_task(const Task& task, const TaskGroup& group, const model::Job& job,
     } else if (task.name.find('\0') != std::string::npos) {
         out.add("Task name cannot include null characters");
     }
-    if (task.driver.empty()) {
-        out.add("Missing task driver");
-    }
+}
+
+static void check_stopping(
+    const Task& task, const TaskGroup& group, const model::Job& job, Mistakes& out
+) {
     if (task.kill_timeout < Duration{}) {
         out.add("KillTimeout must be a positive value");
     } else if (job.type == "service" && group.update &&
@@ -511,6 +507,36 @@ void check_task(const Task& task, const TaskGroup& group, const model::Job& job,
     if (task.shutdown_delay < Duration{}) {
         out.add("ShutdownDelay must be a positive value");
     }
+}
+
+static void check_identities(const Task& task, Mistakes& out) {
+    if (task.identity) {
+        Mistakes inner;
+        check_identity(*task.identity, inner);
+        out.add_nested(fmt::format("Identity {} is invalid: ", quoted(task.identity->name)), inner);
+    }
+    for (const auto& identity : task.identities) {
+        if (identity.name == "default") {
+            out.add("Duplicate default identities found");
+        }
+        Mistakes inner;
+        check_identity(identity, inner);
+        out.add_nested(fmt::format("Identity {} is invalid: ", quoted(identity.name)), inner);
+    }
+}
+
+void check_task(const Task& task, const TaskGroup& group, const model::Job& job, Mistakes& out) {
+    if (task.name.empty()) {
+        out.add("Missing task name");
+    }
+    if (task.max_run_duration && *task.max_run_duration <= Duration{}) {
+        out.add("task max_run_duration must be greater than zero");
+    }
+    check_task_name(task, out);
+    if (task.driver.empty()) {
+        out.add("Missing task driver");
+    }
+    check_stopping(task, group, job, out);
     if (task.resources) {
         Mistakes inner;
         check_resources(*task.resources, inner);
@@ -565,19 +591,7 @@ void check_task(const Task& task, const TaskGroup& group, const model::Job& job,
     if (task.csi_plugin_config) {
         check_csi_plugin(*task.csi_plugin_config, out);
     }
-    if (task.identity) {
-        Mistakes inner;
-        check_identity(*task.identity, inner);
-        out.add_nested(fmt::format("Identity {} is invalid: ", quoted(task.identity->name)), inner);
-    }
-    for (const auto& identity : task.identities) {
-        if (identity.name == "default") {
-            out.add("Duplicate default identities found");
-        }
-        Mistakes inner;
-        check_identity(identity, inner);
-        out.add_nested(fmt::format("Identity {} is invalid: ", quoted(identity.name)), inner);
-    }
+    check_identities(task, out);
     check_secrets(task, out);
     if (task.schedule) {
         Mistakes inner;
