@@ -29,7 +29,7 @@ struct ValidateOptions {
     /// For the time zones of periodic jobs; null knows UTC only. Outlives the call.
     const expr::ZoneSource* zones{nullptr};
     /// What the servers' autoscaler can measure beside the nodes' own figures
-    /// (jobspec/scaling_rules.h); null while it is switched off. Outlives the call.
+    /// (jobspec/scaling/scaling_rules.h); null while it is switched off. Outlives the call.
     const std::vector<std::string>* scaling_sources{nullptr};
 };
 

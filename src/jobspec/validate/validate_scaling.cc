@@ -1,6 +1,6 @@
 // What is said of scaling policies at a registration. Nomad takes any policy, and so does this:
 // what will not be carried out is a warning.
-#include "jobspec/scaling_rules.h"
+#include "jobspec/scaling/scaling_rules.h"
 #include "jobspec/validate/findings.h"
 
 namespace nl::jobspec {

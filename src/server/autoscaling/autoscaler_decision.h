@@ -5,7 +5,7 @@
 // decided elsewhere (server/autoscaling/autoscaler_look.h).
 
 #include "base/time.h"
-#include "jobspec/scaling_rules.h"
+#include "jobspec/scaling/scaling_rules.h"
 
 #include <cstddef>
 #include <cstdint>

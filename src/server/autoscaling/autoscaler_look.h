@@ -5,7 +5,7 @@
 
 #include "base/time.h"
 #include "base/uuid.h"
-#include "jobspec/scaling_rules.h"
+#include "jobspec/scaling/scaling_rules.h"
 #include "model/job/task.h"
 #include "server/autoscaling/autoscaler_decision.h"
 #include "state/snapshot.h"

@@ -1,4 +1,4 @@
-#include "jobspec/scaling_window.h"
+#include "jobspec/scaling/scaling_window.h"
 
 #include <algorithm>
 #include <string>

@@ -1,4 +1,4 @@
-#include "jobspec/scaling_rules.h"
+#include "jobspec/scaling/scaling_rules.h"
 
 #include <fmt/ranges.h>
 

@@ -1,6 +1,6 @@
 // What is read out of scaling policies: as people write them, and what is said of mistakes.
 
-#include "jobspec/scaling_rules.h"
+#include "jobspec/scaling/scaling_rules.h"
 
 #include "jobspec/canonicalize.h"
 #include "jobspec/jobspec.h"

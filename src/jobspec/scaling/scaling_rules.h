@@ -7,7 +7,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "base/value.h"
-#include "jobspec/scaling_window.h"
+#include "jobspec/scaling/scaling_window.h"
 #include "model/job/task.h"
 
 #include <cstddef>
