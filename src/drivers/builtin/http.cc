@@ -1,5 +1,6 @@
 #include "drivers/builtin/http.h"
 
+#include "base/letters.h"
 #include "client/task/http_answer.h"
 #include "crypto/hash.h"
 #include "drivers/builtin/http_program.h"
@@ -15,7 +16,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <cctype>
 #include <filesystem>
 #include <utility>
 
@@ -27,13 +27,6 @@ using jobspec::HttpConfig;
 constexpr std::size_t kResultBytesMax = 64U << 10;
 constexpr const char* kResults = "/results";
 
-std::string in_capitals(std::string text) {
-    std::ranges::transform(text, text.begin(), [](unsigned char c) {
-        return static_cast<char>(std::toupper(c));
-    });
-    return text;
-}
-
 Result<HttpRequest> request_of(const client::TaskSpec& task) {
     NL_TRY(HttpConfig config, read_config<HttpConfig>("driver http", task.config));
     if (const std::string problem = jobspec::http_config_problem(task.config); !problem.empty()) {
@@ -42,12 +35,12 @@ Result<HttpRequest> request_of(const client::TaskSpec& task) {
     HttpRequest out;
     out.url = std::move(config.url);
     const bool sends = !config.body.empty() || !config.body_file.empty();
-    out.method = config.method.empty() ? (sends ? "POST" : "GET") : in_capitals(config.method);
+    out.method = config.method.empty() ? (sends ? "POST" : "GET") : upper_case(config.method);
     bool has_key = false;
     for (const auto& [name, value] : config.headers) {
         // libcurl takes a header without a value only in this form.
         out.headers.push_back(value.empty() ? name + ";" : name + ": " + value);
-        has_key = has_key || in_capitals(name) == "IDEMPOTENCY-KEY";
+        has_key = has_key || upper_case(name) == "IDEMPOTENCY-KEY";
     }
     if (!has_key) {
         out.headers.push_back("Idempotency-Key: " + idempotency_key(task));

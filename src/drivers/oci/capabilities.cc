@@ -139,11 +139,7 @@ Result<std::vector<std::string>> resolve_capabilities(
     }
     std::vector<std::string> out;
     for (const std::string& one : have) {
-        std::string word = "CAP_" + one;
-        std::ranges::transform(word, word.begin(), [](char c) {
-            return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-        });
-        out.push_back(std::move(word));
+        out.push_back("CAP_" + upper_case(one));
     }
     return out;
 }

@@ -9,9 +9,6 @@
 
 namespace nl::drivers {
 
-/// What the shim exits with when the container never ran.
-inline constexpr int kShimNotStarted = 125;
-
 /// The program itself; `pause` as its only argument makes it wait for its end.
 std::string_view shim_program();
 

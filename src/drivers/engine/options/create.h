@@ -52,7 +52,6 @@ std::string container_name(std::string_view task, const Uuid& alloc);
 
 /// Labels that tell whose container it is.
 inline constexpr const char* kAllocLabel = "com.hashicorp.nomad.alloc_id";
-inline constexpr const char* kTaskLabel = "com.hashicorp.nomad.task_name";
 inline constexpr const char* kInstanceLabel = "nomad-lite.instance";
 inline constexpr const char* kNodeLabel = "nomad-lite.node_id";
 /// The agent's own folder for the engine: it is the same though the node gets another id.
