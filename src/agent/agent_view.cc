@@ -42,6 +42,82 @@ void take(const std::optional<T>& from, T& to) {
     }
 }
 
+void add_client(api::AgentView& view, const ClientHost& client) {
+    view.node_id = client.node_id();
+    if (const std::string server = client.connected_to(); !server.empty()) {
+        view.known_servers = {server};
+    }
+    view.client_connected = !client.connected_to().empty();
+    const std::string why = client.problem();
+    view.client_problem = view.client_connected ? ""
+                          : why.empty()         ? "no session to a server"
+                                                : "no session to a server: " + why;
+    const std::vector<std::string> drivers = client.healthy_drivers();
+    for (const char* wanted : {"docker", "exec", "raw_exec"}) {
+        if (std::find(drivers.begin(), drivers.end(), wanted) != drivers.end()) {
+            view.batch_queue_driver = wanted;
+            break;
+        }
+    }
+}
+
+/// What the agent goes by, whether its configuration says so or not.
+Value::Map values_in_use(
+    const Config& c, const AgentDecisions& decided, const api::AgentView& view
+) {
+    std::vector<std::string> http_hosts;
+    for (const std::string& address : decided.addresses.http) {
+        http_hosts.push_back(host_of(address));
+    }
+    return {
+        {"Region", view.region},
+        {"Datacenter", view.datacenter},
+        {"NodeName", view.name},
+        {"DataDir", decided.data_dir},
+        {"LogLevel", c.log_level.value_or("INFO")},
+        {"BindAddr", decided.addresses.bind},
+        {"EnableDebug", view.enable_debug},
+        {"DevMode", decided.dev},
+        {"Ports",
+         Value::Map{
+             {"HTTP", port_of(c, &PortsConfig::http, kHttpPort)},
+             {"RPC", port_of(c, &PortsConfig::rpc, kRpcPort)},
+             {"Serf", port_of(c, &PortsConfig::serf, kSerfPort)}
+         }},
+        {"AdvertiseAddrs",
+         Value::Map{
+             {"HTTP", view.http_address},
+             {"RPC", view.rpc_address},
+             {"Serf", decided.addresses.advertise_serf}
+         }},
+        {"Addresses",
+         Value::Map{
+             {"HTTP", fmt::format("{}", fmt::join(http_hosts, " "))},
+             {"RPC", host_of(decided.addresses.rpc)},
+             {"Serf", host_of(decided.addresses.serf)}
+         }},
+        {"Server",
+         Value::Map{
+             {"Enabled", decided.server},
+             // 0 stands for Nomad's default.
+             {"JobTrackedVersions",
+              view.job_tracked_versions == 0 ? std::int64_t{6}
+                                             : static_cast<std::int64_t>(view.job_tracked_versions)}
+         }},
+        {"Client", shown_client(c.client ? *c.client : ClientConfig{}, decided.client)},
+        {"ACL", Value::Map{{"Enabled", view.acl_enabled}}},
+        {"TLSConfig", Value::Map{{"EnableHTTP", decided.http_tls}, {"EnableRPC", decided.rpc_tls}}},
+        {"Version",
+         Value::Map{
+             {"Version", kNomadVersion},
+             {"VersionPrerelease", ""},
+             {"VersionMetadata", ""},
+             {"Revision", *revision() == '\0' ? kVersion : revision()},
+             {"BuildDate", Value()}
+         }}
+    };
+}
+
 }  // namespace
 
 std::shared_ptr<api::AgentView> agent_view(
@@ -82,77 +158,10 @@ std::shared_ptr<api::AgentView> agent_view(
     // Checked with the rest of the configuration.
     view->ui_settings = ui_settings(c.ui).value_or(api::UiSettings{});
     if (client != nullptr) {
-        view->node_id = client->node_id();
-        if (const std::string server = client->connected_to(); !server.empty()) {
-            view->known_servers = {server};
-        }
-        view->client_connected = !client->connected_to().empty();
-        const std::string why = client->problem();
-        view->client_problem = view->client_connected ? ""
-                               : why.empty()          ? "no session to a server"
-                                                      : "no session to a server: " + why;
-        const std::vector<std::string> drivers = client->healthy_drivers();
-        for (const char* wanted : {"docker", "exec", "raw_exec"}) {
-            if (std::find(drivers.begin(), drivers.end(), wanted) != drivers.end()) {
-                view->batch_queue_driver = wanted;
-                break;
-            }
-        }
+        add_client(*view, *client);
     }
-    std::vector<std::string> http_hosts;
-    for (const std::string& address : decided.addresses.http) {
-        http_hosts.push_back(host_of(address));
-    }
-    Value::Map values{
-        {"Region", view->region},
-        {"Datacenter", view->datacenter},
-        {"NodeName", view->name},
-        {"DataDir", decided.data_dir},
-        {"LogLevel", c.log_level.value_or("INFO")},
-        {"BindAddr", decided.addresses.bind},
-        {"EnableDebug", view->enable_debug},
-        {"DevMode", decided.dev},
-        {"Ports",
-         Value::Map{
-             {"HTTP", port_of(c, &PortsConfig::http, kHttpPort)},
-             {"RPC", port_of(c, &PortsConfig::rpc, kRpcPort)},
-             {"Serf", port_of(c, &PortsConfig::serf, kSerfPort)}
-         }},
-        {"AdvertiseAddrs",
-         Value::Map{
-             {"HTTP", view->http_address},
-             {"RPC", view->rpc_address},
-             {"Serf", decided.addresses.advertise_serf}
-         }},
-        {"Addresses",
-         Value::Map{
-             {"HTTP", fmt::format("{}", fmt::join(http_hosts, " "))},
-             {"RPC", host_of(decided.addresses.rpc)},
-             {"Serf", host_of(decided.addresses.serf)}
-         }},
-        {"Server",
-         Value::Map{
-             {"Enabled", decided.server},
-             // 0 stands for Nomad's default.
-             {"JobTrackedVersions",
-              view->job_tracked_versions == 0
-                  ? std::int64_t{6}
-                  : static_cast<std::int64_t>(view->job_tracked_versions)}
-         }},
-        {"Client", shown_client(c.client ? *c.client : ClientConfig{}, decided.client)},
-        {"ACL", Value::Map{{"Enabled", view->acl_enabled}}},
-        {"TLSConfig", Value::Map{{"EnableHTTP", decided.http_tls}, {"EnableRPC", decided.rpc_tls}}},
-        {"Version",
-         Value::Map{
-             {"Version", kNomadVersion},
-             {"VersionPrerelease", ""},
-             {"VersionMetadata", ""},
-             {"Revision", *revision() == '\0' ? kVersion : revision()},
-             {"BuildDate", Value()}
-         }}
-    };
     Value::Map shown = shown_config(c);
-    for (auto& [name, value] : values) {
+    for (auto& [name, value] : values_in_use(c, decided, *view)) {
         Value& said = shown[name];
         if (said.as_map() != nullptr && value.as_map() != nullptr) {
             value.as_map()->merge(*said.as_map());

@@ -1,5 +1,5 @@
 #pragma once
-// What `GET /v1/agent/host` tells of this machine. Source: Nomad HTTP API, 12.
+// What `GET /v1/agent/host` tells of this machine.
 
 #include "base/value.h"
 

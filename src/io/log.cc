@@ -1,5 +1,6 @@
 #include "io/log.h"
 
+#include "base/letters.h"
 #include "io/clock.h"
 #include "io/repeated_lines.h"
 
@@ -146,10 +147,7 @@ std::string_view to_string(LogLevel level) {
 }
 
 std::optional<LogLevel> parse_log_level(std::string_view text) {
-    std::string lower(text);
-    std::ranges::transform(lower, lower.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
+    const std::string lower = lower_case(text);
     for (std::size_t i = 0; i < kLevelNames.size(); ++i) {
         if (lower == kLevelNames[i]) {
             return static_cast<LogLevel>(i);
@@ -218,9 +216,7 @@ void log_line(LogLevel level, std::string_view component, std::string_view messa
     }
 }
 
-std::uint64_t log_add_sink(
-    LogLevel level, LogFormat format, LogSink sink, std::size_t recent
-) {
+std::uint64_t log_add_sink(LogLevel level, LogFormat format, LogSink sink, std::size_t recent) {
     Log& log = instance();
     const std::unique_lock lock(log.sinks_mutex);
     if (log.sinks.size() >= kLogSinksMax) {

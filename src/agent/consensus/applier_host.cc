@@ -37,6 +37,39 @@ Result<void> check_level(std::uint64_t level) {
     );
 }
 
+/// Of a request at `index` that is not applied, because it was before or may have been.
+Outcome repeated_outcome(
+    const server::RequestWindow::Judged& judged, Index index, std::uint64_t index_shift
+) {
+    if (judged.verdict != server::RequestWindow::Verdict::Again) {
+        return {
+            .index = index,
+            .result = fail(
+                ErrorCode::Timeout,
+                "the request came so late that it may have been applied and forgotten"
+            ),
+            .conflict_index = {},
+            .snapshot = {}
+        };
+    }
+    return {
+        .index = judged.outcome->index + index_shift,
+        .result = judged.outcome->result(),
+        .conflict_index = judged.outcome->conflict_index,
+        .snapshot = {}
+    };
+}
+
+server::RequestWindow::Outcome remembered_outcome(Index index, const state::Effects& effects) {
+    server::RequestWindow::Outcome outcome{
+        .index = index, .code = 0, .message = {}, .conflict_index = effects.conflict_index
+    };
+    if (!effects.result) {
+        outcome.refuse(effects.result.error());
+    }
+    return outcome;
+}
+
 }  // namespace
 
 ApplierHost::ApplierHost(ReplicaHost& replica, std::function<void(const Error&)> on_stuck)
@@ -147,26 +180,7 @@ void ApplierHost::apply(std::vector<server::Committed> entries) {
             // Proposed again after its answer was lost: it takes effect once.
             store_.skip(index);
             if (entry.ticket) {
-                const bool again = judged.verdict == server::RequestWindow::Verdict::Again;
-                outcomes.emplace_back(
-                    *entry.ticket,
-                    again ? Outcome{
-                                .index = judged.outcome->index + index_shift_,
-                                .result = judged.outcome->result(),
-                                .conflict_index = judged.outcome->conflict_index,
-                                .snapshot = {}
-                            }
-                          : Outcome{
-                                .index = index,
-                                .result = fail(
-                                    ErrorCode::Timeout,
-                                    "the request came so late that it may have been applied and "
-                                    "forgotten"
-                                ),
-                                .conflict_index = {},
-                                .snapshot = {}
-                            }
-                );
+                outcomes.emplace_back(*entry.ticket, repeated_outcome(judged, index, index_shift_));
             }
             continue;
         }
@@ -208,16 +222,7 @@ void ApplierHost::apply(std::vector<server::Committed> entries) {
         telemetry::trace_applied(entry.data, effects, took);
         watches_.notify(effects, woken);
         if (!entry.request.is_nil()) {
-            server::RequestWindow::Outcome outcome{
-                .index = entry.index,
-                .code = 0,
-                .message = {},
-                .conflict_index = effects.conflict_index
-            };
-            if (!effects.result) {
-                outcome.refuse(effects.result.error());
-            }
-            requests_.remember(entry.request, std::move(outcome));
+            requests_.remember(entry.request, remembered_outcome(entry.index, effects));
         }
         if (entry.ticket) {
             outcomes.emplace_back(

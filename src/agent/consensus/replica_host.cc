@@ -192,10 +192,6 @@ raft::Membership ReplicaHost::membership() const {
     return membership_;
 }
 
-bool ReplicaHost::has_history() const {
-    return latest_.has_value();
-}
-
 void ReplicaHost::drain() {
     if (failed_) {
         pending_.clear();

@@ -60,8 +60,6 @@ public:
     env::SnapshotStore& snapshots() { return *snapshots_; }
     /// The snapshot to load before start().
     const std::optional<env::SnapshotMeta>& latest_snapshot() const { return latest_; }
-    /// Whether the directory already holds a log or a snapshot.
-    bool has_history() const;
 
     /// Reads the log back and runs. The state must hold latest_snapshot().
     Result<void> start(Callbacks callbacks);

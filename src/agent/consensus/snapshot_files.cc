@@ -121,11 +121,10 @@ Result<Bytes> SnapshotFiles::restorable(const api::RestoreSnapshot& call) const 
         return fail(
             ErrorCode::FailedPrecondition,
             "nothing was restored: {} variables of this snapshot could not be read here, for its "
-            "root keys are locked. What opens them: the file that `nomad-lite operator snapshot "
-            "save` "
-            "wrote beside it (FILE.key), or server/keystore/server.key of a server that saved it, "
-            "copied "
-            "to server/keystore/old.key here before this server is started again. Without either, "
+            "root keys are locked. What opens them: the file that "
+            "`nomad-lite operator snapshot save` wrote beside it (FILE.key), or "
+            "server/keystore/server.key of a server that saved it, copied to "
+            "server/keystore/old.key here before this server is started again. Without either, "
             "restore the rest with `nomad-lite operator snapshot restore -force` (?force=true)",
             variables
         );

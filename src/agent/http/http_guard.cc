@@ -1,5 +1,7 @@
 #include "agent/http/http_guard.h"
 
+#include "base/letters.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -7,21 +9,11 @@
 namespace nl::agent {
 namespace {
 
-std::string lower(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) {
-        if (c >= 'A' && c <= 'Z') {
-            c = static_cast<char>(c - 'A' + 'a');
-        }
-    }
-    return out;
-}
-
 /// Without the port; an IPv6 address keeps its brackets.
 std::string host_part(std::string_view authority) {
     const std::size_t bracket = authority.find(']');
     const std::size_t colon = authority.find(':', bracket == std::string_view::npos ? 0 : bracket);
-    std::string host = lower(authority.substr(0, colon));
+    std::string host = lower_case(authority.substr(0, colon));
     if (host.ends_with('.')) {
         host.pop_back();
     }
@@ -37,7 +29,7 @@ bool is_own_name(std::string_view host, const HttpGuard& guard) {
     return host.empty() || is_address(host) || host == "localhost" ||
            host.ends_with(".localhost") ||
            std::ranges::any_of(guard.names, [&](const std::string& name) {
-               return lower(name) == host;
+               return lower_case(name) == host;
            });
 }
 
@@ -54,7 +46,7 @@ std::string_view authority_of(std::string_view origin) {
 /// `name` in lower case.
 bool is_named(const api::NameValue& field, std::string_view name) {
     return std::ranges::equal(field.name, name, [](char given, char wanted) {
-        return given == wanted || (given >= 'A' && given <= 'Z' && given - 'A' + 'a' == wanted);
+        return lower_case(given) == wanted;
     });
 }
 
@@ -81,7 +73,8 @@ std::optional<api::Response> refuse_foreign(const api::Request& request, const H
         );
     }
     const auto origin = request.header("origin");
-    if (!origin || lower(authority_of(*origin)) == lower(host) || carries_token(request)) {
+    if (!origin || lower_case(authority_of(*origin)) == lower_case(host) ||
+        carries_token(request)) {
         return {};
     }
     const bool upgrade = request.header("upgrade").has_value();

@@ -67,6 +67,53 @@ bool is_wrapped_for_any(const state::RootKeyRow& row, const std::vector<Bytes>& 
     });
 }
 
+/// Variables under keys that are being replaced go under `to`, as far as the round has room.
+void add_reencryptions(
+    std::vector<state::Command>& out,
+    const state::Snapshot& snapshot,
+    const policy::Keyring& keys,
+    const policy::RootKey& to,
+    WallTime wall
+) {
+    for (const state::RootKeyRow& row : snapshot.root_keys()) {
+        const policy::RootKey* from = keys.find(row.meta.key_id);
+        if (row.meta.state != "rekeying" || from == nullptr) {
+            continue;
+        }
+        for (const state::VariableRow& variable : snapshot.variables_of_key(row.meta.key_id)) {
+            if (out.size() >= KeyringHost::kRekeyRound) {
+                return;
+            }
+            const auto plain = policy::open_variable(
+                *from, variable.meta.namespace_, variable.meta.path, variable.data.bytes
+            );
+            if (!plain) {
+                io::log_error(
+                    "keyring",
+                    "variable {} of namespace {} cannot be encrypted anew: {}",
+                    variable.meta.path,
+                    variable.meta.namespace_,
+                    plain.error().message
+                );
+                continue;
+            }
+            commands::VariableApply command;
+            command.op = commands::VariableOp::Reencrypt;
+            command.check_index = variable.meta.modify_index;
+            command.variable.meta = variable.meta;
+            command.variable.key_id = to.id;
+            command.variable.data.bytes = policy::seal_variable(
+                to,
+                variable.meta.namespace_,
+                variable.meta.path,
+                *plain,
+                io::random_bytes(policy::kEntropyBytes)
+            );
+            out.push_back(state::make_command(command, wall));
+        }
+    }
+}
+
 }  // namespace
 
 KeyringHost::KeyringHost(Options options)
@@ -267,6 +314,20 @@ bool KeyringHost::is_needed(
     return true;
 }
 
+Bytes KeyringHost::rsa_part(const std::string& id, const std::function<void()>& again) {
+    Bytes made;
+    {
+        const std::lock_guard lock(mutex_);
+        if (const auto found = rsa_made_.find(id); found != rsa_made_.end()) {
+            made = found->second;
+        }
+    }
+    if (made.empty()) {
+        make_rsa(id, again);
+    }
+    return made;
+}
+
 std::vector<state::Command> KeyringHost::care(
     const state::Snapshot& snapshot,
     const Members& members,
@@ -325,17 +386,7 @@ std::vector<state::Command> KeyringHost::care(
         }
         policy::RootKey whole = *key;
         if (whole.rsa.empty()) {
-            Bytes made;
-            {
-                const std::lock_guard lock(mutex_);
-                if (const auto found = rsa_made_.find(whole.id); found != rsa_made_.end()) {
-                    made = found->second;
-                }
-            }
-            if (made.empty()) {
-                make_rsa(whole.id, again);
-            }
-            whole.rsa = std::move(made);
+            whole.rsa = rsa_part(whole.id, again);
         }
         const bool differs = whole.rsa != key->rsa || meta.state != row.meta.state;
         if (differs || misses_someone(row, members.public_keys)) {
@@ -361,44 +412,9 @@ std::vector<state::Command> KeyringHost::care(
         }
         return out;
     }
-    const policy::RootKey* to =
-        active != nullptr && keys ? keys->find(active->meta.key_id) : nullptr;
-    for (const state::RootKeyRow& row : snapshot.root_keys()) {
-        const policy::RootKey* from = keys ? keys->find(row.meta.key_id) : nullptr;
-        if (row.meta.state != "rekeying" || from == nullptr || to == nullptr) {
-            continue;
-        }
-        for (const state::VariableRow& variable : snapshot.variables_of_key(row.meta.key_id)) {
-            if (out.size() >= kRekeyRound) {
-                return out;
-            }
-            const auto plain = policy::open_variable(
-                *from, variable.meta.namespace_, variable.meta.path, variable.data.bytes
-            );
-            if (!plain) {
-                io::log_error(
-                    "keyring",
-                    "variable {} of namespace {} cannot be encrypted anew: {}",
-                    variable.meta.path,
-                    variable.meta.namespace_,
-                    plain.error().message
-                );
-                continue;
-            }
-            commands::VariableApply command;
-            command.op = commands::VariableOp::Reencrypt;
-            command.check_index = variable.meta.modify_index;
-            command.variable.meta = variable.meta;
-            command.variable.key_id = to->id;
-            command.variable.data.bytes = policy::seal_variable(
-                *to,
-                variable.meta.namespace_,
-                variable.meta.path,
-                *plain,
-                io::random_bytes(policy::kEntropyBytes)
-            );
-            out.push_back(state::make_command(command, wall));
-        }
+    if (const policy::RootKey* to =
+            active != nullptr && keys ? keys->find(active->meta.key_id) : nullptr) {
+        add_reencryptions(out, snapshot, *keys, *to, wall);
     }
     return out;
 }

@@ -85,6 +85,8 @@ private:
     state::RootKeyRow row_of(
         const policy::RootKey& key, model::RootKeyMeta meta, const Members& members
     ) const;
+    /// Empty until it is made; `again` is called then.
+    Bytes rsa_part(const std::string& id, const std::function<void()>& again);
     void make_rsa(const std::string& id, const std::function<void()>& again);
     bool is_needed(const state::Snapshot& snapshot, const state::RootKeyRow& row, WallTime wall);
 

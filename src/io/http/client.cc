@@ -1,6 +1,7 @@
 #include "io/http/client.h"
 
 #include "base/check.h"
+#include "base/letters.h"
 #include "io/http/internal/byte_stream.h"
 #include "io/http/url.h"
 #include "io/http/websocket_frames.h"
@@ -46,16 +47,6 @@ std::uint32_t random_mask() {
     // A mask needs no secrecy from us, only variety; on failure a fixed one is still correct.
     static_cast<void>(RAND_bytes(reinterpret_cast<unsigned char*>(&mask), sizeof mask));
     return mask;
-}
-
-std::string lower(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) {
-        if (c >= 'A' && c <= 'Z') {
-            c = static_cast<char>(c - 'A' + 'a');
-        }
-    }
-    return out;
 }
 
 /// When a step must have ended.
@@ -281,6 +272,21 @@ struct HttpClient::Core {
         return true;
     }
 
+    /// The stream has ended. Errors: Unavailable, unless the answer may end there.
+    Result<void> end_answer(Parser& parser) {
+        ErrorCodeAsio ec;
+        parser.put_eof(ec);
+        if (ec) {
+            drop();
+            return fail(
+                ErrorCode::Unavailable,
+                "{} closed the connection in the middle of its answer",
+                shown()
+            );
+        }
+        return {};
+    }
+
     Bytes request_text(const ClientRequest& request) const {
         Bytes out = fmt::format(
             "{} {}{} HTTP/1.1\r\nHost: {}\r\n",
@@ -313,6 +319,8 @@ struct HttpClient::Core {
         const std::function<bool(BytesView)>* on_data,
         const Deadline& deadline
     );
+    /// Opens a WebSocket. The server's answer if it refuses, else nothing.
+    Result<std::optional<request::Response>> upgrade(const ClientRequest& request);
 };
 
 namespace {
@@ -322,7 +330,7 @@ request::Response head_of(const Parser& parser) {
     out.status = parser.get().result_int();
     for (const auto& field : parser.get()) {
         out.headers.push_back(
-            {lower({field.name_string().data(), field.name_string().size()}),
+            {lower_case(std::string_view(field.name_string().data(), field.name_string().size())),
              std::string(field.value())}
         );
     }
@@ -349,28 +357,20 @@ Result<HttpClient::Core::Answer> HttpClient::Core::exchange_once(
     bool any = false;
     bool head_done = false;
     bool to_callback = false;
+    const auto read_more = [&] {
+        const bool streaming = to_callback && head_done;
+        return read(streaming ? Deadline::after(request.idle_timeout) : deadline);
+    };
     while (!parser->is_done()) {
         if (in.empty()) {
-            const bool streaming = to_callback && head_done;
-            NL_TRY(
-                const bool more, read(streaming ? Deadline::after(request.idle_timeout) : deadline)
-            );
+            NL_TRY(const bool more, read_more());
             if (!more) {
                 if (!any) {
                     out.nothing_came = true;
                     drop();
                     return out;
                 }
-                ErrorCodeAsio ec;
-                parser->put_eof(ec);
-                if (ec) {
-                    drop();
-                    return fail(
-                        ErrorCode::Unavailable,
-                        "{} closed the connection in the middle of its answer",
-                        shown()
-                    );
-                }
+                NL_TRY_VOID(end_answer(*parser));
                 break;
             }
         }
@@ -411,21 +411,9 @@ Result<HttpClient::Core::Answer> HttpClient::Core::exchange_once(
             );
         }
         if (ec == beast_http::error::need_more && !parser->is_done()) {
-            const bool streaming = to_callback && head_done;
-            NL_TRY(
-                const bool more, read(streaming ? Deadline::after(request.idle_timeout) : deadline)
-            );
+            NL_TRY(const bool more, read_more());
             if (!more) {
-                ErrorCodeAsio eof;
-                parser->put_eof(eof);
-                if (eof) {
-                    drop();
-                    return fail(
-                        ErrorCode::Unavailable,
-                        "{} closed the connection in the middle of its answer",
-                        shown()
-                    );
-                }
+                NL_TRY_VOID(end_answer(*parser));
                 break;
             }
         }
@@ -470,6 +458,33 @@ Result<request::Response> HttpClient::Core::exchange(
     }
 }
 
+Result<std::optional<request::Response>> HttpClient::Core::upgrade(const ClientRequest& request) {
+    NL_TRY_VOID(connect());
+    const Deadline deadline = Deadline::after(request.timeout);
+    std::string nonce(16, '\0');
+    static_cast<void>(RAND_bytes(reinterpret_cast<unsigned char*>(nonce.data()), 16));
+    const std::string key = base64_encode(nonce);
+    ClientRequest handshake = request;
+    handshake.headers.push_back({"Connection", "Upgrade"});
+    handshake.headers.push_back({"Upgrade", "websocket"});
+    handshake.headers.push_back({"Sec-WebSocket-Version", "13"});
+    handshake.headers.push_back({"Sec-WebSocket-Key", key});
+    NL_TRY(auto answer, exchange_once(handshake, nullptr, deadline));
+    if (answer.response.status != 101) {
+        drop();
+        return std::move(answer.response);
+    }
+    bool accepted = false;
+    for (const auto& [name, value] : answer.response.headers) {
+        accepted = accepted || (name == "sec-websocket-accept" && value == websocket_accept(key));
+    }
+    if (!accepted || !stream) {
+        drop();
+        return fail(ErrorCode::Corruption, "{} answered the WebSocket handshake wrongly", shown());
+    }
+    return std::nullopt;
+}
+
 HttpClient::HttpClient(std::unique_ptr<Core> core) : core_(std::move(core)) {}
 
 HttpClient::~HttpClient() {
@@ -503,30 +518,9 @@ Result<HttpClient::SessionEnd> HttpClient::websocket(
     Duration poll
 ) {
     Core& core = *core_;
-    NL_TRY_VOID(core.connect());
-    const Deadline deadline = Deadline::after(request.timeout);
-    std::string nonce(16, '\0');
-    static_cast<void>(RAND_bytes(reinterpret_cast<unsigned char*>(nonce.data()), 16));
-    const std::string key = base64_encode(nonce);
-    ClientRequest handshake = request;
-    handshake.headers.push_back({"Connection", "Upgrade"});
-    handshake.headers.push_back({"Upgrade", "websocket"});
-    handshake.headers.push_back({"Sec-WebSocket-Version", "13"});
-    handshake.headers.push_back({"Sec-WebSocket-Key", key});
-    NL_TRY(auto answer, core.exchange_once(handshake, nullptr, deadline));
-    if (answer.response.status != 101) {
-        core.drop();
-        return SessionEnd{0, "", std::move(answer.response)};
-    }
-    bool accepted = false;
-    for (const auto& [name, value] : answer.response.headers) {
-        accepted = accepted || (name == "sec-websocket-accept" && value == websocket_accept(key));
-    }
-    if (!accepted || !core.stream) {
-        core.drop();
-        return fail(
-            ErrorCode::Corruption, "{} answered the WebSocket handshake wrongly", core.shown()
-        );
+    NL_TRY(auto refusal, core.upgrade(request));
+    if (refusal) {
+        return SessionEnd{0, "", std::move(*refusal)};
     }
 
     // One read is always pending, and one write at most: whoever waits for the other side to take
@@ -589,13 +583,10 @@ Result<HttpClient::SessionEnd> HttpClient::websocket(
             }
             if (!sending.empty()) {
                 write_ended = false;
-                core.stream->write_all(
-                    {asio::buffer(sending)},
-                    [&](ErrorCodeAsio ec, std::size_t) {
-                        failed = ec ? ec : failed;
-                        write_ended = progress = true;
-                    }
-                );
+                core.stream->write_all({asio::buffer(sending)}, [&](ErrorCodeAsio ec, std::size_t) {
+                    failed = ec ? ec : failed;
+                    write_ended = progress = true;
+                });
             }
         }
         if (read_ended) {

@@ -121,7 +121,7 @@ bool is_full_disk(const rocksdb::Status& status) {
 }
 
 Error to_error(const rocksdb::Status& status, std::string_view what) {
-    const ErrorCode code = status.IsCorruption()    ? ErrorCode::Corruption
+    const ErrorCode code = status.IsCorruption()  ? ErrorCode::Corruption
                            : is_full_disk(status) ? ErrorCode::ResourceExhausted
                                                   : ErrorCode::Unavailable;
     return Error{code, fmt::format("cannot {}: {}", what, status.ToString())};
@@ -528,8 +528,7 @@ Result<std::unique_ptr<LogDatabase>> LogDatabase::open(
         return vote_lost(directory, "it has lost its file CURRENT");
     }
     rocksdb::DB* raw = nullptr;
-    const auto options =
-        make_options(rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords, env);
+    const auto options = make_options(rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords, env);
     const rocksdb::Status status = rocksdb::DB::Open(options, directory, &raw);
     std::unique_ptr<rocksdb::DB> db(raw);
     if (!status.ok()) {
@@ -638,8 +637,8 @@ void search_wal(BytesView file, Newest& newest) {
         }
         const auto key_size = static_cast<std::size_t>(static_cast<unsigned char>(all[at + 1]));
         const BytesView key = all.substr(at + 2, key_size);
-        const bool ours = key.size() == key_size && ((key_size == 9 && key.front() == 'b') ||
-                                                     key == kHardStateKey);
+        const bool ours = key.size() == key_size &&
+                          ((key_size == 9 && key.front() == 'b') || key == kHardStateKey);
         if (!ours) {
             continue;
         }
@@ -649,6 +648,18 @@ void search_wal(BytesView file, Newest& newest) {
             newest.take(key, value);
         }
     }
+}
+
+/// Under which a damaged directory is kept.
+std::string name_aside(const std::string& directory) {
+    std::string aside;
+    for (int i = 1; i <= kSetAsideMax; ++i) {
+        aside = fmt::format("{}.damaged-{}", directory, i);
+        if (!exists(aside)) {
+            break;
+        }
+    }
+    return aside;
 }
 
 }  // namespace
@@ -702,6 +713,26 @@ std::optional<LogDatabase::Behind> LogDatabase::look_behind_damage(
     return behind;
 }
 
+Result<void> LogDatabase::copy_whole(LogDatabase* old, const env::Recovered& whole) {
+    for (Index next = whole.first; next <= whole.last;) {
+        NL_TRY(auto records, old->read(next, whole.last, kSalvageBatchBytes));
+        std::vector<std::shared_ptr<const env::LogRecord>> shared;
+        for (env::LogRecord& record : records) {
+            next = record.index.next();
+            shared.push_back(std::make_shared<const env::LogRecord>(std::move(record)));
+        }
+        Batch copy(*this);
+        copy.put_records(shared);
+        NL_TRY_VOID(copy.commit());
+    }
+    if (whole.hard_state) {
+        Batch hard(*this);
+        hard.put_hard_state(*whole.hard_state);
+        NL_TRY_VOID(hard.commit());
+    }
+    return {};
+}
+
 Result<std::unique_ptr<LogDatabase>> LogDatabase::salvage(
     const std::string& directory,
     const Error& reason,
@@ -709,13 +740,7 @@ Result<std::unique_ptr<LogDatabase>> LogDatabase::salvage(
     env::Recovered& recovered,
     rocksdb::Env* env
 ) {
-    std::string aside;
-    for (int i = 1; i <= kSetAsideMax; ++i) {
-        aside = fmt::format("{}.damaged-{}", directory, i);
-        if (!exists(aside)) {
-            break;
-        }
-    }
+    const std::string aside = name_aside(directory);
     const auto behind = look_behind_damage(directory, env);
     if (!behind && end == End::Lost) {
         return vote_lost(directory, reason.message);
@@ -784,22 +809,7 @@ Result<std::unique_ptr<LogDatabase>> LogDatabase::salvage(
         whole.damaged.push_back({damage.first, damage.last, damage.reason});
     }
     NL_TRY_VOID(begin.commit());
-    for (Index next = whole.first; next <= whole.last;) {
-        NL_TRY(auto records, old->read(next, whole.last, kSalvageBatchBytes));
-        std::vector<std::shared_ptr<const env::LogRecord>> shared;
-        for (env::LogRecord& record : records) {
-            next = record.index.next();
-            shared.push_back(std::make_shared<const env::LogRecord>(std::move(record)));
-        }
-        Batch copy(*database);
-        copy.put_records(shared);
-        NL_TRY_VOID(copy.commit());
-    }
-    if (whole.hard_state) {
-        Batch hard(*database);
-        hard.put_hard_state(*whole.hard_state);
-        NL_TRY_VOID(hard.commit());
-    }
+    NL_TRY_VOID(database->copy_whole(old.get(), whole));
     log_warn(
         "log",
         "{}: {}; entries {} to {} are whole, the old directory is \"{}\"",

@@ -108,12 +108,16 @@ private:
         env::Recovered& recovered,
         rocksdb::Env* env
     );
+    /// What a salvage found whole in `old`, which is null only if that is nothing.
+    Result<void> copy_whole(LogDatabase* old, const env::Recovered& whole);
     /// What can still be read behind damage in the middle: how far the log went, term and vote.
     struct Behind {
         Index last;
         std::optional<Bytes> hard_state;
     };
-    static std::optional<Behind> look_behind_damage(const std::string& directory, rocksdb::Env* env);
+    static std::optional<Behind> look_behind_damage(
+        const std::string& directory, rocksdb::Env* env
+    );
     Result<void> put_format();
 
     std::unique_ptr<rocksdb::DB> db_;

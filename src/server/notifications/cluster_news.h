@@ -1,7 +1,7 @@
 #pragma once
 // What a batch of commands did to the cluster, in lines for the servers' log: jobs, evaluations,
 // nodes and deployments, one line for each event and never one for each allocation. Names and ids
-// only: nothing of a job's content, and no secret. Pure; server_leading.cc of agent logs the lines.
+// only: nothing of a job's content, and no secret. Pure; cluster_log.cc of agent logs the lines.
 
 #include "base/time.h"
 #include "base/uuid.h"

@@ -1,6 +1,7 @@
 #include "io/http/internal/connection.h"
 
 #include "base/check.h"
+#include "base/letters.h"
 #include "io/http/internal/exchange.h"
 #include "io/http/url.h"
 
@@ -39,16 +40,6 @@ constexpr Duration kCloseHandshakeTime = seconds(5);
 constexpr std::string_view kTooManyConnections =
     "Your IP is issuing too many concurrent connections, please rate limit your calls\n";
 
-std::string lower(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) {
-        if (c >= 'A' && c <= 'Z') {
-            c = static_cast<char>(c - 'A' + 'a');
-        }
-    }
-    return out;
-}
-
 /// A header's value may not end its line: that would let data write headers.
 void append_field(Bytes& out, std::string_view name, std::string_view value) {
     out.append(name).append(": ");
@@ -85,7 +76,7 @@ bool is_body_delimited(const Message& message) {
         return true;
     }
     for (auto field = first; field != end; ++field) {
-        last = lower({field->value().data(), field->value().size()});
+        last = lower_case({field->value().data(), field->value().size()});
     }
     last.erase(0, last.rfind(',') + 1);
     const std::size_t from = last.find_first_not_of(" \t");
@@ -334,7 +325,8 @@ void Connection::on_header() {
     }
     parser_->body_limit(body_bytes_max_);
     const auto expect = message[beast_http::field::expect];
-    const bool asks_first = lower({expect.data(), expect.size()}) == "100-continue" && in_.empty();
+    const bool asks_first =
+        lower_case({expect.data(), expect.size()}) == "100-continue" && in_.empty();
     const auto length = parser_->content_length();
     if (length && *length > body_bytes_max_) {
         // Who asks first whether the body is welcome sends none.
@@ -381,7 +373,7 @@ void Connection::dispatch() {
     request.query = std::move(target->query);
     for (const auto& field : message) {
         request.headers.push_back(
-            {lower({field.name_string().data(), field.name_string().size()}),
+            {lower_case({field.name_string().data(), field.name_string().size()}),
              std::string(field.value())}
         );
     }
@@ -710,7 +702,8 @@ bool Connection::is_joined(const request::Response& response) {
 Bytes Connection::answer_text(request::Response& response) const {
     const bool bare = has_no_body(response.status);
     if (!bare) {
-        response.headers.push_back({"Content-Length", fmt::format("{}", response.content().size())});
+        response.headers.push_back({"Content-Length", fmt::format("{}", response.content().size())}
+        );
     }
     Bytes text = head_text(response.status, response.headers, "");
     if (!bare && !head_only_ && is_joined(response)) {

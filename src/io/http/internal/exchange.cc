@@ -1,5 +1,6 @@
 #include "io/http/internal/exchange.h"
 
+#include "base/letters.h"
 #include "io/http/gzip.h"
 
 #include <boost/asio/dispatch.hpp>
@@ -18,10 +19,7 @@ bool same_ignoring_case(std::string_view a, std::string_view b) {
         return false;
     }
     for (std::size_t i = 0; i < a.size(); ++i) {
-        const auto lower = [](char c) {
-            return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-        };
-        if (lower(a[i]) != lower(b[i])) {
+        if (lower_case(a[i]) != lower_case(b[i])) {
             return false;
         }
     }
@@ -132,8 +130,7 @@ void Exchange::respond(request::Response response) {
     if (!advance(Stage::Waiting, Stage::Done)) {
         return;
     }
-    if (gzip_ && response.content().size() >= kGzipBytesMin &&
-        is_compressible(response.headers)) {
+    if (gzip_ && response.content().size() >= kGzipBytesMin && is_compressible(response.headers)) {
         if (response.shared_body) {
             response.shared_body = connection_->core_->shared_gzip.compress(response.shared_body);
         } else {
