@@ -8,7 +8,7 @@
 #include "agent/config/value_options.h"
 #include "agent/metrics/metric_rules.h"
 #include "agent/metrics/metrics_sink.h"
-#include "agent/node/usage_history.h"
+#include "agent/node/parts/usage_history.h"
 
 #include <gmock/gmock.h>
 

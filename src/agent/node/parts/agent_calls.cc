@@ -1,4 +1,4 @@
-#include "agent/node/agent_calls.h"
+#include "agent/node/parts/agent_calls.h"
 
 #include "agent/host_data.h"
 #include "agent/log_file.h"

@@ -1,4 +1,4 @@
-#include "agent/node/usage_history.h"
+#include "agent/node/parts/usage_history.h"
 
 #include <algorithm>
 #include <cmath>
