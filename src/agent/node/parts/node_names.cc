@@ -1,5 +1,5 @@
-// What the node's name server is told, and what it asks.
-#include "agent/node/client_host_impl.h"
+#include "agent/node/parts/node_names.h"
+
 #include "agent/requests/single_answer.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
@@ -40,46 +40,65 @@ std::string this_program() {
 
 }  // namespace
 
-Result<void> ClientHostImpl::start_names(const std::string& state_dir) {
-    const ClientConfig& c = options_.config;
+Result<void> NodeNames::open(drivers::NetworkManager& network) {
+    const ClientConfig& c = setup_->options.config;
     NL_TRY(const DnsSettings settings, dns_settings(c.dns));
     if (!settings.enabled || !c.nomad_service_discovery.value_or(true)) {
         return {};
     }
     model::Node node;
-    drivers_->network().add_facts(node);
+    network.add_facts(node);
     const bool bridge =
         settings.bridge && settings.forward &&
         std::ranges::any_of(node.node_resources->node_networks, [](const auto& one) {
             return one.mode == "bridge";
         });
     names_ = std::make_unique<NameService>(NameService::Options{
-        .directory = state_dir + "/names",
+        .directory = setup_->state_dir + "/names",
         .setup =
             {.program = this_program(),
-             .region = options_.region,
+             .region = setup_->options.region,
              .domains = settings.domains,
              .addresses = settings.addresses,
              .port = settings.port,
              .bridge_subnet =
-                 bridge ? c.bridge_network_subnet.value_or("172.26.64.0/20") : std::string(),
+                 bridge ? c.bridge_network_subnet.value_or(std::string(kDefaultBridgeSubnet))
+                        : std::string(),
              .forward = settings.forward,
              .recursors = settings.recursors,
              .ttl = settings.ttl,
              .max_stale = settings.max_stale,
-             .all_namespaces = settings.all_namespaces.value_or(!options_.acl)},
-        .on_connected = [this] { loop_.must_post([this] { tell_names_all(); }); },
-        .on_follow = [this] { loop_.must_post([this] { follow_services(); }); },
+             .all_namespaces = settings.all_namespaces.value_or(!setup_->options.acl)},
+        .on_connected = [this] { loop_->post([this] { tell_all(); }); },
+        .on_follow = [this] { loop_->post([this] { follow_services(); }); },
         .on_foreign = [this](NamesForeign wanted) { ask_region(std::move(wanted)); }
     });
     return {};
 }
 
-void ClientHostImpl::follow_services() {
-    client::ServiceCatalogue& catalogue = node_->catalogue();
+void NodeNames::end_server() {
+    if (names_) {
+        names_->end();
+    }
+}
+
+std::optional<model::DNSConfig> NodeNames::resolver_for(
+    const std::string& net_ns, const std::string& alloc
+) {
+    return names_ ? names_->resolver_for(net_ns, alloc) : std::nullopt;
+}
+
+void NodeNames::add_metrics(api::Metrics& metrics, const StringMap& labels) const {
+    if (names_) {
+        names_->add_metrics(metrics, labels);
+    }
+}
+
+void NodeNames::follow_services() {
+    client::ServiceCatalogue& catalogue = loop_->node().catalogue();
     // Once more from the beginning, for a name server that knows nothing yet.
-    catalogue.unsubscribe(std::exchange(names_subscription_, 0));
-    names_subscription_ = catalogue.subscribe(
+    catalogue.unsubscribe(std::exchange(subscription_, 0));
+    subscription_ = catalogue.subscribe(
         {.changed =
              [this](const client::ServiceCatalogue::ServicePtr& service) {
                  ToNames message;
@@ -101,23 +120,23 @@ void ClientHostImpl::follow_services() {
              }}
     );
     // What the catalogue asks the servers goes out with the next event.
-    handle(client::Tick{});
+    loop_->handle(client::Tick{});
 }
 
-void ClientHostImpl::tell_names_all() {
+void NodeNames::tell_all() {
     for (const auto& [address, alloc] : addresses_) {
-        if (const model::Allocation* known = node_->alloc(alloc)) {
+        if (const model::Allocation* known = loop_->node().alloc(alloc)) {
             ToNames message;
             message.alloc = NamesAlloc{.address = address, .namespace_ = known->namespace_};
             names_->tell(message);
         }
     }
-    if (names_subscription_ != 0) {
+    if (subscription_ != 0) {
         follow_services();
     }
 }
 
-void ClientHostImpl::note_network(const client::NetworkDone& event) {
+void NodeNames::note_network(const client::NetworkDone& event) {
     if (!names_) {
         return;
     }
@@ -129,7 +148,7 @@ void ClientHostImpl::note_network(const client::NetworkDone& event) {
         }
         return entry.second == event.alloc;
     });
-    const model::Allocation* alloc = node_->alloc(event.alloc);
+    const model::Allocation* alloc = loop_->node().alloc(event.alloc);
     if (!event.result || alloc == nullptr) {
         return;
     }
@@ -144,7 +163,7 @@ void ClientHostImpl::note_network(const client::NetworkDone& event) {
     }
 }
 
-void ClientHostImpl::ask_region(NamesForeign wanted) {
+void NodeNames::ask_region(NamesForeign wanted) {
     api::Request request;
     request.method = "GET";
     request.path = "/v1/service/" + wanted.service;
@@ -152,7 +171,7 @@ void ClientHostImpl::ask_region(NamesForeign wanted) {
     request.query = {
         {"region", wanted.region}, {"namespace", wanted.namespace_}, {"healthy", "true"}
     };
-    options_.ask_api(
+    setup_->options.ask_api(
         std::move(request),
         std::make_shared<SingleAnswer>([this,
                                         asked = std::move(wanted)](const api::Response& response) {
@@ -164,7 +183,7 @@ void ClientHostImpl::ask_region(NamesForeign wanted) {
                 message.foreign->problem = found.error().message;
             }
             // On the loop, which ends before the name service does.
-            loop_.must_post([this, told = std::move(message)] { names_->tell(told); });
+            loop_->post([this, told = std::move(message)] { names_->tell(told); });
         })
     );
 }

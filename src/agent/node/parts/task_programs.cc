@@ -1,7 +1,6 @@
-// Programs beside a task, inside its container if it has one: change scripts of templates, script
-// checks, and what somebody runs by `alloc exec`. A driver may take its time to start one, so that
-// happens on a loop of its own.
-#include "agent/node/client_host_impl.h"
+#include "agent/node/parts/task_programs.h"
+
+#include "io/clock.h"
 
 #include <algorithm>
 #include <atomic>
@@ -15,7 +14,14 @@ constexpr std::size_t kMaxSaidBytes = 4096;
 
 }  // namespace
 
-void ClientHostImpl::run_program(StartProgram start, Duration timeout, ProgramDone done) {
+void TaskPrograms::stop() {
+    programs_.reset();
+    scripts_.clear();
+}
+
+void TaskPrograms::run_program(
+    const StartProgram& start, Duration timeout, const ProgramDone& done
+) {
     struct Course {
         std::string said;
         std::atomic<bool> late{false};
@@ -28,7 +34,7 @@ void ClientHostImpl::run_program(StartProgram start, Duration timeout, ProgramDo
         if (course->late) {
             code = fail(ErrorCode::Timeout, "it did not end within {}", to_string(timeout));
         }
-        loop_.must_post([this, number, course, done, c = std::move(code)]() mutable {
+        loop_->post([this, number, course, done, c = std::move(code)]() mutable {
             course->over = true;
             scripts_.erase(number);
             done(std::move(c), std::move(course->said));
@@ -54,12 +60,12 @@ void ClientHostImpl::run_program(StartProgram start, Duration timeout, ProgramDo
         }
         (*process)->close_stdin();
         const std::shared_ptr<client::ExecProcess> kept = std::move(*process);
-        loop_.must_post([this, number, course, timeout, kept] {
+        loop_->post([this, number, course, timeout, kept] {
             if (course->over) {
                 return;
             }
             scripts_.emplace(number, kept);
-            loop_.run_at(io::now() + timeout, [this, number, course] {
+            loop_->event_loop().run_at(io::now() + timeout, [this, number, course] {
                 if (const auto found = scripts_.find(number); found != scripts_.end()) {
                     course->late = true;
                     found->second->kill();
@@ -69,14 +75,14 @@ void ClientHostImpl::run_program(StartProgram start, Duration timeout, ProgramDo
     });
 }
 
-void ClientHostImpl::run_script(client::ScriptCall script) {
+void TaskPrograms::run_script(const client::ScriptCall& script) {
     client::ExecSpec spec;
     spec.command.push_back(script.command);
     spec.command.insert(spec.command.end(), script.args.begin(), script.args.end());
     const auto start = [this, id = script.id, name = script.driver, spec](
                            client::ExecHandlers handlers
                        ) -> Result<std::unique_ptr<client::ExecProcess>> {
-        client::Driver* const driver = drivers_->find(name);
+        client::Driver* const driver = drivers_->registry().find(name);
         if (driver == nullptr) {
             return fail(ErrorCode::NotFound, "driver \"{}\" is not on this node", name);
         }
@@ -95,14 +101,14 @@ void ClientHostImpl::run_script(client::ScriptCall script) {
             } else if (*code != 0) {
                 result = fail(ErrorCode::Aborted, "exit code {}", *code);
             }
-            handle(client::ScriptDone{
+            loop_->handle(client::ScriptDone{
                 .id = id, .command = command, .fail_on_error = hard, .result = std::move(result)
             });
         }
     );
 }
 
-void ClientHostImpl::run_check(const client::CheckWork& check) {
+void TaskPrograms::run_check(const client::CheckWork& check) {
     client::ExecSpec spec;
     spec.command.push_back(check.spec.command);
     spec.command.insert(spec.command.end(), check.spec.args.begin(), check.spec.args.end());
@@ -121,36 +127,30 @@ void ClientHostImpl::run_check(const client::CheckWork& check) {
             done.success = code && *code == 0;
             done.status_code = code ? *code : 0;
             done.output = code ? std::move(said) : "nomad: " + code.error().message;
-            handle(std::move(done));
+            loop_->handle(std::move(done));
         }
     );
 }
 
-Result<std::unique_ptr<client::ExecProcess>> ClientHostImpl::exec(
+Result<std::unique_ptr<client::ExecProcess>> TaskPrograms::exec(
     const Uuid& alloc,
     const std::string& task,
     const client::ExecSpec& spec,
     client::ExecHandlers handlers
-) {
+) const {
     std::optional<client::TaskId> id;
     std::string driver;
-    {
-        const std::lock_guard lock(mutex_);
-        if (const auto found = running_.find(alloc); found != running_.end()) {
-            // The newest instance, should an old one's end not have been told yet.
-            for (const auto& [instance, name] : found->second) {
-                if (instance.task == task || task.empty()) {
-                    id = instance;
-                    driver = name;
-                }
-            }
+    // The newest instance, should an old one's end not have been told yet.
+    for (const auto& [instance, name] : tasks_->of(alloc).running) {
+        if (instance.task == task || task.empty()) {
+            id = instance;
+            driver = name;
         }
     }
     if (!id) {
         return fail(ErrorCode::NotFound, "task \"{}\" is not running.", task);
     }
-    // The table of drivers does not change once the node runs.
-    client::Driver* found = drivers_->find(driver);
+    client::Driver* found = drivers_->registry().find(driver);
     if (found == nullptr) {
         return fail(ErrorCode::NotFound, "driver \"{}\" is not available on this node", driver);
     }

@@ -1,0 +1,82 @@
+#include "agent/node/parts/node_drivers.h"
+
+#include "agent/config/client_options.h"
+
+#include <utility>
+
+namespace nl::agent {
+
+Result<void> NodeDrivers::open() {
+    const ClientConfig& c = setup_->options.config;
+    drivers::RegistryOptions wanted{
+        .state_dir = setup_->state_dir,
+        .alloc_dir = setup_->alloc_dir,
+        .options = c.options,
+        .strict = setup_->options.strict,
+        .chroot_env = c.chroot_env,
+        .parent_cgroup = c.cgroup_parent.value_or(drivers::kDefaultCgroupParent),
+        .host_env = host_environment(),
+        .egress_deny_ports =
+            artifact_options({}, setup_->options.http_address, false).egress_deny_ports,
+        .dev = setup_->options.dev,
+        .rebooted = setup_->rebooted,
+        .network =
+            {.cni_path = split_path(c.cni_path.value_or("")),
+             .cni_config_dir = c.cni_config_dir.value_or("/opt/cni/config"),
+             .bridge_name = c.bridge_network_name.value_or("nomad"),
+             .bridge_subnet = c.bridge_network_subnet.value_or(std::string(kDefaultBridgeSubnet)),
+             .bridge_subnet_ipv6 = c.bridge_network_subnet_ipv6.value_or(""),
+             .bridge_hairpin = c.bridge_network_hairpin_mode.value_or(false),
+             .node_id = setup_->identity.id.str(),
+             .resolver = [this](
+                             const std::string& net_ns, const std::string& alloc
+                         ) { return names_->resolver_for(net_ns, alloc); }},
+        .on_network = [this](client::NetworkDone done) { loop_->feed(std::move(done)); }
+    };
+    const model::Node facts = drivers::fingerprint_host(host_options(*setup_));
+    if (facts.node_resources && facts.node_resources->cpu &&
+        facts.node_resources->cpu->total_cpu_cores > 0) {
+        wanted.total_compute = facts.node_resources->cpu->cpu_shares;
+        wanted.core_mhz = static_cast<double>(wanted.total_compute) /
+                          static_cast<double>(facts.node_resources->cpu->total_cpu_cores);
+    }
+    for (const auto& [name, plugin] : setup_->options.plugins) {
+        wanted.plugins.emplace(name, plugin.config);
+    }
+    const auto sink = [this](client::DriverEvent event) { loop_->feed(std::move(event)); };
+    NL_TRY(registry_, drivers::Registry::open(std::move(wanted), sink));
+    return {};
+}
+
+void NodeDrivers::perform(const client::DriverCall& call) {
+    if (client::Driver* driver = registry_->find(call.driver)) {
+        client::perform(*driver, call);
+        return;
+    }
+    // A job names a driver this agent does not carry: the call fails as a start would.
+    client::DriverEvent event{.ticket = call.ticket, .id = call.id, .what = client::CallDone{}};
+    const Error missing{
+        ErrorCode::NotFound, fmt::format("driver \"{}\" is not available on this node", call.driver)
+    };
+    if (std::holds_alternative<client::CallStart>(call.what)) {
+        event.what = client::StartFailed{.error = missing, .recoverable = false};
+    } else if (std::holds_alternative<client::CallRecover>(call.what)) {
+        event.what = client::RecoverFailed{missing};
+    }
+    loop_->feed(std::move(event));
+}
+
+void NodeDrivers::note(const client::Fingerprinted& found) {
+    const std::lock_guard lock(mutex_);
+    std::erase(healthy_, found.driver);
+    if (found.info.healthy) {
+        healthy_.push_back(found.driver);
+    }
+}
+
+std::vector<std::string> NodeDrivers::healthy() const {
+    const std::lock_guard lock(mutex_);
+    return healthy_;
+}
+
+}  // namespace nl::agent

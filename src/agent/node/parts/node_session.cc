@@ -1,0 +1,155 @@
+#include "agent/node/parts/node_session.h"
+
+#include "agent/membership/node_introduction.h"
+#include "io/clock.h"
+#include "io/log.h"
+#include "telemetry/traces/alloc_trace.h"
+
+#include <future>
+#include <utility>
+
+namespace nl::agent {
+namespace {
+
+void log_unreadable_frame(const Error& error) {
+    io::log_warn("client", "a frame from the server could not be read: {}", error.message);
+}
+
+}  // namespace
+
+void NodeSession::open() {
+    intro_token_ = introduction_token(setup_->options.config, setup_->state_dir);
+}
+
+Result<void> NodeSession::start(std::function<void()> on_lost) {
+    on_lost_ = std::move(on_lost);
+    // On the loop, which uses it: the first events may come before start() returns.
+    std::promise<Result<void>> started;
+    loop_->post([this, &started] {
+        auto client = io::NodeClient::start(
+            {.servers = setup_->options.servers, .tls = setup_->options.tls},
+            {.on_connect = [this](const std::string& server) { connected(server); },
+             .on_frame = [this](const io::Frame& frame) { received(frame); },
+             .on_disconnect = [this](
+                                  const std::string& server, const Error& error
+                              ) { disconnected(server, error); }}
+        );
+        if (!client) {
+            started.set_value(std::unexpected(client.error()));
+            return;
+        }
+        const std::lock_guard lock(client_mutex_);
+        client_ = std::move(*client);
+        started.set_value({});
+    });
+    return started.get_future().get();
+}
+
+void NodeSession::stop() {
+    // Taken from the loop, which may be sending, and ended here: its callbacks may take long.
+    std::promise<std::unique_ptr<io::NodeClient>> taken;
+    loop_->post([this, &taken] {
+        const std::lock_guard lock(client_mutex_);
+        taken.set_value(std::move(client_));
+    });
+    taken.get_future().get().reset();
+}
+
+void NodeSession::send(const protocol::NodeToServer& frame) {
+    if (frame.hello && !intro_token_.empty()) {
+        send_frame({.kind = "intro", .id = 0, .data = intro_token_});
+    }
+    send_frame({.kind = "node", .id = 0, .data = encode(frame)});
+}
+
+void NodeSession::send(const protocol::NodeMore& frame) {
+    send_frame({.kind = "more", .id = 0, .data = encode(frame)});
+}
+
+void NodeSession::send_frame(io::Frame frame) {
+    const std::shared_lock lock(client_mutex_);
+    if (client_) {
+        static_cast<void>(client_->send(std::move(frame)));
+    }
+}
+
+void NodeSession::set_servers(std::vector<std::string> servers) {
+    loop_->post([this, known = std::move(servers)]() mutable {
+        if (client_) {
+            client_->set_servers(std::move(known));
+        }
+    });
+}
+
+NodeSession::Status NodeSession::status() const {
+    const std::lock_guard lock(status_mutex_);
+    return status_;
+}
+
+void NodeSession::connected(const std::string& server) {
+    {
+        const std::lock_guard lock(status_mutex_);
+        status_.server = server;
+    }
+    loop_->feed(client::SessionUp{});
+    if (setup_->options.on_session_change) {
+        setup_->options.on_session_change();
+    }
+}
+
+void NodeSession::received(const io::Frame& frame) {
+    if (frame.kind == "more") {
+        auto more = decode<protocol::ServerMore>(frame.data);
+        if (!more) {
+            log_unreadable_frame(more.error());
+            return;
+        }
+        loop_->feed(client::FromServerMore{std::move(*more)});
+        return;
+    }
+    auto decoded = decode<protocol::ServerToNode>(frame.data);
+    if (!decoded) {
+        log_unreadable_frame(decoded.error());
+        return;
+    }
+    if (decoded->registered || decoded->heartbeat_ack) {
+        const std::lock_guard lock(status_mutex_);
+        status_.problem.clear();
+        status_.heartbeat_at = io::now();
+        status_.heartbeat_ttl = decoded->registered ? decoded->registered->heartbeat_ttl
+                                                    : decoded->heartbeat_ack->heartbeat_ttl;
+    }
+    if (decoded->allocs && telemetry::Tracer::active() != nullptr) {
+        telemetry::learn_traces(frame.data, *traces_);
+    }
+    loop_->feed(client::FromServer{std::move(*decoded)});
+}
+
+void NodeSession::disconnected(const std::string& server, const Error& error) {
+    bool was_up = false;
+    {
+        const std::lock_guard lock(status_mutex_);
+        was_up = !status_.server.empty();
+        status_.server.clear();
+        // Looking for the leader is no news, and the same reason is told once.
+        if (error.code != ErrorCode::NotLeader && status_.problem != error.message) {
+            status_.problem = error.message;
+            io::log_warn(
+                "client",
+                "{} {}: {}",
+                was_up ? "lost the session to" : "no session to",
+                server,
+                error.message
+            );
+        }
+    }
+    if (was_up) {
+        on_lost_();
+    }
+    loop_->feed(client::SessionDown{error.message});
+    if (was_up && setup_->options.on_session_change) {
+        setup_->options.on_session_change();
+    }
+}
+
+}  // namespace nl::agent
