@@ -2,7 +2,7 @@
 // later: the restart policy decides.
 
 #include "client/alloc/output_keeping.h"
-#include "client/hooks/task_hook.h"
+#include "client/hooks/task_hooks.h"
 #include "client/task/task_events.h"
 
 namespace nl::client {
@@ -22,13 +22,8 @@ public:
     bool once() const override { return true; }
     HookFailure work_failure() const override { return HookFailure::Artifact; }
 
-    std::expected<std::vector<FileWork>, HookError> prestart(TaskHookContext& c) const override {
-        return downloads(c, false);
-    }
-    std::expected<std::vector<FileWork>, HookError> after_lost_secrets(TaskHookContext& c
-    ) const override {
-        return downloads(c, true);
-    }
+    HookResult prestart(TaskHookContext& c) override { return downloads(c, false); }
+    HookResult after_lost_secrets(TaskHookContext& c) const override { return downloads(c, true); }
 
 private:
     static std::vector<FileWork> downloads(TaskHookContext& c, bool only_secrets) {
@@ -66,7 +61,7 @@ private:
 
 }  // namespace
 
-std::unique_ptr<TaskHook> make_artifacts_hook() {
+std::unique_ptr<TaskHook> make_artifacts_hook(const HookInputs& /*inputs*/) {
     return std::make_unique<ArtifactsHook>();
 }
 

@@ -2,7 +2,7 @@
 // handed to the driver; NVIDIA's cards are named in the environment, where its container runtime
 // looks.
 
-#include "client/hooks/task_hook.h"
+#include "client/hooks/task_hooks.h"
 #include "model/allocation/device_share.h"
 
 #include <string>
@@ -16,7 +16,7 @@ class DevicesHook final : public TaskHook {
 public:
     std::string_view name() const override { return "devices"; }
 
-    std::expected<std::vector<FileWork>, HookError> prestart(TaskHookContext& c) const override {
+    HookResult prestart(TaskHookContext& c) override {
         c.spec.devices.clear();
         // Which cards a task sees is the scheduler's word, never the job's: "void" is the runtime's
         // word for none.
@@ -64,7 +64,7 @@ public:
 
 }  // namespace
 
-std::unique_ptr<TaskHook> make_devices_hook() {
+std::unique_ptr<TaskHook> make_devices_hook(const HookInputs& /*inputs*/) {
     return std::make_unique<DevicesHook>();
 }
 

@@ -1,6 +1,6 @@
 // The payload of a dispatched job, written to local/<file> where the task asks for it.
 
-#include "client/hooks/task_hook.h"
+#include "client/hooks/task_hooks.h"
 
 namespace nl::client {
 namespace {
@@ -9,7 +9,7 @@ class DispatchPayloadHook final : public TaskHook {
 public:
     std::string_view name() const override { return "dispatch_payload"; }
 
-    std::expected<std::vector<FileWork>, HookError> prestart(TaskHookContext& c) const override {
+    HookResult prestart(TaskHookContext& c) override {
         if (!c.task.dispatch_payload || c.task.dispatch_payload->file.empty() ||
             c.alloc.job->payload.bytes.empty()) {
             return std::vector<FileWork>{};
@@ -29,7 +29,7 @@ public:
 
 }  // namespace
 
-std::unique_ptr<TaskHook> make_dispatch_payload_hook() {
+std::unique_ptr<TaskHook> make_dispatch_payload_hook(const HookInputs& /*inputs*/) {
     return std::make_unique<DispatchPayloadHook>();
 }
 

@@ -1,7 +1,7 @@
 // The environment and the driver's configuration, with every variable replaced. An unknown one
 // stops the task here.
 
-#include "client/hooks/task_hook.h"
+#include "client/hooks/task_hooks.h"
 
 namespace nl::client {
 namespace {
@@ -10,7 +10,7 @@ class DriverConfigHook final : public TaskHook {
 public:
     std::string_view name() const override { return "driver_config"; }
 
-    std::expected<std::vector<FileWork>, HookError> prestart(TaskHookContext& c) const override {
+    HookResult prestart(TaskHookContext& c) override {
         c.spec.env = c.env.variables();
         auto config = c.env.expand_config(Value(c.task.config));
         if (!config) {
@@ -23,7 +23,7 @@ public:
 
 }  // namespace
 
-std::unique_ptr<TaskHook> make_driver_config_hook() {
+std::unique_ptr<TaskHook> make_driver_config_hook(const HookInputs& /*inputs*/) {
     return std::make_unique<DriverConfigHook>();
 }
 

@@ -1,6 +1,6 @@
 // Where the task's output goes, and how much of it is kept.
 
-#include "client/hooks/task_hook.h"
+#include "client/hooks/task_hooks.h"
 
 namespace nl::client {
 namespace {
@@ -14,7 +14,7 @@ class LogsHook final : public TaskHook {
 public:
     std::string_view name() const override { return "logs"; }
 
-    std::expected<std::vector<FileWork>, HookError> prestart(TaskHookContext& c) const override {
+    HookResult prestart(TaskHookContext& c) override {
         c.spec.logs_dir = c.paths.logs_dir;
         c.spec.log_max_files = c.task.log_config && c.task.log_config->max_files > 0
                                    ? c.task.log_config->max_files
@@ -30,7 +30,7 @@ public:
 
 }  // namespace
 
-std::unique_ptr<TaskHook> make_logs_hook() {
+std::unique_ptr<TaskHook> make_logs_hook(const HookInputs& /*inputs*/) {
     return std::make_unique<LogsHook>();
 }
 

@@ -1,6 +1,6 @@
 // How the task joins its allocation's network: namespace, ports, names.
 
-#include "client/hooks/task_hook.h"
+#include "client/hooks/task_hooks.h"
 
 namespace nl::client {
 namespace {
@@ -9,7 +9,7 @@ class NetworkHook final : public TaskHook {
 public:
     std::string_view name() const override { return "network"; }
 
-    std::expected<std::vector<FileWork>, HookError> prestart(TaskHookContext& c) const override {
+    HookResult prestart(TaskHookContext& c) override {
         TaskNetwork& network = c.spec.network;
         network = {};
         if (!c.group.networks.empty()) {
@@ -46,7 +46,8 @@ public:
                 for (const model::NetworkResource& own : at->second.networks) {
                     for (const auto* ports : {&own.reserved_ports, &own.dynamic_ports}) {
                         for (const model::Port& port : *ports) {
-                            network.ports.push_back({port.label, port.value, port.to, own.ip, true});
+                            network.ports.push_back({port.label, port.value, port.to, own.ip, true}
+                            );
                         }
                     }
                 }
@@ -58,7 +59,7 @@ public:
 
 }  // namespace
 
-std::unique_ptr<TaskHook> make_network_hook() {
+std::unique_ptr<TaskHook> make_network_hook(const HookInputs& /*inputs*/) {
     return std::make_unique<NetworkHook>();
 }
 

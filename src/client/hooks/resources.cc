@@ -1,6 +1,6 @@
 // What the scheduler gave the task: cpu, memory, cores.
 
-#include "client/hooks/task_hook.h"
+#include "client/hooks/task_hooks.h"
 
 namespace nl::client {
 namespace {
@@ -9,7 +9,7 @@ class ResourcesHook final : public TaskHook {
 public:
     std::string_view name() const override { return "resources"; }
 
-    std::expected<std::vector<FileWork>, HookError> prestart(TaskHookContext& c) const override {
+    HookResult prestart(TaskHookContext& c) override {
         if (c.task.resources) {
             c.spec.cpu_shares = c.task.resources->cpu;
             c.spec.memory_mb = c.task.resources->memory_mb;
@@ -36,7 +36,7 @@ public:
 
 }  // namespace
 
-std::unique_ptr<TaskHook> make_resources_hook() {
+std::unique_ptr<TaskHook> make_resources_hook(const HookInputs& /*inputs*/) {
     return std::make_unique<ResourcesHook>();
 }
 

@@ -3,7 +3,7 @@
 // that is over.
 
 #include "client/alloc/step_values.h"
-#include "client/hooks/task_hook.h"
+#include "client/hooks/task_hooks.h"
 #include "model/runs/steps.h"
 #include "wire/value_json.h"
 
@@ -13,7 +13,7 @@ namespace {
 class RunValuesHook final : public TaskHook {
 public:
     std::string_view name() const override { return "run_values"; }
-    std::expected<std::vector<FileWork>, HookError> prestart(TaskHookContext& c) const override {
+    HookResult prestart(TaskHookContext& c) override {
         if (!model::is_workflow(*c.alloc.job)) {
             return std::vector<FileWork>{};
         }
@@ -41,7 +41,7 @@ public:
 
 }  // namespace
 
-std::unique_ptr<TaskHook> make_run_values_hook() {
+std::unique_ptr<TaskHook> make_run_values_hook(const HookInputs& /*inputs*/) {
     return std::make_unique<RunValuesHook>();
 }
 

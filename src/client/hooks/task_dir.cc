@@ -1,6 +1,6 @@
 // The task's directory: local/, secrets/, tmp/.
 
-#include "client/hooks/task_hook.h"
+#include "client/hooks/task_hooks.h"
 
 namespace nl::client {
 
@@ -23,7 +23,7 @@ class TaskDirHook final : public TaskHook {
 public:
     std::string_view name() const override { return kTaskDirHook; }
 
-    std::expected<std::vector<FileWork>, HookError> prestart(TaskHookContext& c) const override {
+    HookResult prestart(TaskHookContext& c) override {
         c.spec.alloc_dir = c.paths.alloc_dir;
         c.spec.task_dir = c.paths.task_dir;
         c.spec.user = c.task.user;
@@ -33,7 +33,7 @@ public:
 
 }  // namespace
 
-std::unique_ptr<TaskHook> make_task_dir_hook() {
+std::unique_ptr<TaskHook> make_task_dir_hook(const HookInputs& /*inputs*/) {
     return std::make_unique<TaskDirHook>();
 }
 

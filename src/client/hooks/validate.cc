@@ -1,6 +1,6 @@
 // Refuses a task that this node cannot run as it is written, before anything is made for it.
 
-#include "client/hooks/task_hook.h"
+#include "client/hooks/task_hooks.h"
 #include "client/task/signals.h"
 
 #include <algorithm>
@@ -21,7 +21,7 @@ class ValidateHook final : public TaskHook {
 public:
     std::string_view name() const override { return "validate"; }
 
-    std::expected<std::vector<FileWork>, HookError> prestart(TaskHookContext& c) const override {
+    HookResult prestart(TaskHookContext& c) override {
         const auto driver = c.node.drivers.find(c.task.driver);
         if (driver == c.node.drivers.end() || !driver->second.detected) {
             return refuse(fmt::format("this node has no driver \"{}\"", c.task.driver));
@@ -58,7 +58,7 @@ private:
 
 }  // namespace
 
-std::unique_ptr<TaskHook> make_validate_hook() {
+std::unique_ptr<TaskHook> make_validate_hook(const HookInputs& /*inputs*/) {
     return std::make_unique<ValidateHook>();
 }
 

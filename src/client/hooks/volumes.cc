@@ -1,7 +1,7 @@
 // The group's volumes that the task mounts. A driver with a file system of its own mounts them
 // inside it; for the others they are put below the task's directory.
 
-#include "client/hooks/task_hook.h"
+#include "client/hooks/task_hooks.h"
 
 namespace nl::client {
 namespace {
@@ -10,7 +10,7 @@ class VolumesHook final : public TaskHook {
 public:
     std::string_view name() const override { return "volumes"; }
 
-    std::expected<std::vector<FileWork>, HookError> prestart(TaskHookContext& c) const override {
+    HookResult prestart(TaskHookContext& c) override {
         std::vector<FileWork> work;
         const bool mounts = c.task.driver != "raw_exec" && c.task.driver != "qemu";
         if (!c.task.volume_mounts.empty() && !mounts) {
@@ -70,7 +70,7 @@ private:
 
 }  // namespace
 
-std::unique_ptr<TaskHook> make_volumes_hook() {
+std::unique_ptr<TaskHook> make_volumes_hook(const HookInputs& /*inputs*/) {
     return std::make_unique<VolumesHook>();
 }
 

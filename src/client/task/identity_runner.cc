@@ -153,9 +153,9 @@ void IdentityRunner::took(Item& item) {
     if (mode == "restart" || mode == "signal" || mode == model::kRollout) {
         Change change;
         change.name = is_default(item.spec) ? "default" : item.spec.name;
-        change.restart = mode == "restart";
-        change.in_turn = mode == model::kRollout;
-        change.signal = mode == "signal" ? item.spec.change_signal : "";
+        change.what.restart = mode == "restart";
+        change.what.in_turn = mode == model::kRollout;
+        change.what.signal = mode == "signal" ? item.spec.change_signal : "";
         changes_.push_back(std::move(change));
     }
 }

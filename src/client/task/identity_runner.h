@@ -5,6 +5,7 @@
 // of the agent only their ends are known. Source: job specification, section 5 "identity".
 
 #include "client/runner_context.h"
+#include "client/task/token_change.h"
 #include "model/allocation/allocation.h"
 #include "protocol/node_watches.h"
 
@@ -58,11 +59,7 @@ public:
     /// What a running task is due for after a renewal.
     struct Change {
         std::string name;
-        bool restart{};
-        /// When the allocation's turn comes.
-        bool in_turn{};
-        /// "" for none.
-        std::string signal;
+        TokenChange what;
     };
     std::vector<Change> take_changes() { return std::exchange(changes_, {}); }
 

@@ -1,5 +1,6 @@
 #include "client/task/task_runner.h"
 
+#include "client/hooks/task_hooks.h"
 #include "client/services/service_wait.h"
 #include "client/task/signals.h"
 #include "client/task/task_events.h"
@@ -46,10 +47,9 @@ TaskRunner::TaskRunner(
           restarts_on_success(*alloc_->job, group, task),
           record != nullptr ? record->restarts : RestartCounters{}
       ),
-      hooks_(make_task_hooks()),
       network_known_(!needs_namespace(group)) {
     state_.state = "pending";
-    make_followers(record);
+    make_hooks(record);
     if (record != nullptr) {
         state_ = record->state;
         attempt_ = record->attempt;
@@ -98,16 +98,8 @@ TaskRecord TaskRunner::record() const {
     record.tokens_changed = tokens_changed_;
     record.hooks_done = hooks_done_;
     record.kill_reason = kill_wanted_ && kill_fails_ ? kill_reason_ : "";
-    if (identities_) {
-        record.identity_ends = identities_->ends();
-    }
-    if (vault_) {
-        record.vault = vault_->record();
-    }
-    if (templates_) {
-        for (const auto& [destination, check] : templates_->checks()) {
-            record.template_checks.emplace(destination, check);
-        }
+    for (const auto& hook : hooks_) {
+        hook->save(record);
     }
     return record;
 }
@@ -128,9 +120,9 @@ void TaskRunner::call(RunnerContext& c, decltype(DriverCall::what) what) {
 }
 
 void TaskRunner::recover(RunnerContext& c) {
-    if (vault_ && phase_ == Phase::Dead) {
-        // Its token is still to be revoked.
-        vault_->end(c);
+    if (phase_ == Phase::Dead) {
+        // What they hold may still have to be given back.
+        stop_hooks(c);
     }
     if (handle_ && phase_ != Phase::Dead) {
         phase_ = Phase::Recovering;
@@ -170,8 +162,10 @@ void TaskRunner::begin(RunnerContext& c) {
     }
     phase_ = Phase::Setup;
     next_hook_ = 0;
-    if (secrets_ && attempt_ > 0) {
-        secrets_->begin(c, true);
+    if (attempt_ > 0) {
+        for (const auto& hook : hooks_) {
+            hook->setup_again(c);
+        }
     }
     spec_ = TaskSpec{};
     if (attempt_ == 0) {
@@ -180,7 +174,7 @@ void TaskRunner::begin(RunnerContext& c) {
     run_hooks(c);
 }
 
-TaskEnv TaskRunner::make_env(const RunnerContext& c) const {
+TaskEnv TaskRunner::make_env(const RunnerContext& c, const HookEnv& hooks) const {
     const TaskPaths paths = has_own_files(task_->driver)
                                 ? own_paths()
                                 : host_paths(c.settings.alloc_root, alloc_->id, task_->name);
@@ -194,61 +188,27 @@ TaskEnv TaskRunner::make_env(const RunnerContext& c) const {
          c.settings.parent_cgroup,
          paths,
          network_.get(),
-         secrets_ ? &secrets_->values() : nullptr,
+         hooks.secrets,
          has_images(task_->driver) ? nullptr : &c.settings.host_env}
     );
-    if (identities_) {
-        env.add(identities_->env());
-    }
-    if (vault_) {
-        env.add(vault_->env());
-    }
+    env.add(hooks.variables);
     return env;
 }
 
 TaskEnv TaskRunner::environment(const RunnerContext& c) const {
-    TaskEnv env = make_env(c);
-    if (templates_) {
-        env.add(templates_->env());
+    const HookEnv hooks = hook_env();
+    TaskEnv env = make_env(c, hooks);
+    if (hooks.rendered != nullptr) {
+        env.add(*hooks.rendered);
     }
     return env;
-}
-
-void TaskRunner::on_watch(RunnerContext& c, const protocol::WatchUpdate& update) {
-    if (secrets_ && secrets_->on_watch(c, update)) {
-        follow_secrets(c);
-        return;
-    }
-    if (vault_ && vault_->on_watch(c, update)) {
-        follow_vault(c);
-        return;
-    }
-    if (identities_ && identities_->on_watch(c, update)) {
-        changed_ = true;
-        follow_identities(c);
-        return;
-    }
-    if (templates_) {
-        templates_->on_watch(c, update);
-        follow_templates(c);
-        changed_ = true;
-    }
 }
 
 Instant TaskRunner::deadline() const {
     const bool scheduled = phase_ == Phase::Running || phase_ == Phase::Paused;
     Instant at = scheduled ? std::min(deadline_, schedule_due_) : deadline_;
-    if (templates_ && phase_ != Phase::Dead) {
-        at = std::min(at, templates_->deadline());
-    }
-    if (identities_ && phase_ != Phase::Dead) {
-        at = std::min(at, identities_->deadline());
-    }
-    if (secrets_ && phase_ != Phase::Dead) {
-        at = std::min(at, secrets_->deadline());
-    }
-    if (vault_) {
-        at = std::min(at, vault_->deadline());
+    for (const auto& hook : hooks_) {
+        at = std::min(at, hook->deadline());
     }
     return at;
 }
@@ -271,8 +231,8 @@ void TaskRunner::start(RunnerContext& c) {
     spec_.job_submitted = alloc_->job->submit_time;
     phase_ = Phase::Starting;
     tokens_changed_ = {};
-    if (templates_) {
-        templates_->hold_changes();
+    for (const auto& hook : hooks_) {
+        hook->starting();
     }
     call(c, CallStart{std::exchange(spec_, {})});
 }
@@ -283,24 +243,8 @@ void TaskRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
         return;
     }
     if (const auto* started = std::get_if<Started>(&event.what)) {
-        if (phase_ != Phase::Starting || !answer) {
-            return;
-        }
-        handle_ = started->handle;
-        state_.state = "running";
-        state_.failed = false;
-        state_.started_at = started->at;
-        state_.finished_at = {};
-        phase_ = Phase::Running;
-        add_event(c, events::started());
-        if (templates_) {
-            run_scripts(c, templates_->take_first_scripts());
-        }
-        if (kill_wanted_) {
-            kill_wanted_ = false;
-            kill(c, std::nullopt, skip_shutdown_delay_);
-        } else {
-            restart_as_requested(c);
+        if (phase_ == Phase::Starting && answer) {
+            on_started(c, *started);
         }
     } else if (const auto* failed = std::get_if<StartFailed>(&event.what)) {
         if (phase_ != Phase::Starting || !answer) {
@@ -313,34 +257,8 @@ void TaskRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
         }
         decide(c, restarts_.after_start_error(failed->recoverable, c.now.wall, c.rng));
     } else if (std::get_if<Recovered>(&event.what) != nullptr) {
-        if (phase_ != Phase::Recovering || !answer) {
-            return;
-        }
-        phase_ = Phase::Running;
-        c.out.log.push_back(
-            fmt::format("allocation {}: task \"{}\" found running", alloc_->id, task_->name)
-        );
-        schedule_due_ = has_schedule() ? Instant{} : Instant::max();
-        // A task that ended with its machine counts as running until its driver tells: nothing may
-        // be written before the memory for its secrets is there.
-        directory_ticket_ = c.tickets.issue(alloc_->id);
-        c.out.files.push_back({directory_ticket_, task_directory(*alloc_, *task_, true)});
-        if (identities_) {
-            identities_->resume(c);
-        }
-        if (vault_) {
-            vault_->resume(c);
-            follow_vault(c);
-        }
-        if (templates_) {
-            templates_->hold_changes();
-            templates_->begin(c, make_env(c).with_host(), false);
-        }
-        if (kill_wanted_) {
-            kill_wanted_ = false;
-            kill(c, std::nullopt, skip_shutdown_delay_);
-        } else {
-            restart_as_requested(c);
+        if (phase_ == Phase::Recovering && answer) {
+            on_recovered(c);
         }
     } else if (const auto* lost = std::get_if<RecoverFailed>(&event.what)) {
         if (phase_ != Phase::Recovering || !answer) {
@@ -357,6 +275,36 @@ void TaskRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
             deadline_ = c.now.instant;
         }
     }
+}
+
+void TaskRunner::on_started(RunnerContext& c, const Started& started) {
+    handle_ = started.handle;
+    state_.state = "running";
+    state_.failed = false;
+    state_.started_at = started.at;
+    state_.finished_at = {};
+    phase_ = Phase::Running;
+    add_event(c, events::started());
+    for (const auto& hook : hooks_) {
+        hook->started(c);
+    }
+    do_as_requested(c);
+}
+
+void TaskRunner::on_recovered(RunnerContext& c) {
+    phase_ = Phase::Running;
+    c.out.log.push_back(
+        fmt::format("allocation {}: task \"{}\" found running", alloc_->id, task_->name)
+    );
+    schedule_due_ = has_schedule() ? Instant{} : Instant::max();
+    // A task that ended with its machine counts as running until its driver tells: nothing may
+    // be written before the memory for its secrets is there.
+    directory_ticket_ = c.tickets.issue(alloc_->id);
+    c.out.files.push_back({directory_ticket_, task_directory(*alloc_, *task_, true)});
+    for (const auto& hook : hooks_) {
+        hook->recovered(c);
+    }
+    do_as_requested(c);
 }
 
 void TaskRunner::lose_instance(RunnerContext& c, std::string why) {
@@ -492,19 +440,8 @@ void TaskRunner::decide(RunnerContext& c, const RestartDecision& decision) {
 }
 
 void TaskRunner::tick(RunnerContext& c) {
-    if (vault_) {
-        vault_->tick(c);
-        follow_vault(c);
-    }
-    if (secrets_ && phase_ != Phase::Dead) {
-        secrets_->tick(c);
-    }
-    if (identities_ && phase_ != Phase::Dead) {
-        identities_->tick(c);
-    }
-    if (templates_ && phase_ != Phase::Dead) {
-        templates_->tick(c);
-        follow_templates(c);
+    for (const auto& hook : hooks_) {
+        hook->tick(c);
     }
     if (schedule_due_ <= c.now.instant) {
         follow_schedule(c);
@@ -556,8 +493,10 @@ Result<void> TaskRunner::restart_on_request(RunnerContext& c, std::string reason
     return {};
 }
 
-void TaskRunner::restart_as_requested(RunnerContext& c) {
-    if (!next_restart_.empty()) {
+void TaskRunner::do_as_requested(RunnerContext& c) {
+    if (std::exchange(kill_wanted_, false)) {
+        kill(c, std::nullopt, skip_shutdown_delay_);
+    } else if (!next_restart_.empty()) {
         static_cast<void>(restart(c, std::exchange(next_restart_, {})));
     }
 }
@@ -579,7 +518,7 @@ void TaskRunner::start_over(RunnerContext& c, std::string reason) {
     } else if (phase_ == Phase::Dead) {
         add_event(c, events::restart_signaled(std::move(reason)));
         // Those that ended with it follow nothing any more.
-        make_followers(nullptr);
+        make_hooks(nullptr);
         kill_wanted_ = false;
         kill_fails_ = false;
         state_.failed = false;
@@ -625,18 +564,7 @@ void TaskRunner::die(RunnerContext& c, bool failed) {
     phase_ = Phase::Dead;
     next_restart_.clear();
     deadline_ = Instant::max();
-    if (templates_) {
-        templates_->end(c);
-    }
-    if (identities_) {
-        identities_->end(c);
-    }
-    if (secrets_) {
-        secrets_->end(c);
-    }
-    if (vault_) {
-        vault_->end(c);
-    }
+    stop_hooks(c);
     state_.state = "dead";
     state_.failed = failed;
     state_.finished_at = c.now.wall;

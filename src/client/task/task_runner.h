@@ -12,12 +12,8 @@
 #include "client/hooks/task_hook.h"
 #include "client/local_state.h"
 #include "client/runner_context.h"
-#include "client/task/identity_runner.h"
 #include "client/task/restart_tracker.h"
 #include "client/task/task_env.h"
-#include "client/templates/secret_runner.h"
-#include "client/templates/template_runner.h"
-#include "client/vault/vault_token.h"
 #include "model/allocation/allocation.h"
 #include "model/job/restart_modes.h"
 #include "protocol/node_watches.h"
@@ -35,7 +31,7 @@ namespace nl::client {
 /// After signal, timeout and this long without an end, the driver is told to destroy what is left.
 inline constexpr Duration kStopGrace = seconds(10);
 
-class TaskRunner {
+class TaskRunner final : private TaskControl {
 public:
     enum class Phase : unsigned char {
         Waiting,
@@ -100,7 +96,7 @@ public:
     void abandon(RunnerContext& c, model::TaskEvent event);
 
     /// Something for its list of events, from outside.
-    void say(RunnerContext& c, model::TaskEvent event) { add_event(c, std::move(event)); }
+    void say(RunnerContext& c, model::TaskEvent event) override { add_event(c, std::move(event)); }
 
     /// The allocation's namespace, as it is now. `made`: another than before, which a running task
     /// moves to.
@@ -124,7 +120,7 @@ public:
     const model::Task& task() const { return *task_; }
     const model::TaskState& state() const { return state_; }
     Phase phase() const { return phase_; }
-    bool dead() const { return phase_ == Phase::Dead; }
+    bool dead() const override { return phase_ == Phase::Dead; }
     bool failed() const { return state_.failed; }
     bool running() const { return phase_ == Phase::Running || phase_ == Phase::ShutdownDelay; }
     /// It did what it was for, though its group serves.
@@ -145,7 +141,7 @@ public:
     /// Writes them. The task needs a restart, once has_files() holds.
     void take_files(RunnerContext& c);
     /// All of its templates are rendered and written.
-    bool has_files() const { return !templates_ || templates_->ready(); }
+    bool has_files() const { return held_files().rest_written; }
     /// The address that its driver gave it, if any.
     DriverNetwork driver_network() const {
         return handle_ && handle_->network ? *handle_->network : DriverNetwork{};
@@ -160,12 +156,44 @@ public:
     TaskRecord record() const;
 
 private:
-    /// What follows the servers for it: templates, secrets, identities.
-    void make_followers(const TaskRecord* record);
+    /// File work of a hook.
+    struct HookWork {
+        std::string_view hook;
+        bool once{};
+        HookFailure failure{};
+    };
+
+    // For its hooks.
+    TaskEnv make_env(const RunnerContext& c) const override { return make_env(c, hook_env()); }
+    void mark_changed() override { changed_ = true; }
+    void give_up(RunnerContext& c, const std::string& why) override;
+    void share_vault_token(RunnerContext& c, const std::string& token) override;
+    bool awaits(const TaskHook& hook) const override {
+        return phase_ == Phase::Setup && awaited_ == &hook;
+    }
+    void resume_setup(RunnerContext& c) override { run_hooks(c); }
+    void fail_setup(RunnerContext& c, std::string why) override;
+    bool take_render_again() override;
+    bool takes_changes() const override { return phase_ == Phase::Running && !kill_wanted_; }
+    void restart_because(RunnerContext& c, const std::string& why) override;
+    void signal_because(RunnerContext& c, const std::string& name, const std::string& why) override;
+    void run_script(RunnerContext& c, ScriptCall script) override;
+    void token_changed(RunnerContext& c, const TokenChange& change, const std::string& why)
+        override;
+
+    /// `record` may be null.
+    void make_hooks(const TaskRecord* record);
+    void stop_hooks(RunnerContext& c);
+    HookEnv hook_env() const;
+    HeldFiles held_files() const;
+    void on_started(RunnerContext& c, const Started& started);
+    void on_recovered(RunnerContext& c);
     void wait_again(RunnerContext& c);
-    /// The task is up: whoever asked for a restart meanwhile has it now.
-    void restart_as_requested(RunnerContext& c);
+    /// The task is up: whoever asked for its end or a restart meanwhile has it now.
+    void do_as_requested(RunnerContext& c);
     void run_hooks(RunnerContext& c);
+    /// False: it waits or has failed.
+    bool run_hook(RunnerContext& c, TaskHook& hook, const TaskPaths& paths, TaskEnv& env);
     void start(RunnerContext& c);
     void hook_failed(RunnerContext& c, std::string_view hook, const HookError& error);
     void on_exit(RunnerContext& c, const ExitResult& result);
@@ -175,17 +203,7 @@ private:
     /// What was in the task's directory before is gone (env::MakeTaskDir's answer).
     void note_lost_files(std::string_view made);
     void decide(RunnerContext& c, const RestartDecision& decision);
-    TaskEnv make_env(const RunnerContext& c) const;
-    /// After anything that may have moved the templates on.
-    void follow_templates(RunnerContext& c);
-    void apply_change(RunnerContext& c, const TemplateRunner::Change& change);
-    void run_scripts(RunnerContext& c, const std::vector<TemplateRunner::Script>& scripts) const;
-    void template_failed(RunnerContext& c);
-    void follow_secrets(RunnerContext& c);
-    /// After anything that may have moved the identities on.
-    void follow_identities(RunnerContext& c);
-    /// After anything that may have moved its Vault token on.
-    void follow_vault(RunnerContext& c);
+    TaskEnv make_env(const RunnerContext& c, const HookEnv& hooks) const;
     /// Whether its schedule wants it to rest; tells changes, and sets when to look again. Errors:
     /// InvalidArgument.
     Result<bool> is_to_rest(RunnerContext& c);
@@ -211,7 +229,10 @@ private:
     std::optional<TaskHandle> handle_;
     RestartTracker restarts_;
     std::vector<std::unique_ptr<TaskHook>> hooks_;
+    /// Where the setup goes on.
     std::size_t next_hook_ = 0;
+    /// The hook at which it stands, if any.
+    const TaskHook* awaited_ = nullptr;
     TaskSpec spec_;
     std::shared_ptr<const NetworkState> network_;
     bool network_known_;
@@ -225,7 +246,7 @@ private:
     /// The instance was started by an earlier run of the agent.
     bool found_again_ = false;
     /// File work of the hook that is running.
-    std::map<Ticket, std::string> files_;
+    std::map<Ticket, HookWork> files_;
     std::string files_error_;
     Ticket driver_ticket_;
     Instant deadline_{Instant::max()};
@@ -240,17 +261,8 @@ private:
     bool kill_fails_ = false;
     std::string kill_reason_;
     std::vector<std::string> hooks_done_;
-    std::unique_ptr<TemplateRunner> templates_;
-    std::unique_ptr<IdentityRunner> identities_;
-    std::unique_ptr<SecretRunner> secrets_;
-    /// Null without a vault block.
-    std::unique_ptr<VaultToken> vault_;
     /// Tokens changed that the task takes with the next start, in the allocation's turn.
     WallTime tokens_changed_;
-    bool waits_for_vault_ = false;
-    bool waits_for_secrets_ = false;
-    bool waits_for_identities_ = false;
-    bool waits_for_templates_ = false;
     bool restart_again_ = false;
     bool skip_shutdown_delay_ = false;
     /// Lost with the machine, perhaps: elsewhere it may run already.

@@ -1,5 +1,5 @@
-// What happens before a task starts: its hooks, one after another, and what follows the servers for
-// it (task_followers.cc) as soon as they are that far.
+// What happens before a task starts: its hooks, one after another.
+#include "client/hooks/task_hooks.h"
 #include "client/task/task_events.h"
 #include "client/task/task_runner.h"
 
@@ -7,15 +7,6 @@
 #include <utility>
 
 namespace nl::client {
-namespace {
-
-/// Templates are rendered before the environment and the driver's configuration are put together.
-constexpr std::string_view kTemplatesBefore = "driver_config";
-
-/// Identities are there once the task's directory is, for everything after it.
-constexpr std::string_view kIdentitiesBefore = "dispatch_payload";
-
-}  // namespace
 
 void TaskRunner::run_hooks(RunnerContext& c) {
     waits_for_network_ = !network_known_;
@@ -24,92 +15,13 @@ void TaskRunner::run_hooks(RunnerContext& c) {
     }
     const TaskPaths paths = host_paths(c.settings.alloc_root, alloc_->id, task_->name);
     TaskEnv env = make_env(c);
-    waits_for_templates_ = false;
-    waits_for_identities_ = false;
-    waits_for_secrets_ = false;
-    waits_for_vault_ = false;
-    while (next_hook_ < hooks_.size()) {
-        if (kill_wanted_) {
-            die(c, kill_fails_);
+    awaited_ = nullptr;
+    for (std::size_t i = next_hook_; i < hooks_.size() && !kill_wanted_; ++i) {
+        if (!run_hook(c, *hooks_[i], paths, env)) {
             return;
         }
-        const TaskHook& hook = *hooks_[next_hook_];
-        const std::string name(hook.name());
-        const bool done = hook.once() && std::ranges::find(hooks_done_, name) != hooks_done_.end();
-        if (done && !lost_secrets_) {
-            ++next_hook_;
-            continue;
-        }
-        if (identities_ && name == kIdentitiesBefore) {
-            identities_->begin(c);
-            if (!identities_->ready()) {
-                waits_for_identities_ = true;
-                return;
-            }
-            env.add(identities_->env());
-        }
-        if (vault_ && name == kIdentitiesBefore) {
-            vault_->begin(c);
-            if (!vault_->ready()) {
-                waits_for_vault_ = true;
-                follow_vault(c);
-                return;
-            }
-            env.add(vault_->env());
-            follow_vault(c);
-        }
-        if (secrets_ && name == kIdentitiesBefore && !secrets_->ready()) {
-            secrets_->begin(c, false);
-            waits_for_secrets_ = true;
-            follow_secrets(c);
-            return;
-        }
-        if (templates_ && name == kTemplatesBefore) {
-            const bool again = restart_again_ && restarts_.policy().render_templates;
-            restart_again_ = false;
-            templates_->begin(c, env.with_host(), again);
-            if (!templates_->error().empty()) {
-                template_failed(c);
-                return;
-            }
-            if (!templates_->ready()) {
-                waits_for_templates_ = true;
-                return;
-            }
-            env.add(templates_->env());
-        }
-        std::vector<model::TaskEvent> said;
-        TaskHookContext context{
-            *alloc_,
-            *group_,
-            *task_,
-            c.node,
-            c.settings,
-            paths,
-            env,
-            spec_,
-            said,
-            false,
-            network_.get(),
-            attempt_ > 0 && !starting_
-        };
-        auto work = done ? hook.after_lost_secrets(context) : hook.prestart(context);
-        for (model::TaskEvent& event : said) {
-            add_event(c, std::move(event));
-        }
-        if (!work) {
-            hook_failed(c, hook.name(), work.error());
-            return;
-        }
-        if (context.wait) {
-            return;
-        }
-        ++next_hook_;
-        files_error_.clear();
-        for (FileWork& item : *work) {
-            const Ticket ticket = c.tickets.issue(alloc_->id);
-            files_.emplace(ticket, hook.name());
-            c.out.files.push_back({ticket, std::move(item)});
+        if (!hooks_[i]->expires()) {
+            next_hook_ = i + 1;
         }
         if (!files_.empty()) {
             return;
@@ -122,6 +34,61 @@ void TaskRunner::run_hooks(RunnerContext& c) {
     start(c);
 }
 
+bool TaskRunner::run_hook(RunnerContext& c, TaskHook& hook, const TaskPaths& paths, TaskEnv& env) {
+    const bool done =
+        hook.once() && std::ranges::find(hooks_done_, hook.name()) != hooks_done_.end();
+    if (done && !lost_secrets_) {
+        return true;
+    }
+    std::vector<model::TaskEvent> said;
+    TaskHookContext context{
+        c,
+        *alloc_,
+        *group_,
+        *task_,
+        c.node,
+        c.settings,
+        paths,
+        env,
+        spec_,
+        said,
+        false,
+        network_.get(),
+        attempt_ > 0 && !starting_
+    };
+    // Already now: a hook that waits may find at once that it can go on, or never will.
+    awaited_ = &hook;
+    auto work = done ? hook.after_lost_secrets(context) : hook.prestart(context);
+    for (model::TaskEvent& event : said) {
+        add_event(c, std::move(event));
+    }
+    if (work && context.wait) {
+        return false;
+    }
+    awaited_ = nullptr;
+    if (!work) {
+        hook_failed(c, hook.name(), work.error());
+        return false;
+    }
+    NL_ASSERT(work->empty() || !hook.expires());
+    files_error_.clear();
+    for (FileWork& item : *work) {
+        const Ticket ticket = c.tickets.issue(alloc_->id);
+        files_.emplace(ticket, HookWork{hook.name(), hook.once(), hook.work_failure()});
+        c.out.files.push_back({ticket, std::move(item)});
+    }
+    return true;
+}
+
+void TaskRunner::fail_setup(RunnerContext& c, std::string why) {
+    NL_ASSERT(awaited_ != nullptr);
+    hook_failed(c, std::exchange(awaited_, nullptr)->name(), {HookFailure::Hook, std::move(why)});
+}
+
+bool TaskRunner::take_render_again() {
+    return std::exchange(restart_again_, false) && restarts_.policy().render_templates;
+}
+
 void TaskRunner::note_lost_files(std::string_view made) {
     if (made.empty()) {
         return;
@@ -130,14 +97,8 @@ void TaskRunner::note_lost_files(std::string_view made) {
         hooks_done_.clear();
     }
     lost_secrets_ = !hooks_done_.empty();
-    if (templates_) {
-        templates_->write_again();
-    }
-    if (identities_) {
-        identities_->write_again();
-    }
-    if (vault_) {
-        vault_->write_again();
+    for (const auto& hook : hooks_) {
+        hook->files_lost();
     }
 }
 
@@ -146,30 +107,18 @@ void TaskRunner::on_files(RunnerContext& c, const env::FileDone& done) {
         note_lost_files(done.data);
         return;
     }
-    if (vault_ && vault_->on_files(done)) {
-        follow_vault(c);
-        return;
-    }
-    if (identities_ && identities_->on_files(done)) {
-        follow_identities(c);
-        return;
-    }
-    if (secrets_ && secrets_->on_files(done)) {
-        follow_secrets(c);
-        return;
-    }
-    if (templates_ && templates_->on_files(c, done)) {
-        changed_ = true;
-        follow_templates(c);
-        return;
+    for (const auto& hook : hooks_) {
+        if (hook->on_files(c, done)) {
+            return;
+        }
     }
     const auto at = files_.find(done.ticket);
     if (at == files_.end()) {
         return;
     }
-    const std::string hook = at->second;
+    const HookWork work = at->second;
     files_.erase(at);
-    if (hook == kTaskDirHook) {
+    if (work.hook == kTaskDirHook) {
         note_lost_files(done.data);
     }
     if (!done.result && files_error_.empty()) {
@@ -178,13 +127,12 @@ void TaskRunner::on_files(RunnerContext& c, const env::FileDone& done) {
     if (!files_.empty()) {
         return;
     }
-    const TaskHook& ran = *hooks_[next_hook_ - 1];
     if (!files_error_.empty()) {
-        hook_failed(c, hook, {ran.work_failure(), std::exchange(files_error_, {})});
+        hook_failed(c, work.hook, {work.failure, std::exchange(files_error_, {})});
         return;
     }
-    if (ran.once() && std::ranges::find(hooks_done_, hook) == hooks_done_.end()) {
-        hooks_done_.push_back(hook);
+    if (work.once && std::ranges::find(hooks_done_, work.hook) == hooks_done_.end()) {
+        hooks_done_.emplace_back(work.hook);
         changed_ = true;
     }
     run_hooks(c);

@@ -167,6 +167,19 @@ void SecretRunner::end(RunnerContext& c) {
     values_.clear();
 }
 
+void SecretRunner::forget() {
+    for (Item& item : items_) {
+        item.watch = 0;
+        item.asked.reset();
+        item.known = false;
+    }
+    values_.clear();
+    error_.clear();
+    vault_.reset();
+    told_.clear();
+    message_.reset();
+}
+
 bool SecretRunner::ready() const {
     return std::ranges::all_of(items_, &Item::known);
 }

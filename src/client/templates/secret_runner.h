@@ -38,6 +38,8 @@ public:
     /// True if the call was its own.
     bool on_files(const env::FileDone& done);
     void end(RunnerContext& c);
+    /// As before the first begin(), but for the Vault token: answers under way are not its own.
+    void forget();
 
     bool ready() const;
     /// "" unless one of them cannot be had.

@@ -231,11 +231,11 @@ void VaultToken::take_login(RunnerContext& c, const VaultAnswer& answer) {
         return;
     }
     if (spec_.change_mode == "restart" && may_restart) {
-        change_ = Change{.restart = true};
+        change_ = TokenChange{.restart = true};
     } else if (spec_.change_mode == model::kRollout && may_restart) {
-        change_ = Change{.in_turn = true};
+        change_ = TokenChange{.in_turn = true};
     } else if (spec_.change_mode == "signal") {
-        change_ = Change{.signal = spec_.change_signal};
+        change_ = TokenChange{.signal = spec_.change_signal};
     }
 }
 

@@ -12,6 +12,7 @@
 // Source: job specification, "vault"; Nomad's documentation of the Vault integration.
 
 #include "client/runner_context.h"
+#include "client/task/token_change.h"
 #include "client/vault/vault_answer.h"
 #include "model/allocation/allocation.h"
 #include "protocol/node_watches.h"
@@ -74,14 +75,7 @@ public:
     /// A sentence for the task's events, once for each cause.
     std::optional<std::string> take_message() { return std::exchange(message_, std::nullopt); }
     /// What a running task is due for since its token was replaced.
-    struct Change {
-        bool restart{};
-        /// When the allocation's turn comes.
-        bool in_turn{};
-        /// "" for none.
-        std::string signal;
-    };
-    std::optional<Change> take_change() {
+    std::optional<TokenChange> take_change() {
         // Not before the file has the new one: a signal makes the task read it.
         return writing_ ? std::nullopt : std::exchange(change_, std::nullopt);
     }
@@ -126,7 +120,7 @@ private:
     std::string error_;
     std::string told_;
     std::optional<std::string> message_;
-    std::optional<Change> change_;
+    std::optional<TokenChange> change_;
     bool ended_{};
     bool changed_{};
 };

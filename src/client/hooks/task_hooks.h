@@ -1,0 +1,46 @@
+#pragma once
+// The hooks of a task, in the order in which they run. A new one is a file in this folder and a
+// line here.
+
+#include "client/hooks/task_hook.h"
+
+#include <memory>
+#include <string_view>
+#include <vector>
+
+// Tokens and secrets are there once the task's directory is, for everything after it. Templates are
+// rendered before the environment and the driver's configuration are put together.
+#define NL_TASK_HOOKS(HOOK)          \
+    HOOK(make_validate_hook)         \
+    HOOK(make_task_dir_hook)         \
+    HOOK(make_identity_hook)         \
+    HOOK(make_vault_hook)            \
+    HOOK(make_secrets_hook)          \
+    HOOK(make_dispatch_payload_hook) \
+    HOOK(make_run_values_hook)       \
+    HOOK(make_volumes_hook)          \
+    HOOK(make_artifacts_hook)        \
+    HOOK(make_logs_hook)             \
+    HOOK(make_resources_hook)        \
+    HOOK(make_network_hook)          \
+    HOOK(make_templates_hook)        \
+    HOOK(make_driver_config_hook)    \
+    HOOK(make_devices_hook)
+
+namespace nl::client {
+
+/// Each gives null if the task has no use for its hook.
+#define NL_DECLARE_HOOK(make) std::unique_ptr<TaskHook> make(const HookInputs& inputs);
+NL_TASK_HOOKS(NL_DECLARE_HOOK)
+#undef NL_DECLARE_HOOK
+
+/// Those that the task has a use for.
+std::vector<std::unique_ptr<TaskHook>> make_task_hooks(const HookInputs& inputs);
+
+inline constexpr std::string_view kTaskDirHook = "task_dir";
+/// The work of that hook; `only_missing` for a task that may run.
+env::MakeTaskDir task_directory(
+    const model::Allocation& alloc, const model::Task& task, bool only_missing
+);
+
+}  // namespace nl::client

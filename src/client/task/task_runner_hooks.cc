@@ -1,0 +1,163 @@
+// A task and its hooks beyond the setup: what all of them are told and asked, and what they do to
+// it (TaskControl).
+#include "client/hooks/task_hooks.h"
+#include "client/task/signals.h"
+#include "client/task/task_events.h"
+#include "client/task/task_runner.h"
+
+#include <algorithm>
+#include <ranges>
+#include <utility>
+
+namespace nl::client {
+
+void TaskRunner::make_hooks(const TaskRecord* record) {
+    const TaskRecord none;
+    hooks_ = make_task_hooks({alloc_, *task_, record != nullptr ? *record : none, *this});
+    next_hook_ = 0;
+    awaited_ = nullptr;
+}
+
+void TaskRunner::stop_hooks(RunnerContext& c) {
+    for (const auto& hook : std::views::reverse(hooks_)) {
+        hook->stop(c);
+    }
+}
+
+void TaskRunner::on_watch(RunnerContext& c, const protocol::WatchUpdate& update) {
+    for (const auto& hook : hooks_) {
+        if (hook->on_watch(c, update)) {
+            return;
+        }
+    }
+}
+
+void TaskRunner::on_vault(RunnerContext& c, const VaultDone& done) {
+    for (const auto& hook : hooks_) {
+        if (hook->on_vault(c, done)) {
+            return;
+        }
+    }
+}
+
+void TaskRunner::share_vault_token(RunnerContext& c, const std::string& token) {
+    for (const auto& hook : hooks_) {
+        hook->use_vault_token(c, token);
+    }
+}
+
+HookEnv TaskRunner::hook_env() const {
+    HookEnv env;
+    for (const auto& hook : hooks_) {
+        hook->add_env(env);
+    }
+    return env;
+}
+
+HeldFiles TaskRunner::held_files() const {
+    HeldFiles held;
+    for (const auto& hook : hooks_) {
+        hook->add_held(held);
+    }
+    return held;
+}
+
+WallTime TaskRunner::waits_since() const {
+    return dead() ? WallTime{} : std::max(tokens_changed_, held_files().since);
+}
+
+std::vector<std::string> TaskRunner::waiting_files() const {
+    if (dead()) {
+        return {};
+    }
+    std::vector<std::string> out = held_files().destinations;
+    if (!tokens_changed_.is_zero()) {
+        out.emplace_back("its token");
+    }
+    return out;
+}
+
+void TaskRunner::take_files(RunnerContext& c) {
+    tokens_changed_ = {};
+    changed_ = true;
+    if (dead()) {
+        return;
+    }
+    for (const auto& hook : hooks_) {
+        hook->take_held(c);
+    }
+}
+
+void TaskRunner::give_up(RunnerContext& c, const std::string& why) {
+    if (kill_wanted_) {
+        return;
+    }
+    if (phase_ == Phase::Setup) {
+        model::TaskEvent event = events::killing({}, why);
+        event.fails_task = true;
+        add_event(c, std::move(event));
+        die(c, true);
+        return;
+    }
+    kill_fails_ = true;
+    kill_reason_ = why;
+    kill(c, std::nullopt, true);
+}
+
+void TaskRunner::restart_because(RunnerContext& c, const std::string& why) {
+    static_cast<void>(restart(c, why));
+}
+
+void TaskRunner::signal_because(RunnerContext& c, const std::string& name, const std::string& why) {
+    add_event(c, events::signaling(name, why));
+    if (const auto number = parse_signal(name)) {
+        call(c, CallSignal{*number});
+    }
+}
+
+void TaskRunner::token_changed(
+    RunnerContext& c, const TokenChange& change, const std::string& why
+) {
+    if (!takes_changes()) {
+        return;
+    }
+    if (change.restart) {
+        restart_because(c, why);
+    } else if (change.in_turn) {
+        tokens_changed_ = c.now.wall;
+        changed_ = true;
+    } else if (parse_signal(change.signal)) {
+        signal_because(c, change.signal, why);
+    }
+}
+
+void TaskRunner::run_script(RunnerContext& c, ScriptCall script) {
+    script.id = id();
+    script.driver = task_->driver;
+    c.out.scripts.push_back(std::move(script));
+}
+
+void TaskRunner::on_script(RunnerContext& c, const ScriptDone& done) {
+    if (done.id.attempt != attempt_ || phase_ != Phase::Running) {
+        return;
+    }
+    if (done.result) {
+        add_event(
+            c,
+            events::said(
+                "Task hook message", "Template successfully ran the script: " + done.command
+            )
+        );
+        return;
+    }
+    const std::string why = fmt::format(
+        "Template failed to run script {}: {}", done.command, done.result.error().message
+    );
+    if (done.fail_on_error) {
+        kill_as_failed(c, events::said("Task hook failed", why), why);
+    } else {
+        add_event(c, events::said("Task hook failed", why));
+    }
+}
+
+}  // namespace nl::client
