@@ -128,7 +128,6 @@ public:
     std::optional<model::AllocStatus> alloc_status(const Uuid& id) const;
     /// Instances of an allocation that run now: what the agent asks drivers for statistics about.
     std::vector<TaskId> running_tasks(const Uuid& alloc) const;
-    bool has_session() const { return session_; }
     /// Whether no allocation runs or is to run.
     bool all_ended() const;
 
@@ -184,6 +183,10 @@ private:
     void serve_meta(const protocol::Call& call, Effects& out);
     void merge_driver_attributes();
     void serve(const protocol::Call& call, Effects& out);
+    /// Nil: every allocation that is finished.
+    Result<void> collect(const Uuid& alloc, Effects& out);
+    /// A call that the agent answers.
+    void open_read(const protocol::Call& call, Effects& out);
     Result<void> check_call(const protocol::CallRequest& request);
     void end_call(std::uint64_t call, const Result<void>& result, Effects& out);
     AllocRunner* runner(const Uuid& id);

@@ -138,23 +138,7 @@ void Node::serve(const protocol::Call& call, Effects& out) {
             return;
         }
         case Gc:
-            if (request.alloc_id.is_nil()) {
-                collect_garbage(0, out);
-            } else if (runner(request.alloc_id)->settled()) {
-                remove_now(request.alloc_id, out);
-            } else {
-                end_call(
-                    call.call,
-                    fail(
-                        ErrorCode::FailedPrecondition,
-                        "allocation \"{}\" is still running",
-                        request.alloc_id
-                    ),
-                    out
-                );
-                return;
-            }
-            end_call(call.call, {}, out);
+            end_call(call.call, collect(request.alloc_id, out), out);
             return;
         case FsList:
         case FsStat:
@@ -176,6 +160,22 @@ void Node::serve(const protocol::Call& call, Effects& out) {
         case KeptLogs:
             break;
     }
+    open_read(call, out);
+}
+
+Result<void> Node::collect(const Uuid& alloc, Effects& out) {
+    if (alloc.is_nil()) {
+        collect_garbage(0, out);
+    } else if (runner(alloc)->settled()) {
+        remove_now(alloc, out);
+    } else {
+        return fail(ErrorCode::FailedPrecondition, "allocation \"{}\" is still running", alloc);
+    }
+    return {};
+}
+
+void Node::open_read(const protocol::Call& call, Effects& out) {
+    const protocol::CallRequest& request = call.request;
     if (open_calls_.size() >= protocol::kMaxOpenCalls) {
         end_call(
             call.call,
@@ -192,7 +192,8 @@ void Node::serve(const protocol::Call& call, Effects& out) {
     out.reads.push_back(
         {call.call,
          request,
-         request.method == AllocStats ? running_tasks(request.alloc_id) : std::vector<TaskId>{}}
+         request.method == protocol::CallMethod::AllocStats ? running_tasks(request.alloc_id)
+                                                            : std::vector<TaskId>{}}
     );
 }
 

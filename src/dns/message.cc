@@ -31,10 +31,8 @@ std::uint16_t read16(BytesView in, std::size_t at) {
 
 /// Appends one byte of a label as text.
 void write_text(std::string& out, unsigned char c) {
-    if (c >= 'A' && c <= 'Z') {
-        out.push_back(static_cast<char>(c + ('a' - 'A')));
-    } else if (c > ' ' && c < 0x7f && c != '.' && c != '\\') {
-        out.push_back(static_cast<char>(c));
+    if (c > ' ' && c < 0x7f && c != '.' && c != '\\') {
+        out.push_back(lower_case(static_cast<char>(c)));
     } else {
         out.push_back('\\');
         out.push_back(static_cast<char>('0' + c / 100));

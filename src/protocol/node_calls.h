@@ -108,8 +108,7 @@ struct CallRequest {
     )
 };
 
-/// A piece of a file or log; JSON conventions 5.2. Offset is the one after the piece. All empty:
-/// still alive.
+/// A piece of a file or log. Offset is the one after the piece. All empty: still alive.
 struct FileFrame {
     Bytes data;
     std::string file;

@@ -27,10 +27,8 @@
 namespace nl::protocol {
 
 inline constexpr std::uint64_t kNodeProtocolVersion = 1;
-/// A frame may not be larger; allocation sets are split into several AllocChanges (only the first
-/// has `full`, only the last `end`).
-inline constexpr std::size_t kMaxNodeFrameBytes = 8U << 20;
-/// Allocations in one AllocChanges at most.
+/// Allocations in one AllocChanges at most; larger sets are split into several (only the first has
+/// `full`, only the last `end`).
 inline constexpr std::size_t kMaxAllocsPerFrame = 512;
 /// Statuses in one StatusBatch at most.
 inline constexpr std::size_t kMaxStatusesPerBatch = 1024;

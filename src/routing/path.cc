@@ -1,5 +1,7 @@
 #include "routing/path.h"
 
+#include "base/letters.h"
+
 #include <algorithm>
 #include <optional>
 
@@ -10,7 +12,7 @@ std::optional<unsigned> digit_of(char c) {
     if (c >= '0' && c <= '9') {
         return c - '0';
     }
-    const char lower = static_cast<char>(c | 0x20);
+    const char lower = lower_case(c);
     return lower >= 'a' && lower <= 'f' ? std::optional<unsigned>(lower - 'a' + 10) : std::nullopt;
 }
 

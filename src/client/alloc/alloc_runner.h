@@ -1,9 +1,9 @@
 #pragma once
 // One allocation on this node: its directory, its tasks in life-cycle order, its state for the
-// servers, its records in the local state. A value machine owned by client::Node. Order of tasks
-// (job specification, lifecycle): prestart, then main, then poststart once the main ones run, and
-// poststop when they are dead; sidecars end with the main tasks; a leader's end ends the others; a
-// failed task ends its siblings.
+// servers, its records in the local state. A value machine owned by client::Node. Order of tasks:
+// prestart, then main, then poststart once the main ones run, and poststop when they are dead;
+// sidecars end with the main tasks; a leader's end ends the others; a failed task ends its
+// siblings.
 
 #include "client/alloc/output_keeping.h"
 #include "client/alloc/rollout_progress.h"

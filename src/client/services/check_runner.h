@@ -1,7 +1,7 @@
 #pragma once
 // The checks of one allocation's services: when each is due, what the last answer was, when
 // check_restart has had enough. A value machine; who probes is the agent (CheckWork, CheckDone).
-// Source: job specification, section 6; the states are Nomad's: pending, success, failure.
+// The states are Nomad's: pending, success, failure.
 
 #include "base/time.h"
 #include "client/services/service_instances.h"

@@ -1,7 +1,6 @@
 #pragma once
 // From a group's or task's service blocks to the instances that are registered and the checks that
-// are run, for those that the built-in catalogue serves. Pure. Source: job specification,
-// section 6.
+// are run, for those that the built-in catalogue serves. Pure.
 
 #include "client/driver.h"
 #include "client/task/task_env.h"

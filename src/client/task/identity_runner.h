@@ -2,7 +2,7 @@
 // The signed identities of one task that its job wants to see: asked of the servers before the task
 // starts, handed over as files and environment, and renewed at half of their life, with the job's
 // change mode. A state machine on the node's events. Tokens are kept in memory only; of a restart
-// of the agent only their ends are known. Source: job specification, section 5 "identity".
+// of the agent only their ends are known.
 
 #include "client/runner_context.h"
 #include "client/task/token_change.h"

@@ -1,7 +1,7 @@
 #pragma once
-// `${...}` in task strings at run time (job specification, section 7): NOMAD_ variables, env["X"],
-// node., attr. and meta. A doubled dollar sign stands for one. What is not known is kept as written
-// in most places; in a driver's configuration it is an error.
+// `${...}` in task strings at run time: NOMAD_ variables, env["X"], node., attr. and meta. A
+// doubled dollar sign stands for one. What is not known is kept as written in most places; in a
+// driver's configuration it is an error.
 
 #include "base/error.h"
 #include "base/value.h"

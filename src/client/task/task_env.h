@@ -1,7 +1,7 @@
 #pragma once
-// The environment of a task: every NOMAD_ variable of the job specification (section 7), then the
-// task's own `env` block, interpolated. What the host adds is the driver's business; jobs can refer
-// to it. Pure: the same inputs give the same environment.
+// The environment of a task: every NOMAD_ variable, then the task's own `env` block, interpolated.
+// What the host adds is the driver's business; jobs can refer to it. Pure: the same inputs give the
+// same environment.
 
 #include "base/value.h"
 #include "client/network.h"

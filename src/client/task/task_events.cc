@@ -171,10 +171,6 @@ TaskEvent shutdown_delay(Duration delay) {
     );
 }
 
-TaskEvent skipping_shutdown_delay() {
-    return plain("Skipping shutdown delay");
-}
-
 TaskEvent downloading_artifacts() {
     return plain("Downloading Artifacts");
 }

@@ -1,7 +1,7 @@
 #pragma once
-// Task events in Nomad's words (JSON conventions, section 4): each maker fills the type, the legacy
-// field and the details entry that Nomad's clients read. A task keeps the newest kMaxTaskEvents.
-// DisplayMessage is made when an event is read, elsewhere.
+// Task events in Nomad's words: each maker fills the type, the legacy field and the details entry
+// that Nomad's clients read. A task keeps the newest kMaxTaskEvents. DisplayMessage is made when an
+// event is read, elsewhere.
 
 #include "base/time.h"
 #include "client/driver.h"
@@ -37,7 +37,6 @@ model::TaskEvent hook_failed(std::string hook, std::string error);
 model::TaskEvent failed_restoring(bool waits, std::string error);
 model::TaskEvent driver_message(std::string message);
 model::TaskEvent shutdown_delay(Duration delay);
-model::TaskEvent skipping_shutdown_delay();
 model::TaskEvent downloading_artifacts();
 model::TaskEvent artifact_failure(std::string error);
 model::TaskEvent disk_exceeded(std::int64_t limit_mb);

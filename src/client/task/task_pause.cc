@@ -6,8 +6,7 @@
 namespace nl::client {
 namespace {
 
-/// TaskState.Paused of a task that rests.
-// TaskState.Paused; JSON conventions, task states.
+/// Values of TaskState.Paused.
 constexpr std::string_view kScheduledPause = "scheduled_pause";
 constexpr std::string_view kForcedPause = "force_pause";
 constexpr std::string_view kForcedRun = "force_run";

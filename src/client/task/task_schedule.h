@@ -1,7 +1,6 @@
 #pragma once
 // When a task with a `schedule` block runs: from each start of its cron expression until the minute
 // and hour at which it ends, in the zone it names, or the node's own. Pure.
-// Source: jobspec reference, schedule.
 
 #include "base/error.h"
 #include "base/time.h"

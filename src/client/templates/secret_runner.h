@@ -1,9 +1,8 @@
 #pragma once
 // The `secret` blocks of one task: each names a variable (provider nomad), a secret of Vault
 // (provider vault), or what a provider of the node's owner knows, whose items the task's
-// configuration and environment then read as
-// ${secret.NAME.KEY}. Asked for before each start, variables with the task's own rights; never
-// stored. Source: job specification, sections 5 and 7.
+// configuration and environment then read as ${secret.NAME.KEY}. Asked for before each start,
+// variables with the task's own rights; never stored.
 
 #include "client/runner_context.h"
 #include "client/vault/vault_reads.h"

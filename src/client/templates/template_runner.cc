@@ -87,37 +87,7 @@ TemplateRunner::TemplateRunner(
     }
 }
 
-void TemplateRunner::begin(RunnerContext& c, const StringMap& env, bool again) {
-    if (ended_ || !error_.empty()) {
-        return;
-    }
-    task_env_ = env;
-    if (begun_) {
-        for (Item& item : items_) {
-            // Its old variables are gone: the task cannot start again without the new ones.
-            if (std::exchange(item.lost, false) && item.held) {
-                Held held = std::move(*item.held);
-                item.held.reset();
-                put(c, item, std::move(held.content), held.check);
-            }
-        }
-        if (again) {
-            for (Item& item : items_) {
-                item.dirty = item.dirty || !item.spec.once;
-                item.due = c.now.instant;
-            }
-        }
-        render_due(c);
-        return;
-    }
-    begun_ = true;
-    tell_missing_ = c.now.instant + kTellMissingAfter;
-    world_.env = &task_env_;
-    world_.node_env = [this](std::string_view name) {
-        return node_variable(context_->node, context_->settings.region, name);
-    };
-    world_.denied = {c.settings.template_denied.begin(), c.settings.template_denied.end()};
-    world_.entropy = [this] { return context_->rng.next(); };
+void TemplateRunner::ask_variables_by_templates() {
     world_.variable = [this](const std::string& path) -> expr::TemplateWorld::Maybe<Dyn> {
         NL_TRY(const VariableQuery query, variable_query(path, alloc_->namespace_));
         NL_TRY_VOID(check_region(*context_, query.region));
@@ -153,6 +123,9 @@ void TemplateRunner::begin(RunnerContext& c, const StringMap& env, bool again) {
         }
         return *n.value.as_list();
     };
+}
+
+void TemplateRunner::ask_services_by_templates() {
     world_.service = [this](const std::string& name) -> expr::TemplateWorld::Maybe<DynList> {
         NL_TRY(const ServiceQuery query, service_query(name));
         NL_TRY_VOID(check_region(*context_, query.region));
@@ -172,6 +145,9 @@ void TemplateRunner::begin(RunnerContext& c, const StringMap& env, bool again) {
         }
         return *n.value.as_list();
     };
+}
+
+void TemplateRunner::ask_files_by_templates() {
     world_.file = [this](const std::string& path) -> expr::TemplateWorld::Maybe<std::string> {
         const std::string key = file_key(path);
         asked_.insert(key);
@@ -188,10 +164,50 @@ void TemplateRunner::begin(RunnerContext& c, const StringMap& env, bool again) {
         }
         return n.raw;
     };
+}
+
+void TemplateRunner::make_functions(const RunnerSettings& settings) {
+    world_.env = &task_env_;
+    world_.node_env = [this](std::string_view name) {
+        return node_variable(context_->node, context_->settings.region, name);
+    };
+    world_.denied = {settings.template_denied.begin(), settings.template_denied.end()};
+    world_.entropy = [this] { return context_->rng.next(); };
+    ask_variables_by_templates();
+    ask_services_by_templates();
+    ask_files_by_templates();
     if (vault_) {
         ask_vault_by_templates();
     }
     functions_ = expr::template_functions(world_);
+}
+
+void TemplateRunner::begin(RunnerContext& c, const StringMap& env, bool again) {
+    if (ended_ || !error_.empty()) {
+        return;
+    }
+    task_env_ = env;
+    if (begun_) {
+        for (Item& item : items_) {
+            // Its old variables are gone: the task cannot start again without the new ones.
+            if (std::exchange(item.lost, false) && item.held) {
+                Held held = std::move(*item.held);
+                item.held.reset();
+                put(c, item, std::move(held.content), held.check);
+            }
+        }
+        if (again) {
+            for (Item& item : items_) {
+                item.dirty = item.dirty || !item.spec.once;
+                item.due = c.now.instant;
+            }
+        }
+        render_due(c);
+        return;
+    }
+    begun_ = true;
+    tell_missing_ = c.now.instant + kTellMissingAfter;
+    make_functions(c.settings);
     for (std::size_t i = 0; i < items_.size() && error_.empty(); ++i) {
         Item& item = items_[i];
         item.due = c.now.instant;

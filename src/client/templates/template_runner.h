@@ -1,8 +1,7 @@
 #pragma once
 // The templates of one task: parsed once, rendered when what they ask for is known, rendered again
 // when it changes, with Nomad's change modes and splay. A state machine on the node's events: what
-// it needs of the servers are watches, what it needs of the disk is file work. Source: job
-// specification, section 5 "template" and section 7.
+// it needs of the servers are watches, what it needs of the disk is file work.
 
 #include "client/runner_context.h"
 #include "client/vault/vault_reads.h"
@@ -145,6 +144,11 @@ private:
         RunnerContext& c, protocol::WatchKind kind, const std::string& ns, const std::string& path
     );
     void note_change(RunnerContext& c, Item& item);
+    /// What templates can call; each `ask_` gives them one source.
+    void make_functions(const RunnerSettings& settings);
+    void ask_variables_by_templates();
+    void ask_services_by_templates();
+    void ask_files_by_templates();
     void ask_vault_by_templates();
     /// After anything that may have moved what is asked of Vault.
     void follow_vault(RunnerContext& c);

@@ -1,7 +1,6 @@
 #pragma once
 // What the answers of Vault mean: whether to try again, and a sentence that names the cause and
-// what mends it. Pure. Source: Vault's HTTP API; access_and_secrets reference, "What goes over the
-// wire".
+// what mends it. Pure. Source: Vault's HTTP API.
 
 #include "base/time.h"
 #include "client/vault/vault_call.h"

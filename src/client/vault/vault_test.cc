@@ -1,5 +1,6 @@
 #include "base/testing/source_dir.h"
 #include "client/testing/fake_vault.h"
+#include "client/vault/vault_secret.h"
 
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>

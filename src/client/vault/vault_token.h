@@ -9,7 +9,7 @@
 // Every failure that can pass is tried again after a pause that doubles from kVaultPauseMin to
 // kVaultPauseMax. A refusal fails the start of a task that has no token yet; one that runs keeps
 // running. The token is kept in the local state, so that a restart of the agent goes on with it.
-// Source: job specification, "vault"; Nomad's documentation of the Vault integration.
+// Source: Nomad's documentation of the Vault integration.
 
 #include "client/runner_context.h"
 #include "client/task/token_change.h"

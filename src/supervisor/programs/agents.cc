@@ -229,59 +229,15 @@ void Server::on_hello(std::uint64_t connection, std::uint64_t request, const Wor
 
 void Server::on_spawn(std::uint64_t connection, std::uint64_t request, const SpawnSpec& spec) {
     if (Task* known = find(spec.id); known != nullptr) {
-        if (known->destroy) {
-            fail(connection, request, EBUSY, "the task is being destroyed");
-            return;
-        }
-        if (known->state == Task::State::Starting) {
-            known->spawn_waiters.emplace_back(connection, request);
-            return;
-        }
-        FieldWriter w;
-        info_of(*known).write(w);
-        send(connection, make_frame(Kind::Reply, request, w.out()));
-        if (known->state == Task::State::Exited) {
-            send(connection, exited_frame(*known));
-        }
+        answer_known(connection, request, *known);
         return;
     }
     if (tasks_.size() >= kMaxTasks) {
         fail(connection, request, EAGAIN, "the node's supervisor holds its limit of 32768 tasks");
         return;
     }
-    auto task = std::make_unique<Task>();
-    task->id = spec.id;
-    task->serial = next_serial_++;
-    task->own_child = true;
-    if (!spec.borrowed_cgroups) {
-        task->cgroups = spec.cgroups;
-        if (!spec.cgroup2.empty()) {
-            task->cgroups.push_back(spec.cgroup2);
-        }
-    }
-    task->cgroups.insert(task->cgroups.end(), spec.owned_cgroups.begin(), spec.owned_cgroups.end());
-    task->owns_cgroups = !spec.owned_cgroups.empty();
-    task->stdout_prefix = spec.stdout_prefix;
-    task->stderr_prefix = spec.stderr_prefix;
-    task->log_max_files = spec.log_max_files;
-    task->log_max_bytes = spec.log_max_bytes;
-    SpawnFailure failure;
-    const bool redirected = !spec.stdout_path.empty();
-    if (redirected) {
-        task->stdout_prefix.clear();
-        task->stderr_prefix.clear();
-    } else if (!task->out.open(
-            fifo_path(task->serial, ".out"),
-            spec.stdout_prefix,
-            spec.log_max_files,
-            spec.log_max_bytes
-        ) ||
-        !task->err.open(
-            fifo_path(task->serial, ".err"),
-            spec.stderr_prefix,
-            spec.log_max_files,
-            spec.log_max_bytes
-        )) {
+    std::unique_ptr<Task> task = make_task(spec, next_serial_++);
+    if (!open_logs(*task, spec)) {
         const int error = errno;
         task->out.finish();
         task->err.finish();
@@ -294,22 +250,8 @@ void Server::on_spawn(std::uint64_t connection, std::uint64_t request, const Spa
         return;
     }
     hold(*task);
-    const int in = redirected ? open_end(spec.stdin_path, O_RDONLY, spec) : -1;
-    const int out =
-        redirected ? open_end(spec.stdout_path, O_WRONLY, spec) : task->out.open_task_end();
-    const int err =
-        redirected ? open_end(spec.stderr_path, O_WRONLY, spec) : task->err.open_task_end();
-    SpawnedChild child;
-    if (out < 0 || err < 0 || (redirected && in < 0)) {
-        failure = {errno, 8};
-    } else if (make_cgroups(spec, failure)) {
-        child = spawn(spec, {out, err, task_file_limit_, record_path(task->serial), in}, failure);
-    }
-    for (const int fd : {in, out, err}) {
-        if (fd >= 0) {
-            close(fd);
-        }
-    }
+    SpawnFailure failure;
+    const SpawnedChild child = spawn_child(*task, spec, failure);
     if (child.pid < 0) {
         task->out.finish();
         task->err.finish();
@@ -327,6 +269,83 @@ void Server::on_spawn(std::uint64_t connection, std::uint64_t request, const Spa
     Task& t = *task;
     by_id_[t.id] = t.serial;
     tasks_[t.serial] = std::move(task);
+    open_gate(connection, request, t);
+}
+
+void Server::answer_known(std::uint64_t connection, std::uint64_t request, Task& known) {
+    if (known.destroy) {
+        fail(connection, request, EBUSY, "the task is being destroyed");
+        return;
+    }
+    if (known.state == Task::State::Starting) {
+        known.spawn_waiters.emplace_back(connection, request);
+        return;
+    }
+    FieldWriter w;
+    info_of(known).write(w);
+    send(connection, make_frame(Kind::Reply, request, w.out()));
+    if (known.state == Task::State::Exited) {
+        send(connection, exited_frame(known));
+    }
+}
+
+std::unique_ptr<Task> Server::make_task(const SpawnSpec& spec, std::uint64_t serial) {
+    auto task = std::make_unique<Task>();
+    task->id = spec.id;
+    task->serial = serial;
+    task->own_child = true;
+    if (!spec.borrowed_cgroups) {
+        task->cgroups = spec.cgroups;
+        if (!spec.cgroup2.empty()) {
+            task->cgroups.push_back(spec.cgroup2);
+        }
+    }
+    task->cgroups.insert(task->cgroups.end(), spec.owned_cgroups.begin(), spec.owned_cgroups.end());
+    task->owns_cgroups = !spec.owned_cgroups.empty();
+    task->stdout_prefix = spec.stdout_prefix;
+    task->stderr_prefix = spec.stderr_prefix;
+    task->log_max_files = spec.log_max_files;
+    task->log_max_bytes = spec.log_max_bytes;
+    return task;
+}
+
+bool Server::open_logs(Task& task, const SpawnSpec& spec) {
+    if (!spec.stdout_path.empty()) {
+        task.stdout_prefix.clear();
+        task.stderr_prefix.clear();
+        return true;
+    }
+    const auto open_stream = [&](LogStream& stream, const char* ending, const std::string& prefix) {
+        return stream.open(
+            fifo_path(task.serial, ending), prefix, spec.log_max_files, spec.log_max_bytes
+        );
+    };
+    return open_stream(task.out, ".out", spec.stdout_prefix) &&
+           open_stream(task.err, ".err", spec.stderr_prefix);
+}
+
+SpawnedChild Server::spawn_child(Task& task, const SpawnSpec& spec, SpawnFailure& failure) {
+    const bool redirected = !spec.stdout_path.empty();
+    const int in = redirected ? open_end(spec.stdin_path, O_RDONLY, spec) : -1;
+    const int out =
+        redirected ? open_end(spec.stdout_path, O_WRONLY, spec) : task.out.open_task_end();
+    const int err =
+        redirected ? open_end(spec.stderr_path, O_WRONLY, spec) : task.err.open_task_end();
+    SpawnedChild child;
+    if (out < 0 || err < 0 || (redirected && in < 0)) {
+        failure = {errno, 8};
+    } else if (make_cgroups(spec, failure)) {
+        child = spawn(spec, {out, err, task_file_limit_, record_path(task.serial), in}, failure);
+    }
+    for (const int fd : {in, out, err}) {
+        if (fd >= 0) {
+            close(fd);
+        }
+    }
+    return child;
+}
+
+void Server::open_gate(std::uint64_t connection, std::uint64_t request, Task& t) {
     if (!write_record(t)) {
         // Nobody could find it again: end it before it begins (closing the gate does).
         const int error = errno;

@@ -11,6 +11,7 @@
 
 #include "supervisor/programs/journal.h"
 #include "supervisor/programs/log_stream.h"
+#include "supervisor/programs/spawn.h"
 #include "supervisor/protocol.h"
 
 #include <csignal>
@@ -140,6 +141,15 @@ private:
     void serve(std::uint64_t connection, const FrameHeader& header, std::string_view payload);
     void on_hello(std::uint64_t connection, std::uint64_t request, const Words& words);
     void on_spawn(std::uint64_t connection, std::uint64_t request, const SpawnSpec& spec);
+    /// A spawn of a task that is there already.
+    void answer_known(std::uint64_t connection, std::uint64_t request, Task& known);
+    static std::unique_ptr<Task> make_task(const SpawnSpec& spec, std::uint64_t serial);
+    /// False with errno set. A task whose output is redirected has none.
+    bool open_logs(Task& task, const SpawnSpec& spec);
+    /// The child waits at its gate.
+    SpawnedChild spawn_child(Task& task, const SpawnSpec& spec, SpawnFailure& failure);
+    /// Writes the task's record and lets its child go on.
+    void open_gate(std::uint64_t connection, std::uint64_t request, Task& t);
     void on_signal(std::uint64_t connection, std::uint64_t request, const Words& words);
     void on_stop(std::uint64_t connection, std::uint64_t request, const Words& words);
     void on_destroy(std::uint64_t connection, std::uint64_t request, const Words& words);

@@ -1,5 +1,6 @@
 #include "telemetry/traces/tracer.h"
 
+#include "base/letters.h"
 #include "io/clock.h"
 #include "io/entropy.h"
 #include "io/files.h"
@@ -35,13 +36,6 @@ Rng& thread_rng() {
 
 constexpr const char* kExportMethod = "/opentelemetry.proto.collector.trace.v1.TraceService/Export";
 constexpr std::size_t kPemBytesMax = std::size_t{1} << 20;
-
-std::string lower(std::string text) {
-    std::ranges::transform(text, text.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
-    return text;
-}
 
 }  // namespace
 
@@ -258,7 +252,7 @@ Tracer::Sent Tracer::send_grpc(const Bytes& request) {
             }
         }
         for (const auto& [name, value] : settings_.headers) {
-            options.metadata.emplace_back(lower(name), value);
+            options.metadata.emplace_back(lower_case(name), value);
         }
         grpc_ = std::make_unique<io::UnaryClient>(std::move(options));
     }
