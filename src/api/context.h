@@ -4,6 +4,7 @@
 // reference that outlives the call.
 
 #include "api/cluster/metrics.h"
+#include "api/out_of_line.h"
 #include "api/web/ui_settings.h"
 #include "base/fields.h"
 #include "base/strong.h"
@@ -152,6 +153,8 @@ struct AgentView {
 };
 
 struct Context {
+    NL_DECLARE_COPIES_AND_MOVES(Context);
+
     /// Empty on an agent without a server: routes of the state are then forwarded by the agent.
     state::Snapshot state;
     WallTime wall;

@@ -1,5 +1,4 @@
-// The OpenAPI 3.0 description, made from the table of routes and the model's field lists. Only what
-// neither knows stands here: which noun a route takes and answers.
+// The OpenAPI 3.0 description, made from the table of routes and the model's field lists.
 #include "api/handling/json_text.h"
 #include "api/handling/params.h"
 #include "api/routes.h"
@@ -7,126 +6,12 @@
 
 #include <fmt/format.h>
 
-#include <algorithm>
 #include <array>
 #include <map>
 #include <set>
 
 namespace nl::api {
 namespace {
-
-/// What a route takes and answers: a noun, "[]" and a noun, or "" for what has no noun of its own.
-struct Types {
-    Methods method;
-    std::string_view pattern;
-    std::string_view answer;
-    std::string_view body = "";
-};
-constexpr Types kTypes[] = {
-    {kGet, "/v1/jobs", "[]JobListStub"},
-    {kPut, "/v1/jobs", "JobRegisterResponse", "{Job}"},
-    {kPut, "/v1/jobs/parse", "Job"},
-    {kGet, "/v1/jobs/statuses", "[]JobStatusesJob"},
-    {kPut, "/v1/jobs/statuses", "[]JobStatusesJob"},
-    {kGet, "/v1/jobs/runs", "[]JobRun"},
-    {kGet, "/v1/job/{id}/runs", "[]JobRun"},
-    {kGet, "/v1/job/{id}/stats", "UsageHistory"},
-    {kGet, "/v1/job/{id}/restart", "JobRestart"},
-    {kPut, "/v1/job/{id}/restart", "JobRestart"},
-    {kGet, "/v1/node/{id}/stats", "UsageHistory"},
-    {kGet, "/v1/job/{id}", "Job"},
-    {kPut, "/v1/job/{id}", "JobRegisterResponse", "{Job}"},
-    {kDelete, "/v1/job/{id}", "JobDeregisterResponse"},
-    {kPut, "/v1/job/{id}/plan", "JobPlanResponse", "{Job}"},
-    {kPut, "/v1/job/{id}/evaluate", "JobRegisterResponse"},
-    {kGet, "/v1/job/{id}/allocations", "[]AllocListStub"},
-    {kGet, "/v1/job/{id}/evaluations", "[]Evaluation"},
-    {kGet, "/v1/job/{id}/deployments", "[]Deployment"},
-    {kGet, "/v1/job/{id}/deployment", "Deployment"},
-    {kGet, "/v1/job/{id}/regions", "RegionJobStatus"},
-    {kGet, "/v1/job/{id}/summary", "JobSummary"},
-    {kGet, "/v1/job/{id}/submission", "JobSubmission"},
-    {kGet, "/v1/job/{id}/services", "[]ServiceRegistration"},
-    {kGet, "/v1/job/{id}/actions", "[]JobAction"},
-    {kPut, "/v1/job/{id}/dispatch", "JobDispatchResponse"},
-    {kPut, "/v1/job/{id}/dispatch/payload", "JobDispatchResponse"},
-    {kPut, "/v1/job/{id}/revert", "JobRegisterResponse"},
-    {kGet, "/v1/job/{id}/scale", "JobScaleStatus"},
-    {kPut, "/v1/job/{id}/scale", "JobRegisterResponse"},
-    {kPut, "/v1/validate/job", "JobValidateResponse", "{Job}"},
-    {kGet, "/v1/sentinel/policies", "[]SentinelPolicyListStub"},
-    {kGet, "/v1/sentinel/policy/{name}", "SentinelPolicy"},
-    {kPut, "/v1/sentinel/policy/{name}", "", "SentinelPolicy"},
-    {kGet, "/v1/nodes", "[]NodeListStub"},
-    {kGet, "/v1/nodes/usage", "NodeUsageSums"},
-    {kGet, "/v1/node/{id}", "Node"},
-    {kGet, "/v1/node/{id}/allocations", "[]Allocation"},
-    {kPut, "/v1/node/{id}/evaluate", "NodeUpdateResponse"},
-    {kPut, "/v1/node/{id}/drain", "NodeDrainUpdateResponse"},
-    {kPut, "/v1/node/{id}/eligibility", "NodeEligibilityUpdateResponse"},
-    {kPut, "/v1/node/{id}/purge", "NodeUpdateResponse"},
-    {kGet, "/v1/node/pools", "[]NodePool"},
-    {kPut, "/v1/node/pools", "", "NodePool"},
-    {kGet, "/v1/node/pool/{name}", "NodePool"},
-    {kPut, "/v1/node/pool/{name}", "", "NodePool"},
-    {kGet, "/v1/node/pool/{name}/nodes", "[]NodeListStub"},
-    {kGet, "/v1/node/pool/{name}/jobs", "[]JobListStub"},
-    {kGet, "/v1/allocations", "[]AllocListStub"},
-    {kGet, "/v1/allocation/{id}/explain", "Explanation"},
-    {kGet, "/v1/evaluation/{id}/explain", "Explanation"},
-    {kGet, "/v1/node/{id}/explain", "Explanation"},
-    {kGet, "/v1/allocation/{id}", "Allocation"},
-    {kPut, "/v1/allocation/{id}/stop", "AllocStopResponse"},
-    {kGet, "/v1/allocation/{id}/services", "[]ServiceRegistration"},
-    {kGet, "/v1/evaluations", "[]Evaluation"},
-    {kDelete, "/v1/evaluations", "EvalDeleteResponse"},
-    {kGet, "/v1/evaluation/{id}", "Evaluation"},
-    {kGet, "/v1/evaluation/{id}/allocations", "[]AllocListStub"},
-    {kGet, "/v1/deployments", "[]Deployment"},
-    {kGet, "/v1/deployment/{id}", "Deployment"},
-    {kGet, "/v1/deployment/allocations/{id}", "[]AllocListStub"},
-    {kPut, "/v1/deployment/fail/{id}", "DeploymentUpdateResponse"},
-    {kPut, "/v1/deployment/pause/{id}", "DeploymentUpdateResponse"},
-    {kPut, "/v1/deployment/promote/{id}", "DeploymentUpdateResponse"},
-    {kPut, "/v1/deployment/allocation-health/{id}", "DeploymentUpdateResponse"},
-    {kPut, "/v1/deployment/unblock/{id}", "DeploymentUpdateResponse"},
-    {kGet, "/v1/volumes", "[]HostVolumeStub"},
-    {kGet, "/v1/volume/host/{id}", "HostVolume"},
-    {kGet, "/v1/plugins", "[]CSIPluginListStub"},
-    {kGet, "/v1/services", "[]ServiceRegistrationListStub"},
-    {kGet, "/v1/services/instances", "[]ServiceRegistration"},
-    {kGet, "/v1/services/published", "PublishedPorts"},
-    {kGet, "/v1/service/{name}", "[]ServiceRegistration"},
-    {kGet, "/v1/vars", "[]VariableMetadata"},
-    {kGet, "/v1/namespaces", "[]Namespace"},
-    {kGet, "/v1/namespace/{name}", "Namespace"},
-    {kPut, "/v1/namespace/{name}", "", "Namespace"},
-    {kPut, "/v1/namespace", "", "Namespace"},
-    {kGet, "/v1/acl/rights", "ACLRights"},
-    {kGet, "/v1/acl/tokens", "[]ACLTokenListStub"},
-    {kPut, "/v1/acl/token", "ACLToken", "ACLToken"},
-    {kGet, "/v1/acl/token/{accessor}", "ACLToken"},
-    {kGet, "/v1/acl/policies", "[]ACLPolicyListStub"},
-    {kGet, "/v1/acl/policy/{name}", "ACLPolicy"},
-    {kGet, "/v1/client/fs/ls/{alloc}", "[]AllocFileInfo"},
-    {kGet, "/v1/client/fs/stat/{alloc}", "AllocFileInfo"},
-    {kGet, "/v1/client/stats", "HostStats"},
-    {kGet, "/v1/client/allocation/{alloc}/stats", "AllocResourceUsage"},
-    {kGet, "/v1/client/metadata", "NodeMetaResponse"},
-    {kPut, "/v1/client/metadata", "NodeMetaResponse"},
-    {kGet, "/v1/agent/members", "ServerMembersResponse"},
-    {kGet, "/v1/scaling/policies", "[]ScalingPolicyListStub"},
-    {kGet, "/v1/scaling/policy/{id}", "ScalingPolicy"},
-    {kGet, "/v1/operator/raft/configuration", "RaftConfigurationResponse"},
-    {kGet, "/v1/operator/autopilot/configuration", "AutopilotConfiguration"},
-    {kGet, "/v1/operator/autopilot/health", "OperatorHealthReply"},
-    {kPut, "/v1/operator/scheduler/configuration", "", "SchedulerConfiguration"},
-    {kGet, "/v1/operator/rebalance/plan", "RebalancePlan"},
-    {kGet, "/v1/operator/rebalance/configuration", "RebalanceConfiguration"},
-    {kPut, "/v1/operator/rebalance/configuration", "", "RebalanceConfiguration"},
-    {kGet, "/v1/operator/rebalance", "RebalanceProgress"},
-    {kPut, "/v1/operator/rebalance", "RebalanceRun"},
-};
 
 std::string ref(std::string_view noun) {
     return fmt::format("{{\"$ref\":\"#/components/schemas/{}\"}}", noun);
@@ -208,19 +93,15 @@ std::string operation(
     const std::string& path,
     const std::vector<std::string>& names
 ) {
-    const auto types = std::ranges::find_if(kTypes, [&](const Types& t) {
-        return t.method == method && t.pattern == path;
-    });
-    const bool known = types != std::end(kTypes);
     std::string id(verb);
     for (const char c : path) {
         const bool word = (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
         id += word ? c : '_';
     }
     std::string body;
-    if (known && !types->body.empty()) {
+    if (!route.body.empty()) {
         body = fmt::format(
-            "\"requestBody\":{{\"required\":true,\"content\":{}}},", content(types->body)
+            "\"requestBody\":{{\"required\":true,\"content\":{}}},", content(route.body)
         );
     }
     std::string tag = "pages";
@@ -240,7 +121,7 @@ std::string operation(
         parameters(route, method, names),
         body,
         route.speaks == Speaks::WebSocket ? "101" : "200",
-        known && !types->answer.empty() ? ",\"content\":" + content(types->answer) : ""
+        route.answer.empty() ? "" : ",\"content\":" + content(route.answer)
     );
 }
 

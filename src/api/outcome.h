@@ -15,6 +15,7 @@
 // a watch.
 
 #include "api/access/login_memory.h"
+#include "api/out_of_line.h"
 #include "api/request.h"
 #include "base/bytes.h"
 #include "base/error.h"
@@ -221,37 +222,41 @@ struct AwaitRegions {
 struct AskAutoscaler {
     std::string policy;
 };
+using AnyServerCall = std::variant<
+    RemovePeer,
+    TransferLeadership,
+    JoinServers,
+    ForceLeave,
+    CollectGarbage,
+    ReconcileSummaries,
+    ReadLog,
+    SaveSnapshot,
+    RestoreSnapshot,
+    DrainServer,
+    ReloadAgent,
+    SetServers,
+    ReadProfile,
+    ReadBootstrapReset,
+    RotateRootKey,
+    RenewLock,
+    GossipKeyring,
+    SetSchedulers,
+    RunAside,
+    AskProvider,
+    ReadLoginFile,
+    RememberLogin,
+    TakeLogin,
+    LogLogin,
+    AskNotifications,
+    AskRegions,
+    AwaitRegions,
+    AskAutoscaler>;
+struct ServerCall : AnyServerCall {
+    using variant::variant;
+    NL_DECLARE_COPIES_AND_MOVES(ServerCall);
+};
 struct WaitServer {
-    std::variant<
-        RemovePeer,
-        TransferLeadership,
-        JoinServers,
-        ForceLeave,
-        CollectGarbage,
-        ReconcileSummaries,
-        ReadLog,
-        SaveSnapshot,
-        RestoreSnapshot,
-        DrainServer,
-        ReloadAgent,
-        SetServers,
-        ReadProfile,
-        ReadBootstrapReset,
-        RotateRootKey,
-        RenewLock,
-        GossipKeyring,
-        SetSchedulers,
-        RunAside,
-        AskProvider,
-        ReadLoginFile,
-        RememberLogin,
-        TakeLogin,
-        LogLogin,
-        AskNotifications,
-        AskRegions,
-        AwaitRegions,
-        AskAutoscaler>
-        call;
+    ServerCall call;
 };
 struct RegionAnswered {
     std::string region;
@@ -289,8 +294,14 @@ struct ServerAnswered {
     std::vector<RegionAnswered> regions;
 };
 
-using Wait = std::variant<WaitChange, WaitProposal, WaitNode, WaitServer>;
-using WaitEnd = std::variant<Woken, Proposed, NodeAnswered, ServerAnswered>;
+struct Wait : std::variant<WaitChange, WaitProposal, WaitNode, WaitServer> {
+    using variant::variant;
+    NL_DECLARE_COPIES_AND_MOVES(Wait);
+};
+struct WaitEnd : std::variant<Woken, Proposed, NodeAnswered, ServerAnswered> {
+    using variant::variant;
+    NL_DECLARE_COPIES_AND_MOVES(WaitEnd);
+};
 
 // ---- streams
 
@@ -416,12 +427,26 @@ struct Session {
     std::unique_ptr<SessionMachine> machine;
 };
 
-struct Parked;
-using Outcome = std::variant<Response, Parked, Stream, Session>;
+struct Outcome;
 
 struct Parked {
     Wait on;
     std::function<Outcome(const Context&, WaitEnd)> resume;
+};
+
+struct Outcome : std::variant<Response, Parked, Stream, Session> {
+    // NOLINTBEGIN(google-explicit-constructor): a handler returns any of these
+    Outcome(Response&& response);
+    Outcome(const Response& response);
+    Outcome(Parked&& parked);
+    Outcome(Stream&& stream);
+    Outcome(Session&& session);
+    /// Answered as error_response does (api/status.h), so that handlers can use NL_TRY and `fail`.
+    Outcome(const std::unexpected<Error>& failure);
+    /// The same for what fails with an answer of its own.
+    Outcome(std::unexpected<Response>&& failure);
+    // NOLINTEND(google-explicit-constructor)
+    NL_DECLARE_MOVES(Outcome);
 };
 
 }  // namespace nl::api

@@ -1,65 +1,54 @@
 #pragma once
-// The rows of each file of routes. Included by routes.cc alone, so that a new file of routes leaves
-// the others as they are.
+// The files of routes, each by the function that gives its rows, in the order of matching: a row
+// that takes any rest of a path (`/v1/job/{id*}`) stands behind those that take a certain one.
+// Included by routes.cc alone, so that a new file of routes leaves the others as they are.
 
-#include "api/routes.h"
-
-#include <span>
-
-namespace nl::api {
-
-// Rows of each file, in the order of Nomad's API reference.
-std::span<const Route> job_routes();
-std::span<const Route> job_status_routes();
-std::span<const Route> job_run_routes();
-std::span<const Route> job_step_routes();
-std::span<const Route> output_routes();
-std::span<const Route> job_restart_routes();
-std::span<const Route> job_log_routes();
-std::span<const Route> kept_log_routes();
-std::span<const Route> usage_routes();
-std::span<const Route> rights_routes();
-std::span<const Route> exec_routes();
-std::span<const Route> agent_control_routes();
-std::span<const Route> node_metadata_routes();
-std::span<const Route> node_identity_routes();
-std::span<const Route> eval_delete_routes();
-std::span<const Route> job_parse_routes();
-std::span<const Route> job_plan_routes();
-std::span<const Route> explain_routes();
-std::span<const Route> object_explain_routes();
-std::span<const Route> region_job_routes();
-std::span<const Route> job_write_routes();
-std::span<const Route> node_routes();
-std::span<const Route> node_usage_routes();
-std::span<const Route> node_pool_routes();
-std::span<const Route> allocation_routes();
-std::span<const Route> evaluation_routes();
-std::span<const Route> deployment_routes();
-std::span<const Route> namespace_routes();
-std::span<const Route> quota_routes();
-std::span<const Route> sentinel_routes();
-std::span<const Route> acl_token_routes();
-std::span<const Route> acl_policy_routes();
-std::span<const Route> acl_method_routes();
-std::span<const Route> acl_login_routes();
-std::span<const Route> global_object_routes();
-std::span<const Route> variable_routes();
-std::span<const Route> keyring_routes();
-std::span<const Route> client_routes();
-std::span<const Route> agent_routes();
-std::span<const Route> status_routes();
-std::span<const Route> search_routes();
-std::span<const Route> operator_routes();
-std::span<const Route> rebalance_routes();
-std::span<const Route> notification_routes();
-std::span<const Route> service_routes();
-std::span<const Route> service_instance_routes();
-std::span<const Route> volume_routes();
-std::span<const Route> scaling_routes();
-std::span<const Route> csi_volume_routes();
-std::span<const Route> host_volume_routes();
-std::span<const Route> event_routes();
-std::span<const Route> dashboard_routes();
-
-}  // namespace nl::api
+#define NL_ROUTE_FILES(ROWS)      \
+    ROWS(exec_routes)             \
+    ROWS(agent_control_routes)    \
+    ROWS(node_metadata_routes)    \
+    ROWS(node_identity_routes)    \
+    ROWS(eval_delete_routes)      \
+    ROWS(job_parse_routes)        \
+    ROWS(job_plan_routes)         \
+    ROWS(region_job_routes)       \
+    ROWS(explain_routes)          \
+    ROWS(object_explain_routes)   \
+    ROWS(job_restart_routes)      \
+    ROWS(job_step_routes)         \
+    ROWS(output_routes)           \
+    ROWS(job_write_routes)        \
+    ROWS(job_status_routes)       \
+    ROWS(job_run_routes)          \
+    ROWS(job_log_routes)          \
+    ROWS(kept_log_routes)         \
+    ROWS(usage_routes)            \
+    ROWS(job_routes)              \
+    ROWS(namespace_routes)        \
+    ROWS(node_routes)             \
+    ROWS(node_usage_routes)       \
+    ROWS(allocation_routes)       \
+    ROWS(quota_routes)            \
+    ROWS(sentinel_routes)         \
+    ROWS(rights_routes)           \
+    ROWS(acl_token_routes)        \
+    ROWS(acl_policy_routes)       \
+    ROWS(acl_method_routes)       \
+    ROWS(acl_login_routes)        \
+    ROWS(global_object_routes)    \
+    ROWS(variable_routes)         \
+    ROWS(keyring_routes)          \
+    ROWS(client_routes)           \
+    ROWS(agent_routes)            \
+    ROWS(search_routes)           \
+    ROWS(operator_routes)         \
+    ROWS(rebalance_routes)        \
+    ROWS(notification_routes)     \
+    ROWS(service_routes)          \
+    ROWS(service_instance_routes) \
+    ROWS(host_volume_routes)      \
+    ROWS(volume_routes)           \
+    ROWS(scaling_routes)          \
+    ROWS(csi_volume_routes)       \
+    ROWS(event_routes)            \
+    ROWS(dashboard_routes)

@@ -45,19 +45,62 @@ enum class Speaks : unsigned char {
     WebSocket,
 };
 
-struct Route {
+/// Which writes change what all regions share, and so go to the authoritative region.
+enum class Global : unsigned char {
+    Never,
+    Always,
+    /// Those of global tokens.
+    ByToken,
+    /// Logins: their auth method says where the token belongs, and a login that has begun is known
+    /// to one region.
+    ByAuthMethod,
+};
+
+/// The first column of a row: which requests it takes, and from whom.
+struct Endpoint {
     Methods methods;
     std::string_view pattern;
     Where where;
-    /// "anon", "management", "node:read", "ns:read-job|ns:submit-job" ...,
-    /// as Nomad's API reference has it.
+    /// "anon", "management", "node:read", "ns:read-job|ns:submit-job" ...: api/access/access.h.
     std::string_view rule;
     /// Names of query parameters beyond the common ones, separated by spaces.
     std::string_view parameters;
+};
+
+/// The last column of a row: what only some routes have.
+struct RouteOptions {
+    /// For the OpenAPI page: a noun, "[]Noun" for a list, "{Noun}" for an object with that one
+    /// member; "" for what has no noun of its own.
+    std::string_view body = "";
+    std::string_view answer = "";
+    /// Nomad's name for the time that such requests take, after "nomad.nomad."; "" for none.
+    std::string_view timer = "";
+    Speaks speaks = Speaks::Http;
+    /// A read that Nomad answers whatever the method is.
+    bool any_method = false;
+    /// What follows `{id*}` is never taken for the end of an id, whatever the method: no job is
+    /// reached by "/v1/job/web/plan". What is nothing but such an end is a name: "/v1/job/plan".
+    bool reserves_end = false;
+    /// The body may say which namespace the request is for, as Nomad's own structs do.
+    bool namespace_in_body = false;
+    /// Nomad tells an index also to whom it refuses this.
+    bool index_when_denied = false;
+    /// Of Local rows: sent to the region that is asked for, as all other rows are.
+    bool regional = false;
+    /// Of Local rows: an agent without a server passes it on, for only servers know each other.
+    bool servers_only = false;
+    Global global = Global::Never;
+};
+
+using Handler = Outcome (*)(const Request&, const PathValues&, const Context&);
+
+struct Route : Endpoint, RouteOptions {
+    constexpr Route(Endpoint endpoint, std::string_view what, Handler how, RouteOptions more = {})
+        : Endpoint(endpoint), RouteOptions(more), summary(what), handler(how) {}
+
     /// One line for people.
     std::string_view summary;
-    Outcome (*handler)(const Request&, const PathValues&, const Context&);
-    Speaks speaks = Speaks::Http;
+    Handler handler;
 };
 
 /// Every row, in order of matching.
@@ -65,6 +108,9 @@ std::span<const Route> routes();
 
 /// Whether a decoded path fits a pattern, and its parameters.
 bool match_pattern(std::string_view pattern, std::string_view path, PathValues& values);
+
+/// The bit of "GET", "POST" ...; 0 for a method that no row has.
+Methods method_bit(std::string_view method);
 
 struct Found {
     /// Null: no row has this path.

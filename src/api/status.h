@@ -1,7 +1,6 @@
 #pragma once
 // Errors as HTTP answers: plain text, no newline, the status by the error's code, or, where Nomad's
 // routes give another one, by `HttpError`. Some texts fix their status whatever the code.
-// Source: Nomad HTTP API, 0.3.
 
 #include "api/request.h"
 #include "base/error.h"

@@ -10,9 +10,6 @@
 
 namespace nl::telemetry {
 
-/// The part of the name after "nomad.nomad."; "" for a route that has none.
-std::string_view timer_name(std::string_view method, std::string_view pattern);
-
 /// One request, kept with its answer's way. Begun and ended by whoever has it, one after the other.
 class RequestTimer {
 public:

@@ -69,21 +69,9 @@ TEST(Registry, GivesOneObjectForANameAndTellsWhatWasUsed) {
 TEST(RequestTimer, NamesBelongToRoutes) {
     std::map<std::string_view, int> named;
     for (const api::Route& route : api::routes()) {
-        for (const auto& [method, bit] :
-             {std::pair("GET", api::kGet),
-              std::pair("PUT", api::kPut),
-              std::pair("DELETE", api::kDelete)}) {
-            const std::string_view name = timer_name(method, route.pattern);
-            EXPECT_TRUE(
-                name.empty() || (route.methods & bit) != 0 ||
-                // Another row of the same pattern has the method.
-                api::find_route(method, route.pattern).route != nullptr
-            ) << method
-              << " " << route.pattern;
-            named[name] += name.empty() ? 0 : 1;
-        }
+        ++named[route.timer];
     }
-    EXPECT_EQ(timer_name("PUT", "/v1/jobs"), "job.register");
+    EXPECT_EQ(api::find_route("PUT", "/v1/jobs").route->timer, "job.register");
     EXPECT_GT(named.size(), 70U);
 }
 

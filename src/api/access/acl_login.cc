@@ -1,7 +1,7 @@
 // Routes of logins: a token of another authority, or a user who comes back from one, becomes an ACL
 // token as the auth method and its binding rules say. What is decided is pure (policy/login.h,
-// policy/foreign_token.h); what is asked of the provider is in login_provider.cc.
-// Source: Nomad HTTP API, 10; OpenID Connect Core 1.0; RFC 7636; RFC 9207.
+// policy/foreign_token.h); what is asked of the provider is in login_provider.cc. Source: OpenID
+// Connect Core 1.0; RFC 7636; RFC 9207.
 #include "api/access/acl.h"
 #include "api/access/keyring.h"
 #include "api/access/login_provider.h"
@@ -567,21 +567,18 @@ Outcome complete_auth(const Request& request, const PathValues&, const Context& 
 }
 
 constexpr Route kAclLoginRoutes[] = {
-    {kPut,
-     "/v1/acl/oidc/auth-url",
-     Where::Leader,
-     "anon",
-     "",
+    {{kPut, "/v1/acl/oidc/auth-url", Where::Leader, "anon", ""},
      "Begin a login in a browser.",
-     with_acls<auth_url>},
-    {kPut,
-     "/v1/acl/oidc/complete-auth",
-     Where::Leader,
-     "anon",
-     "",
+     with_acls<auth_url>,
+     {.global = Global::ByAuthMethod}},
+    {{kPut, "/v1/acl/oidc/complete-auth", Where::Leader, "anon", ""},
      "Complete a login in a browser.",
-     with_acls<complete_auth>},
-    {kPut, "/v1/acl/login", Where::Leader, "anon", "", "Log in with a token.", with_acls<login>},
+     with_acls<complete_auth>,
+     {.global = Global::ByAuthMethod}},
+    {{kPut, "/v1/acl/login", Where::Leader, "anon", ""},
+     "Log in with a token.",
+     with_acls<login>,
+     {.global = Global::ByAuthMethod}},
 };
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Routes of ACL policies and roles. Source: Nomad HTTP API, 10.
+// Routes of ACL policies and roles.
 #include "api/access/acl.h"
 #include "api/access/audited.h"
 #include "api/handling/body.h"
@@ -7,6 +7,7 @@
 #include "api/handling/reading.h"
 #include "api/handling/writing.h"
 #include "api/status.h"
+#include "base/uuid_prefix.h"
 #include "policy/policy.h"
 #include "state/commands/records.h"
 #include "state/features.h"
@@ -337,60 +338,45 @@ Outcome remove_role(const Request&, const PathValues& path, const Context& conte
 }
 
 constexpr Route kAclPoliciesRoutes[] = {
-    {kGet, "/v1/acl/policies", Where::Server, "seen", "", "List policies.", with_acls<policies>},
-    {kGet,
-     "/v1/acl/policy/self",
-     Where::Server,
-     "any",
-     "",
+    {{kGet, "/v1/acl/policies", Where::Server, "seen", ""},
+     "List policies.",
+     with_acls<policies>,
+     {.answer = "[]ACLPolicyListStub", .timer = "acl.list_policies"}},
+    {{kGet, "/v1/acl/policy/self", Where::Server, "any", ""},
      "The caller's policies.",
      with_acls<policies>},
-    {kGet, "/v1/acl/policy/{name}", Where::Server, "seen", "", "A policy.", with_acls<policy>},
-    {kPut,
-     "/v1/acl/policy/{name}",
-     Where::Leader,
-     "management",
-     "cas",
+    {{kGet, "/v1/acl/policy/{name}", Where::Server, "seen", ""},
+     "A policy.",
+     with_acls<policy>,
+     {.answer = "ACLPolicy", .timer = "acl.get_policy"}},
+    {{kPut, "/v1/acl/policy/{name}", Where::Leader, "management", "cas"},
      "Write a policy.",
-     with_acls<put_policy>},
-    {kDelete,
-     "/v1/acl/policy/{name}",
-     Where::Leader,
-     "management",
-     "",
+     with_acls<put_policy>,
+     {.timer = "acl.upsert_policies", .global = Global::Always}},
+    {{kDelete, "/v1/acl/policy/{name}", Where::Leader, "management", ""},
      "Delete a policy.",
-     with_acls<remove_policy>},
-    {kGet,
-     "/v1/acl/admission",
-     Where::Server,
-     "anon",
-     "method path who",
+     with_acls<remove_policy>,
+     {.timer = "acl.delete_policies", .global = Global::Always}},
+    {{kGet, "/v1/acl/admission", Where::Server, "anon", "method path who"},
      "Whether the caller may make a request.",
      admission},
-    {kGet, "/v1/acl/roles", Where::Server, "seen", "", "List roles.", with_acls<roles>},
-    {kPut, "/v1/acl/role", Where::Leader, "management", "cas", "Make a role.", with_acls<put_role>},
-    {kGet,
-     "/v1/acl/role/name/{name}",
-     Where::Server,
-     "any",
-     "",
+    {{kGet, "/v1/acl/roles", Where::Server, "seen", ""}, "List roles.", with_acls<roles>},
+    {{kPut, "/v1/acl/role", Where::Leader, "management", "cas"},
+     "Make a role.",
+     with_acls<put_role>,
+     {.global = Global::Always}},
+    {{kGet, "/v1/acl/role/name/{name}", Where::Server, "any", ""},
      "A role by its name.",
      with_acls<role_by_name>},
-    {kGet, "/v1/acl/role/{id}", Where::Server, "any", "", "A role.", with_acls<role>},
-    {kPut,
-     "/v1/acl/role/{id}",
-     Where::Leader,
-     "management",
-     "cas",
+    {{kGet, "/v1/acl/role/{id}", Where::Server, "any", ""}, "A role.", with_acls<role>},
+    {{kPut, "/v1/acl/role/{id}", Where::Leader, "management", "cas"},
      "Change a role.",
-     with_acls<put_role>},
-    {kDelete,
-     "/v1/acl/role/{id}",
-     Where::Leader,
-     "management",
-     "",
+     with_acls<put_role>,
+     {.global = Global::Always}},
+    {{kDelete, "/v1/acl/role/{id}", Where::Leader, "management", ""},
      "Delete a role.",
-     with_acls<remove_role>},
+     with_acls<remove_role>,
+     {.global = Global::Always}},
 };
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Routes of ACL tokens: bootstrap, tokens, one-time tokens. Source: Nomad HTTP API, 10.
+// Routes of ACL tokens: bootstrap, tokens, one-time tokens.
 #include "api/access/acl.h"
 #include "api/handling/body.h"
 #include "api/handling/cas.h"
@@ -6,6 +6,7 @@
 #include "api/handling/reading.h"
 #include "api/handling/writing.h"
 #include "api/status.h"
+#include "base/uuid_prefix.h"
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
 #include "state/features.h"
@@ -474,63 +475,43 @@ Outcome exchange(const Request& request, const PathValues&, const Context& conte
 }
 
 constexpr Route kAclTokensRoutes[] = {
-    {kPut,
-     "/v1/acl/bootstrap",
-     Where::Leader,
-     "anon",
-     "",
+    {{kPut, "/v1/acl/bootstrap", Where::Leader, "anon", ""},
      "Make the first management token.",
-     with_acls<bootstrap>},
-    {kGet,
-     "/v1/acl/tokens",
-     Where::Server,
-     "management",
-     "global",
+     with_acls<bootstrap>,
+     {.timer = "acl.bootstrap", .global = Global::Always}},
+    {{kGet, "/v1/acl/tokens", Where::Server, "management", "global"},
      "List tokens.",
-     with_acls<list_acl_tokens>},
-    {kPut,
-     "/v1/acl/token/onetime/exchange",
-     Where::Leader,
-     "anon",
-     "",
+     with_acls<list_acl_tokens>,
+     {.answer = "[]ACLTokenListStub", .timer = "acl.list_tokens"}},
+    {{kPut, "/v1/acl/token/onetime/exchange", Where::Leader, "anon", ""},
      "Exchange a one-time token.",
      with_acls<exchange>},
-    {kPut,
-     "/v1/acl/token/onetime",
-     Where::Leader,
-     "token",
-     "",
+    {{kPut, "/v1/acl/token/onetime", Where::Leader, "token", ""},
      "Make a one-time token.",
      with_acls<one_time>},
-    {kGet, "/v1/acl/token/self", Where::Server, "seen", "", "The caller's token.", own_token},
-    {kPut,
-     "/v1/acl/token",
-     Where::Leader,
-     "management",
-     "cas",
+    {{kGet, "/v1/acl/token/self", Where::Server, "seen", ""},
+     "The caller's token.",
+     own_token,
+     {.timer = "acl.resolve_token"}},
+    {{kPut, "/v1/acl/token", Where::Leader, "management", "cas"},
      "Make a token.",
-     with_acls<put_token>},
-    {kGet,
-     "/v1/acl/token/{accessor}",
-     Where::Server,
-     "token",
-     "",
+     with_acls<put_token>,
+     {.body = "ACLToken",
+      .answer = "ACLToken",
+      .timer = "acl.upsert_tokens",
+      .global = Global::ByToken}},
+    {{kGet, "/v1/acl/token/{accessor}", Where::Server, "token", ""},
      "A token.",
-     with_acls<get_token>},
-    {kPut,
-     "/v1/acl/token/{accessor}",
-     Where::Leader,
-     "management",
-     "cas",
+     with_acls<get_token>,
+     {.answer = "ACLToken", .timer = "acl.get_token"}},
+    {{kPut, "/v1/acl/token/{accessor}", Where::Leader, "management", "cas"},
      "Change a token.",
-     with_acls<put_token>},
-    {kDelete,
-     "/v1/acl/token/{accessor}",
-     Where::Leader,
-     "management",
-     "",
+     with_acls<put_token>,
+     {.timer = "acl.upsert_tokens", .global = Global::ByToken}},
+    {{kDelete, "/v1/acl/token/{accessor}", Where::Leader, "management", ""},
      "Delete a token.",
-     with_acls<remove_token>},
+     with_acls<remove_token>,
+     {.timer = "acl.delete_tokens", .global = Global::ByToken}},
 };
 
 }  // namespace

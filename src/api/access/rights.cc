@@ -125,13 +125,10 @@ Outcome rights(const Request& request, const PathValues&, const Context& context
 }
 
 constexpr Route kRightsRoutes[] = {
-    {kGet,
-     "/v1/acl/rights",
-     Where::Server,
-     "seen",
-     "",
+    {{kGet, "/v1/acl/rights", Where::Server, "seen", ""},
      "What the caller may do, all policies merged.",
-     rights},
+     rights,
+     {.answer = "ACLRights"}},
 };
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Deleting evaluations by hand, while the broker is paused. Source: Nomad HTTP API, 4.
+// Deleting evaluations by hand, while the broker is paused.
 #include "api/handling/body.h"
 #include "api/handling/json_text.h"
 #include "api/handling/listing.h"
@@ -129,13 +129,10 @@ Outcome remove_evaluation(const Request& request, const PathValues&, const Conte
 }
 
 constexpr Route kEvalDeleteRoutes[] = {
-    {kDelete,
-     "/v1/evaluations",
-     Where::Leader,
-     "management",
-     "",
+    {{kDelete, "/v1/evaluations", Where::Leader, "management", ""},
      "Delete evaluations, while the broker is paused.",
-     remove_evaluation},
+     remove_evaluation,
+     {.answer = "EvalDeleteResponse"}},
 };
 
 }  // namespace

@@ -1,7 +1,7 @@
 // Programs run beside tasks: `alloc exec` and a job's actions, as WebSocket sessions. The session
 // is a value: the client's messages become input of the node's call, the call's items become
 // messages. Refusals after the handshake are closes, with 1011 for what would be 500 and 1008 for
-// any other status. Source: Nomad HTTP API, 0.4 and 11; JSON conventions, 5.1.
+// any other status.
 #include "api/access/access.h"
 #include "api/handling/json_text.h"
 #include "api/handling/params.h"
@@ -491,22 +491,22 @@ Outcome action(const Request& request, const PathValues& path, const Context&) {
 }
 
 constexpr Route kExecRoutes[] = {
-    {kGet,
-     "/v1/client/allocation/{alloc}/exec",
-     Where::Server,
-     "alloc:alloc-exec",
-     "task command tty ws_handshake",
+    {{kGet,
+      "/v1/client/allocation/{alloc}/exec",
+      Where::Server,
+      "alloc:alloc-exec",
+      "task command tty ws_handshake"},
      "Run a program beside a task (WebSocket).",
      exec,
-     Speaks::WebSocket},
-    {kGet,
-     "/v1/job/{id*}/action",
-     Where::Server,
-     "ns:alloc-exec",
-     "action task allocID group tty command ws_handshake",
+     {.timer = "alloc.exec", .speaks = Speaks::WebSocket}},
+    {{kGet,
+      "/v1/job/{id*}/action",
+      Where::Server,
+      "ns:alloc-exec",
+      "action task allocID group tty command ws_handshake"},
      "Run an action of a task (WebSocket).",
      action,
-     Speaks::WebSocket},
+     {.speaks = Speaks::WebSocket, .reserves_end = true}},
 };
 
 }  // namespace

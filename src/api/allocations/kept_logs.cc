@@ -203,11 +203,7 @@ Outcome list_kept_logs(const Request& request, const PathValues&, const Context&
 
 constexpr Route kKeptLogRoutes[] = {
     // The leader has the nodes' sessions.
-    {kGet,
-     "/v1/kept-logs",
-     Where::Leader,
-     "some-ns:read-logs|some-ns:read-fs",
-     "prefix job",
+    {{kGet, "/v1/kept-logs", Where::Leader, "some-ns:read-logs|some-ns:read-fs", "prefix job"},
      "Allocations that are gone and whose logs are kept.",
      list_kept_logs},
 };

@@ -1,6 +1,6 @@
 #pragma once
 // What a task's event says to people. Nodes report events as fields; the sentence is made when one
-// is read, so that it takes no memory. Source: JSON conventions, 4.
+// is read, so that it takes no memory.
 
 #include "model/allocation/task_state.h"
 

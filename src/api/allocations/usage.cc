@@ -152,20 +152,14 @@ Outcome node_usage_now(const Request&, const PathValues& path, const Context& co
 
 constexpr Route kUsageRoutes[] = {
     // The leader has the nodes' sessions.
-    {kGet,
-     "/v1/job/{id*}/stats",
-     Where::Leader,
-     "ns:read-job",
-     "",
+    {{kGet, "/v1/job/{id*}/stats", Where::Leader, "ns:read-job", ""},
      "What a job's allocations use, with the last 30 minutes.",
-     job_usage},
-    {kGet,
-     "/v1/node/{id}/stats",
-     Where::Leader,
-     "node:read",
-     "",
+     job_usage,
+     {.answer = "UsageHistory"}},
+    {{kGet, "/v1/node/{id}/stats", Where::Leader, "node:read", ""},
      "What a node's allocations use, with the last 30 minutes.",
-     node_usage_now},
+     node_usage_now,
+     {.answer = "UsageHistory"}},
 };
 
 }  // namespace

@@ -1,5 +1,4 @@
 // Routes about the agent and the cluster: status, members, health, metrics.
-// Source: Nomad HTTP API, 12 and 13; JSON conventions, 6.
 #include "api/handling/body.h"
 #include "api/handling/json_text.h"
 #include "api/handling/params.h"
@@ -301,7 +300,7 @@ Outcome openapi(const Request&, const PathValues&, const Context& context) {
     return json_response(openapi_json(context.agent->own_version));
 }
 
-/// Passes log lines on: bare with `plain`, else as frames (JSON conventions 5.2).
+/// Passes log lines on: bare with `plain`, else as frames.
 class Monitor final : public StreamMachine {
 public:
     explicit Monitor(bool plain) : plain_(plain) {}
@@ -486,53 +485,52 @@ Outcome export_log(const Request& request, const PathValues&, const Context& con
 }
 
 constexpr Route kAgentRoutes[] = {
-    {kGet, "/v1/agent/self", Where::Local, "agent:read", "", "This agent.", agent_self},
-    {kGet, "/v1/agent/members", Where::Local, "node:read", "", "The servers.", members},
-    {kGet, "/v1/agent/health", Where::Local, "anon", "type", "Whether this agent is well.", health},
-    {kGet,
-     "/v1/agent/servers",
-     Where::Local,
-     "agent:read",
-     "",
+    {{kGet, "/v1/agent/self", Where::Local, "agent:read", ""}, "This agent.", agent_self},
+    {{kGet, "/v1/agent/members", Where::Local, "node:read", ""},
+     "The servers.",
+     members,
+     {.answer = "ServerMembersResponse", .servers_only = true}},
+    {{kGet, "/v1/agent/health", Where::Local, "anon", "type"}, "Whether this agent is well.", health
+    },
+    {{kGet, "/v1/agent/servers", Where::Local, "agent:read", ""},
      "The servers this client knows.",
      servers},
-    {kPut, "/v1/agent/join", Where::Local, "agent:write", "address", "Join a cluster.", join},
-    {kPut,
-     "/v1/agent/force-leave",
-     Where::Leader,
-     "agent:write",
-     "node prune",
+    {{kPut, "/v1/agent/join", Where::Local, "agent:write", "address"}, "Join a cluster.", join},
+    {{kPut, "/v1/agent/force-leave", Where::Leader, "agent:write", "node prune"},
      "Remove a failed server.",
      force_leave},
-    {kGet,
-     "/v1/agent/monitor",
-     Where::Local,
-     "agent:read",
-     "log_level log_json log_include_location plain lines node_id server_id",
+    {{kGet,
+      "/v1/agent/monitor",
+      Where::Local,
+      "agent:read",
+      "log_level log_json log_include_location plain lines node_id server_id"},
      "Follow this agent's log.",
-     monitor},
-    {kGet,
-     "/v1/agent/monitor/export",
-     Where::Local,
-     "agent:read",
-     "on_disk follow plain logs_since service_name node_id server_id",
+     monitor,
+     {.any_method = true, .regional = true}},
+    {{kGet,
+      "/v1/agent/monitor/export",
+      Where::Local,
+      "agent:read",
+      "on_disk follow plain logs_since service_name node_id server_id"},
      "What this agent has logged before.",
-     export_log},
-    {kGet, "/v1/metrics", Where::Local, "anon", "format", "Measurements of this agent.", metrics},
-    {kGet, "/v1/openapi.json", Where::Local, "anon", "", "This description.", openapi},
-};
+     export_log,
+     {.regional = true}},
+    {{kGet, "/v1/metrics", Where::Local, "anon", "format"}, "Measurements of this agent.", metrics},
+    {{kGet, "/v1/openapi.json", Where::Local, "anon", ""}, "This description.", openapi},
 
-constexpr Route kStatusRoutes[] = {
-    {kGet, "/v1/status/leader", Where::Local, "anon", "", "The leader's address.", leader},
-    {kGet, "/v1/status/peers", Where::Local, "anon", "", "The servers' addresses.", peers},
-    {kGet, "/v1/regions", Where::Local, "anon", "", "Regions.", regions},
-    {kPut, "/v1/system/gc", Where::Leader, "management", "", "Collect garbage now.", collect_garbage
-    },
-    {kPut,
-     "/v1/system/reconcile/summaries",
-     Where::Leader,
-     "management",
-     "",
+    {{kGet, "/v1/status/leader", Where::Local, "anon", ""},
+     "The leader's address.",
+     leader,
+     {.regional = true, .servers_only = true}},
+    {{kGet, "/v1/status/peers", Where::Local, "anon", ""},
+     "The servers' addresses.",
+     peers,
+     {.regional = true, .servers_only = true}},
+    {{kGet, "/v1/regions", Where::Local, "anon", ""}, "Regions.", regions, {.servers_only = true}},
+    {{kPut, "/v1/system/gc", Where::Leader, "management", ""},
+     "Collect garbage now.",
+     collect_garbage},
+    {{kPut, "/v1/system/reconcile/summaries", Where::Leader, "management", ""},
      "Count the jobs' summaries again.",
      reconcile},
 };
@@ -541,9 +539,6 @@ constexpr Route kStatusRoutes[] = {
 
 std::span<const Route> agent_routes() {
     return kAgentRoutes;
-}
-std::span<const Route> status_routes() {
-    return kStatusRoutes;
 }
 
 }  // namespace nl::api

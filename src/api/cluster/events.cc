@@ -1,4 +1,4 @@
-// The event stream: what is applied, as lines of JSON. Source: JSON conventions, 5.3.
+// The event stream: what is applied, as lines of JSON.
 #include "api/access/access.h"
 #include "api/allocations/shown_alloc.h"
 #include "api/handling/json_text.h"
@@ -436,11 +436,7 @@ Outcome stream(const Request& request, const PathValues&, const Context& context
 }
 
 constexpr Route kEventsRoutes[] = {
-    {kGet,
-     "/v1/event/stream",
-     Where::Server,
-     "any",
-     "topic index payload",
+    {{kGet, "/v1/event/stream", Where::Server, "any", "topic index payload"},
      "Follow what changes.",
      stream},
 };

@@ -1,7 +1,7 @@
 #pragma once
 // Measurements as values: the agent collects them and hands them to the metrics route, which writes
 // them as go-metrics' JSON summary or as Prometheus' text exposition. Names are Nomad's, with dots
-// ("nomad.broker.total_ready"). Source: JSON conventions, section 6; Prometheus exposition 0.0.4.
+// ("nomad.broker.total_ready"). Source: Prometheus exposition 0.0.4.
 
 #include "api/cluster/metric_labels.h"
 #include "base/fields.h"

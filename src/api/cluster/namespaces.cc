@@ -1,4 +1,4 @@
-// Routes of namespaces and node pools. Source: Nomad HTTP API, 2 and 9.
+// Routes of namespaces and node pools.
 #include "api/access/acl.h"
 #include "api/handling/body.h"
 #include "api/handling/named.h"
@@ -342,61 +342,61 @@ Outcome pool_jobs(const Request& request, const PathValues& path, const Context&
 }
 
 constexpr Route kNamespacesRoutes[] = {
-    {kGet, "/v1/namespaces", Where::Server, "seen", "", "List namespaces.", list_namespaces},
-    {kPut, "/v1/namespace", Where::Leader, "management", "", "Write a namespace.", put_namespace},
-    {kGet, "/v1/namespace/{name}", Where::Server, "name:any", "", "A namespace.", get_namespace},
-    {kPut,
-     "/v1/namespace/{name}",
-     Where::Leader,
-     "management",
-     "",
+    {{kGet, "/v1/namespaces", Where::Server, "seen", ""},
+     "List namespaces.",
+     list_namespaces,
+     {.answer = "[]Namespace", .timer = "namespace.list_namespace"}},
+    {{kPut, "/v1/namespace", Where::Leader, "management", ""},
      "Write a namespace.",
-     put_namespace},
-    {kDelete,
-     "/v1/namespace/{name}",
-     Where::Leader,
-     "management",
-     "",
+     put_namespace,
+     {.body = "Namespace", .timer = "namespace.upsert_namespaces", .global = Global::Always}},
+    {{kGet, "/v1/namespace/{name}", Where::Server, "name:any", ""},
+     "A namespace.",
+     get_namespace,
+     {.answer = "Namespace", .timer = "namespace.get_namespace"}},
+    {{kPut, "/v1/namespace/{name}", Where::Leader, "management", ""},
+     "Write a namespace.",
+     put_namespace,
+     {.body = "Namespace", .timer = "namespace.upsert_namespaces", .global = Global::Always}},
+    {{kDelete, "/v1/namespace/{name}", Where::Leader, "management", ""},
      "Delete a namespace.",
-     remove_namespace},
-};
+     remove_namespace,
+     {.timer = "namespace.delete_namespaces", .global = Global::Always}},
 
-constexpr Route kPoolRoutes[] = {
-    {kGet, "/v1/node/pools", Where::Server, "seen", "", "List node pools.", list_pools},
-    {kPut, "/v1/node/pools", Where::Leader, "some-pool:write", "", "Write a node pool.", put_pool},
-    {kGet,
-     "/v1/node/pool/{name*}/nodes",
-     Where::Server,
-     "node:read&pool:read",
-     "resources os",
+    {{kGet, "/v1/node/pools", Where::Server, "seen", ""},
+     "List node pools.",
+     list_pools,
+     {.answer = "[]NodePool", .timer = "node_pool.list"}},
+    {{kPut, "/v1/node/pools", Where::Leader, "some-pool:write", ""},
+     "Write a node pool.",
+     put_pool,
+     {.body = "NodePool", .timer = "node_pool.upsert_node_pools", .global = Global::Always}},
+    {{kGet, "/v1/node/pool/{name*}/nodes", Where::Server, "node:read&pool:read", "resources os"},
      "Nodes of a pool.",
-     pool_nodes},
-    {kGet,
-     "/v1/node/pool/{name*}/jobs",
-     Where::Server,
-     "pool:read&ns:list-jobs",
-     "meta",
+     pool_nodes,
+     {.answer = "[]NodeListStub", .timer = "node_pool.list_nodes", .reserves_end = true}},
+    {{kGet, "/v1/node/pool/{name*}/jobs", Where::Server, "pool:read&ns:list-jobs", "meta"},
      "Jobs of a pool.",
-     pool_jobs},
-    {kGet, "/v1/node/pool/{name*}", Where::Server, "pool:read", "", "A node pool.", get_pool},
-    {kPut, "/v1/node/pool/{name*}", Where::Leader, "pool:write", "", "Write a node pool.", put_pool
-    },
-    {kDelete,
-     "/v1/node/pool/{name*}",
-     Where::Leader,
-     "pool:delete",
-     "",
+     pool_jobs,
+     {.answer = "[]JobListStub", .timer = "node_pool.list_jobs", .reserves_end = true}},
+    {{kGet, "/v1/node/pool/{name*}", Where::Server, "pool:read", ""},
+     "A node pool.",
+     get_pool,
+     {.answer = "NodePool", .timer = "node_pool.get_node_pool"}},
+    {{kPut, "/v1/node/pool/{name*}", Where::Leader, "pool:write", ""},
+     "Write a node pool.",
+     put_pool,
+     {.body = "NodePool", .timer = "node_pool.upsert_node_pools", .global = Global::Always}},
+    {{kDelete, "/v1/node/pool/{name*}", Where::Leader, "pool:delete", ""},
      "Delete a node pool.",
-     remove_pool},
+     remove_pool,
+     {.timer = "node_pool.delete_node_pools", .global = Global::Always}},
 };
 
 }  // namespace
 
 std::span<const Route> namespace_routes() {
     return kNamespacesRoutes;
-}
-std::span<const Route> node_pool_routes() {
-    return kPoolRoutes;
 }
 
 }  // namespace nl::api

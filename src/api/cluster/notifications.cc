@@ -25,18 +25,10 @@ Outcome test_receivers(const Request& request, const PathValues&, const Context&
 }
 
 constexpr Route kNotificationRoutes[] = {
-    {kGet,
-     "/v1/operator/notifications",
-     Where::Leader,
-     "operator:read",
-     "",
+    {{kGet, "/v1/operator/notifications", Where::Leader, "operator:read", ""},
      "Who is told of failures, and whether it works.",
      list_receivers},
-    {kPut,
-     "/v1/operator/notifications/test",
-     Where::Leader,
-     "operator:write",
-     "receiver",
+    {{kPut, "/v1/operator/notifications/test", Where::Leader, "operator:write", "receiver"},
      "Send a message to each receiver of notifications, or to one.",
      test_receivers},
 };

@@ -265,14 +265,24 @@ Outcome remove_quota(const Request&, const PathValues& path, const Context& cont
 }
 
 constexpr Route kQuotaRoutes[] = {
-    {kGet, "/v1/quotas", Where::Server, "quota:read", "", "List quotas.", list_quotas},
-    {kGet, "/v1/quota-usages", Where::Server, "quota:read", "", "Use of all quotas.", list_usages},
-    {kGet, "/v1/quota/usage/{name}", Where::Server, "quota:read", "", "A quota's use.", get_usage},
-    {kPut, "/v1/quota", Where::Leader, "quota:write", "", "Write a quota.", put_quota},
-    {kGet, "/v1/quota/{name}", Where::Server, "quota:read", "", "A quota.", get_quota},
-    {kPut, "/v1/quota/{name}", Where::Leader, "quota:write", "", "Write a quota.", put_quota},
-    {kDelete, "/v1/quota/{name}", Where::Leader, "quota:write", "", "Delete a quota.", remove_quota
+    {{kGet, "/v1/quotas", Where::Server, "quota:read", ""}, "List quotas.", list_quotas},
+    {{kGet, "/v1/quota-usages", Where::Server, "quota:read", ""}, "Use of all quotas.", list_usages
     },
+    {{kGet, "/v1/quota/usage/{name}", Where::Server, "quota:read", ""}, "A quota's use.", get_usage
+    },
+    {{kPut, "/v1/quota", Where::Leader, "quota:write", ""},
+     "Write a quota.",
+     put_quota,
+     {.global = Global::Always}},
+    {{kGet, "/v1/quota/{name}", Where::Server, "quota:read", ""}, "A quota.", get_quota},
+    {{kPut, "/v1/quota/{name}", Where::Leader, "quota:write", ""},
+     "Write a quota.",
+     put_quota,
+     {.global = Global::Always}},
+    {{kDelete, "/v1/quota/{name}", Where::Leader, "quota:write", ""},
+     "Delete a quota.",
+     remove_quota,
+     {.global = Global::Always}},
 };
 
 }  // namespace

@@ -1,5 +1,4 @@
 // Search by prefix, and fuzzy search: names that hold a text anywhere, whatever their case.
-// Source: Nomad HTTP API, 13.
 #include "api/access/access.h"
 #include "api/handling/body.h"
 #include "api/handling/listing.h"
@@ -8,6 +7,7 @@
 #include "api/routes.h"
 #include "api/status.h"
 #include "base/check.h"
+#include "base/uuid_prefix.h"
 #include "model/csi.h"
 #include "model/host_volume.h"
 #include "wire/value_json.h"
@@ -493,14 +493,14 @@ Outcome fuzzy(const Request& request, const PathValues&, const Context& context)
 }
 
 constexpr Route kSearchRoutes[] = {
-    {kPut, "/v1/search", Where::Server, "seen", "", "Find objects by the start of an id.", search},
-    {kPut,
-     "/v1/search/fuzzy",
-     Where::Server,
-     "any",
-     "",
+    {{kPut, "/v1/search", Where::Server, "seen", ""},
+     "Find objects by the start of an id.",
+     search,
+     {.timer = "search.prefix_search", .namespace_in_body = true}},
+    {{kPut, "/v1/search/fuzzy", Where::Server, "any", ""},
      "Find objects by any part of a name.",
-     fuzzy},
+     fuzzy,
+     {.timer = "search.fuzzy_search", .namespace_in_body = true}},
 };
 
 }  // namespace

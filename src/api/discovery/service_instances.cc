@@ -94,20 +94,14 @@ Outcome published_ports(const Request& request, const PathValues&, const Context
 }
 
 constexpr Route kServiceInstanceRoutes[] = {
-    {kGet,
-     "/v1/services/instances",
-     Where::Server,
-     "ns:read-job|own-ns",
-     "",
+    {{kGet, "/v1/services/instances", Where::Server, "ns:read-job|own-ns", ""},
      "List the instances of all services with their health.",
-     list_instances},
-    {kGet,
-     "/v1/services/published",
-     Where::Server,
-     "ns:read-job|own-ns",
-     "",
+     list_instances,
+     {.answer = "[]ServiceRegistration"}},
+    {{kGet, "/v1/services/published", Where::Server, "ns:read-job|own-ns", ""},
      "Ports at which nodes publish services by their host names.",
-     published_ports},
+     published_ports,
+     {.answer = "PublishedPorts"}},
 };
 
 }  // namespace

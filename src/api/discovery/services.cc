@@ -1,4 +1,4 @@
-// Routes of services (native discovery). Source: Nomad HTTP API, 7.
+// Routes of services (native discovery).
 #include "api/handling/listing.h"
 #include "api/handling/params.h"
 #include "api/handling/reading.h"
@@ -169,27 +169,26 @@ Outcome missing_id(const Request&, const PathValues&, const Context&) {
 }
 
 constexpr Route kServicesRoutes[] = {
-    {kGet, "/v1/services", Where::Server, "ns:read-job|own-ns", "", "List services.", list_services
-    },
-    {kGet,
-     "/v1/service/{name}",
-     Where::Server,
-     "ns:read-job|own-ns",
-     "choose healthy",
+    {{kGet, "/v1/services", Where::Server, "ns:read-job|own-ns", ""},
+     "List services.",
+     list_services,
+     {.answer = "[]ServiceRegistrationListStub"}},
+    {{kGet, "/v1/service/{name}", Where::Server, "ns:read-job|own-ns", "choose healthy"},
      "Instances of a service.",
-     get_service},
-    {kDelete,
-     "/v1/service/{name}/{id}",
-     Where::Leader,
-     "ns:submit-job|ns:delete-service-registration",
-     "",
+     get_service,
+     {.answer = "[]ServiceRegistration"}},
+    {{kDelete,
+      "/v1/service/{name}/{id}",
+      Where::Leader,
+      "ns:submit-job|ns:delete-service-registration",
+      ""},
      "Remove an instance.",
      remove_service},
-    {kDelete,
-     "/v1/service/{name}",
-     Where::Leader,
-     "ns:submit-job|ns:delete-service-registration",
-     "",
+    {{kDelete,
+      "/v1/service/{name}",
+      Where::Leader,
+      "ns:submit-job|ns:delete-service-registration",
+      ""},
      "Remove an instance.",
      missing_id},
 };

@@ -1,5 +1,5 @@
 // Routes of variables and their locks. Items are encrypted before they are proposed: what is
-// replicated and stored is ciphertext. Source: Nomad HTTP API, 8.
+// replicated and stored is ciphertext.
 #include "api/access/acl.h"
 #include "api/access/keyring.h"
 #include "api/handling/body.h"
@@ -455,23 +455,27 @@ Outcome remove_variable(const Request& request, const PathValues& path, const Co
 }
 
 constexpr Route kVariablesRoutes[] = {
-    {kGet, "/v1/vars", Where::Server, "seen", "", "List variables.", list_variables},
-    {kGet, "/v1/var/{path*}", Where::Server, "var:read", "", "A variable.", get_variable},
-    {kPut,
-     "/v1/var/{path*}",
-     Where::Leader,
-     "written-var:write",
-     "cas lock-acquire lock-release lock-renew",
+    {{kGet, "/v1/vars", Where::Server, "seen", ""},
+     "List variables.",
+     list_variables,
+     {.answer = "[]VariableMetadata", .timer = "variables.list"}},
+    {{kGet, "/v1/var/{path*}", Where::Server, "var:read", ""},
+     "A variable.",
+     get_variable,
+     {.timer = "variables.read"}},
+    {{kPut,
+      "/v1/var/{path*}",
+      Where::Leader,
+      "written-var:write",
+      "cas lock-acquire lock-release lock-renew"},
      "Write a variable, or hold its lock.",
-     put_variable},
-    {kDelete,
-     "/v1/var/{path*}",
-     Where::Leader,
-     "var:destroy",
-     "cas",
+     put_variable,
+     {.timer = "variables.apply", .index_when_denied = true}},
+    {{kDelete, "/v1/var/{path*}", Where::Leader, "var:destroy", "cas"},
      "Delete a variable.",
-     remove_variable},
-    {kAny, "/v1/var/", Where::Local, "any", "", "A variable without a path.", no_path},
+     remove_variable,
+     {.index_when_denied = true}},
+    {{kAny, "/v1/var/", Where::Local, "any", ""}, "A variable without a path.", no_path},
 };
 
 }  // namespace

@@ -363,27 +363,18 @@ Outcome node_route(const Request& request, const PathValues& path, const Context
 }
 
 constexpr Route kExplainRoutes[] = {
-    {kGet,
-     "/v1/allocation/{id}/explain",
-     Where::Server,
-     "alloc:read-job",
-     "",
+    {{kGet, "/v1/allocation/{id}/explain", Where::Server, "alloc:read-job", ""},
      "Why an allocation was placed, restarted or stopped.",
-     alloc_route},
-    {kGet,
-     "/v1/evaluation/{id}/explain",
-     Where::Server,
-     "eval:read-job",
-     "",
+     alloc_route,
+     {.answer = "Explanation"}},
+    {{kGet, "/v1/evaluation/{id}/explain", Where::Server, "eval:read-job", ""},
      "What an evaluation was for and what it led to.",
-     eval_route},
-    {kGet,
-     "/v1/node/{id}/explain",
-     Where::Server,
-     "node:read",
-     "",
+     eval_route,
+     {.answer = "Explanation"}},
+    {{kGet, "/v1/node/{id}/explain", Where::Server, "node:read", ""},
      "Why a node gets new allocations or not.",
-     node_route},
+     node_route,
+     {.answer = "Explanation"}},
 };
 
 }  // namespace

@@ -264,11 +264,7 @@ Outcome explain(const Request& request, const PathValues& path, const Context& c
 }
 
 constexpr Route kJobExplainRoutes[] = {
-    {kGet,
-     "/v1/job/{id*}/explain",
-     Where::Server,
-     "ns:read-job",
-     "",
+    {{kGet, "/v1/job/{id*}/explain", Where::Server, "ns:read-job", ""},
      "How a job is and why; what its groups wait for, and the smallest change that would help; why "
      "its allocations are where they are.",
      explain},

@@ -1,6 +1,6 @@
 #pragma once
 // Request bodies as Nomad reads them: JSON objects whose keys match whatever their case, null like
-// absent. Source: Nomad HTTP API, 0.3 and 0.9.
+// absent.
 
 #include "api/request.h"
 #include "base/error.h"

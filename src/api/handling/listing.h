@@ -1,6 +1,6 @@
 #pragma once
 // Lists shared by several routes: rows filtered, paged and written as JSON; stubs of jobs and
-// nodes. Source: Nomad HTTP API, 0.7 and 0.8.
+// nodes.
 
 #include "api/context.h"
 #include "api/handling/reading.h"

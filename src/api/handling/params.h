@@ -1,6 +1,6 @@
 #pragma once
 // Query parameters as Nomad reads them: booleans as Go's ParseBool, waiting, paging, and the region
-// and namespace of a request. Source: Nomad HTTP API, 0.5 to 0.7.
+// and namespace of a request.
 
 #include "api/request.h"
 #include "base/error.h"

@@ -287,20 +287,6 @@ Result<void> check_uuid_prefix(std::string_view prefix, std::string_view noun) {
                : Result<void>(fail(ErrorCode::Internal, "{}", lookup_failed(noun, problem)));
 }
 
-std::string uuid_text_prefix(std::string_view prefix) {
-    std::string out;
-    for (const char c : prefix) {
-        if (c == '-') {
-            continue;
-        }
-        if (out.size() == 8 || out.size() == 13 || out.size() == 18 || out.size() == 23) {
-            out += '-';
-        }
-        out += c >= 'A' && c <= 'F' ? static_cast<char>(c - 'A' + 'a') : c;
-    }
-    return out;
-}
-
 Result<Uuid> path_uuid(std::string_view text, std::string_view noun) {
     const auto id = Uuid::parse(text);
     if (!id || id->is_nil()) {

@@ -1,7 +1,7 @@
 #pragma once
 // How read routes answer: headers, blocking until the result's index passes the client's, and pages
 // of lists. A route gives a function that looks at a snapshot; this calls it now and, for a
-// blocking read, again after each change. Source: Nomad HTTP API, 0.6 and 0.7.
+// blocking read, again after each change.
 
 #include "api/context.h"
 #include "api/handling/params.h"
@@ -105,8 +105,6 @@ void sort_by(std::vector<Item>& items, bool reverse, Key key) {
 /// Errors: Nomad's texts (500) for a prefix that is no even number of hexadecimal digits, after
 /// "<noun> lookup failed: " if there is a noun.
 Result<void> check_uuid_prefix(std::string_view prefix, std::string_view noun);
-/// The beginning of an id as ids are written: in lower case, dashes in their places.
-std::string uuid_text_prefix(std::string_view prefix);
 /// A whole id from a path. Errors: 500 with "<noun> lookup failed: index error: UUID must be 36
 /// characters".
 Result<Uuid> path_uuid(std::string_view text, std::string_view noun);

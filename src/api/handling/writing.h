@@ -1,6 +1,6 @@
 #pragma once
 // How write routes answer: a command is proposed, and the answer is made from the state that has
-// applied it. Source: Nomad HTTP API, 0.3 and 0.6.
+// applied it.
 
 #include "api/context.h"
 #include "api/outcome.h"

@@ -1,7 +1,6 @@
 #pragma once
 // From a request's job to the job that is registered: reading, defaults, checks against the cluster
 // and against the job it replaces. The one place of api that knows jobspec.
-// Source: Nomad HTTP API, 1.1.
 
 #include "api/context.h"
 #include "api/request.h"

@@ -364,11 +364,11 @@ Outcome job_logs(const Request& request, const PathValues& path, const Context& 
 
 constexpr Route kJobLogRoutes[] = {
     // The leader has the nodes' sessions.
-    {kGet,
-     "/v1/job/{id*}/logs",
-     Where::Leader,
-     "ns:read-logs|ns:read-fs",
-     "follow alloc group task type origin offset",
+    {{kGet,
+      "/v1/job/{id*}/logs",
+      Where::Leader,
+      "ns:read-logs|ns:read-fs",
+      "follow alloc group task type origin offset"},
      "Output of all tasks of a job.",
      job_logs},
 };

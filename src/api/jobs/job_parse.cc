@@ -1,4 +1,4 @@
-// Reading job files for clients that cannot. Source: Nomad HTTP API, 1, `jobs/parse`.
+// Reading job files for clients that cannot.
 #include "api/handling/body.h"
 #include "api/handling/reading.h"
 #include "api/jobs/change_mode_default.h"
@@ -108,13 +108,10 @@ Outcome parse(const Request& request, const PathValues&, const Context& context)
 }
 
 constexpr Route kJobParseRoutes[] = {
-    {kPut,
-     "/v1/jobs/parse",
-     Where::Local,
-     "ns:parse-job|ns:submit-job",
-     "diagnostics",
+    {{kPut, "/v1/jobs/parse", Where::Local, "ns:parse-job|ns:submit-job", "diagnostics"},
      "Read a job specification.",
-     parse},
+     parse,
+     {.answer = "Job"}},
 };
 
 }  // namespace

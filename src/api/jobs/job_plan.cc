@@ -1,4 +1,4 @@
-// The dry run of a registration: what the scheduler would do. Source: Nomad HTTP API, 1.2.
+// The dry run of a registration: what the scheduler would do.
 #include "api/access/sentinel_admission.h"
 #include "api/handling/body.h"
 #include "api/handling/reading.h"
@@ -157,13 +157,10 @@ Outcome plan(const Request& request, const PathValues& path, const Context& cont
 }
 
 constexpr Route kJobPlanRoutes[] = {
-    {kPut,
-     "/v1/job/{id*}/plan",
-     Where::Server,
-     "some-ns:submit-job|some-ns:plan-job",
-     "",
+    {{kPut, "/v1/job/{id*}/plan", Where::Server, "some-ns:submit-job|some-ns:plan-job", ""},
      "What registering a job would do.",
-     plan},
+     plan,
+     {.body = "{Job}", .answer = "JobPlanResponse", .timer = "job.plan", .reserves_end = true}},
 };
 
 }  // namespace

@@ -1,4 +1,4 @@
-// Changing the count of a group, with its history. Source: Nomad HTTP API, 1.
+// Changing the count of a group, with its history.
 #include "api/access/sentinel_admission.h"
 #include "api/handling/body.h"
 #include "api/handling/json_text.h"

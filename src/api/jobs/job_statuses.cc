@@ -1,5 +1,4 @@
-// States of many jobs at once, for pages that list them. Source: Nomad HTTP API, 1,
-// `jobs/statuses`; `counts` and `sort` are ours.
+// States of many jobs at once, for pages that list them. `counts` and `sort` are ours.
 #include "api/handling/body.h"
 #include "api/handling/listing.h"
 #include "api/handling/reading.h"
@@ -374,13 +373,11 @@ Outcome statuses(const Request& request, const PathValues&, const Context& conte
 }
 
 constexpr Route kJobStatusRoutes[] = {
-    {kGet | kPut,
-     "/v1/jobs/statuses",
-     Where::Server,
-     "ns:read-job",
-     "include_children counts sort",
+    {{kGet | kPut, "/v1/jobs/statuses", Where::Server, "ns:read-job", "include_children counts sort"
+     },
      "States of jobs.",
-     statuses},
+     statuses,
+     {.answer = "[]JobStatusesJob"}},
 };
 
 }  // namespace

@@ -20,11 +20,7 @@ Outcome policy_status(const Request&, const PathValues& path, const Context&) {
 }
 
 constexpr Route kScalingRoutes[] = {
-    {kGet,
-     "/v1/scaling/policy/{id}/status",
-     Where::Leader,
-     "scaling:read-scaling-policy",
-     "",
+    {{kGet, "/v1/scaling/policy/{id}/status", Where::Leader, "scaling:read-scaling-policy", ""},
      "What is measured for a scaling policy, what follows from it, and why nothing happens.",
      policy_status},
 };

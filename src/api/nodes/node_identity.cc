@@ -1,6 +1,6 @@
 // The identity of a node: a JSON Web Token, signed by the servers, that says which node its bearer
 // is. The node keeps it; each call brings it a fresh one, which it takes when its own is due or
-// when it is told to. Source: Nomad HTTP API, 11; Nomad's page on node identities.
+// when it is told to. Source: Nomad's page on node identities.
 #include "api/access/keyring.h"
 #include "api/handling/body.h"
 #include "api/handling/params.h"
@@ -117,18 +117,10 @@ Outcome renew_node_identity(const Request& request, const PathValues&, const Con
 }
 
 constexpr Route kNodeIdentityRoutes[] = {
-    {kGet,
-     "/v1/client/identity",
-     Where::Server,
-     "node:read",
-     "node_id",
+    {{kGet, "/v1/client/identity", Where::Server, "node:read", "node_id"},
      "Who a node is, as the servers have signed it.",
      get_node_identity},
-    {kPut,
-     "/v1/client/identity/renew",
-     Where::Server,
-     "node:write",
-     "node_id",
+    {{kPut, "/v1/client/identity/renew", Where::Server, "node:write", "node_id"},
      "Give a node a new identity.",
      renew_node_identity},
 };

@@ -1,4 +1,4 @@
-// Metadata of a node that changes while it runs. Source: Nomad HTTP API, 11.
+// Metadata of a node that changes while it runs.
 #include "api/handling/body.h"
 #include "api/handling/params.h"
 #include "api/handling/reading.h"
@@ -128,20 +128,14 @@ Outcome put_node_metadata(const Request& request, const PathValues&, const Conte
 }
 
 constexpr Route kNodeMetadataRoutes[] = {
-    {kGet,
-     "/v1/client/metadata",
-     Where::Server,
-     "node:read",
-     "node_id",
+    {{kGet, "/v1/client/metadata", Where::Server, "node:read", "node_id"},
      "A node's metadata.",
-     get_node_metadata},
-    {kPut,
-     "/v1/client/metadata",
-     Where::Server,
-     "node:write",
-     "node_id",
+     get_node_metadata,
+     {.answer = "NodeMetaResponse"}},
+    {{kPut, "/v1/client/metadata", Where::Server, "node:write", "node_id"},
      "Change a node's metadata while it runs.",
-     put_node_metadata},
+     put_node_metadata,
+     {.answer = "NodeMetaResponse"}},
 };
 
 }  // namespace

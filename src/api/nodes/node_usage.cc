@@ -136,13 +136,10 @@ Outcome usage_sums(const Request& request, const PathValues&, const Context& con
 }
 
 constexpr Route kNodeUsageRoutes[] = {
-    {kGet,
-     "/v1/nodes/usage",
-     Where::Server,
-     "node:read",
-     "by",
+    {{kGet, "/v1/nodes/usage", Where::Server, "node:read", "by"},
      "What nodes have to give and what is reserved, added up by pool, datacenter or class.",
-     usage_sums},
+     usage_sums,
+     {.answer = "NodeUsageSums"}},
 };
 
 }  // namespace

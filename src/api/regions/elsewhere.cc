@@ -20,16 +20,7 @@ bool takes(const Route& route, std::string_view parameter) {
 
 /// What Nomad sends to the servers of the region asked for.
 bool has_region(const Route& route) {
-    constexpr auto kOfServers = std::to_array<std::string_view>({
-        "/v1/agent/host",
-        "/v1/agent/monitor",
-        "/v1/agent/pprof/",
-        "/v1/status/",
-    });
-    return route.where != Where::Local ||
-           std::ranges::any_of(kOfServers, [&](std::string_view known) {
-               return route.pattern.starts_with(known);
-           });
+    return route.where != Where::Local || route.regional;
 }
 
 /// Bodies with a member `Region` that is for whom the request is. Elsewhere the word has other
@@ -135,10 +126,8 @@ OtherAgent other_agent(const Request& request, const Route& route, const Context
     if (route.where != Where::Local) {
         return out;
     }
-    if (!context.agent->server &&
-        (route.pattern == "/v1/agent/members" || route.pattern == "/v1/regions" ||
-         route.pattern.starts_with("/v1/status/"))) {
-        out.leader = true;  // Only servers know each other.
+    if (!context.agent->server && route.servers_only) {
+        out.leader = true;
         return out;
     }
     const auto node = takes(route, "node_id") ? request.param("node_id") : std::nullopt;

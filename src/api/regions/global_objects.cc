@@ -90,11 +90,7 @@ Outcome tell_global_objects(const Request& request, const PathValues&, const Con
 }
 
 constexpr Route kGlobalObjectRoutes[] = {
-    {kGet,
-     kGlobalObjectsPath,
-     Where::Server,
-     "management",
-     "known",
+    {{kGet, kGlobalObjectsPath, Where::Server, "management", "known"},
      "What all regions share, for the servers of the others.",
      tell_global_objects},
 };

@@ -495,13 +495,10 @@ Outcome region_status(const Request& request, const PathValues& path, const Cont
 }
 
 constexpr Route kRegionJobRoutes[] = {
-    {kGet,
-     "/v1/job/{id*}/regions",
-     Where::Server,
-     "ns:read-job",
-     "",
+    {{kGet, "/v1/job/{id*}/regions", Where::Server, "ns:read-job", ""},
      "How this region is with a job of many regions.",
-     region_status},
+     region_status,
+     {.answer = "RegionJobStatus"}},
 };
 
 }  // namespace

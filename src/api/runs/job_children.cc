@@ -1,5 +1,4 @@
 // Jobs made of others: dispatches of parameterized jobs and forced launches of periodic ones.
-// Source: Nomad HTTP API, 1.
 #include "api/access/sentinel_admission.h"
 #include "api/handling/body.h"
 #include "api/handling/json_text.h"

@@ -383,27 +383,17 @@ Outcome runs(const Request& request, const PathValues&, const Context& context) 
 }
 
 constexpr Route kJobRunRoutes[] = {
-    {kGet,
-     "/v1/runs",
-     Where::Server,
-     "ns:read-job",
-     "job steps latest failed",
+    {{kGet, "/v1/runs", Where::Server, "ns:read-job", "job steps latest failed"},
      "Runs of batch jobs and workflows, newest first, with their results.",
      runs},
-    {kGet,
-     "/v1/jobs/runs",
-     Where::Server,
-     "ns:read-job",
-     "latest failed",
+    {{kGet, "/v1/jobs/runs", Where::Server, "ns:read-job", "latest failed"},
      "Launches of batch jobs, newest first, with their results.",
-     all_runs},
-    {kGet,
-     "/v1/job/{id*}/runs",
-     Where::Server,
-     "ns:read-job",
-     "steps",
+     all_runs,
+     {.answer = "[]JobRun"}},
+    {{kGet, "/v1/job/{id*}/runs", Where::Server, "ns:read-job", "steps"},
      "Launches of one job, newest first, with their results.",
-     job_runs},
+     job_runs,
+     {.answer = "[]JobRun"}},
 };
 
 }  // namespace

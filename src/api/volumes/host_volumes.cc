@@ -1,5 +1,4 @@
 // Routes of dynamic host volumes: made on a node by its plugin, written down when they are there.
-// Source: Nomad HTTP API, 13.
 #include "api/access/access.h"
 #include "api/access/sentinel_admission.h"
 #include "api/allocations/task_messages.h"
@@ -10,6 +9,7 @@
 #include "api/handling/writing.h"
 #include "api/route_list.h"
 #include "api/status.h"
+#include "base/uuid_prefix.h"
 #include "model/host_volume.h"
 #include "protocol/node_calls.h"
 #include "sched/feasible/operators.h"
@@ -636,53 +636,31 @@ Outcome remove_claim(const Request& request, const PathValues& path, const Conte
 }
 
 constexpr Route kHostVolumesRoutes[] = {
-    {kPut,
-     "/v1/volume/host/create",
-     Where::Leader,
-     "some-ns:host-volume-create",
-     "",
+    {{kPut, "/v1/volume/host/create", Where::Leader, "some-ns:host-volume-create", ""},
      "Create a host volume.",
      create},
-    {kPut,
-     "/v1/volume/host/register",
-     Where::Leader,
-     "some-ns:host-volume-register",
-     "",
+    {{kPut, "/v1/volume/host/register", Where::Leader, "some-ns:host-volume-register", ""},
      "Register a host volume.",
      register_one},
-    {kGet,
-     "/v1/volume/host/{id}",
-     Where::Server,
-     "ns:host-volume-read",
-     "",
+    {{kGet, "/v1/volume/host/{id}", Where::Server, "ns:host-volume-read", ""},
      "A host volume.",
-     get_host_volume},
-    {kDelete,
-     "/v1/volume/host/{id}",
-     Where::Leader,
-     "ns:host-volume-delete",
-     "force",
+     get_host_volume,
+     {.answer = "HostVolume"}},
+    {{kDelete, "/v1/volume/host/{id}", Where::Leader, "ns:host-volume-delete", "force"},
      "Delete a host volume.",
      remove_host_volume},
-    {kDelete,
-     "/v1/volume/host/{id}/delete",
-     Where::Leader,
-     "ns:host-volume-delete",
-     "force",
+    {{kDelete, "/v1/volume/host/{id}/delete", Where::Leader, "ns:host-volume-delete", "force"},
      "Delete a host volume.",
      remove_host_volume},
-    {kGet,
-     "/v1/volumes/claims",
-     Where::Server,
-     "ns:host-volume-read",
-     "job_id task_group volume_name",
+    {{kGet,
+      "/v1/volumes/claims",
+      Where::Server,
+      "ns:host-volume-read",
+      "job_id task_group volume_name"},
      "Claims of sticky host volumes.",
-     claims},
-    {kDelete,
-     "/v1/volumes/claim/{id}",
-     Where::Leader,
-     "ns:host-volume-delete",
-     "",
+     claims,
+     {.any_method = true}},
+    {{kDelete, "/v1/volumes/claim/{id}", Where::Leader, "ns:host-volume-delete", ""},
      "Give up a claim.",
      remove_claim},
 };

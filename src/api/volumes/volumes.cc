@@ -1,10 +1,11 @@
-// Routes that list volumes and read scaling policies. Source: Nomad HTTP API, 6 and 13.
+// Routes that list volumes and read scaling policies.
 #include "api/handling/named.h"
 #include "api/handling/params.h"
 #include "api/handling/reading.h"
 #include "api/routes.h"
 #include "api/status.h"
 #include "api/volumes/csi_volumes.h"
+#include "base/uuid_prefix.h"
 #include "model/host_volume.h"
 #include "wire/json.h"
 
@@ -133,27 +134,26 @@ Outcome policy(const Request& request, const PathValues& path, const Context& co
 }
 
 constexpr Route kVolumesRoutes[] = {
-    {kGet,
-     "/v1/volumes",
-     Where::Server,
-     "ns:host-volume-read|ns:csi-list-volume|ns:csi-read-volume|ns:csi-mount-volume|ns:list-jobs",
-     "type node_id node_pool plugin_id",
+    {{kGet,
+      "/v1/volumes",
+      Where::Server,
+      "ns:host-volume-read|ns:csi-list-volume|ns:csi-read-volume|ns:csi-mount-volume|ns:list-jobs",
+      "type node_id node_pool plugin_id"},
      "List volumes.",
-     volumes},
-    {kGet,
-     "/v1/scaling/policies",
-     Where::Server,
-     "ns:list-scaling-policies|ns:list-jobs&ns:read-job",
-     "job type",
+     volumes,
+     {.answer = "[]HostVolumeStub", .timer = "volume.list"}},
+    {{kGet,
+      "/v1/scaling/policies",
+      Where::Server,
+      "ns:list-scaling-policies|ns:list-jobs&ns:read-job",
+      "job type"},
      "List scaling policies.",
-     policies},
-    {kGet,
-     "/v1/scaling/policy/{id}",
-     Where::Server,
-     "scaling:read-scaling-policy",
-     "",
+     policies,
+     {.answer = "[]ScalingPolicyListStub", .timer = "scaling.list_policies"}},
+    {{kGet, "/v1/scaling/policy/{id}", Where::Server, "scaling:read-scaling-policy", ""},
      "A scaling policy.",
-     policy},
+     policy,
+     {.answer = "ScalingPolicy", .timer = "scaling.get_policy"}},
 };
 
 }  // namespace

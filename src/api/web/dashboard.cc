@@ -1,4 +1,4 @@
-// The original program's dashboard routes, and those of the web interface. Source: nomad_lite.md.
+// The original program's dashboard routes, and those of the web interface.
 #include "api/access/access.h"
 #include "api/batch_queue/batch_queue.h"
 #include "api/handling/body.h"
@@ -243,35 +243,24 @@ Outcome ready(const Request&, const PathValues&, const Context& context) {
 }
 
 constexpr Route kDashboardRoutes[] = {
-    {kGet, "/api/cluster", Where::Local, "node:read", "", "The original's cluster view.", cluster},
+    {{kGet, "/api/cluster", Where::Local, "node:read", ""}, "The original's cluster view.", cluster
+    },
     // Commands live in namespace `default`, whichever one a request names.
-    {kGet,
-     "/api/jobs",
-     Where::Server,
-     "default-ns:read-job",
-     "",
+    {{kGet, "/api/jobs", Where::Server, "default-ns:read-job", ""},
      "The original's list of jobs.",
      list_dashboard_jobs},
-    {kPut, "/api/jobs", Where::Leader, "default-ns:submit-job", "", "Run a command.", submit},
-    {kDelete,
-     "/api/jobs/{id}",
-     Where::Leader,
-     "default-ns:submit-job",
-     "",
+    {{kPut, "/api/jobs", Where::Leader, "default-ns:submit-job", ""}, "Run a command.", submit},
+    {{kDelete, "/api/jobs/{id}", Where::Leader, "default-ns:submit-job", ""},
      "Cancel a command.",
      cancel},
-    {kGet, "/health/live", Where::Local, "anon", "", "The process lives.", live},
-    {kGet, "/health/ready", Where::Local, "anon", "", "There is a leader.", ready},
-    {kGet, "/", Where::Local, "anon", "", "The web interface.", serve_page},
-    {kGet, "/ui/", Where::Local, "anon", "", "The web interface.", serve_page},
-    {kGet,
-     "/ui/assets/{name}",
-     Where::Local,
-     "anon",
-     "",
+    {{kGet, "/health/live", Where::Local, "anon", ""}, "The process lives.", live},
+    {{kGet, "/health/ready", Where::Local, "anon", ""}, "There is a leader.", ready},
+    {{kGet, "/", Where::Local, "anon", ""}, "The web interface.", serve_page},
+    {{kGet, "/ui/", Where::Local, "anon", ""}, "The web interface.", serve_page},
+    {{kGet, "/ui/assets/{name}", Where::Local, "anon", ""},
      "A file of the web interface.",
      serve_page_file},
-    {kGet, "/ui/{path*}", Where::Local, "anon", "", "The web interface.", serve_page},
+    {{kGet, "/ui/{path*}", Where::Local, "anon", ""}, "The web interface.", serve_page},
 };
 
 }  // namespace

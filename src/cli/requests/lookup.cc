@@ -1,7 +1,7 @@
 #include "cli/requests/lookup.h"
 
 #include "base/check.h"
-#include "base/letters.h"
+#include "base/uuid_prefix.h"
 #include "cli/output/tables.h"
 
 #include <algorithm>
@@ -49,21 +49,6 @@ NounWords words(IdNoun noun) {
             };
     }
     NL_UNREACHABLE();
-}
-
-/// The beginning of an id as ids are written.
-std::string id_prefix(std::string_view typed) {
-    std::string out;
-    for (const char c : typed) {
-        if (c == '-') {
-            continue;
-        }
-        if (out.size() == 8 || out.size() == 13 || out.size() == 18 || out.size() == 23) {
-            out += '-';
-        }
-        out += c >= 'A' && c <= 'F' ? lower_case(c) : c;
-    }
-    return out;
 }
 
 /// The server compares whole bytes, so an odd number of digits is cut by one.
@@ -241,7 +226,7 @@ Result<Value::List> find_all_by_id(
         return failure("Identifier must contain at least two characters.");
     }
     // An id is unique without its namespace; the object's own is used afterwards.
-    const std::string prefix = id_prefix(typed);
+    const std::string prefix = uuid_text_prefix(typed);
     Query query{{"prefix", even_prefix(prefix)}};
     if (noun != IdNoun::Node) {
         query.emplace_back(
