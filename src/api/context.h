@@ -28,6 +28,8 @@ struct Keyring;
 
 namespace nl::api {
 
+using state::TableId;
+
 class AnswerCache;
 struct Caller;
 

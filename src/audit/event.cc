@@ -1,5 +1,6 @@
 #include "audit/event.h"
 
+#include "base/letters.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -14,10 +15,8 @@ constexpr std::array<std::string_view, 7> kSecretNames{
     "token", "secret", "password", "passwd", "code", "key", "jwt"
 };
 
-bool is_secret_name(std::string name) {
-    for (char& c : name) {
-        c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    }
+bool is_secret_name(std::string_view given) {
+    const std::string name = lower_case(given);
     // Of a list's next page.
     return name != "next_token" && std::ranges::any_of(kSecretNames, [&](std::string_view part) {
                return name.find(part) != std::string::npos;

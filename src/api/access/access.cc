@@ -6,6 +6,7 @@
 #include "api/status.h"
 #include "api/task_api.h"
 #include "base/check.h"
+#include "base/letters.h"
 #include "crypto/hash.h"
 #include "policy/identity.h"
 
@@ -385,9 +386,7 @@ std::string_view token_of(const Request& request) {
     // "Bearer TOKEN", the first word in any case.
     constexpr std::string_view kBearer = "bearer ";
     std::string_view header = request.header("authorization").value_or("");
-    const auto same = [](char given, char wanted) {
-        return given == wanted || (given >= 'A' && given <= 'Z' && given - 'A' + 'a' == wanted);
-    };
+    const auto same = [](char given, char wanted) { return lower_case(given) == wanted; };
     if (!std::ranges::equal(header.substr(0, kBearer.size()), kBearer, same)) {
         return {};
     }
@@ -474,15 +473,12 @@ Result<void> authorize(const Request& request, const Route& route, const Context
 Outcome handle_admitted(
     const Request& request, const Route& route, const PathValues& path, const Context& context
 ) {
-    const auto admission = admit(request, route, path, context);
-    if (!admission) {
-        return error_response(admission.error());
-    }
-    context.caller = admission->caller;
+    NL_TRY(const auto& admission, admit(request, route, path, context));
+    context.caller = admission.caller;
     if (!context.agent->acl_enabled) {
         return route.handler(request, path, context);
     }
-    if (admission->hidden) {
+    if (admission.hidden) {
         // The handler is asked for an id that nobody has, so that the answer is in every respect
         // that for an object which does not exist.
         constexpr std::uint64_t kStandIn = 0x5eed;
@@ -510,7 +506,7 @@ Outcome handle_admitted(
     guard->request.headers = request.headers;
     guard->route = &route;
     guard->path = path;
-    return guarded(std::move(outcome), guard, admission->caller);
+    return guarded(std::move(outcome), guard, admission.caller);
 }
 
 const Caller& caller_of(const Context& context) {

@@ -27,23 +27,45 @@ constexpr std::int64_t kFailed = 500;
 constexpr std::size_t kNonceBytesMax = 256;
 constexpr std::size_t kRedirectBytesMax = 2048;
 
+struct LoginRequest {
+    std::string auth_method_name;
+    std::string login_token;
+    std::string client_nonce;
+    std::string redirect_uri;
+    std::string state;
+    std::string code;
+    std::string iss;
+    NL_FIELDS(
+        LoginRequest,
+        (1, auth_method_name),
+        (2, login_token),
+        (3, client_nonce),
+        (4, redirect_uri),
+        (5, state),
+        (6, code),
+        (7, iss)
+    )
+};
+
 /// What a request about a login must bring, and what Nomad says is missing.
 struct Demand {
-    std::string_view member;
+    std::string LoginRequest::* member;
     std::string_view complaint;
 };
-constexpr Demand kMethod{"AuthMethodName", "missing auth method name"};
-constexpr Demand kNonce{"ClientNonce", "missing client nonce"};
-constexpr Demand kRedirect{"RedirectURI", "missing redirect URI"};
+constexpr Demand kMethod{&LoginRequest::auth_method_name, "missing auth method name"};
+constexpr Demand kNonce{&LoginRequest::client_nonce, "missing client nonce"};
+constexpr Demand kRedirect{&LoginRequest::redirect_uri, "missing redirect URI"};
 constexpr std::array kUrlDemands{kMethod, kNonce, kRedirect};
 constexpr std::array kCompleteDemands{
     kMethod,
     kNonce,
-    Demand{"State", "missing state"},
-    Demand{"Code", "missing code"},
+    Demand{&LoginRequest::state, "missing state"},
+    Demand{&LoginRequest::code, "missing code"},
     kRedirect,
 };
-constexpr std::array kLoginDemands{kMethod, Demand{"LoginToken", "missing login token"}};
+constexpr std::array kLoginDemands{
+    kMethod, Demand{&LoginRequest::login_token, "missing login token"}
+};
 
 /// The auth method of a login, as it was when it began.
 using Method = std::shared_ptr<const model::ACLAuthMethod>;
@@ -53,7 +75,7 @@ LoginConfig config_of(const Method& method) {
 }
 
 struct AskedLogin {
-    Value body;
+    LoginRequest body;
     Method method;
 };
 /// Every login names a method, which has to be there and of the route's type.
@@ -64,13 +86,13 @@ std::expected<AskedLogin, Response> read_login(
     const Request& request,
     const Context& context
 ) {
-    auto body = body_object(request);
+    auto body = read_body<LoginRequest>(request);
     if (!body) {
         return std::unexpected(error_response(body.error()));
     }
     std::vector<std::string> problems;
     for (const Demand& demand : demands) {
-        if (text_member(*body, demand.member).empty()) {
+        if (((*body).*demand.member).empty()) {
             problems.emplace_back(demand.complaint);
         }
     }
@@ -79,7 +101,7 @@ std::expected<AskedLogin, Response> read_login(
             kBadRequest, fmt::format("invalid {} request: {}", what, problems_text(problems))
         ));
     }
-    const std::string name = text_member(*body, "AuthMethodName");
+    const std::string& name = body->auth_method_name;
     const auto* found = context.state.acl_auth_method(name);
     if (found == nullptr) {
         return std::unexpected(
@@ -216,7 +238,7 @@ Outcome login(const Request& request, const PathValues&, const Context& context)
             kUnauthorized, fmt::format("unable to validate provided token: {}", error.message)
         );
     };
-    auto read = policy::read_foreign_token(text_member(asked->body, "LoginToken"));
+    auto read = policy::read_foreign_token(asked->body.login_token);
     if (!read) {
         return refuse(read.error());
     }
@@ -312,8 +334,8 @@ Outcome auth_url(const Request& request, const PathValues&, const Context& conte
         return std::move(asked.error());
     }
     const Method method = asked->method;
-    const std::string nonce = text_member(asked->body, "ClientNonce");
-    const std::string redirect = text_member(asked->body, "RedirectURI");
+    const std::string& nonce = asked->body.client_nonce;
+    const std::string& redirect = asked->body.redirect_uri;
     if (nonce.size() > kNonceBytesMax || redirect.size() > kRedirectBytesMax) {
         return coded_response(
             kBadRequest,
@@ -534,15 +556,13 @@ Outcome complete_auth(const Request& request, const PathValues&, const Context& 
     }
     const auto login = std::make_shared<Completion>();
     login->method = asked->method;
-    login->exchange.code = text_member(asked->body, "Code");
+    login->exchange.code = asked->body.code;
     return find_provider(
         config_of(asked->method),
         [login,
-         nonce = text_member(asked->body, "ClientNonce"),
-         state = text_member(asked->body, "State"),
-         issuer = text_member(asked->body, "Iss")](
-            const Context&, const Result<Provider>& provider
-        ) -> Outcome {
+         nonce = asked->body.client_nonce,
+         state = asked->body.state,
+         issuer = asked->body.iss](const Context&, const Result<Provider>& provider) -> Outcome {
             if (!provider) {
                 return coded_response(
                     kFailed,

@@ -16,9 +16,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-namespace commands = state::commands;
-
 constexpr std::string_view kRedacted = "redacted";
 
 template <class Row>
@@ -72,29 +69,26 @@ model::ACLAuthMethodStub method_stub(const model::ACLAuthMethod& row) {
     return stub;
 }
 
-Outcome methods(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions& options) -> Result<Look> {
-        std::vector<const model::ACLAuthMethod*> rows;
-        for (const auto& row : c.state.acl_auth_methods(options.prefix)) {
-            rows.push_back(&row);
-        }
-        NL_TRY(
-            Look look,
-            list_named(
-                rows, options, [](const auto& row) { return row.name; }, method_stub, method_stub
-            )
-        );
-        return of_table(std::move(look), c, TableId::AclAuthMethods);
-    });
+Result<Look> methods(const Context& c, const Query& query) {
+    std::vector<const model::ACLAuthMethod*> rows;
+    for (const auto& row : c.state.acl_auth_methods(query.options.prefix)) {
+        rows.push_back(&row);
+    }
+    return of_table(
+        list_named(
+            rows, query.options, [](const auto& row) { return row.name; }, method_stub, method_stub
+        ),
+        c,
+        TableId::AclAuthMethods
+    );
 }
 
-Outcome method(const Request& request, const PathValues& path, const Context& context) {
-    return read_named(
-        request,
-        context,
+Result<Look> method(const Context& c, const Query& query) {
+    return named_look(
+        c,
         TableId::AclAuthMethods,
         "ACL auth-method not found",
-        [name = path[0]](const Context& c) { return c.state.acl_auth_method(name); },
+        c.state.acl_auth_method(query.id),
         shown
     );
 }
@@ -206,15 +200,9 @@ std::vector<std::string> problems_of(const model::ACLAuthMethod& row, const Agen
 }
 
 Outcome put_method(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    auto given = wire::from_value<model::ACLAuthMethod>(*body);
-    if (!given) {
-        return error_response(given.error());
-    }
-    model::ACLAuthMethod row = std::move(*given);
+    NL_TRY(const auto& body, body_object(request));
+    NL_TRY(auto given, wire::from_value<model::ACLAuthMethod>(body));
+    model::ACLAuthMethod row = std::move(given);
     if (!path.values.empty() && row.name != path[0]) {
         return coded_response(400, "ACL auth-method name does not match request path");
     }
@@ -264,9 +252,7 @@ Outcome remove_method(const Request&, const PathValues& path, const Context& con
         return coded_response(500, "ACL auth method not found");
     }
     commands::AclAuthMethodDelete command{{path[0]}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 // ---- binding rules
@@ -282,44 +268,35 @@ model::ACLBindingRuleListStub rule_stub(const model::ACLBindingRule& row) {
     return stub;
 }
 
-Outcome rules(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions& options) -> Result<Look> {
-        std::vector<const model::ACLBindingRule*> rows;
-        for (const auto& row : c.state.acl_binding_rules()) {
-            if (row.id.starts_with(uuid_text_prefix(options.prefix))) {
-                rows.push_back(&row);
-            }
+Result<Look> rules(const Context& c, const Query& query) {
+    std::vector<const model::ACLBindingRule*> rows;
+    for (const auto& row : c.state.acl_binding_rules()) {
+        if (row.id.starts_with(uuid_text_prefix(query.options.prefix))) {
+            rows.push_back(&row);
         }
-        NL_TRY(
-            Look look,
-            list_named(
-                rows, options, [](const auto& row) { return row.id; }, rule_stub, rule_stub
-            )
-        );
-        return of_table(std::move(look), c, TableId::AclBindingRules);
-    });
+    }
+    return of_table(
+        list_named(
+            rows, query.options, [](const auto& row) { return row.id; }, rule_stub, rule_stub
+        ),
+        c,
+        TableId::AclBindingRules
+    );
 }
 
-Outcome rule(const Request& request, const PathValues& path, const Context& context) {
-    return read_named(
-        request,
-        context,
+Result<Look> rule(const Context& c, const Query& query) {
+    return named_look(
+        c,
         TableId::AclBindingRules,
         "ACL binding rule not found",
-        [id = path[0]](const Context& c) { return c.state.acl_binding_rule(id); }
+        c.state.acl_binding_rule(query.id)
     );
 }
 
 Outcome put_rule(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    auto given = wire::from_value<model::ACLBindingRule>(*body);
-    if (!given) {
-        return error_response(given.error());
-    }
-    model::ACLBindingRule row = std::move(*given);
+    NL_TRY(const auto& body, body_object(request));
+    NL_TRY(auto given, wire::from_value<model::ACLBindingRule>(body));
+    model::ACLBindingRule row = std::move(given);
     if (!path.values.empty() && row.id != path[0]) {
         return coded_response(400, "ACL binding rule ID does not match request path");
     }
@@ -393,22 +370,20 @@ Outcome remove_rule(const Request&, const PathValues& path, const Context& conte
         return coded_response(500, "ACL binding rule not found");
     }
     commands::AclBindingRuleDelete command{{path[0]}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 constexpr Route kAclMethodRoutes[] = {
     {{kGet, "/v1/acl/auth-methods", Where::Server, "anon", ""},
      "List auth methods.",
-     with_acls<methods>},
+     with_acls<reads<methods>>},
     {{kPut, "/v1/acl/auth-method", Where::Leader, "management", ""},
      "Write an auth method.",
      with_acls<put_method>,
      {.global = Global::Always}},
     {{kGet, "/v1/acl/auth-method/{name}", Where::Server, "management", ""},
      "An auth method.",
-     with_acls<method>},
+     with_acls<reads<method>>},
     {{kPut, "/v1/acl/auth-method/{name}", Where::Leader, "management", ""},
      "Write an auth method.",
      with_acls<put_method>,
@@ -419,14 +394,14 @@ constexpr Route kAclMethodRoutes[] = {
      {.global = Global::Always}},
     {{kGet, "/v1/acl/binding-rules", Where::Server, "management", ""},
      "List binding rules.",
-     with_acls<rules>},
+     with_acls<reads<rules>>},
     {{kPut, "/v1/acl/binding-rule", Where::Leader, "management", ""},
      "Make a binding rule.",
      with_acls<put_rule>,
      {.global = Global::Always}},
     {{kGet, "/v1/acl/binding-rule/{id}", Where::Server, "management", ""},
      "A binding rule.",
-     with_acls<rule>},
+     with_acls<reads<rule>>},
     {{kPut, "/v1/acl/binding-rule/{id}", Where::Leader, "management", ""},
      "Change a binding rule.",
      with_acls<put_rule>,

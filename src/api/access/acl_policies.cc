@@ -18,9 +18,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-namespace commands = state::commands;
-
 Outcome refused(const Context&, const Applied& applied) {
     return coded_response(400, applied.result.error().message);
 }
@@ -50,46 +47,38 @@ Result<Look> list_held_policies(const Context& c, const ReadOptions& options) {
             rows.push_back(&policy);
         }
     }
-    NL_TRY(
-        Look look,
+    return of_table(
         list_named(
             rows, options, [](const auto& row) { return row.name; }, policy_stub
-        )
+        ),
+        c,
+        TableId::AclPolicies
     );
-    return of_table(std::move(look), c, TableId::AclPolicies);
 }
 
-Outcome policies(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions& options) -> Result<Look> {
-        return list_held_policies(c, options);
-    });
+Result<Look> policies(const Context& c, const Query& query) {
+    return list_held_policies(c, query.options);
 }
 
-Outcome policy(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [name = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            // What holds for everybody is shown to everybody.
-            if (name != kAnonymousPolicy && !holds_policy(c, name)) {
-                return fail(ErrorCode::PermissionDenied, "{}", kPermissionDenied);
-            }
-            const auto* row = c.state.acl_policy(name);
-            if (row == nullptr) {
-                return missing(c, TableId::AclPolicies, "ACL policy not found");
-            }
-            model::ACLPolicy shown = *row;
-            if (const auto rules = policy::parse_policy(row->rules)) {
-                shown.rules_json = policy::rules_json(*rules);
-            }
-            return Look{
-                json_response(wire::to_json(shown)),
-                row->modify_index,
-                {state::watch_table(TableId::AclPolicies)},
-                {}
-            };
-        }
-    );
+Result<Look> policy(const Context& c, const Query& query) {
+    // What holds for everybody is shown to everybody.
+    if (query.id != kAnonymousPolicy && !holds_policy(c, query.id)) {
+        return fail(ErrorCode::PermissionDenied, "{}", kPermissionDenied);
+    }
+    const auto* row = c.state.acl_policy(query.id);
+    if (row == nullptr) {
+        return missing(c, TableId::AclPolicies, "ACL policy not found");
+    }
+    model::ACLPolicy shown = *row;
+    if (const auto rules = policy::parse_policy(row->rules)) {
+        shown.rules_json = policy::rules_json(*rules);
+    }
+    return Look{
+        json_response(wire::to_json(shown)),
+        row->modify_index,
+        {state::watch_table(TableId::AclPolicies)},
+        {}
+    };
 }
 
 Outcome put_policy(const Request& request, const PathValues& path, const Context& context) {
@@ -98,11 +87,8 @@ Outcome put_policy(const Request& request, const PathValues& path, const Context
     if (!body || !cas) {
         return error_response(body ? cas.error() : body.error());
     }
-    auto given = wire::from_value<model::ACLPolicy>(*body);
-    if (!given) {
-        return error_response(given.error());
-    }
-    model::ACLPolicy row = std::move(*given);
+    NL_TRY(auto given, wire::from_value<model::ACLPolicy>(*body));
+    model::ACLPolicy row = std::move(given);
     row.rules_json = {};
     if (row.name != path[0]) {
         return coded_response(400, "ACL policy name does not match request path");
@@ -150,9 +136,7 @@ Outcome put_policy(const Request& request, const PathValues& path, const Context
     return propose(
         command,
         context,
-        [](const Context&, const Applied& applied) -> Outcome {
-            return write_empty(applied.index);
-        },
+        answer_index,
         [request, path](const Context& now, const Applied& applied) -> Outcome {
             return applied.result.error().code == ErrorCode::Conflict
                        ? put_policy(request, path, now)
@@ -163,9 +147,7 @@ Outcome put_policy(const Request& request, const PathValues& path, const Context
 
 Outcome remove_policy(const Request&, const PathValues& path, const Context& context) {
     commands::AclPolicyDelete command{{path[0]}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 /// Whether the caller may make a request: asked by agents that have no state to find it in. With
@@ -184,11 +166,8 @@ Outcome admission(const Request& request, const PathValues&, const Context& cont
     if (found.route == nullptr) {
         return coded_response(404, "there is no such route");
     }
-    const auto admitted = admit(asked, *found.route, found.values, context);
-    if (!admitted) {
-        return error_response(admitted.error());
-    }
-    if (admitted->hidden) {
+    NL_TRY(const auto& admitted, admit(asked, *found.route, found.values, context));
+    if (admitted.hidden) {
         return denied();
     }
     Response out = empty_response();
@@ -208,17 +187,18 @@ bool holds_role(const Context& c, const std::string& id) {
                 caller.token->roles.end());
 }
 
-Outcome roles(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions& options) -> Result<Look> {
-        std::vector<const model::ACLRole*> rows;
-        for (const auto& role : c.state.acl_roles(uuid_text_prefix(options.prefix))) {
-            if (holds_role(c, role.id)) {
-                rows.push_back(&role);
-            }
+Result<Look> roles(const Context& c, const Query& query) {
+    std::vector<const model::ACLRole*> rows;
+    for (const auto& role : c.state.acl_roles(uuid_text_prefix(query.options.prefix))) {
+        if (holds_role(c, role.id)) {
+            rows.push_back(&role);
         }
-        NL_TRY(Look look, list_named(rows, options, [](const auto& row) { return row.id; }));
-        return of_table(std::move(look), c, TableId::AclRoles);
-    });
+    }
+    return of_table(
+        list_named(rows, query.options, [](const auto& row) { return row.id; }),
+        c,
+        TableId::AclRoles
+    );
 }
 
 Result<Look> role_look(const Context& c, const model::ACLRole* role) {
@@ -236,16 +216,12 @@ Result<Look> role_look(const Context& c, const model::ACLRole* role) {
     };
 }
 
-Outcome role(const Request& request, const PathValues& path, const Context& context) {
-    return read(request, context, [id = path[0]](const Context& c, const ReadOptions&) {
-        return role_look(c, c.state.acl_role(id));
-    });
+Result<Look> role(const Context& c, const Query& query) {
+    return role_look(c, c.state.acl_role(query.id));
 }
 
-Outcome role_by_name(const Request& request, const PathValues& path, const Context& context) {
-    return read(request, context, [name = path[0]](const Context& c, const ReadOptions&) {
-        return role_look(c, c.state.acl_role_by_name(name));
-    });
+Result<Look> role_by_name(const Context& c, const Query& query) {
+    return role_look(c, c.state.acl_role_by_name(query.id));
 }
 
 Outcome put_role(const Request& request, const PathValues& path, const Context& context) {
@@ -254,11 +230,8 @@ Outcome put_role(const Request& request, const PathValues& path, const Context& 
     if (!body || !cas) {
         return error_response(body ? cas.error() : body.error());
     }
-    auto given = wire::from_value<model::ACLRole>(*body);
-    if (!given) {
-        return error_response(given.error());
-    }
-    model::ACLRole row = std::move(*given);
+    NL_TRY(auto given, wire::from_value<model::ACLRole>(*body));
+    model::ACLRole row = std::move(given);
     if (!path.values.empty() && row.id != path[0]) {
         return coded_response(400, "ACL role ID does not match request path");
     }
@@ -332,22 +305,20 @@ Outcome remove_role(const Request&, const PathValues& path, const Context& conte
         return coded_response(500, "ACL role not found");
     }
     commands::AclRoleDelete command{{path[0]}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 constexpr Route kAclPoliciesRoutes[] = {
     {{kGet, "/v1/acl/policies", Where::Server, "seen", ""},
      "List policies.",
-     with_acls<policies>,
+     with_acls<reads<policies>>,
      {.answer = "[]ACLPolicyListStub", .timer = "acl.list_policies"}},
     {{kGet, "/v1/acl/policy/self", Where::Server, "any", ""},
      "The caller's policies.",
-     with_acls<policies>},
+     with_acls<reads<policies>>},
     {{kGet, "/v1/acl/policy/{name}", Where::Server, "seen", ""},
      "A policy.",
-     with_acls<policy>,
+     with_acls<reads<policy>>,
      {.answer = "ACLPolicy", .timer = "acl.get_policy"}},
     {{kPut, "/v1/acl/policy/{name}", Where::Leader, "management", "cas"},
      "Write a policy.",
@@ -360,15 +331,15 @@ constexpr Route kAclPoliciesRoutes[] = {
     {{kGet, "/v1/acl/admission", Where::Server, "anon", "method path who"},
      "Whether the caller may make a request.",
      admission},
-    {{kGet, "/v1/acl/roles", Where::Server, "seen", ""}, "List roles.", with_acls<roles>},
+    {{kGet, "/v1/acl/roles", Where::Server, "seen", ""}, "List roles.", with_acls<reads<roles>>},
     {{kPut, "/v1/acl/role", Where::Leader, "management", "cas"},
      "Make a role.",
      with_acls<put_role>,
      {.global = Global::Always}},
     {{kGet, "/v1/acl/role/name/{name}", Where::Server, "any", ""},
      "A role by its name.",
-     with_acls<role_by_name>},
-    {{kGet, "/v1/acl/role/{id}", Where::Server, "any", ""}, "A role.", with_acls<role>},
+     with_acls<reads<role_by_name>>},
+    {{kGet, "/v1/acl/role/{id}", Where::Server, "any", ""}, "A role.", with_acls<reads<role>>},
     {{kPut, "/v1/acl/role/{id}", Where::Leader, "management", "cas"},
      "Change a role.",
      with_acls<put_role>,

@@ -18,9 +18,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-namespace commands = state::commands;
-
 constexpr std::size_t kTokenNameCharsMax = 256;
 constexpr Duration kOneTimeLife = minutes(10);
 
@@ -68,14 +65,11 @@ Outcome propose_bootstrap(model::ACLToken token, Index reset_index, const Contex
 }
 
 Outcome bootstrap(const Request& request, const PathValues&, const Context& context) {
-    const auto body = optional_body(request);
-    if (!body) {
-        return error_response(body.error());
-    }
+    NL_TRY(const auto& body, optional_body(request));
     model::ACLToken token;
     token.accessor_id = new_id(context).str();
     token.secret_id = secret_id(context).str();
-    if (const std::string given = text_member(*body, "BootstrapSecret"); !given.empty()) {
+    if (const std::string given = text_member(body, "BootstrapSecret"); !given.empty()) {
         const auto id = Uuid::parse(given);
         if (!id) {
             return coded_response(400, "invalid acl token");
@@ -196,43 +190,35 @@ Look token_look(const Context& c, const std::string& accessor) {
     };
 }
 
-Outcome get_token(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            NL_TRY(const Uuid id, path_uuid(text, "acl token"));
-            const Caller& caller = caller_of(c);
-            if (!may_manage(c) && (!caller.token || caller.token->accessor_id != id.str())) {
-                return fail(ErrorCode::PermissionDenied, "{}", kPermissionDenied);
-            }
-            return token_look(c, id.str());
-        }
-    );
+Result<Look> get_token(const Context& c, const Query& query) {
+    NL_TRY(const Uuid id, path_uuid(query.id, "acl token"));
+    const Caller& caller = caller_of(c);
+    if (!may_manage(c) && (!caller.token || caller.token->accessor_id != id.str())) {
+        return fail(ErrorCode::PermissionDenied, "{}", kPermissionDenied);
+    }
+    return token_look(c, id.str());
 }
 
-Outcome own_token(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions&) -> Result<Look> {
-        // What clients ask first to know who they are.
-        const Caller& caller = caller_of(c);
-        if (caller.everyone || caller.anonymous) {
-            model::ACLToken shown;
-            shown.accessor_id = caller.everyone ? "acls-disabled" : "anonymous";
-            shown.name = caller.everyone ? "ACLs disabled token" : "Anonymous Token";
-            shown.type = "client";
-            if (caller.anonymous) {
-                shown.policies = {"anonymous"};
-            }
-            std::string json = token_json(shown);
-            // Nobody made it: Go's time that is none, as clients read it.
-            constexpr std::string_view kNever = "\"CreateTime\":null";
-            if (const auto at = json.find(kNever); at != std::string::npos) {
-                json.replace(at, kNever.size(), "\"CreateTime\":\"0001-01-01T00:00:00Z\"");
-            }
-            return Look{json_response(std::move(json)), c.state.index(), {}, {}};
+Result<Look> own_token(const Context& c, const Query&) {
+    // What clients ask first to know who they are.
+    const Caller& caller = caller_of(c);
+    if (caller.everyone || caller.anonymous) {
+        model::ACLToken shown;
+        shown.accessor_id = caller.everyone ? "acls-disabled" : "anonymous";
+        shown.name = caller.everyone ? "ACLs disabled token" : "Anonymous Token";
+        shown.type = "client";
+        if (caller.anonymous) {
+            shown.policies = {"anonymous"};
         }
-        return caller.token ? token_look(c, caller.token->accessor_id) : no_token(c);
-    });
+        std::string json = token_json(shown);
+        // Nobody made it: Go's time that is none, as clients read it.
+        constexpr std::string_view kNever = "\"CreateTime\":null";
+        if (const auto at = json.find(kNever); at != std::string::npos) {
+            json.replace(at, kNever.size(), "\"CreateTime\":\"0001-01-01T00:00:00Z\"");
+        }
+        return Look{json_response(std::move(json)), c.state.index(), {}, {}};
+    }
+    return caller.token ? token_look(c, caller.token->accessor_id) : no_token(c);
 }
 
 /// Gives every link its id and name. Errors: InvalidArgument, `cannot find role X`.
@@ -329,11 +315,8 @@ Outcome put_token(const Request& request, const PathValues& path, const Context&
             return field.second.as_string() != nullptr && field.second.as_string()->empty();
         });
     }
-    auto given = wire::from_value<model::ACLToken>(written);
-    if (!given) {
-        return error_response(given.error());
-    }
-    model::ACLToken token = std::move(*given);
+    NL_TRY(auto given, wire::from_value<model::ACLToken>(written));
+    model::ACLToken token = std::move(given);
     if (!path.values.empty() && token.accessor_id != path[0]) {
         return coded_response(400, "ACL token accessor does not match request path");
     }
@@ -374,9 +357,7 @@ Outcome put_token(const Request& request, const PathValues& path, const Context&
             token.expiration_time = context.wall + token.expiration_ttl;
         }
     }
-    if (const auto found = resolve_roles(token, context.state); !found) {
-        return error_response(found.error());
-    }
+    NL_TRY_VOID(resolve_roles(token, context.state));
     // Each once, in the order in which they were given: that is how they are shown.
     std::vector<std::string> policies;
     for (std::string& name : token.policies) {
@@ -422,9 +403,7 @@ Outcome remove_token(const Request&, const PathValues& path, const Context& cont
         return coded_response(400, fmt::format("Cannot delete nonexistent tokens: {}", path[0]));
     }
     commands::AclTokenDelete command{{path[0]}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 // ---- one-time tokens
@@ -450,11 +429,8 @@ Outcome one_time(const Request&, const PathValues&, const Context& context) {
 }
 
 Outcome exchange(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const std::string secret = text_member(*body, "OneTimeSecretID");
+    NL_TRY(const auto& body, body_object(request));
+    const std::string secret = text_member(body, "OneTimeSecretID");
     const auto* row = context.state.one_time_token(secret);
     if (row == nullptr || row->expires_at <= context.wall) {
         return denied();
@@ -491,7 +467,7 @@ constexpr Route kAclTokensRoutes[] = {
      with_acls<one_time>},
     {{kGet, "/v1/acl/token/self", Where::Server, "seen", ""},
      "The caller's token.",
-     own_token,
+     reads<own_token>,
      {.timer = "acl.resolve_token"}},
     {{kPut, "/v1/acl/token", Where::Leader, "management", "cas"},
      "Make a token.",
@@ -502,7 +478,7 @@ constexpr Route kAclTokensRoutes[] = {
       .global = Global::ByToken}},
     {{kGet, "/v1/acl/token/{accessor}", Where::Server, "token", ""},
      "A token.",
-     with_acls<get_token>,
+     with_acls<reads<get_token>>,
      {.answer = "ACLToken", .timer = "acl.get_token"}},
     {{kPut, "/v1/acl/token/{accessor}", Where::Leader, "management", "cas"},
      "Change a token.",

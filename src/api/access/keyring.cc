@@ -21,9 +21,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-namespace commands = state::commands;
-
 constexpr std::string_view kAlgorithm = "aes256-gcm";
 
 /// How long a new key's RSA part may be on its way.
@@ -64,27 +61,25 @@ bool has_rsa_keys(const Context& c) {
 
 // ---- root keys
 
-Outcome keys(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions& options) -> Result<Look> {
-        std::vector<const model::RootKeyMeta*> rows;
-        for (const auto& row : c.state.root_keys()) {
-            rows.push_back(&row.meta);
-        }
-        NL_TRY(
-            Look look,
-            list_page(
-                rows,
-                options,
-                TokenKind::Text,
-                [](const auto* row) { return SortToken{0, row->key_id}; },
-                [](const auto* row) { return wire::to_value(*row); },
-                [](std::string& out, const auto* row) { wire::append_json(out, *row); }
-            )
-        );
-        look.index = c.state.table_index(TableId::RootKeys);
-        look.keys = {state::watch_table(TableId::RootKeys)};
-        return look;
-    });
+Result<Look> keys(const Context& c, const Query& query) {
+    std::vector<const model::RootKeyMeta*> rows;
+    for (const auto& row : c.state.root_keys()) {
+        rows.push_back(&row.meta);
+    }
+    NL_TRY(
+        Look look,
+        list_page(
+            rows,
+            query.options,
+            TokenKind::Text,
+            [](const auto* row) { return SortToken{0, row->key_id}; },
+            [](const auto* row) { return wire::to_value(*row); },
+            [](std::string& out, const auto* row) { wire::append_json(out, *row); }
+        )
+    );
+    look.index = c.state.table_index(TableId::RootKeys);
+    look.keys = {state::watch_table(TableId::RootKeys)};
+    return look;
 }
 
 /// What still needs a root key, and how to end that; "" if nothing does.
@@ -174,16 +169,13 @@ Outcome remove_key(const Request& request, const PathValues& path, const Context
 }
 
 Outcome rotate(const Request& request, const PathValues&, const Context&) {
-    const auto full = bool_param(request, "full");
-    if (!full) {
-        return error_response(full.error());
-    }
+    NL_TRY(const auto& full, bool_param(request, "full"));
     if (const std::string algorithm = text_param(request, "algo");
         !algorithm.empty() && algorithm != kAlgorithm) {
         return coded_response(400, fmt::format("root key algorithm cannot be \"{}\"", algorithm));
     }
     RotateRootKey call;
-    call.full = full->value_or(false);
+    call.full = full.value_or(false);
     if (const std::string text = text_param(request, "publish_time"); !text.empty()) {
         std::int64_t time = 0;
         for (const char c : text) {
@@ -266,10 +258,7 @@ Outcome discovery(const Request&, const PathValues&, const Context& context) {
 // ---- the introduction of a client
 
 Outcome introduce(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
+    NL_TRY(const auto& body, body_object(request));
     const policy::RootKey* key = active_key(context);
     if (key == nullptr) {
         return await_key(context, [request](const Context& c) {
@@ -278,14 +267,13 @@ Outcome introduce(const Request& request, const PathValues&, const Context& cont
     }
     const Duration life_max = context.agent->limits.introduction_ttl_max;
     Duration life = context.agent->limits.introduction_ttl;
-    if (const Value* given = member(*body, "TTL")) {
+    if (const Value* given = member(body, "TTL")) {
         if (const auto* text = given->as_string()) {
-            const auto parsed =
-                text->empty() ? Result<Duration>(Duration{}) : parse_duration(*text);
-            if (!parsed) {
-                return error_response(parsed.error());
-            }
-            life = parsed->ns > 0 ? *parsed : life;
+            NL_TRY(
+                const auto& parsed,
+                text->empty() ? Result<Duration>(Duration{}) : parse_duration(*text)
+            );
+            life = parsed.ns > 0 ? parsed : life;
         } else if (const auto* number = given->as_int(); number != nullptr && *number > 0) {
             life = Duration{*number};
         }
@@ -297,19 +285,16 @@ Outcome introduce(const Request& request, const PathValues&, const Context& cont
     claims.id = secret_id(context).str();
     claims.issued_at = context.wall;
     claims.expires_at = context.wall + life;
-    const std::string name = text_member(*body, "NodeName");
-    std::string pool = text_member(*body, "NodePool");
+    const std::string name = text_member(body, "NodeName");
+    std::string pool = text_member(body, "NodePool");
     pool = pool.empty() ? "default" : pool;
     if (!name.empty()) {
         claims.extra["nomad_node_name"] = name;
     }
     claims.extra["nomad_node_pool"] = pool;
     claims.subject = fmt::format("node-introduction:{}:{}:{}:default", claims.region, pool, name);
-    const auto token = policy::sign_identity(claims, *key, policy::SigningAlgorithm::EdDSA);
-    if (!token) {
-        return error_response(token.error());
-    }
-    return json_response(wire::write_json(Value::Map{{"JWT", *token}}));
+    NL_TRY(const auto& token, policy::sign_identity(claims, *key, policy::SigningAlgorithm::EdDSA));
+    return json_response(wire::write_json(Value::Map{{"JWT", token}}));
 }
 
 // ---- the gossip keyring
@@ -344,11 +329,8 @@ Outcome list_gossip(const Request&, const PathValues&, const Context& context) {
 
 template <GossipKeyring::Op Op>
 Outcome change_gossip(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const std::string key = text_member(*body, "Key");
+    NL_TRY(const auto& body, body_object(request));
+    const std::string key = text_member(body, "Key");
     const auto raw = base64_decode(key);
     if (!raw || (raw->size() != 16 && raw->size() != 24 && raw->size() != 32)) {
         return coded_response(500, "a gossip key is 16, 24 or 32 bytes in base64");
@@ -359,7 +341,7 @@ Outcome change_gossip(const Request& request, const PathValues&, const Context& 
 constexpr Route kKeyringRoutes[] = {
     {{kGet, "/v1/operator/keyring/keys", Where::Server, "operator:keyring-read", ""},
      "List root keys.",
-     keys},
+     reads<keys>},
     {{kDelete, "/v1/operator/keyring/key/{id}", Where::Leader, "operator:keyring-delete", "force"},
      "Delete a root key.",
      remove_key},

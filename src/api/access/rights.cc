@@ -11,7 +11,6 @@ namespace nl::api {
 namespace {
 
 using policy::Level;
-using state::TableId;
 
 /// The names of what `allows` says yes to, `deny` aside; `last` is the enumeration's last value.
 template <class Capability, class Allows>
@@ -105,29 +104,27 @@ model::ACLRights rights_of(const Context& c) {
     return out;
 }
 
-Outcome rights(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions&) -> Result<Look> {
-        constexpr std::array kTables{
-            TableId::AclTokens,
-            TableId::AclPolicies,
-            TableId::AclRoles,
-            TableId::Namespaces,
-            TableId::NodePools
-        };
-        Look look;
-        look.response = json_response(wire::to_json(rights_of(c)));
-        for (const TableId table : kTables) {
-            look.index = std::max(look.index, waitable_index(c, table));
-            look.keys.push_back(state::watch_table(table));
-        }
-        return look;
-    });
+Result<Look> rights(const Context& c, const Query&) {
+    constexpr std::array kTables{
+        TableId::AclTokens,
+        TableId::AclPolicies,
+        TableId::AclRoles,
+        TableId::Namespaces,
+        TableId::NodePools
+    };
+    Look look;
+    look.response = json_response(wire::to_json(rights_of(c)));
+    for (const TableId table : kTables) {
+        look.index = std::max(look.index, waitable_index(c, table));
+        look.keys.push_back(state::watch_table(table));
+    }
+    return look;
 }
 
 constexpr Route kRightsRoutes[] = {
     {{kGet, "/v1/acl/rights", Where::Server, "seen", ""},
      "What the caller may do, all policies merged.",
-     rights,
+     reads<rights>,
      {.answer = "ACLRights"}},
 };
 

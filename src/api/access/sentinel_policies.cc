@@ -23,62 +23,51 @@ model::SentinelPolicyListStub stub_of(const model::SentinelPolicy& p) {
     };
 }
 
-Outcome list_sentinel(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions& options) -> Result<Look> {
-        std::vector<const model::SentinelPolicy*> rows;
-        for (const auto& row : state::sentinel_policies(c.state, options.prefix)) {
-            rows.push_back(&row);
-        }
-        NL_TRY(
-            Look look,
-            list_named(
-                rows, options, [](const auto& row) { return row.name; }, stub_of
-            )
-        );
-        return of_table(std::move(look), c, state::TableId::Namespaces);
-    });
+Result<Look> list_sentinel(const Context& c, const Query& query) {
+    std::vector<const model::SentinelPolicy*> rows;
+    for (const auto& row : state::sentinel_policies(c.state, query.options.prefix)) {
+        rows.push_back(&row);
+    }
+    return of_table(
+        list_named(
+            rows, query.options, [](const auto& row) { return row.name; }, stub_of
+        ),
+        c,
+        state::TableId::Namespaces
+    );
 }
 
-Outcome get_sentinel(const Request& request, const PathValues& path, const Context& context) {
-    return read_named(
-        request,
-        context,
+Result<Look> get_sentinel(const Context& c, const Query& query) {
+    return named_look(
+        c,
         state::TableId::Namespaces,
         "Sentinel policy not found",
-        [name = path[0]](const Context& c) { return state::sentinel_policy(c.state, name); }
+        state::sentinel_policy(c.state, query.id)
     );
 }
 
 Outcome put_sentinel(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
+    NL_TRY(const auto& body, body_object(request));
+    NL_TRY(auto row, wire::from_value<model::SentinelPolicy>(body));
+    if (row.name.empty()) {
+        row.name = path[0];
     }
-    auto row = wire::from_value<model::SentinelPolicy>(*body);
-    if (!row) {
-        return error_response(row.error());
-    }
-    if (row->name.empty()) {
-        row->name = path[0];
-    }
-    if (row->name != path[0]) {
+    if (row.name != path[0]) {
         return text_response(400, "Sentinel policy name does not match request path");
     }
-    if (!is_name(row->name)) {
+    if (!is_name(row.name)) {
         return text_response(
             400,
-            fmt::format("invalid name \"{}\". Must match regex ^[a-zA-Z0-9-]{{1,128}}$", row->name)
+            fmt::format("invalid name \"{}\". Must match regex ^[a-zA-Z0-9-]{{1,128}}$", row.name)
         );
     }
-    if (row->description.size() > kDescriptionCharsMax) {
+    if (row.description.size() > kDescriptionCharsMax) {
         return text_response(400, fmt::format("description longer than {}", kDescriptionCharsMax));
     }
-    if (row->enforcement_level.empty()) {
-        row->enforcement_level = policy::kAdvisory;
+    if (row.enforcement_level.empty()) {
+        row.enforcement_level = policy::kAdvisory;
     }
-    if (const auto right = policy::check_sentinel_policy(*row); !right) {
-        return error_response(right.error());
-    }
+    NL_TRY_VOID(policy::check_sentinel_policy(row));
     if (!state::has_sentinel_policies(context.state)) {
         return text_response(
             500, "not all servers know admission policies yet; upgrade them, then try again"
@@ -89,18 +78,15 @@ Outcome put_sentinel(const Request& request, const PathValues& path, const Conte
         ++count;
     }
     if (count >= kSentinelPoliciesMax &&
-        state::sentinel_policy(context.state, row->name) == nullptr) {
+        state::sentinel_policy(context.state, row.name) == nullptr) {
         return text_response(
             500, fmt::format("there are {} Sentinel policies, which is the limit", count)
         );
     }
-    row->hash =
-        content_hash({row->name, row->description, row->scope, row->enforcement_level, row->policy}
-        );
-    state::commands::SentinelPolicyUpsert command{{std::move(*row)}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    row.hash =
+        content_hash({row.name, row.description, row.scope, row.enforcement_level, row.policy});
+    state::commands::SentinelPolicyUpsert command{{std::move(row)}};
+    return propose(command, context, answer_index);
 }
 
 Outcome remove_sentinel(const Request&, const PathValues& path, const Context& context) {
@@ -108,19 +94,17 @@ Outcome remove_sentinel(const Request&, const PathValues& path, const Context& c
         return text_response(404, "Sentinel policy not found");
     }
     state::commands::SentinelPolicyDelete command{{path[0]}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 constexpr Route kSentinelRoutes[] = {
     {{kGet, "/v1/sentinel/policies", Where::Server, "sentinel:sentinel-read", ""},
      "List admission policies.",
-     list_sentinel,
+     reads<list_sentinel>,
      {.answer = "[]SentinelPolicyListStub"}},
     {{kGet, "/v1/sentinel/policy/{name}", Where::Server, "sentinel:sentinel-read", ""},
      "An admission policy.",
-     get_sentinel,
+     reads<get_sentinel>,
      {.answer = "SentinelPolicy"}},
     {{kPut, "/v1/sentinel/policy/{name}", Where::Leader, "sentinel:sentinel-submit", ""},
      "Write an admission policy.",

@@ -18,19 +18,14 @@ namespace nl::api {
 namespace {
 
 using policy::ObjectKind;
-using state::TableId;
-namespace commands = state::commands;
 
 Outcome list_allocations(const Request& request, const PathValues&, const Context& context) {
-    const auto stubs = alloc_stub_options(request);
-    if (!stubs) {
-        return error_response(stubs.error());
-    }
+    NL_TRY(const auto& stubs, alloc_stub_options(request));
     return read(
         request,
         context,
         [ns = namespace_of(request),
-         stubs = *stubs](const Context& c, const ReadOptions& options) -> Result<Look> {
+         stubs](const Context& c, const ReadOptions& options) -> Result<Look> {
             NL_TRY_VOID(check_uuid_prefix(options.prefix, "alloc"));
             auto allocs = views(
                 options.prefix.empty() ? c.state.allocs()
@@ -47,24 +42,18 @@ Outcome list_allocations(const Request& request, const PathValues&, const Contex
     );
 }
 
-Outcome get_allocation(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            NL_TRY(const Uuid id, path_uuid(text, "alloc"));
-            const auto alloc = c.state.alloc(id);
-            if (!alloc) {
-                return missing(c, TableId::Allocs, "alloc not found");
-            }
-            return Look{
-                json_response(wire::to_json(shown_alloc(*alloc, c.state))),
-                alloc->modify_index(),
-                {state::watch_row(TableId::Allocs, id)},
-                {}
-            };
-        }
-    );
+Result<Look> get_allocation(const Context& c, const Query& query) {
+    NL_TRY(const Uuid id, path_uuid(query.id, "alloc"));
+    const auto alloc = c.state.alloc(id);
+    if (!alloc) {
+        return missing(c, TableId::Allocs, "alloc not found");
+    }
+    return Look{
+        json_response(wire::to_json(shown_alloc(*alloc, c.state))),
+        alloc->modify_index(),
+        {state::watch_row(TableId::Allocs, id)},
+        {}
+    };
 }
 
 Outcome stop(const Request& request, const PathValues& path, const Context& context) {
@@ -106,35 +95,29 @@ Outcome stop(const Request& request, const PathValues& path, const Context& cont
     });
 }
 
-Outcome services(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [text = path[0]](const Context& c, const ReadOptions& options) -> Result<Look> {
-            NL_TRY(const Uuid id, path_uuid(text, "alloc"));
-            if (!c.state.alloc(id)) {
-                return missing(c, TableId::Allocs, "allocation not found");
-            }
-            std::vector<const model::ServiceRegistration*> rows;
-            for (const auto& service : c.state.services_of_alloc(id)) {
-                rows.push_back(&service);
-            }
-            NL_TRY(
-                Look look,
-                list_page(
-                    rows,
-                    options,
-                    TokenKind::Text,
-                    [](const auto* s) { return SortToken{0, s->namespace_ + "." + s->id}; },
-                    [](const auto* s) { return wire::to_value(*s); },
-                    [](std::string& out, const auto* s) { wire::append_json(out, *s); }
-                )
-            );
-            look.index = waitable_index(c, TableId::Services);
-            look.keys = {state::watch_table(TableId::Services)};
-            return look;
-        }
+Result<Look> services(const Context& c, const Query& query) {
+    NL_TRY(const Uuid id, path_uuid(query.id, "alloc"));
+    if (!c.state.alloc(id)) {
+        return missing(c, TableId::Allocs, "allocation not found");
+    }
+    std::vector<const model::ServiceRegistration*> rows;
+    for (const auto& service : c.state.services_of_alloc(id)) {
+        rows.push_back(&service);
+    }
+    NL_TRY(
+        Look look,
+        list_page(
+            rows,
+            query.options,
+            TokenKind::Text,
+            [](const auto* s) { return SortToken{0, s->namespace_ + "." + s->id}; },
+            [](const auto* s) { return wire::to_value(*s); },
+            [](std::string& out, const auto* s) { wire::append_json(out, *s); }
+        )
     );
+    look.index = waitable_index(c, TableId::Services);
+    look.keys = {state::watch_table(TableId::Services)};
+    return look;
 }
 
 // ---- evaluations
@@ -276,100 +259,94 @@ Outcome get_eval(const Request& request, const PathValues& path, const Context& 
     );
 }
 
-Outcome eval_allocations(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [text = path[0]](const Context& c, const ReadOptions& given) -> Result<Look> {
-            NL_TRY(const Uuid id, path_uuid(text, ""));
-            ReadOptions whole = given;
-            whole.prefix.clear();
-            NL_TRY(Look look, list_allocs(views(c.state.allocs_of_eval(id)), whole, {}));
-            look.index = c.state.table_index(TableId::Allocs);
-            look.keys = {state::watch_of_eval(TableId::Allocs, id)};
-            return look;
-        }
-    );
+Result<Look> eval_allocations(const Context& c, const Query& query) {
+    NL_TRY(const Uuid id, path_uuid(query.id, ""));
+    ReadOptions whole = query.options;
+    whole.prefix.clear();
+    NL_TRY(Look look, list_allocs(views(c.state.allocs_of_eval(id)), whole, {}));
+    look.index = c.state.table_index(TableId::Allocs);
+    look.keys = {state::watch_of_eval(TableId::Allocs, id)};
+    return look;
 }
 
 // ---- deployments
 
-Outcome list_deployments(const Request& request, const PathValues&, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request)](const Context& c, const ReadOptions& options) -> Result<Look> {
-            NL_TRY_VOID(check_uuid_prefix(options.prefix, ""));
-            std::vector<const model::Deployment*> rows;
-            const auto range = options.prefix.empty()
-                                   ? c.state.deployments()
-                                   : c.state.deployments_with_prefix(options.prefix);
-            for (const auto& deployment : range) {
-                if (visible(c, ns, {ObjectKind::Deployment, deployment.namespace_})) {
-                    rows.push_back(&deployment);
-                }
-            }
-            NL_TRY(Look look, list_by_creation(std::move(rows), options));
-            look.index = c.state.table_index(TableId::Deployments);
-            look.keys = {watch_list(TableId::Deployments, ns)};
-            return look;
+Result<Look> list_deployments(const Context& c, const Query& query) {
+    NL_TRY_VOID(check_uuid_prefix(query.options.prefix, ""));
+    std::vector<const model::Deployment*> rows;
+    const auto range = query.options.prefix.empty()
+                           ? c.state.deployments()
+                           : c.state.deployments_with_prefix(query.options.prefix);
+    for (const auto& deployment : range) {
+        if (visible(c, query.ns, {ObjectKind::Deployment, deployment.namespace_})) {
+            rows.push_back(&deployment);
         }
-    );
+    }
+    NL_TRY(Look look, list_by_creation(std::move(rows), query.options));
+    look.index = c.state.table_index(TableId::Deployments);
+    look.keys = {watch_list(TableId::Deployments, query.ns)};
+    return look;
 }
 
-Outcome get_deployment(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            NL_TRY(const Uuid id, path_uuid(text, "deployment"));
-            const auto* deployment = c.state.deployment(id);
-            if (deployment == nullptr) {
-                return missing(c, TableId::Deployments, "deployment not found");
-            }
-            return Look{
-                json_response(wire::to_json(*deployment)),
-                deployment->modify_index,
-                {state::watch_row(TableId::Deployments, id)},
-                {}
-            };
-        }
-    );
+Result<Look> get_deployment(const Context& c, const Query& query) {
+    NL_TRY(const Uuid id, path_uuid(query.id, "deployment"));
+    const auto* deployment = c.state.deployment(id);
+    if (deployment == nullptr) {
+        return missing(c, TableId::Deployments, "deployment not found");
+    }
+    return Look{
+        json_response(wire::to_json(*deployment)),
+        deployment->modify_index,
+        {state::watch_row(TableId::Deployments, id)},
+        {}
+    };
 }
 
-Outcome deployment_allocations(
-    const Request& request, const PathValues& path, const Context& context
-) {
-    return read(
-        request,
-        context,
-        [text = path[0]](const Context& c, const ReadOptions& given) -> Result<Look> {
-            NL_TRY(const Uuid id, path_uuid(text, ""));
-            ReadOptions whole = given;
-            whole.prefix.clear();
-            NL_TRY(Look look, list_allocs(views(c.state.allocs_of_deployment(id)), whole, {}));
-            look.index = c.state.table_index(TableId::Allocs);
-            look.keys = {state::watch_of_deployment(TableId::Allocs, id)};
-            return look;
-        }
-    );
+Result<Look> deployment_allocations(const Context& c, const Query& query) {
+    NL_TRY(const Uuid id, path_uuid(query.id, ""));
+    ReadOptions whole = query.options;
+    whole.prefix.clear();
+    NL_TRY(Look look, list_allocs(views(c.state.allocs_of_deployment(id)), whole, {}));
+    look.index = c.state.table_index(TableId::Allocs);
+    look.keys = {state::watch_of_deployment(TableId::Allocs, id)};
+    return look;
 }
+
+struct DeploymentRequest {
+    std::string deployment_id;
+    bool pause = false;
+    /// Of a promotion: all groups, or those named.
+    bool all = false;
+    std::vector<std::string> groups;
+    std::vector<std::string> healthy_allocation_ids;
+    std::vector<std::string> unhealthy_allocation_ids;
+    NL_FIELDS(
+        DeploymentRequest,
+        (1, deployment_id),
+        (2, pause),
+        (3, all),
+        (4, groups),
+        (5, healthy_allocation_ids),
+        (6, unhealthy_allocation_ids)
+    )
+};
 
 /// What a write to a deployment works on.
 struct DeploymentTarget {
     const model::Deployment* deployment;
     std::shared_ptr<const model::Job> job;
-    Value body;
+    DeploymentRequest body;
 };
 std::expected<DeploymentTarget, Response> deployment_target(
     const Request& request, const PathValues& path, const Context& context, bool needs_body
 ) {
-    auto body = needs_body ? body_object(request) : optional_body(request);
-    if (!body) {
-        return std::unexpected(error_response(body.error()));
+    auto object = needs_body ? body_object(request) : optional_body(request);
+    if (!object) {
+        return std::unexpected(error_response(object.error()));
     }
+    auto body = body_as<DeploymentRequest>(std::move(*object));
     if (needs_body) {
-        const std::string named = text_member(*body, "DeploymentID");
+        const std::string& named = body.deployment_id;
         if (named.empty()) {
             return std::unexpected(text_response(400, "DeploymentID must be specified"));
         }
@@ -386,7 +363,7 @@ std::expected<DeploymentTarget, Response> deployment_target(
         return std::unexpected(text_response(404, "deployment not found"));
     }
     return DeploymentTarget{
-        deployment, context.state.job(deployment->namespace_, deployment->job_id), std::move(*body)
+        deployment, context.state.job(deployment->namespace_, deployment->job_id), std::move(body)
     };
 }
 
@@ -424,21 +401,18 @@ Outcome without_rollback(const Context& context, const Applied& applied) {
 }
 
 Outcome fail_deployment(const Request& request, const PathValues& path, const Context& context) {
-    auto target = deployment_target(request, path, context, false);
-    if (!target) {
-        return target.error();
-    }
-    if (!model::is_active(target->deployment->status)) {
+    NL_TRY(auto target, deployment_target(request, path, context, false));
+    if (!model::is_active(target.deployment->status)) {
         return text_response(500, "can't fail terminal deployment");
     }
     commands::DeploymentStatusSet command;
-    command.update.deployment_id = target->deployment->id;
+    command.update.deployment_id = target.deployment->id;
     command.update.status = model::DeploymentStatus::Failed;
-    const bool reverts = std::ranges::any_of(target->deployment->task_groups, [](const auto& g) {
+    const bool reverts = std::ranges::any_of(target.deployment->task_groups, [](const auto& g) {
         return g.second.auto_revert;
     });
     auto rollback = server::plan_rollback(
-        context.state, *target->deployment, "Deployment marked as failed", reverts
+        context.state, *target.deployment, "Deployment marked as failed", reverts
     );
     command.update.status_description = std::move(rollback.description);
     std::optional<std::uint64_t> reverted;
@@ -451,80 +425,68 @@ Outcome fail_deployment(const Request& request, const PathValues& path, const Co
             .keep_versions = context.agent->job_tracked_versions
         };
     }
-    command.eval = deployment_eval(*target, context);
+    command.eval = deployment_eval(target, context);
     return propose(command, context, deployment_answer(command.eval, reverted), without_rollback);
 }
 
 Outcome pause_deployment(const Request& request, const PathValues& path, const Context& context) {
-    auto target = deployment_target(request, path, context, true);
-    if (!target) {
-        return target.error();
-    }
-    const bool pause = bool_member(target->body, "Pause");
-    if (!model::is_active(target->deployment->status)) {
+    NL_TRY(auto target, deployment_target(request, path, context, true));
+    const bool pause = target.body.pause;
+    if (!model::is_active(target.deployment->status)) {
         return text_response(
             500, pause ? "can't pause terminal deployment" : "can't resume terminal deployment"
         );
     }
     commands::DeploymentStatusSet command;
-    command.update.deployment_id = target->deployment->id;
+    command.update.deployment_id = target.deployment->id;
     command.update.status =
         pause ? model::DeploymentStatus::Paused : model::DeploymentStatus::Running;
     command.update.status_description = pause ? "Deployment is paused" : "Deployment is running";
     if (!pause) {
-        command.eval = deployment_eval(*target, context);
+        command.eval = deployment_eval(target, context);
     }
     return propose(command, context, deployment_answer(command.eval));
 }
 
 Outcome promote_deployment(const Request& request, const PathValues& path, const Context& context) {
-    auto target = deployment_target(request, path, context, true);
-    if (!target) {
-        return target.error();
-    }
-    if (!model::is_active(target->deployment->status)) {
+    NL_TRY(auto target, deployment_target(request, path, context, true));
+    if (!model::is_active(target.deployment->status)) {
         return text_response(500, "can't promote terminal deployment");
     }
-    const bool canaries = std::ranges::any_of(target->deployment->task_groups, [](const auto& g) {
+    const bool canaries = std::ranges::any_of(target.deployment->task_groups, [](const auto& g) {
         return g.second.desired_canaries > 0 && !g.second.promoted;
     });
     if (!canaries) {
         return text_response(500, "no canaries to promote");
     }
     commands::DeploymentPromote command;
-    command.deployment_id = target->deployment->id;
-    if (!bool_member(target->body, "All")) {
-        command.groups = text_list_member(target->body, "Groups");
+    command.deployment_id = target.deployment->id;
+    if (!target.body.all) {
+        command.groups = target.body.groups;
     }
-    command.eval = deployment_eval(*target, context);
+    command.eval = deployment_eval(target, context);
     return propose(command, context, deployment_answer(command.eval));
 }
 
+Result<std::vector<Uuid>> parse_ids(const std::vector<std::string>& texts) {
+    std::vector<Uuid> ids;
+    for (const std::string& text : texts) {
+        NL_TRY(const Uuid id, Uuid::parse(text));
+        ids.push_back(id);
+    }
+    return ids;
+}
+
 Outcome set_health(const Request& request, const PathValues& path, const Context& context) {
-    auto target = deployment_target(request, path, context, true);
-    if (!target) {
-        return target.error();
-    }
+    NL_TRY(auto target, deployment_target(request, path, context, true));
     commands::DeploymentAllocHealth command;
-    command.deployment_id = target->deployment->id;
-    const auto ids = [&](std::string_view name, std::vector<Uuid>& out) -> Result<void> {
-        for (const auto& text : text_list_member(target->body, name)) {
-            NL_TRY(const Uuid id, Uuid::parse(text));
-            out.push_back(id);
-        }
-        return {};
-    };
-    auto parsed = ids("HealthyAllocationIDs", command.healthy);
-    if (parsed) {
-        parsed = ids("UnhealthyAllocationIDs", command.unhealthy);
-    }
-    if (!parsed) {
-        return error_response(parsed.error());
-    }
+    command.deployment_id = target.deployment->id;
+    NL_TRY(command.healthy, parse_ids(target.body.healthy_allocation_ids));
+    NL_TRY(command.unhealthy, parse_ids(target.body.unhealthy_allocation_ids));
     if (command.healthy.empty() && command.unhealthy.empty()) {
         return text_response(500, "must specify at least one healthy/unhealthy allocation ID");
     }
-    if (!model::is_active(target->deployment->status)) {
+    if (!model::is_active(target.deployment->status)) {
         return text_response(500, "can't set health of allocations for a terminal deployment");
     }
     std::optional<std::uint64_t> reverted;
@@ -532,15 +494,15 @@ Outcome set_health(const Request& request, const PathValues& path, const Context
         // An operator's word ends the deployment at once.
         const bool reverts = std::ranges::any_of(command.unhealthy, [&](const Uuid& id) {
             const auto alloc = context.state.alloc(id);
-            const auto& groups = target->deployment->task_groups;
+            const auto& groups = target.deployment->task_groups;
             const auto group = alloc ? groups.find(alloc->task_group()) : groups.end();
             return group != groups.end() && group->second.auto_revert;
         });
         auto rollback = server::plan_rollback(
-            context.state, *target->deployment, "Failed due to unhealthy allocations", reverts
+            context.state, *target.deployment, "Failed due to unhealthy allocations", reverts
         );
         command.update = model::DeploymentStatusUpdate{
-            target->deployment->id, model::DeploymentStatus::Failed, std::move(rollback.description)
+            target.deployment->id, model::DeploymentStatus::Failed, std::move(rollback.description)
         };
         if (rollback.job != nullptr) {
             reverted = rollback.job->version;
@@ -552,19 +514,16 @@ Outcome set_health(const Request& request, const PathValues& path, const Context
             };
         }
     }
-    command.eval = deployment_eval(*target, context);
+    command.eval = deployment_eval(target, context);
     return propose(command, context, deployment_answer(command.eval, reverted), without_rollback);
 }
 
 Outcome unblock_deployment(const Request& request, const PathValues& path, const Context& context) {
-    auto target = deployment_target(request, path, context, true);
-    if (!target) {
-        return target.error();
-    }
-    if (!model::is_active(target->deployment->status)) {
+    NL_TRY(auto target, deployment_target(request, path, context, true));
+    if (!model::is_active(target.deployment->status)) {
         return text_response(500, "can't unblock terminal deployment");
     }
-    const model::Deployment& deployment = *target->deployment;
+    const model::Deployment& deployment = *target.deployment;
     commands::DeploymentStatusSet command;
     command.update.deployment_id = deployment.id;
     if (deployment.status == model::DeploymentStatus::Pending) {
@@ -580,7 +539,7 @@ Outcome unblock_deployment(const Request& request, const PathValues& path, const
             wire::to_json(model::DeploymentUpdateResponse{}), context.state.index()
         );
     }
-    command.eval = deployment_eval(*target, context);
+    command.eval = deployment_eval(target, context);
     return propose(command, context, deployment_answer(command.eval));
 }
 
@@ -599,11 +558,11 @@ constexpr Route kAllocRoutes[] = {
      {.answer = "AllocStopResponse", .timer = "alloc.stop"}},
     {{kGet, "/v1/allocation/{id}/services", Where::Server, "alloc:read-job", ""},
      "Services of an allocation.",
-     services,
+     reads<services>,
      {.answer = "[]ServiceRegistration"}},
     {{kGet, "/v1/allocation/{id}", Where::Server, "alloc:read-job", ""},
      "An allocation.",
-     get_allocation,
+     reads<get_allocation>,
      {.answer = "Allocation", .timer = "alloc.get_alloc"}},
 
     {{kGet, "/v1/evaluations", Where::Server, "ns:read-job", "status job"},
@@ -615,7 +574,7 @@ constexpr Route kAllocRoutes[] = {
      count_evals},
     {{kGet, "/v1/evaluation/{id}/allocations", Where::Server, "eval:read-job", ""},
      "Allocations of an evaluation.",
-     eval_allocations,
+     reads<eval_allocations>,
      {.answer = "[]AllocListStub", .timer = "eval.allocations"}},
     {{kGet, "/v1/evaluation/{id}", Where::Server, "eval:read-job", "related"},
      "An evaluation.",
@@ -624,11 +583,11 @@ constexpr Route kAllocRoutes[] = {
 
     {{kGet, "/v1/deployments", Where::Server, "ns:read-job", ""},
      "List deployments.",
-     list_deployments,
+     reads<list_deployments>,
      {.answer = "[]Deployment", .timer = "deployment.list"}},
     {{kGet, "/v1/deployment/allocations/{id}", Where::Server, "deployment:read-job", ""},
      "Allocations of a deployment.",
-     deployment_allocations,
+     reads<deployment_allocations>,
      {.answer = "[]AllocListStub", .timer = "deployment.allocations"}},
     {{kPut,
       "/v1/deployment/fail/{id}",
@@ -672,7 +631,7 @@ constexpr Route kAllocRoutes[] = {
      {.answer = "DeploymentUpdateResponse", .timer = "deployment.unblock"}},
     {{kGet, "/v1/deployment/{id}", Where::Server, "deployment:read-job", ""},
      "A deployment.",
-     get_deployment,
+     reads<get_deployment>,
      {.answer = "Deployment", .timer = "deployment.get_deployment"}},
 };
 

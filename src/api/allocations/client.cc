@@ -123,41 +123,32 @@ Outcome answer_one(WaitNode call) {
 // ---- files
 
 Outcome list_files(const Request& request, const PathValues& path, const Context& context) {
-    auto call = alloc_call(CallMethod::FsList, path[0], context);
-    if (!call) {
-        return call.error();
+    NL_TRY(auto call, alloc_call(CallMethod::FsList, path[0], context));
+    call.request.path = text_param(request, "path");
+    if (call.request.path.empty()) {
+        call.request.path = "/";
     }
-    call->request.path = text_param(request, "path");
-    if (call->request.path.empty()) {
-        call->request.path = "/";
-    }
-    return ask_node(std::move(*call), [](const Context&, const NodeAnswered& answered) -> Outcome {
+    return ask_node(std::move(call), [](const Context&, const NodeAnswered& answered) -> Outcome {
         if (!answered.items) {
             return file_refusal(answered.items.error());
         }
         std::vector<model::AllocFileInfo> files;
         for (const Bytes& item : *answered.items) {
-            auto file = decode<model::AllocFileInfo>(item);
-            if (!file) {
-                return error_response(file.error());
-            }
-            files.push_back(std::move(*file));
+            NL_TRY(auto file, decode<model::AllocFileInfo>(item));
+            files.push_back(std::move(file));
         }
         return json_response(wire::to_json(files));
     });
 }
 
 Outcome stat_file(const Request& request, const PathValues& path, const Context& context) {
-    auto call = alloc_call(CallMethod::FsStat, path[0], context);
-    if (!call) {
-        return call.error();
-    }
-    call->request.path = text_param(request, "path");
-    if (call->request.path.empty()) {
+    NL_TRY(auto call, alloc_call(CallMethod::FsStat, path[0], context));
+    call.request.path = text_param(request, "path");
+    if (call.request.path.empty()) {
         return text_response(400, "must provide a file name");
     }
     return ask_node(
-        std::move(*call),
+        std::move(call),
         [alloc = path[0]](const Context&, const NodeAnswered& answered) -> Outcome {
             if (!answered.items) {
                 return error_response(answered.items.error());
@@ -165,13 +156,10 @@ Outcome stat_file(const Request& request, const PathValues& path, const Context&
             if (answered.items->empty()) {
                 return text_response(500, "the node gave no answer");
             }
-            auto file = decode<model::AllocFileInfo>(answered.items->front());
-            if (!file) {
-                return error_response(file.error());
-            }
+            NL_TRY(auto file, decode<model::AllocFileInfo>(answered.items->front()));
             // The allocation's own folder is called as it is on the node.
-            file->name = file->name == "/" ? alloc : file->name;
-            return json_response(wire::to_json(*file));
+            file.name = file.name == "/" ? alloc : file.name;
+            return json_response(wire::to_json(file));
         }
     );
 }
@@ -179,12 +167,9 @@ Outcome stat_file(const Request& request, const PathValues& path, const Context&
 Outcome read_file(
     const Request& request, const PathValues& path, const Context& context, CallMethod method
 ) {
-    auto call = alloc_call(method, path[0], context);
-    if (!call) {
-        return call.error();
-    }
-    call->request.path = text_param(request, "path");
-    if (call->request.path.empty()) {
+    NL_TRY(auto call, alloc_call(method, path[0], context));
+    call.request.path = text_param(request, "path");
+    if (call.request.path.empty()) {
         return text_response(400, "must provide a file name");
     }
     if (method == CallMethod::FsReadAt) {
@@ -193,12 +178,12 @@ Outcome read_file(
         if (!offset || !limit) {
             return offset ? limit.error() : offset.error();
         }
-        call->request.offset = *offset;
-        call->request.limit = *limit;
+        call.request.offset = *offset;
+        call.request.limit = *limit;
     }
     Stream stream;
     stream.headers = {{"Content-Type", "text/plain; charset=utf-8"}};
-    stream.source = std::move(*call);
+    stream.source = std::move(call);
     stream.machine =
         byte_stream(method == CallMethod::FsCat ? MissingFile::IsText : MissingFile::IsError);
     return stream;
@@ -297,20 +282,14 @@ Outcome frames(WaitNode call, bool plain, bool follow, std::string_view type = "
 }
 
 Outcome follow_file(const Request& request, const PathValues& path, const Context& context) {
-    auto call = alloc_call(CallMethod::FsStream, path[0], context);
-    if (!call) {
-        return call.error();
-    }
-    CallRequest& asked = call->request;
+    NL_TRY(auto call, alloc_call(CallMethod::FsStream, path[0], context));
+    CallRequest& asked = call.request;
     asked.path = text_param(request, "path");
     if (asked.path.empty()) {
         return text_response(400, "must provide a file name");
     }
-    const auto offset = number_param(request, "offset", 500);
-    if (!offset) {
-        return offset.error();
-    }
-    asked.offset = *offset;
+    NL_TRY(const auto& offset, number_param(request, "offset", 500));
+    asked.offset = offset;
     asked.origin = text_param(request, "origin");
     if (asked.origin.empty()) {
         asked.origin = "start";
@@ -318,12 +297,9 @@ Outcome follow_file(const Request& request, const PathValues& path, const Contex
     if (asked.origin != "start" && asked.origin != "end") {
         return text_response(400, "origin must be start or end");
     }
-    const auto follow = follow_or_plain(request, "follow", true, 500);
-    if (!follow) {
-        return follow.error();
-    }
-    asked.follow = *follow;
-    return frames(std::move(*call), false, *follow, "text/plain; charset=utf-8");
+    NL_TRY(const auto& follow, follow_or_plain(request, "follow", true, 500));
+    asked.follow = follow;
+    return frames(std::move(call), false, follow, "text/plain; charset=utf-8");
 }
 
 /// What is asked of a task's logs. The answer to a mistake in it, or nothing.
@@ -377,11 +353,8 @@ Outcome logs(const Request& request, const PathValues& path, const Context& cont
             path[0], asked, std::move(mistake), std::move(std::get<Stream>(stream)), context
         );
     }
-    auto call = alloc_call(CallMethod::Logs, path[0], context);
-    if (!call) {
-        return call.error();
-    }
-    CallRequest& asked = call->request;
+    NL_TRY(auto call, alloc_call(CallMethod::Logs, path[0], context));
+    CallRequest& asked = call.request;
     if (std::optional<Response> mistake = read_log_params(request, asked, plain)) {
         return std::move(*mistake);
     }
@@ -404,19 +377,16 @@ Outcome logs(const Request& request, const PathValues& path, const Context& cont
         );
     }
     const bool follow = asked.follow;
-    return frames(std::move(*call), plain, follow);
+    return frames(std::move(call), plain, follow);
 }
 
 /// The allocation's disk as a tar: what another node begins with when it moves there.
 Outcome disk_snapshot(const Request&, const PathValues& path, const Context& context) {
-    auto call = alloc_call(CallMethod::FsCat, path[0], context);
-    if (!call) {
-        return call.error();
-    }
-    call->request.log_type = "tar";
+    NL_TRY(auto call, alloc_call(CallMethod::FsCat, path[0], context));
+    call.request.log_type = "tar";
     Stream stream;
     stream.headers = {{"Content-Type", "application/octet-stream"}};
-    stream.source = std::move(*call);
+    stream.source = std::move(call);
     stream.machine = byte_stream();
     return stream;
 }
@@ -448,11 +418,8 @@ std::expected<WaitNode, Response> node_call(
 }
 
 Outcome host_stats(const Request& request, const PathValues&, const Context& context) {
-    auto call = node_call(CallMethod::HostStats, request, context);
-    if (!call) {
-        return call.error();
-    }
-    return answer_one<model::HostStats>(std::move(*call));
+    NL_TRY(auto call, node_call(CallMethod::HostStats, request, context));
+    return answer_one<model::HostStats>(std::move(call));
 }
 
 Outcome answer_empty(WaitNode call) {
@@ -462,37 +429,25 @@ Outcome answer_empty(WaitNode call) {
 }
 
 Outcome collect_garbage(const Request& request, const PathValues&, const Context& context) {
-    auto call = node_call(CallMethod::Gc, request, context);
-    if (!call) {
-        return call.error();
-    }
-    return answer_empty(std::move(*call));
+    NL_TRY(auto call, node_call(CallMethod::Gc, request, context));
+    return answer_empty(std::move(call));
 }
 
 Outcome collect_alloc(const Request&, const PathValues& path, const Context& context) {
-    auto call = alloc_call(CallMethod::Gc, path[0], context);
-    if (!call) {
-        return call.error();
-    }
-    return answer_empty(std::move(*call));
+    NL_TRY(auto call, alloc_call(CallMethod::Gc, path[0], context));
+    return answer_empty(std::move(call));
 }
 
 Outcome alloc_stats(const Request& request, const PathValues& path, const Context& context) {
-    auto call = alloc_call(CallMethod::AllocStats, path[0], context);
-    if (!call) {
-        return call.error();
-    }
-    call->request.task = text_param(request, "task");
-    return answer_one<model::AllocResourceUsage>(std::move(*call));
+    NL_TRY(auto call, alloc_call(CallMethod::AllocStats, path[0], context));
+    call.request.task = text_param(request, "task");
+    return answer_one<model::AllocResourceUsage>(std::move(call));
 }
 
 /// The last answers of its services' checks, by their ids.
 Outcome alloc_checks(const Request&, const PathValues& path, const Context& context) {
-    auto call = alloc_call(protocol::CallMethod::Checks, path[0], context);
-    if (!call) {
-        return call.error();
-    }
-    return ask_node(std::move(*call), [](const Context&, const NodeAnswered& answered) -> Outcome {
+    NL_TRY(auto call, alloc_call(protocol::CallMethod::Checks, path[0], context));
+    return ask_node(std::move(call), [](const Context&, const NodeAnswered& answered) -> Outcome {
         if (!answered.items) {
             return error_response(answered.items.error());
         }
@@ -501,12 +456,9 @@ Outcome alloc_checks(const Request&, const PathValues& path, const Context& cont
         }
         std::string out = "{";
         for (const Bytes& item : *answered.items) {
-            auto result = decode<model::CheckQueryResult>(item);
-            if (!result) {
-                return error_response(result.error());
-            }
+            NL_TRY(auto result, decode<model::CheckQueryResult>(item));
             out += fmt::format(
-                "{}{}:{}", out.size() > 1 ? "," : "", json_quote(result->id), wire::to_json(*result)
+                "{}{}:{}", out.size() > 1 ? "," : "", json_quote(result.id), wire::to_json(result)
             );
         }
         return json_response(out + "}");
@@ -528,24 +480,18 @@ Outcome answer_done(WaitNode call) {
 }
 
 Outcome restart(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = optional_body(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    auto call = alloc_call(CallMethod::Restart, path[0], context);
-    if (!call) {
-        return call.error();
-    }
-    call->request.task = text_member(*body, "TaskName");
-    call->request.all_tasks = bool_member(*body, "AllTasks");
-    const std::string& task = call->request.task;
-    if (!task.empty() && call->request.all_tasks) {
+    NL_TRY(const auto& body, optional_body(request));
+    NL_TRY(auto call, alloc_call(CallMethod::Restart, path[0], context));
+    call.request.task = text_member(body, "TaskName");
+    call.request.all_tasks = bool_member(body, "AllTasks");
+    const std::string& task = call.request.task;
+    if (!task.empty() && call.request.all_tasks) {
         return text_response(500, "Can't restart all tasks when a task name is provided");
     }
-    if (!task.empty() && !has_task(context, call->request.alloc_id, task)) {
+    if (!task.empty() && !has_task(context, call.request.alloc_id, task)) {
         return text_response(500, fmt::format("Could not find task runner for task: {}", task));
     }
-    return answer_done(std::move(*call));
+    return answer_done(std::move(call));
 }
 
 Outcome signal(const Request& request, const PathValues& path, const Context& context) {
@@ -553,35 +499,29 @@ Outcome signal(const Request& request, const PathValues& path, const Context& co
     if (!body) {
         return text_response(400, "Failed to decode body: " + body.error().message);
     }
-    auto call = alloc_call(CallMethod::Signal, path[0], context);
-    if (!call) {
-        return call.error();
-    }
-    call->request.task = text_member(*body, "Task");
-    call->request.signal = text_member(*body, "Signal");
-    const std::string& task = call->request.task;
-    if (!task.empty() && !has_task(context, call->request.alloc_id, task)) {
+    NL_TRY(auto call, alloc_call(CallMethod::Signal, path[0], context));
+    call.request.task = text_member(*body, "Task");
+    call.request.signal = text_member(*body, "Signal");
+    const std::string& task = call.request.task;
+    if (!task.empty() && !has_task(context, call.request.alloc_id, task)) {
         return text_response(500, "Task not found");
     }
-    return answer_done(std::move(*call));
+    return answer_done(std::move(call));
 }
 
 // ---- schedules
 
 /// Whether a task is paused by its schedule, as its node reports it.
 Outcome schedule_state(const Request& request, const PathValues& path, const Context& context) {
-    const auto call = alloc_call(CallMethod::Checks, path[0], context);
-    if (!call) {
-        return call.error();
-    }
+    NL_TRY(const auto& call, alloc_call(CallMethod::Checks, path[0], context));
     const std::string task = text_param(request, "task");
-    if (!has_task(context, call->request.alloc_id, task)) {
+    if (!has_task(context, call.request.alloc_id, task)) {
         return text_response(
             task.empty() ? 400 : 404,
             task.empty() ? "must provide task name" : fmt::format("unknown task name \"{}\"", task)
         );
     }
-    const auto states = context.state.alloc(call->request.alloc_id)->task_states();
+    const auto states = context.state.alloc(call.request.alloc_id)->task_states();
     const auto state = states.find(task);
     return json_response(fmt::format(
         "{{\"ScheduleState\":{}}}", json_quote(state == states.end() ? "" : state->second.paused)
@@ -590,28 +530,22 @@ Outcome schedule_state(const Request& request, const PathValues& path, const Con
 
 /// Any task can be paused; one without a schedule runs again when it is to follow it.
 Outcome set_schedule_state(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    auto call = alloc_call(CallMethod::Pause, path[0], context);
-    if (!call) {
-        return call.error();
-    }
-    const std::string wanted = text_member(*body, "ScheduleState");
+    NL_TRY(const auto& body, body_object(request));
+    NL_TRY(auto call, alloc_call(CallMethod::Pause, path[0], context));
+    const std::string wanted = text_member(body, "ScheduleState");
     if (wanted != "pause" && wanted != "run" && wanted != "scheduled") {
         return text_response(400, "Not a valid task schedule state");
     }
-    const std::string task = text_member(*body, "Task");
+    const std::string task = text_member(body, "Task");
     if (task.empty()) {
         return text_response(400, "must provide task name");
     }
-    if (!has_task(context, call->request.alloc_id, task)) {
+    if (!has_task(context, call.request.alloc_id, task)) {
         return text_response(404, fmt::format("unknown task name \"{}\"", task));
     }
-    call->request.task = task;
-    call->request.schedule_state = wanted;
-    return answer_done(std::move(*call));
+    call.request.task = task;
+    call.request.schedule_state = wanted;
+    return answer_done(std::move(call));
 }
 
 constexpr Route kClientRoutes[] = {

@@ -15,8 +15,6 @@
 namespace nl::api {
 namespace {
 
-namespace commands = state::commands;
-
 /// Evaluations in one command: what fits a log entry of a megabyte with room to spare.
 constexpr std::size_t kPerCommandMax = 7281;
 
@@ -62,12 +60,9 @@ Outcome delete_rest(std::vector<Uuid> ids, std::size_t done, const Context& cont
 }
 
 Outcome remove_evaluation(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const std::vector<std::string> named = text_list_member(*body, "EvalIDs");
-    const std::string filter_text = text_member(*body, "Filter");
+    NL_TRY(const auto& body, body_object(request));
+    const std::vector<std::string> named = text_list_member(body, "EvalIDs");
+    const std::string filter_text = text_member(body, "Filter");
     if (!named.empty() && !filter_text.empty()) {
         return text_response(400, "evals cannot be deleted by both ID and filter");
     }

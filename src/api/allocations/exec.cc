@@ -381,25 +381,20 @@ Outcome exec(const Request& request, const PathValues& path, const Context&) {
         [asked = *asked, id = path[0]](
             const Request&, const Context& context
         ) -> std::expected<NodeSource, Refusal> {
-            auto alloc = find_alloc(context, id);
-            if (!alloc) {
-                return std::unexpected(alloc.error());
-            }
+            NL_TRY(auto alloc, find_alloc(context, id));
             if (asked.task.empty()) {
                 return std::unexpected(Refusal{400, "must provide task name"});
             }
             if (asked.command.empty()) {
                 return std::unexpected(Refusal{400, "command is not present"});
             }
-            if (!has_task(*alloc, asked.task)) {
+            if (!has_task(alloc, asked.task)) {
                 return std::unexpected(
                     Refusal{400, fmt::format("unknown task name \"{}\"", asked.task)}
                 );
             }
-            if (const auto allowed = check_driver(context, *alloc, asked.task); !allowed) {
-                return std::unexpected(allowed.error());
-            }
-            return exec_call(*alloc, asked.task, asked.command, asked.tty);
+            NL_TRY_VOID(check_driver(context, alloc, asked.task));
+            return exec_call(alloc, asked.task, asked.command, asked.tty);
         }
     );
 }
@@ -453,19 +448,16 @@ Outcome action(const Request& request, const PathValues& path, const Context&) {
                 return std::unexpected(Refusal{404, "job not found"});
             }
             const std::string id = text_param(r, "allocID");
-            auto alloc = id.empty()
-                             ? pick_alloc(context, ns, job, text_param(r, "group"), asked.task)
-                             : find_alloc(context, id);
-            if (!alloc) {
-                return std::unexpected(alloc.error());
-            }
-            if (alloc->job_id() != job || alloc->namespace_() != ns) {
+            NL_TRY(
+                auto alloc,
+                id.empty() ? pick_alloc(context, ns, job, text_param(r, "group"), asked.task)
+                           : find_alloc(context, id)
+            );
+            if (alloc.job_id() != job || alloc.namespace_() != ns) {
                 return std::unexpected(Refusal{404, fmt::format("Unknown allocation \"{}\"", id)});
             }
-            if (const auto allowed = check_driver(context, *alloc, asked.task); !allowed) {
-                return std::unexpected(allowed.error());
-            }
-            for (const model::Task& task : alloc->group().tasks) {
+            NL_TRY_VOID(check_driver(context, alloc, asked.task));
+            for (const model::Task& task : alloc.group().tasks) {
                 if (task.name != asked.task) {
                     continue;
                 }
@@ -473,7 +465,7 @@ Outcome action(const Request& request, const PathValues& path, const Context&) {
                     if (one.name == name) {
                         std::vector<std::string> command{one.command};
                         command.insert(command.end(), one.args.begin(), one.args.end());
-                        return exec_call(*alloc, asked.task, std::move(command), asked.tty);
+                        return exec_call(alloc, asked.task, std::move(command), asked.tty);
                     }
                 }
             }

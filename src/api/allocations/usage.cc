@@ -134,15 +134,12 @@ Outcome job_usage(const Request& request, const PathValues& path, const Context&
 }
 
 Outcome node_usage_now(const Request&, const PathValues& path, const Context& context) {
-    const auto id = path_uuid(path[0], "node");
-    if (!id) {
-        return error_response(id.error());
-    }
-    if (context.state.node(*id) == nullptr) {
+    NL_TRY(const auto& id, path_uuid(path[0], "node"));
+    if (context.state.node(id) == nullptr) {
         return text_response(404, "node not found");
     }
     std::vector<AllocView> allocs;
-    for (const AllocView alloc : context.state.allocs_of_node(*id)) {
+    for (const AllocView alloc : context.state.allocs_of_node(id)) {
         if (may_see(context, {policy::ObjectKind::Allocation, alloc.namespace_()})) {
             allocs.push_back(alloc);
         }

@@ -8,6 +8,7 @@
 #include "api/regions/elsewhere.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "base/letters.h"
 #include "model/operator.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
@@ -405,11 +406,7 @@ Outcome monitor(const Request& request, const PathValues&, const Context& contex
     std::string level = text_param(request, "log_level");
     level = level.empty() ? "info" : level;
     constexpr std::array<std::string_view, 5> kLevels{"trace", "debug", "info", "warn", "error"};
-    if (std::ranges::none_of(kLevels, [&](std::string_view known) {
-            return std::ranges::equal(known, level, {}, {}, [](char c) {
-                return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-            });
-        })) {
+    if (std::ranges::find(kLevels, lower_case(level)) == kLevels.end()) {
         return text_response(400, fmt::format("Unknown log level: {}", level));
     }
     const std::string lines = text_param(request, "lines");

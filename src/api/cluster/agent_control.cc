@@ -182,18 +182,15 @@ Outcome host(const Request& request, const PathValues&, const Context& context) 
         }
         return text_response(500, fmt::format("unknown Nomad server {}", server));
     }
-    const auto id = path_uuid(node, "node");
-    if (!id) {
-        return error_response(id.error());
-    }
-    if (*id == context.agent->node_id) {
+    NL_TRY(const auto& id, path_uuid(node, "node"));
+    if (id == context.agent->node_id) {
         return answer(node, wire::write_json(context.agent->host));
     }
-    if (!context.state || context.state.node(*id) == nullptr) {
+    if (!context.state || context.state.node(id) == nullptr) {
         return text_response(404, fmt::format("Unknown node \"{}\"", node));
     }
     WaitNode call;
-    call.node = *id;
+    call.node = id;
     call.request.method = protocol::CallMethod::AgentHost;
     return ask_node(
         std::move(call),

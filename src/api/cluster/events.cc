@@ -22,8 +22,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-
 constexpr Duration kEventsHeartbeat = seconds(30);
 constexpr std::string_view kAllTopics = "*";
 
@@ -35,12 +33,34 @@ struct Subscription {
     bool payload = true;
 };
 
+std::string wrapped(std::string_view name, std::string json) {
+    return fmt::format("{{\"{}\":{}}}", name, json);
+}
+
 struct Event {
     std::string_view topic;
     std::string key;
     std::string ns;
     std::vector<std::string> filter_keys;
     std::string payload;
+    /// A payload costs more than all the rest, and is made only if it is wanted.
+    bool with_payload = false;
+
+    /// An owner that is missing stands as "", as in Nomad.
+    void add_owner(const std::string& owner) { filter_keys.push_back(owner); }
+    template <class Make>
+    void make_payload(const Make& make) {
+        if (with_payload) {
+            payload = make();
+        }
+    }
+    /// The object as it is, or null where it is gone.
+    template <class Object>
+    void show(std::string_view name, const Object* object) {
+        if (with_payload) {
+            payload = wrapped(name, object != nullptr ? wire::to_json(*object) : "null");
+        }
+    }
 };
 
 bool wants(const Subscription& wanted, const Event& event) {
@@ -67,10 +87,6 @@ std::string id_text(const Uuid& id) {
     return id.is_nil() ? "" : id.str();
 }
 
-std::string wrapped(std::string_view name, std::string json) {
-    return fmt::format("{{\"{}\":{}}}", name, json);
-}
-
 /// An allocation without its job, which readers ask for themselves.
 std::string alloc_payload(const state::AllocView& alloc, const state::Snapshot& state) {
     model::Allocation whole = shown_alloc(alloc, state);
@@ -92,83 +108,53 @@ std::string redacted_json(const model::ACLAuthMethod& method) {
     return wire::to_json(shown);
 }
 
-/// The event of one change, if it is of a table that events tell of. `state` has the object: of
-/// what was deleted it is the one before. A payload costs more than all the rest, and is made only
-/// if it is wanted.
-std::optional<Event> event_of(
-    const state::Change& change, const state::Snapshot& state, bool with_payload
-) {
-    Event out;
-    out.key = change.id.is_nil() ? change.key : change.id.str();
-    out.ns = change.namespace_;
+/// Jobs, and what is made of them.
+void tell_of_work(const state::Change& change, const state::Snapshot& state, Event& out) {
     const bool deleted = change.kind == state::Change::Kind::Delete;
-    // An owner that is missing stands as "", as in Nomad.
-    const auto owner = [&](const std::string& key) { out.filter_keys.push_back(key); };
-    const auto payload = [&](const auto& make) {
-        if (with_payload) {
-            out.payload = make();
-        }
-    };
-    // The object as it is, or null where it is gone.
-    const auto whole = [&](std::string_view name, const auto* object) {
-        payload([&] { return wrapped(name, object != nullptr ? wire::to_json(*object) : "null"); });
-    };
     if (change.table == TableId::Jobs) {
         out.topic = "Job";
-        whole("Job", state.job(change.namespace_, change.key).get());
-        if (deleted && with_payload) {
+        out.show("Job", state.job(change.namespace_, change.key).get());
+        if (deleted && out.with_payload) {
             out.payload.insert(out.payload.size() - 1, ",\"Deleted\":true");
         }
-        return out;
-    }
-    if (change.table == TableId::Runs) {
+    } else if (change.table == TableId::Runs) {
         out.topic = "Run";
-        owner(change.job_id);
-        payload([&] {
+        out.add_owner(change.job_id);
+        out.make_payload([&] {
             const model::Run* run = state.run(change.id);
             return wrapped("Run", run != nullptr ? wire::to_json(run_head(*run)) : "null");
         });
-        return out;
-    }
-    if (change.table == TableId::Evals) {
+    } else if (change.table == TableId::Evals && !deleted) {
         out.topic = "Evaluation";
-        owner(change.job_id);
-        owner(id_text(change.deployment_id));
-        whole("Evaluation", state.eval(change.id));
-        return deleted ? std::nullopt : std::optional(std::move(out));
-    }
-    if (change.table == TableId::Allocs) {
+        out.add_owner(change.job_id);
+        out.add_owner(id_text(change.deployment_id));
+        out.show("Evaluation", state.eval(change.id));
+    } else if (change.table == TableId::Allocs && !deleted) {
         out.topic = "Allocation";
-        owner(change.job_id);
-        owner(id_text(change.deployment_id));
-        payload([&] {
+        out.add_owner(change.job_id);
+        out.add_owner(id_text(change.deployment_id));
+        out.make_payload([&] {
             const auto alloc = state.alloc(change.id);
             return alloc ? alloc_payload(*alloc, state) : wrapped("Allocation", "null");
         });
-        return deleted ? std::nullopt : std::optional(std::move(out));
-    }
-    if (change.table == TableId::Deployments) {
+    } else if (change.table == TableId::Deployments && !deleted) {
         out.topic = "Deployment";
-        owner(change.job_id);
-        whole("Deployment", state.deployment(change.id));
-        return deleted ? std::nullopt : std::optional(std::move(out));
+        out.add_owner(change.job_id);
+        out.show("Deployment", state.deployment(change.id));
+    } else if (change.table == TableId::Services) {
+        out.topic = "Service";
+        const auto* service = state.service(change.namespace_, change.key);
+        out.add_owner(service != nullptr ? service->job_id : change.job_id);
+        out.add_owner(service != nullptr ? service->service_name : "");
+        out.show("Service", service);
     }
-    if (change.table == TableId::Nodes) {
-        out.topic = "Node";
-        payload([&] {
-            const auto* node = state.node(change.id);
-            return wrapped("Node", node != nullptr ? shown_node_json(*node) : "null");
-        });
-        return out;
-    }
-    if (change.table == TableId::NodePools) {
-        out.topic = "NodePool";
-        whole("NodePool", state.node_pool(change.key));
-        return out;
-    }
+}
+
+/// Tokens and what they get their rights from.
+void tell_of_access(const state::Change& change, const state::Snapshot& state, Event& out) {
     if (change.table == TableId::AclTokens) {
         out.topic = "ACLToken";
-        payload([&]() -> std::string {
+        out.make_payload([&]() -> std::string {
             const auto* token = state.acl_token(change.key);
             if (token == nullptr) {
                 return wrapped("ACLToken", "null");
@@ -177,38 +163,43 @@ std::optional<Event> event_of(
             shown.secret_id.clear();
             return wrapped("ACLToken", wire::to_json(shown));
         });
-        return out;
-    }
-    if (change.table == TableId::AclPolicies) {
+    } else if (change.table == TableId::AclPolicies) {
         out.topic = "ACLPolicy";
-        whole("ACLPolicy", state.acl_policy(change.key));
-        return out;
-    }
-    if (change.table == TableId::AclRoles) {
+        out.show("ACLPolicy", state.acl_policy(change.key));
+    } else if (change.table == TableId::AclRoles) {
         out.topic = "ACLRole";
         const auto* role = state.acl_role(change.key);
-        owner(role != nullptr ? role->name : "");
-        whole("ACLRole", role);
-        return out;
-    }
-    if (change.table == TableId::AclAuthMethods) {
+        out.add_owner(role != nullptr ? role->name : "");
+        out.show("ACLRole", role);
+    } else if (change.table == TableId::AclAuthMethods) {
         out.topic = "ACLAuthMethod";
-        payload([&] {
+        out.make_payload([&] {
             const auto* method = state.acl_auth_method(change.key);
             return wrapped("AuthMethod", method != nullptr ? redacted_json(*method) : "null");
         });
-        return out;
-    }
-    if (change.table == TableId::AclBindingRules) {
+    } else if (change.table == TableId::AclBindingRules) {
         out.topic = "ACLBindingRule";
         const auto* rule = state.acl_binding_rule(change.key);
-        owner(rule != nullptr ? rule->auth_method : "");
-        whole("ACLBindingRule", rule);
-        return out;
+        out.add_owner(rule != nullptr ? rule->auth_method : "");
+        out.show("ACLBindingRule", rule);
     }
-    if (change.table == TableId::Variables) {
+}
+
+/// What jobs run on and with.
+void tell_of_resources(const state::Change& change, const state::Snapshot& state, Event& out) {
+    const bool deleted = change.kind == state::Change::Kind::Delete;
+    if (change.table == TableId::Nodes) {
+        out.topic = "Node";
+        out.make_payload([&] {
+            const auto* node = state.node(change.id);
+            return wrapped("Node", node != nullptr ? shown_node_json(*node) : "null");
+        });
+    } else if (change.table == TableId::NodePools) {
+        out.topic = "NodePool";
+        out.show("NodePool", state.node_pool(change.key));
+    } else if (change.table == TableId::Variables) {
         out.topic = "Variable";
-        payload([&] {
+        out.make_payload([&] {
             const auto* variable = state.variable(change.namespace_, change.key);
             return fmt::format(
                 "{{\"Metadata\":{},\"Deleted\":{}}}",
@@ -216,24 +207,20 @@ std::optional<Event> event_of(
                 deleted
             );
         });
-        return out;
-    }
-    if (change.table == TableId::HostVolumes) {
+    } else if (change.table == TableId::HostVolumes) {
         out.topic = "HostVolume";
         const auto* volume = state.host_volume(change.namespace_, change.key);
-        owner(change.key);
-        owner(volume != nullptr ? volume->name : "");
-        owner(volume != nullptr ? volume->plugin_id : "");
-        whole("Volume", volume);
-        return out;
-    }
-    if (change.table == TableId::CsiVolumes) {
+        out.add_owner(change.key);
+        out.add_owner(volume != nullptr ? volume->name : "");
+        out.add_owner(volume != nullptr ? volume->plugin_id : "");
+        out.show("Volume", volume);
+    } else if (change.table == TableId::CsiVolumes) {
         out.topic = "CSIVolume";
         const auto* volume = state.csi_volume(change.namespace_, change.key);
-        owner(change.key);
-        owner(volume != nullptr ? volume->name : "");
-        owner(volume != nullptr ? volume->plugin_id : "");
-        payload([&]() -> std::string {
+        out.add_owner(change.key);
+        out.add_owner(volume != nullptr ? volume->name : "");
+        out.add_owner(volume != nullptr ? volume->plugin_id : "");
+        out.make_payload([&]() -> std::string {
             if (volume == nullptr) {
                 return wrapped("Volume", "null");
             }
@@ -241,23 +228,26 @@ std::optional<Event> event_of(
             shown.secrets.clear();
             return wrapped("Volume", wire::to_json(shown));
         });
-        return out;
-    }
-    if (change.table == TableId::CsiPlugins) {
+    } else if (change.table == TableId::CsiPlugins) {
         out.topic = "CSIPlugin";
-        owner(change.key);
-        whole("Plugin", state.csi_plugin(change.key));
-        return out;
+        out.add_owner(change.key);
+        out.show("Plugin", state.csi_plugin(change.key));
     }
-    if (change.table == TableId::Services) {
-        out.topic = "Service";
-        const auto* service = state.service(change.namespace_, change.key);
-        owner(service != nullptr ? service->job_id : change.job_id);
-        owner(service != nullptr ? service->service_name : "");
-        whole("Service", service);
-        return out;
-    }
-    return {};
+}
+
+/// The event of one change, if it is of a table that events tell of. `state` has the object: of
+/// what was deleted it is the one before.
+std::optional<Event> event_of(
+    const state::Change& change, const state::Snapshot& state, bool with_payload
+) {
+    Event out;
+    out.key = change.id.is_nil() ? change.key : change.id.str();
+    out.ns = change.namespace_;
+    out.with_payload = with_payload;
+    tell_of_work(change, state, out);
+    tell_of_access(change, state, out);
+    tell_of_resources(change, state, out);
+    return out.topic.empty() ? std::nullopt : std::optional(std::move(out));
 }
 
 /// The kind of the objects that a topic tells of.
@@ -382,11 +372,8 @@ private:
 Outcome stream(const Request& request, const PathValues&, const Context& context) {
     Subscription wanted;
     wanted.ns = namespace_of(request);
-    const auto payload = bool_param(request, "payload");
-    if (!payload) {
-        return error_response(payload.error());
-    }
-    wanted.payload = payload->value_or(true);
+    NL_TRY(const auto& payload, bool_param(request, "payload"));
+    wanted.payload = payload.value_or(true);
     for (const auto& [name, value] : request.query) {
         if (name != "topic") {
             continue;

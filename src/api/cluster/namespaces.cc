@@ -14,9 +14,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-namespace commands = state::commands;
-
 constexpr Duration kIdentityTtl = hours(24);
 
 /// The row without what its history adds.
@@ -44,65 +41,51 @@ model::Namespace shown_namespace(const model::Namespace& row) {
     return shown;
 }
 
-Outcome list_namespaces(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions& options) -> Result<Look> {
-        std::vector<const model::Namespace*> rows;
-        for (const auto& row : c.state.namespaces(options.prefix)) {
-            if (may_see(c, {.kind = policy::ObjectKind::Namespace, .name = row.name})) {
-                rows.push_back(&row);
-            }
+Result<Look> list_namespaces(const Context& c, const Query& query) {
+    std::vector<const model::Namespace*> rows;
+    for (const auto& row : c.state.namespaces(query.options.prefix)) {
+        if (may_see(c, {.kind = policy::ObjectKind::Namespace, .name = row.name})) {
+            rows.push_back(&row);
         }
-        const auto name_of = [](const auto& row) { return row.name; };
-        NL_TRY(Look look, list_named(rows, options, name_of, shown_namespace));
-        return of_table(std::move(look), c, TableId::Namespaces);
-    });
+    }
+    const auto name_of = [](const auto& row) { return row.name; };
+    return of_table(
+        list_named(rows, query.options, name_of, shown_namespace), c, TableId::Namespaces
+    );
 }
 
-Outcome get_namespace(const Request& request, const PathValues& path, const Context& context) {
-    return read_named(
-        request,
-        context,
-        TableId::Namespaces,
-        "Namespace not found",
-        [name = path[0]](const Context& c) { return c.state.namespace_(name); },
-        shown_namespace
+Result<Look> get_namespace(const Context& c, const Query& query) {
+    return named_look(
+        c, TableId::Namespaces, "Namespace not found", c.state.namespace_(query.id), shown_namespace
     );
 }
 
 Outcome put_namespace(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
+    NL_TRY(const auto& body, body_object(request));
+    NL_TRY(auto row, wire::from_value<model::Namespace>(body));
+    if (!path.values.empty() && row.name.empty()) {
+        row.name = path[0];
     }
-    auto row = wire::from_value<model::Namespace>(*body);
-    if (!row) {
-        return error_response(row.error());
-    }
-    if (!path.values.empty() && row->name.empty()) {
-        row->name = path[0];
-    }
-    if (!path.values.empty() && row->name != path[0]) {
+    if (!path.values.empty() && row.name != path[0]) {
         return text_response(400, "Namespace name does not match request path");
     }
     std::vector<std::string> problems;
-    if (!is_name(row->name)) {
+    if (!is_name(row.name)) {
         problems.push_back(
-            fmt::format("invalid name \"{}\". Must match regex ^[a-zA-Z0-9-]{{1,128}}$", row->name)
+            fmt::format("invalid name \"{}\". Must match regex ^[a-zA-Z0-9-]{{1,128}}$", row.name)
         );
     }
-    if (row->description.size() > kDescriptionCharsMax) {
+    if (row.description.size() > kDescriptionCharsMax) {
         problems.push_back(fmt::format("description longer than {}", kDescriptionCharsMax));
     }
     if (!problems.empty()) {
         return text_response(
-            500, fmt::format("Invalid namespace \"{}\": {}", row->name, problems_text(problems))
+            500, fmt::format("Invalid namespace \"{}\": {}", row.name, problems_text(problems))
         );
     }
-    row->hash = namespace_hash(*row);
-    commands::NamespaceUpsert command{{std::move(*row)}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    row.hash = namespace_hash(row);
+    commands::NamespaceUpsert command{{std::move(row)}};
+    return propose(command, context, answer_index);
 }
 
 /// What keeps a namespace from being deleted, in Nomad's words.
@@ -155,9 +138,7 @@ Outcome remove_namespace(const Request&, const PathValues& path, const Context& 
         return text_response(500, problems_text(problems));
     }
     commands::NamespaceDelete command{{name}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 // ---- node pools
@@ -166,86 +147,73 @@ bool is_built_in(std::string_view pool) {
     return pool == "all" || pool == "default";
 }
 
-Outcome list_pools(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions& options) -> Result<Look> {
-        std::vector<const model::NodePool*> rows;
-        for (const auto& row : c.state.node_pools(options.prefix)) {
-            if (may_see(c, {.kind = policy::ObjectKind::NodePool, .name = row.name})) {
-                rows.push_back(&row);
-            }
+Result<Look> list_pools(const Context& c, const Query& query) {
+    std::vector<const model::NodePool*> rows;
+    for (const auto& row : c.state.node_pools(query.options.prefix)) {
+        if (may_see(c, {.kind = policy::ObjectKind::NodePool, .name = row.name})) {
+            rows.push_back(&row);
         }
-        if (options.reverse) {
-            std::ranges::reverse(rows);
-        }
-        NL_TRY(Look look, list_named(rows, options, [](const auto& row) { return row.name; }));
-        return of_table(std::move(look), c, TableId::NodePools);
-    });
-}
-
-Outcome get_pool(const Request& request, const PathValues& path, const Context& context) {
-    return read_named(
-        request,
-        context,
-        TableId::NodePools,
-        "node pool not found",
-        [name = path[0]](const Context& c) { return c.state.node_pool(name); }
+    }
+    if (query.options.reverse) {
+        std::ranges::reverse(rows);
+    }
+    return of_table(
+        list_named(rows, query.options, [](const auto& row) { return row.name; }),
+        c,
+        TableId::NodePools
     );
 }
 
+Result<Look> get_pool(const Context& c, const Query& query) {
+    return named_look(c, TableId::NodePools, "node pool not found", c.state.node_pool(query.id));
+}
+
 Outcome put_pool(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
+    NL_TRY(const auto& body, body_object(request));
+    NL_TRY(auto row, wire::from_value<model::NodePool>(body));
+    if (!path.values.empty() && row.name.empty()) {
+        row.name = path[0];
     }
-    auto row = wire::from_value<model::NodePool>(*body);
-    if (!row) {
-        return error_response(row.error());
-    }
-    if (!path.values.empty() && row->name.empty()) {
-        row->name = path[0];
-    }
-    if (!path.values.empty() && row->name != path[0]) {
+    if (!path.values.empty() && row.name != path[0]) {
         return text_response(400, "Node pool name does not match request path");
     }
-    if (!may_pool(context, row->name, policy::PoolCapability::Write)) {
+    if (!may_pool(context, row.name, policy::PoolCapability::Write)) {
         return denied();
     }
     std::vector<std::string> problems;
-    if (!is_name(row->name, "_")) {
+    if (!is_name(row.name, "_")) {
         problems.push_back(
-            fmt::format("invalid name \"{}\", must match regex ^[a-zA-Z0-9-_]{{1,128}}$", row->name)
+            fmt::format("invalid name \"{}\", must match regex ^[a-zA-Z0-9-_]{{1,128}}$", row.name)
         );
     }
-    if (row->description.size() > kDescriptionCharsMax) {
+    if (row.description.size() > kDescriptionCharsMax) {
         problems.push_back(fmt::format("description longer than {}", kDescriptionCharsMax));
     }
-    if (row->scheduler_configuration) {
-        const std::string& algorithm = row->scheduler_configuration->scheduler_algorithm;
+    if (row.scheduler_configuration) {
+        const std::string& algorithm = row.scheduler_configuration->scheduler_algorithm;
         if (!algorithm.empty() && algorithm != "binpack" && algorithm != "spread") {
             problems.push_back(fmt::format("invalid scheduler algorithm: {}", algorithm));
         }
     }
-    if (row->node_identity_ttl < Duration{}) {
+    if (row.node_identity_ttl < Duration{}) {
         problems.emplace_back("node identity TTL must be greater than 0");
     }
-    if (row->node_identity_ttl == Duration{}) {
-        row->node_identity_ttl = kIdentityTtl;
+    if (row.node_identity_ttl == Duration{}) {
+        row.node_identity_ttl = kIdentityTtl;
     }
     if (!problems.empty()) {
         return text_response(
-            400, fmt::format("invalid node pool \"{}\": {}", row->name, problems_text(problems))
+            400, fmt::format("invalid node pool \"{}\": {}", row.name, problems_text(problems))
         );
     }
-    if (is_built_in(row->name)) {
+    if (is_built_in(row.name)) {
         return text_response(
-            400, fmt::format("modifying node pool \"{}\" is not allowed", row->name)
+            400, fmt::format("modifying node pool \"{}\" is not allowed", row.name)
         );
     }
-    row->hash = pool_hash(*row);
-    commands::NodePoolUpsert command{{std::move(*row)}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    row.hash = pool_hash(row);
+    commands::NodePoolUpsert command{{std::move(row)}};
+    return propose(command, context, answer_index);
 }
 
 Outcome remove_pool(const Request&, const PathValues& path, const Context& context) {
@@ -279,9 +247,7 @@ Outcome remove_pool(const Request&, const PathValues& path, const Context& conte
         return text_response(500, fmt::format("deleting node pool \"{}\" is not allowed", name));
     }
     commands::NodePoolDelete command{{name}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 Outcome pool_nodes(const Request& request, const PathValues& path, const Context& context) {
@@ -316,16 +282,13 @@ Outcome pool_jobs(const Request& request, const PathValues& path, const Context&
     if (!text_param(request, "prefix").empty()) {
         return text_response(400, "prefix argument not allowed");
     }
-    const auto meta = flag(request, "meta");
-    if (!meta) {
-        return error_response(meta.error());
-    }
+    NL_TRY(const auto& meta, flag(request, "meta"));
     return read(
         request,
         context,
         [name = path[0],
          ns = namespace_of(request),
-         meta = *meta](const Context& c, const ReadOptions& options) -> Result<Look> {
+         meta](const Context& c, const ReadOptions& options) -> Result<Look> {
             std::vector<const model::Job*> jobs;
             for (const auto& row : ns == kAllNamespaces ? c.state.jobs() : c.state.jobs(ns)) {
                 if (row.job->node_pool == name &&
@@ -344,7 +307,7 @@ Outcome pool_jobs(const Request& request, const PathValues& path, const Context&
 constexpr Route kNamespacesRoutes[] = {
     {{kGet, "/v1/namespaces", Where::Server, "seen", ""},
      "List namespaces.",
-     list_namespaces,
+     reads<list_namespaces>,
      {.answer = "[]Namespace", .timer = "namespace.list_namespace"}},
     {{kPut, "/v1/namespace", Where::Leader, "management", ""},
      "Write a namespace.",
@@ -352,7 +315,7 @@ constexpr Route kNamespacesRoutes[] = {
      {.body = "Namespace", .timer = "namespace.upsert_namespaces", .global = Global::Always}},
     {{kGet, "/v1/namespace/{name}", Where::Server, "name:any", ""},
      "A namespace.",
-     get_namespace,
+     reads<get_namespace>,
      {.answer = "Namespace", .timer = "namespace.get_namespace"}},
     {{kPut, "/v1/namespace/{name}", Where::Leader, "management", ""},
      "Write a namespace.",
@@ -365,7 +328,7 @@ constexpr Route kNamespacesRoutes[] = {
 
     {{kGet, "/v1/node/pools", Where::Server, "seen", ""},
      "List node pools.",
-     list_pools,
+     reads<list_pools>,
      {.answer = "[]NodePool", .timer = "node_pool.list"}},
     {{kPut, "/v1/node/pools", Where::Leader, "some-pool:write", ""},
      "Write a node pool.",
@@ -381,7 +344,7 @@ constexpr Route kNamespacesRoutes[] = {
      {.answer = "[]JobListStub", .timer = "node_pool.list_jobs", .reserves_end = true}},
     {{kGet, "/v1/node/pool/{name*}", Where::Server, "pool:read", ""},
      "A node pool.",
-     get_pool,
+     reads<get_pool>,
      {.answer = "NodePool", .timer = "node_pool.get_node_pool"}},
     {{kPut, "/v1/node/pool/{name*}", Where::Leader, "pool:write", ""},
      "Write a node pool.",

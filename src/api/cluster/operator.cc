@@ -18,8 +18,6 @@
 namespace nl::api {
 namespace {
 
-namespace commands = state::commands;
-
 std::optional<std::uint64_t> parse_index(std::string_view text) {
     std::uint64_t value = 0;
     const auto [end, failed] = std::from_chars(text.data(), text.data() + text.size(), value);
@@ -152,16 +150,13 @@ Outcome save_snapshot(const Request&, const PathValues&, const Context&) {
 }
 
 Outcome restore_snapshot(const Request& request, const PathValues&, const Context&) {
-    const auto force = flag(request, "force");
-    if (!force) {
-        return error_response(force.error());
-    }
+    NL_TRY(const auto& force, flag(request, "force"));
     if (request.body.empty()) {
         return text_response(400, "the body must be a snapshot file");
     }
     return ask_servers(
         {RestoreSnapshot{
-            request.body, std::string(request.header(kSnapshotKeyRead).value_or("")), *force
+            request.body, std::string(request.header(kSnapshotKeyRead).value_or("")), force
         }},
         [](const Context&, const ServerAnswered& answered) -> Outcome {
             if (!answered.result) {
@@ -229,10 +224,7 @@ Outcome put_scheduler(const Request& request, const PathValues&, const Context& 
             400, fmt::format("Error parsing scheduler config: {}", config.error().message)
         );
     }
-    const auto check = check_of(request);
-    if (!check) {
-        return check.error();
-    }
+    NL_TRY(const auto& check, check_of(request));
     if (config->scheduler_algorithm.empty()) {
         config->scheduler_algorithm = "binpack";
     }
@@ -242,7 +234,7 @@ Outcome put_scheduler(const Request& request, const PathValues&, const Context& 
         );
     }
     config->preemption_config.ensure();
-    commands::SchedulerConfigSet command{std::move(*config), check->wanted, check->index};
+    commands::SchedulerConfigSet command{std::move(*config), check.wanted, check.index};
     const auto answer = [](bool updated) {
         return [updated](const Context&, const Applied& applied) -> Outcome {
             return write_response(
@@ -270,11 +262,8 @@ Outcome put_autopilot(const Request& request, const PathValues&, const Context& 
             400, fmt::format("Error parsing autopilot config: {}", config.error().message)
         );
     }
-    const auto check = check_of(request);
-    if (!check) {
-        return check.error();
-    }
-    commands::AutopilotConfigSet command{std::move(*config), check->wanted, check->index};
+    NL_TRY(const auto& check, check_of(request));
+    commands::AutopilotConfigSet command{std::move(*config), check.wanted, check.index};
     const auto answer = [](bool updated) {
         return [updated](const Context&, const Applied&) -> Outcome {
             return json_response(updated ? "true" : "false");

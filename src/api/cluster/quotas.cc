@@ -20,8 +20,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-
 /// The use of a limit in the limit's own form: each number that it names, taken from the lines that
 /// sched::QuotaUse made of it, in the same order.
 class UsedAmounts {
@@ -168,15 +166,16 @@ std::vector<std::string> mistakes_of(const model::QuotaSpec& quota) {
     return out;
 }
 
-Outcome list_quotas(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions& options) -> Result<Look> {
-        std::vector<const model::QuotaSpec*> rows;
-        for (const auto& row : state::quotas(c.state, options.prefix)) {
-            rows.push_back(&row);
-        }
-        NL_TRY(Look look, list_named(rows, options, [](const auto& row) { return row.name; }));
-        return of_table(std::move(look), c, TableId::Namespaces);
-    });
+Result<Look> list_quotas(const Context& c, const Query& query) {
+    std::vector<const model::QuotaSpec*> rows;
+    for (const auto& row : state::quotas(c.state, query.options.prefix)) {
+        rows.push_back(&row);
+    }
+    return of_table(
+        list_named(rows, query.options, [](const auto& row) { return row.name; }),
+        c,
+        TableId::Namespaces
+    );
 }
 
 Outcome list_usages(const Request& request, const PathValues&, const Context& context) {
@@ -198,14 +197,8 @@ Outcome list_usages(const Request& request, const PathValues&, const Context& co
     });
 }
 
-Outcome get_quota(const Request& request, const PathValues& path, const Context& context) {
-    return read_named(
-        request,
-        context,
-        TableId::Namespaces,
-        "Quota not found",
-        [name = path[0]](const Context& c) { return state::quota(c.state, name); }
-    );
+Result<Look> get_quota(const Context& c, const Query& query) {
+    return named_look(c, TableId::Namespaces, "Quota not found", state::quota(c.state, query.id));
 }
 
 Outcome get_usage(const Request& request, const PathValues& path, const Context& context) {
@@ -228,44 +221,34 @@ Outcome get_usage(const Request& request, const PathValues& path, const Context&
 }
 
 Outcome put_quota(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
+    NL_TRY(const auto& body, body_object(request));
+    NL_TRY(auto row, wire::from_value<model::QuotaSpec>(body));
+    if (!path.values.empty() && row.name.empty()) {
+        row.name = path[0];
     }
-    auto row = wire::from_value<model::QuotaSpec>(*body);
-    if (!row) {
-        return error_response(row.error());
-    }
-    if (!path.values.empty() && row->name.empty()) {
-        row->name = path[0];
-    }
-    if (!path.values.empty() && row->name != path[0]) {
+    if (!path.values.empty() && row.name != path[0]) {
         return text_response(400, "Quota name does not match request path");
     }
-    if (const auto mistakes = mistakes_of(*row); !mistakes.empty()) {
+    if (const auto mistakes = mistakes_of(row); !mistakes.empty()) {
         return text_response(
-            400, fmt::format("Invalid quota \"{}\": {}", row->name, problems_text(mistakes))
+            400, fmt::format("Invalid quota \"{}\": {}", row.name, problems_text(mistakes))
         );
     }
-    for (model::QuotaLimit& limit : row->limits) {
+    for (model::QuotaLimit& limit : row.limits) {
         limit.hash = {};
         limit.hash = content_hash({encode(limit)});
     }
-    state::commands::QuotaUpsert command{{std::move(*row)}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    state::commands::QuotaUpsert command{{std::move(row)}};
+    return propose(command, context, answer_index);
 }
 
 Outcome remove_quota(const Request&, const PathValues& path, const Context& context) {
     state::commands::QuotaDelete command{{path[0]}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 constexpr Route kQuotaRoutes[] = {
-    {{kGet, "/v1/quotas", Where::Server, "quota:read", ""}, "List quotas.", list_quotas},
+    {{kGet, "/v1/quotas", Where::Server, "quota:read", ""}, "List quotas.", reads<list_quotas>},
     {{kGet, "/v1/quota-usages", Where::Server, "quota:read", ""}, "Use of all quotas.", list_usages
     },
     {{kGet, "/v1/quota/usage/{name}", Where::Server, "quota:read", ""}, "A quota's use.", get_usage
@@ -274,7 +257,7 @@ constexpr Route kQuotaRoutes[] = {
      "Write a quota.",
      put_quota,
      {.global = Global::Always}},
-    {{kGet, "/v1/quota/{name}", Where::Server, "quota:read", ""}, "A quota.", get_quota},
+    {{kGet, "/v1/quota/{name}", Where::Server, "quota:read", ""}, "A quota.", reads<get_quota>},
     {{kPut, "/v1/quota/{name}", Where::Leader, "quota:write", ""},
      "Write a quota.",
      put_quota,

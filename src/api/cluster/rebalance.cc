@@ -27,8 +27,6 @@
 namespace nl::api {
 namespace {
 
-namespace commands = state::commands;
-
 constexpr std::int64_t kMovesPerHourMax = 3600;
 constexpr std::int64_t kMovesAtOnceMax = 100;
 constexpr std::string_view kOlderServers =
@@ -65,17 +63,15 @@ Outcome get_plan(const Request&, const PathValues&, const Context& context) {
 
 // ---- runs
 
-Outcome get_progress(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions&) -> Result<Look> {
-        const model::RebalanceProgress& progress = state::rebalancing(c.state).progress;
-        return Look{
-            json_response(wire::to_json(progress)),
-            // 0 would make whoever waits for a change ask again and again.
-            std::max(progress.modify_index, Index(1)),
-            {state::watch_table(state::TableId::SchedulerConfig)},
-            {}
-        };
-    });
+Result<Look> get_progress(const Context& c, const Query&) {
+    const model::RebalanceProgress& progress = state::rebalancing(c.state).progress;
+    return Look{
+        json_response(wire::to_json(progress)),
+        // 0 would make whoever waits for a change ask again and again.
+        std::max(progress.modify_index, Index(1)),
+        {state::watch_table(state::TableId::SchedulerConfig)},
+        {}
+    };
 }
 
 /// A refusal of the state says what the cluster does at the moment.
@@ -84,14 +80,11 @@ Outcome refused(const Context&, const Applied& applied) {
 }
 
 Outcome start_run(const Request& request, const PathValues&, const Context& context) {
-    const auto body = optional_body(request);
-    if (!body) {
-        return error_response(body.error());
-    }
+    NL_TRY(const auto& body, optional_body(request));
     if (!state::cluster_tends_itself(context.state)) {
         return text_response(400, std::string(kOlderServers));
     }
-    const std::int64_t max = int_member(*body, "MaxMoves").value_or(0);
+    const std::int64_t max = int_member(body, "MaxMoves").value_or(0);
     if (max < 0) {
         return text_response(400, fmt::format("MaxMoves must not be negative, and is {}", max));
     }
@@ -128,16 +121,14 @@ Outcome stop_run(const Request&, const PathValues&, const Context& context) {
 
 // ---- the configuration
 
-Outcome get_config(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions&) -> Result<Look> {
-        const model::RebalanceConfiguration& config = state::rebalancing(c.state).config;
-        return Look{
-            json_response(wire::to_json(config)),
-            std::max(config.modify_index, Index(1)),
-            {state::watch_table(state::TableId::SchedulerConfig)},
-            {}
-        };
-    });
+Result<Look> get_config(const Context& c, const Query&) {
+    const model::RebalanceConfiguration& config = state::rebalancing(c.state).config;
+    return Look{
+        json_response(wire::to_json(config)),
+        std::max(config.modify_index, Index(1)),
+        {state::watch_table(state::TableId::SchedulerConfig)},
+        {}
+    };
 }
 
 Result<void> check_number(std::string_view name, std::int64_t value, std::int64_t max) {
@@ -172,29 +163,24 @@ Result<void> check_config(const model::RebalanceConfiguration& config, const Con
 }
 
 Outcome put_config(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
+    NL_TRY(const auto& body, body_object(request));
     if (!state::cluster_tends_itself(context.state)) {
         return text_response(400, std::string(kOlderServers));
     }
-    auto config = wire::from_value<model::RebalanceConfiguration>(*body);
+    auto config = wire::from_value<model::RebalanceConfiguration>(body);
     if (!config) {
         return text_response(
             400, fmt::format("Error parsing rebalancing config: {}", config.error().message)
         );
     }
     // What is not said has its default.
-    if (member(*body, "MovesPerHour") == nullptr) {
+    if (member(body, "MovesPerHour") == nullptr) {
         config->moves_per_hour = state::kRebalanceMovesPerHour;
     }
-    if (member(*body, "MovesAtOnce") == nullptr) {
+    if (member(body, "MovesAtOnce") == nullptr) {
         config->moves_at_once = state::kRebalanceMovesAtOnce;
     }
-    if (const auto valid = check_config(*config, context); !valid) {
-        return error_response(valid.error());
-    }
+    NL_TRY_VOID(check_config(*config, context));
     commands::RebalanceConfigSet command{.config = std::move(*config)};
     if (const std::string cas = text_param(request, "cas"); !cas.empty()) {
         std::uint64_t index = 0;
@@ -224,7 +210,7 @@ constexpr Route kRebalanceRoutes[] = {
      {.answer = "RebalancePlan"}},
     {{kGet, "/v1/operator/rebalance/configuration", Where::Server, "operator:read", ""},
      "How the cluster rebalances by itself.",
-     get_config,
+     reads<get_config>,
      {.answer = "RebalanceConfiguration"}},
     {{kPut, "/v1/operator/rebalance/configuration", Where::Leader, "operator:write", "cas"},
      "Say how the cluster rebalances by itself.",
@@ -232,7 +218,7 @@ constexpr Route kRebalanceRoutes[] = {
      {.body = "RebalanceConfiguration"}},
     {{kGet, "/v1/operator/rebalance", Where::Server, "operator:read", ""},
      "The last run of rebalancing and what moves.",
-     get_progress,
+     reads<get_progress>,
      {.answer = "RebalanceProgress"}},
     {{kPut, "/v1/operator/rebalance", Where::Leader, "operator:write", ""},
      "Rebalance now.",

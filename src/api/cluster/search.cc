@@ -7,6 +7,7 @@
 #include "api/routes.h"
 #include "api/status.h"
 #include "base/check.h"
+#include "base/letters.h"
 #include "base/uuid_prefix.h"
 #include "model/csi.h"
 #include "model/host_volume.h"
@@ -223,12 +224,9 @@ bool may_search(const Context& c, std::string_view name, std::string_view ns) {
 }
 
 Outcome search(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const std::string prefix = text_member(*body, "Prefix");
-    const std::string wanted = text_member(*body, "Context");
+    NL_TRY(const auto& body, body_object(request));
+    const std::string prefix = text_member(body, "Prefix");
+    const std::string wanted = text_member(body, "Context");
     const bool all = wanted.empty() || wanted == "all";
     if (!all && !is_context(wanted)) {
         return bad_context(wanted);
@@ -271,20 +269,10 @@ struct FuzzyMatch {
     auto order() const { return std::tuple(at, id.size(), std::tie(id, scope)); }
 };
 
-std::string lowered(std::string_view text) {
-    std::string out(text);
-    for (char& c : out) {
-        if (c >= 'A' && c <= 'Z') {
-            c = static_cast<char>(c - 'A' + 'a');
-        }
-    }
-    return out;
-}
-
 class FuzzySearch {
 public:
     FuzzySearch(std::string_view text, std::string ns, const Context& c)
-        : text_(lowered(text)), ns_(std::move(ns)), c_(c) {}
+        : text_(lower_case(text)), ns_(std::move(ns)), c_(c) {}
 
     void run(std::string_view context_name) {
         // The kinds known by ids alone are searched by prefix, as in Nomad.
@@ -380,7 +368,7 @@ private:
     void consider(
         const std::string& context_name, const std::string& name, std::vector<std::string> scope
     ) {
-        const std::size_t at = lowered(name).find(text_);
+        const std::size_t at = lower_case(name).find(text_);
         if (at == std::string::npos) {
             return;
         }
@@ -449,12 +437,9 @@ private:
 };
 
 Outcome fuzzy(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const std::string text = text_member(*body, "Text");
-    const std::string wanted = text_member(*body, "Context");
+    NL_TRY(const auto& body, body_object(request));
+    const std::string text = text_member(body, "Text");
+    const std::string wanted = text_member(body, "Context");
     const bool all = wanted.empty() || wanted == "all";
     if (!all && !is_context(wanted)) {
         return bad_context(wanted);

@@ -14,44 +14,36 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-
 /// A cluster publishes at one or two; more would help nobody to find the right one.
 constexpr std::size_t kPortsMax = 16;
 
-Outcome list_instances(const Request& request, const PathValues&, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request)](const Context& c, const ReadOptions& options) -> Result<Look> {
-            std::vector<const model::ServiceRegistration*> rows;
-            for (const auto& service :
-                 ns == kAllNamespaces ? c.state.services() : c.state.services(ns)) {
-                if (service.service_name.starts_with(options.prefix) &&
-                    visible(c, ns, {policy::ObjectKind::Service, service.namespace_})) {
-                    rows.push_back(&service);
-                }
-            }
-            const auto name_of = [](const auto* row) {
-                return fmt::format("{}.{}.{}", row->namespace_, row->service_name, row->id);
-            };
-            sort_by(rows, options.reverse, name_of);
-            NL_TRY(
-                Look look,
-                list_page(
-                    rows,
-                    options,
-                    TokenKind::Text,
-                    [&](const auto* row) { return SortToken{0, name_of(row)}; },
-                    [](const auto* row) { return wire::to_value(*row); },
-                    [](std::string& out, const auto* row) { wire::append_json(out, *row); }
-                )
-            );
-            look.index = waitable_index(c, TableId::Services);
-            look.keys = {watch_list(TableId::Services, ns)};
-            return look;
+Result<Look> list_instances(const Context& c, const Query& query) {
+    std::vector<const model::ServiceRegistration*> rows;
+    for (const auto& service :
+         query.ns == kAllNamespaces ? c.state.services() : c.state.services(query.ns)) {
+        if (service.service_name.starts_with(query.options.prefix) &&
+            visible(c, query.ns, {policy::ObjectKind::Service, service.namespace_})) {
+            rows.push_back(&service);
         }
+    }
+    const auto name_of = [](const auto* row) {
+        return fmt::format("{}.{}.{}", row->namespace_, row->service_name, row->id);
+    };
+    sort_by(rows, query.options.reverse, name_of);
+    NL_TRY(
+        Look look,
+        list_page(
+            rows,
+            query.options,
+            TokenKind::Text,
+            [&](const auto* row) { return SortToken{0, name_of(row)}; },
+            [](const auto* row) { return wire::to_value(*row); },
+            [](std::string& out, const auto* row) { wire::append_json(out, *row); }
+        )
     );
+    look.index = waitable_index(c, TableId::Services);
+    look.keys = {watch_list(TableId::Services, query.ns)};
+    return look;
 }
 
 /// From an attribute such as "80,8080".
@@ -73,34 +65,32 @@ void add_ports(const model::Node& node, const std::string& attribute, std::set<s
     }
 }
 
-Outcome published_ports(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions&) -> Result<Look> {
-        std::set<std::int64_t> http;
-        std::set<std::int64_t> https;
-        for (const model::Node& node : c.state.nodes()) {
-            if (node.status != model::NodeStatus::Down) {
-                add_ports(node, "nomad.publish.http", http);
-                add_ports(node, "nomad.publish.https", https);
-            }
+Result<Look> published_ports(const Context& c, const Query&) {
+    std::set<std::int64_t> http;
+    std::set<std::int64_t> https;
+    for (const model::Node& node : c.state.nodes()) {
+        if (node.status != model::NodeStatus::Down) {
+            add_ports(node, "nomad.publish.http", http);
+            add_ports(node, "nomad.publish.https", https);
         }
-        const model::PublishedPorts ports{{http.begin(), http.end()}, {https.begin(), https.end()}};
-        return Look{
-            json_response(wire::to_json(ports)),
-            c.state.table_index(TableId::Nodes),
-            {state::watch_table(TableId::Nodes)},
-            {}
-        };
-    });
+    }
+    const model::PublishedPorts ports{{http.begin(), http.end()}, {https.begin(), https.end()}};
+    return Look{
+        json_response(wire::to_json(ports)),
+        c.state.table_index(TableId::Nodes),
+        {state::watch_table(TableId::Nodes)},
+        {}
+    };
 }
 
 constexpr Route kServiceInstanceRoutes[] = {
     {{kGet, "/v1/services/instances", Where::Server, "ns:read-job|own-ns", ""},
      "List the instances of all services with their health.",
-     list_instances,
+     reads<list_instances>,
      {.answer = "[]ServiceRegistration"}},
     {{kGet, "/v1/services/published", Where::Server, "ns:read-job|own-ns", ""},
      "Ports at which nodes publish services by their host names.",
-     published_ports,
+     reads<published_ports>,
      {.answer = "PublishedPorts"}},
 };
 

@@ -15,50 +15,39 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-namespace commands = state::commands;
-
-Outcome list_services(const Request& request, const PathValues&, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request)](const Context& c, const ReadOptions& options) -> Result<Look> {
-            NL_TRY(const RowFilter filter, list_filter(options));
-            std::map<std::string, std::map<std::string, std::set<std::string>>> found;
-            for (const auto& service :
-                 ns == kAllNamespaces ? c.state.services() : c.state.services(ns)) {
-                if (!visible(c, ns, {policy::ObjectKind::Service, service.namespace_})) {
-                    continue;
-                }
-                NL_TRY(const bool takes, list_takes(filter, [&] {
-                           return wire::to_value(service);
-                       }));
-                if (!takes) {
-                    continue;
-                }
-                auto& tags = found[service.namespace_][service.service_name];
-                tags.insert(service.tags.begin(), service.tags.end());
-            }
-            std::vector<model::ServiceRegistrationListStub> out;
-            for (const auto& [name, services] : found) {
-                model::ServiceRegistrationListStub stub;
-                stub.namespace_ = name;
-                for (const auto& [service, tags] : services) {
-                    model::ServiceRegistrationStub entry;
-                    entry.service_name = service;
-                    entry.tags.assign(tags.begin(), tags.end());
-                    stub.services.push_back(std::move(entry));
-                }
-                out.push_back(std::move(stub));
-            }
-            return Look{
-                json_response(wire::to_json(out)),
-                waitable_index(c, TableId::Services),
-                {watch_list(TableId::Services, ns)},
-                {}
-            };
+Result<Look> list_services(const Context& c, const Query& query) {
+    NL_TRY(const RowFilter filter, list_filter(query.options));
+    std::map<std::string, std::map<std::string, std::set<std::string>>> found;
+    for (const auto& service :
+         query.ns == kAllNamespaces ? c.state.services() : c.state.services(query.ns)) {
+        if (!visible(c, query.ns, {policy::ObjectKind::Service, service.namespace_})) {
+            continue;
         }
-    );
+        NL_TRY(const bool takes, list_takes(filter, [&] { return wire::to_value(service); }));
+        if (!takes) {
+            continue;
+        }
+        auto& tags = found[service.namespace_][service.service_name];
+        tags.insert(service.tags.begin(), service.tags.end());
+    }
+    std::vector<model::ServiceRegistrationListStub> out;
+    for (const auto& [name, services] : found) {
+        model::ServiceRegistrationListStub stub;
+        stub.namespace_ = name;
+        for (const auto& [service, tags] : services) {
+            model::ServiceRegistrationStub entry;
+            entry.service_name = service;
+            entry.tags.assign(tags.begin(), tags.end());
+            stub.services.push_back(std::move(entry));
+        }
+        out.push_back(std::move(stub));
+    }
+    return Look{
+        json_response(wire::to_json(out)),
+        waitable_index(c, TableId::Services),
+        {watch_list(TableId::Services, query.ns)},
+        {}
+    };
 }
 
 struct Choose {
@@ -96,18 +85,12 @@ void choose_some(std::vector<const model::ServiceRegistration*>& rows, const Cho
 }
 
 Outcome get_service(const Request& request, const PathValues& path, const Context& context) {
-    const auto choose = parse_choose(text_param(request, "choose"));
-    if (!choose) {
-        return error_response(choose.error());
-    }
-    const auto healthy = flag(request, "healthy");
-    if (!healthy) {
-        return error_response(healthy.error());
-    }
+    NL_TRY(const auto& choose, parse_choose(text_param(request, "choose")));
+    NL_TRY(const auto& healthy, flag(request, "healthy"));
     return read(
         request,
         context,
-        [ns = namespace_of(request), name = path[0], healthy = *healthy, choose = *choose](
+        [ns = namespace_of(request), name = path[0], healthy, choose](
             const Context& c, const ReadOptions& options
         ) -> Result<Look> {
             std::vector<const model::ServiceRegistration*> rows;
@@ -159,9 +142,7 @@ Outcome remove_service(const Request& request, const PathValues& path, const Con
     if (context.state.service(command.names[0].namespace_, path[1]) == nullptr) {
         return text_response(500, "service registration not found");
     }
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 Outcome missing_id(const Request&, const PathValues&, const Context&) {
@@ -171,7 +152,7 @@ Outcome missing_id(const Request&, const PathValues&, const Context&) {
 constexpr Route kServicesRoutes[] = {
     {{kGet, "/v1/services", Where::Server, "ns:read-job|own-ns", ""},
      "List services.",
-     list_services,
+     reads<list_services>,
      {.answer = "[]ServiceRegistrationListStub"}},
     {{kGet, "/v1/service/{name}", Where::Server, "ns:read-job|own-ns", "choose healthy"},
      "Instances of a service.",

@@ -18,10 +18,8 @@
 namespace nl::api {
 namespace {
 
-using policy::VariableCapability;
-using state::TableId;
-namespace commands = state::commands;
 using commands::VariableOp;
+using policy::VariableCapability;
 
 constexpr std::size_t kPathCharsMax = 128;
 constexpr std::size_t kItemsBytesMax = 64U << 10;
@@ -102,44 +100,38 @@ Result<StringMap> decrypted(const state::VariableRow& row, const Context& c) {
 
 // ---- reading
 
-Outcome list_variables(const Request& request, const PathValues&, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request)](const Context& c, const ReadOptions& options) -> Result<Look> {
-            std::vector<const state::VariableRow*> rows;
-            const bool all = ns == kAllNamespaces;
-            for (const auto& row :
-                 all ? c.state.variables() : c.state.variables(ns, options.prefix)) {
-                if (row.meta.path.starts_with(options.prefix) &&
-                    visible(
-                        c, ns, {policy::ObjectKind::Variable, row.meta.namespace_, row.meta.path}
-                    )) {
-                    rows.push_back(&row);
-                }
-            }
-            NL_TRY(
-                Look look,
-                list_page(
-                    rows,
-                    options,
-                    TokenKind::Text,
-                    [](const auto* row) {
-                        return SortToken{0, row->meta.namespace_ + "." + row->meta.path};
-                    },
-                    [](const auto* row) { return wire::to_value(row->meta); },
-                    [&](std::string& out, const auto* row) {
-                        model::VariableMetadata meta = row->meta;
-                        hide_lock(meta, c);
-                        wire::append_json(out, meta);
-                    }
-                )
-            );
-            look.index = waitable_index(c, TableId::Variables);
-            look.keys = {watch_list(TableId::Variables, ns)};
-            return look;
+Result<Look> list_variables(const Context& c, const Query& query) {
+    std::vector<const state::VariableRow*> rows;
+    const bool all = query.ns == kAllNamespaces;
+    for (const auto& row :
+         all ? c.state.variables() : c.state.variables(query.ns, query.options.prefix)) {
+        if (row.meta.path.starts_with(query.options.prefix) &&
+            visible(
+                c, query.ns, {policy::ObjectKind::Variable, row.meta.namespace_, row.meta.path}
+            )) {
+            rows.push_back(&row);
         }
+    }
+    NL_TRY(
+        Look look,
+        list_page(
+            rows,
+            query.options,
+            TokenKind::Text,
+            [](const auto* row) {
+                return SortToken{0, row->meta.namespace_ + "." + row->meta.path};
+            },
+            [](const auto* row) { return wire::to_value(row->meta); },
+            [&](std::string& out, const auto* row) {
+                model::VariableMetadata meta = row->meta;
+                hide_lock(meta, c);
+                wire::append_json(out, meta);
+            }
+        )
     );
+    look.index = waitable_index(c, TableId::Variables);
+    look.keys = {watch_list(TableId::Variables, query.ns)};
+    return look;
 }
 
 Outcome get_variable(const Request& request, const PathValues& path, const Context& context) {
@@ -363,15 +355,9 @@ std::expected<Write, Response> read_write(
 }
 
 Outcome put_variable(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    auto read = read_write(request, path[0], *body);
-    if (!read) {
-        return read.error();
-    }
-    Write& write = *read;
+    NL_TRY(const auto& body, body_object(request));
+    NL_TRY(auto read, read_write(request, path[0], body));
+    Write& write = read;
     if (!may_variable(context, write.ns, write.path, VariableCapability::Write)) {
         return denied();
     }
@@ -457,7 +443,7 @@ Outcome remove_variable(const Request& request, const PathValues& path, const Co
 constexpr Route kVariablesRoutes[] = {
     {{kGet, "/v1/vars", Where::Server, "seen", ""},
      "List variables.",
-     list_variables,
+     reads<list_variables>,
      {.answer = "[]VariableMetadata", .timer = "variables.list"}},
     {{kGet, "/v1/var/{path*}", Where::Server, "var:read", ""},
      "A variable.",

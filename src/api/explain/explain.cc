@@ -21,7 +21,6 @@ namespace nl::api {
 namespace {
 
 using state::AllocView;
-using state::TableId;
 using Sentences = std::vector<std::string>;
 
 /// Allocations or events that one explanation names.
@@ -302,78 +301,60 @@ Response explained(const Uuid& id, Sentences sentences) {
     return json_response(wire::to_json(model::Explanation{id.str(), std::move(sentences)}));
 }
 
-Outcome alloc_route(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            NL_TRY(const Uuid id, path_uuid(text, "alloc"));
-            const auto alloc = c.state.alloc(id);
-            if (!alloc) {
-                return missing(c, TableId::Allocs, "alloc not found");
-            }
-            return Look{
-                explained(id, explain_alloc(c, *alloc)),
-                alloc->modify_index(),
-                {state::watch_row(TableId::Allocs, id)},
-                {}
-            };
-        }
-    );
+Result<Look> alloc_route(const Context& c, const Query& query) {
+    NL_TRY(const Uuid id, path_uuid(query.id, "alloc"));
+    const auto alloc = c.state.alloc(id);
+    if (!alloc) {
+        return missing(c, TableId::Allocs, "alloc not found");
+    }
+    return Look{
+        explained(id, explain_alloc(c, *alloc)),
+        alloc->modify_index(),
+        {state::watch_row(TableId::Allocs, id)},
+        {}
+    };
 }
 
-Outcome eval_route(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            NL_TRY(const Uuid id, path_uuid(text, "failed to lookup eval: eval"));
-            const auto* eval = c.state.eval(id);
-            if (eval == nullptr) {
-                return missing(c, TableId::Evals, "eval not found");
-            }
-            return Look{
-                explained(id, explain_eval(c, *eval)),
-                eval->modify_index,
-                {state::watch_row(TableId::Evals, id)},
-                {}
-            };
-        }
-    );
+Result<Look> eval_route(const Context& c, const Query& query) {
+    NL_TRY(const Uuid id, path_uuid(query.id, "failed to lookup eval: eval"));
+    const auto* eval = c.state.eval(id);
+    if (eval == nullptr) {
+        return missing(c, TableId::Evals, "eval not found");
+    }
+    return Look{
+        explained(id, explain_eval(c, *eval)),
+        eval->modify_index,
+        {state::watch_row(TableId::Evals, id)},
+        {}
+    };
 }
 
-Outcome node_route(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            NL_TRY(const Uuid id, path_uuid(text, "node"));
-            const auto* node = c.state.node(id);
-            if (node == nullptr) {
-                return missing(c, TableId::Nodes, "node not found");
-            }
-            return Look{
-                explained(id, explain_node(c, *node)),
-                c.state.table_index({TableId::Nodes, TableId::Allocs}),
-                {state::watch_row(TableId::Nodes, id), state::watch_of_node(TableId::Allocs, id)},
-                {}
-            };
-        }
-    );
+Result<Look> node_route(const Context& c, const Query& query) {
+    NL_TRY(const Uuid id, path_uuid(query.id, "node"));
+    const auto* node = c.state.node(id);
+    if (node == nullptr) {
+        return missing(c, TableId::Nodes, "node not found");
+    }
+    return Look{
+        explained(id, explain_node(c, *node)),
+        c.state.table_index({TableId::Nodes, TableId::Allocs}),
+        {state::watch_row(TableId::Nodes, id), state::watch_of_node(TableId::Allocs, id)},
+        {}
+    };
 }
 
 constexpr Route kExplainRoutes[] = {
     {{kGet, "/v1/allocation/{id}/explain", Where::Server, "alloc:read-job", ""},
      "Why an allocation was placed, restarted or stopped.",
-     alloc_route,
+     reads<alloc_route>,
      {.answer = "Explanation"}},
     {{kGet, "/v1/evaluation/{id}/explain", Where::Server, "eval:read-job", ""},
      "What an evaluation was for and what it led to.",
-     eval_route,
+     reads<eval_route>,
      {.answer = "Explanation"}},
     {{kGet, "/v1/node/{id}/explain", Where::Server, "node:read", ""},
      "Why a node gets new allocations or not.",
-     node_route,
+     reads<node_route>,
      {.answer = "Explanation"}},
 };
 

@@ -20,8 +20,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-
 /// Allocations one answer explains.
 constexpr std::size_t kPlacementsMax = 50;
 /// Allocations whose tasks' troubles an explanation of a job names.

@@ -1,6 +1,8 @@
 #include "api/handling/body.h"
 
 #include "base/check.h"
+#include "base/letters.h"
+#include "wire/names.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -11,18 +13,18 @@ namespace nl::api {
 namespace {
 
 bool same_ignoring_case(std::string_view a, std::string_view b) {
-    if (a.size() != b.size()) {
-        return false;
-    }
-    const auto lower = [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    };
-    for (std::size_t i = 0; i < a.size(); ++i) {
-        if (lower(a[i]) != lower(b[i])) {
+    return std::ranges::equal(a, b, [](char x, char y) { return lower_case(x) == lower_case(y); });
+}
+
+/// Whether a key is a field's name, but for its case and the field's underscores.
+bool names_field(std::string_view key, std::string_view field) {
+    std::size_t at = 0;
+    for (const char c : field) {
+        if (c != '_' && (at == key.size() || lower_case(key[at++]) != c)) {
             return false;
         }
     }
-    return true;
+    return at == key.size();
 }
 
 enum class Form : unsigned char { Flag, Number, Text, List };
@@ -153,6 +155,43 @@ Result<void> check_forms(const Value::Map& object) {
     return {};
 }
 
+std::optional<std::int64_t> number_in(const Value* value) {
+    if (value == nullptr) {
+        return {};
+    }
+    if (const auto* number = value->as_int()) {
+        return *number;
+    }
+    if (const auto* number = value->as_double()) {
+        return static_cast<std::int64_t>(*number);
+    }
+    return {};
+}
+
+StringMap text_map_in(const Value* value) {
+    StringMap out;
+    if (const auto* map = value != nullptr ? value->as_map() : nullptr) {
+        for (const auto& [key, item] : *map) {
+            if (const auto* text = item.as_string()) {
+                out.emplace(key, *text);
+            }
+        }
+    }
+    return out;
+}
+
+std::vector<std::string> text_list_in(const Value* value) {
+    std::vector<std::string> out;
+    if (const auto* list = value != nullptr ? value->as_list() : nullptr) {
+        for (const Value& item : *list) {
+            if (const auto* text = item.as_string()) {
+                out.push_back(*text);
+            }
+        }
+    }
+    return out;
+}
+
 }  // namespace
 
 Result<Value> optional_body(const Request& request) {
@@ -207,43 +246,65 @@ bool bool_member(const Value& object, std::string_view name, bool otherwise) {
 }
 
 std::optional<std::int64_t> int_member(const Value& object, std::string_view name) {
-    const Value* value = member(object, name);
-    if (value == nullptr) {
-        return {};
-    }
-    if (const auto* number = value->as_int()) {
-        return *number;
-    }
-    if (const auto* number = value->as_double()) {
-        return static_cast<std::int64_t>(*number);
-    }
-    return {};
+    return number_in(member(object, name));
 }
 
 StringMap text_map_member(const Value& object, std::string_view name) {
-    StringMap out;
-    const Value* value = member(object, name);
-    if (const auto* map = value != nullptr ? value->as_map() : nullptr) {
-        for (const auto& [key, item] : *map) {
-            if (const auto* text = item.as_string()) {
-                out.emplace(key, *text);
-            }
-        }
-    }
-    return out;
+    return text_map_in(member(object, name));
 }
 
 std::vector<std::string> text_list_member(const Value& object, std::string_view name) {
-    std::vector<std::string> out;
-    const Value* value = member(object, name);
-    if (const auto* list = value != nullptr ? value->as_list() : nullptr) {
-        for (const Value& item : *list) {
-            if (const auto* text = item.as_string()) {
-                out.push_back(*text);
-            }
+    return text_list_in(member(object, name));
+}
+
+Value* FieldTaker::find(FieldInfo field) {
+    if (object_ == nullptr) {
+        return nullptr;
+    }
+    Value* found = nullptr;
+    for (auto& [key, value] : *object_) {
+        // Of two spellings Nomad's own counts, as for `member`: the audit log and the choice of a
+        // region must see the same request as the handler.
+        if (names_field(key, field.name) &&
+            (found == nullptr || key == wire::json_name("", field.name))) {
+            found = &value;
         }
     }
-    return out;
+    return found == nullptr || found->is_null() ? nullptr : found;
+}
+
+void FieldTaker::operator()(FieldInfo field, bool& out) {
+    if (const Value* given = find(field); given != nullptr && given->as_bool() != nullptr) {
+        out = *given->as_bool();
+    }
+}
+
+void FieldTaker::operator()(FieldInfo field, std::int64_t& out) {
+    out = number_in(find(field)).value_or(out);
+}
+
+void FieldTaker::operator()(FieldInfo field, std::optional<std::int64_t>& out) {
+    out = number_in(find(field));
+}
+
+void FieldTaker::operator()(FieldInfo field, std::string& out) {
+    if (const Value* given = find(field); given != nullptr && given->as_string() != nullptr) {
+        out = *given->as_string();
+    }
+}
+
+void FieldTaker::operator()(FieldInfo field, StringMap& out) {
+    out = text_map_in(find(field));
+}
+
+void FieldTaker::operator()(FieldInfo field, std::vector<std::string>& out) {
+    out = text_list_in(find(field));
+}
+
+void FieldTaker::operator()(FieldInfo field, Value& out) {
+    if (Value* given = find(field)) {
+        out = std::move(*given);
+    }
 }
 
 }  // namespace nl::api

@@ -23,7 +23,14 @@ Result<RowFilter> RowFilter::parse(const std::string& text) {
     return out;
 }
 
-Result<void> RowFilter::check(const Value& row) const {
+Result<bool> RowFilter::matches(const std::function<Value()>& whole) const {
+    if (matches_all()) {
+        return true;
+    }
+    const Value row = [&] {
+        const wire::OnlyFields only(fields_);
+        return whole();
+    }();
     for (const std::string& field : fields_) {
         if (!row.as_map()->contains(field)) {
             return fail(
@@ -35,7 +42,15 @@ Result<void> RowFilter::check(const Value& row) const {
             );
         }
     }
-    return {};
+    return filter_.matches(row);
+}
+
+Result<bool> RowFilter::takes(const std::function<Value()>& whole) const {
+    Result<bool> taken = matches(whole);
+    if (!taken) {
+        return fail(taken.error().code, "failed to read result page: {}", taken.error().message);
+    }
+    return taken;
 }
 
 Result<RowFilter> list_filter(const ReadOptions& options) {
@@ -48,6 +63,33 @@ Result<RowFilter> list_filter(const ReadOptions& options) {
         );
     }
     return filter;
+}
+
+Result<Look> page_of(
+    const ListItems& items, std::size_t count, const ReadOptions& options, TokenKind kind
+) {
+    NL_TRY(const RowFilter filter, list_filter(options));
+    Page page(options, kind);
+    for (std::size_t i = 0; i < count && !page.done(); ++i) {
+        NL_TRY(const bool takes, list_takes(filter, [&] { return items.whole(i); }));
+        if (takes && page.offer(items.token(i))) {
+            items.append(page.item(), i);
+        }
+    }
+    Look look;
+    look.response = json_response(page.take_json());
+    look.next_token = page.take_next_token();
+    return look;
+}
+
+Result<Look> of_table(Result<Look> look, const Context& c, state::TableId table) {
+    if (look) {
+        look->index = table == state::TableId::CsiPlugins || table == state::TableId::CsiVolumes
+                          ? c.state.table_index(table)
+                          : waitable_index(c, table);
+        look->keys = {state::watch_table(table)};
+    }
+    return look;
 }
 
 bool visible(const Context& context, std::string_view asked, const policy::Object& object) {

@@ -12,6 +12,7 @@
 #include "wire/json.h"
 #include "wire/partial.h"
 
+#include <functional>
 #include <string>
 #include <utility>
 #include <vector>
@@ -24,38 +25,40 @@ public:
     /// Errors: InvalidArgument, `line:column (offset): ...`.
     static Result<RowFilter> parse(const std::string& text);
 
+    bool matches_all() const { return filter_.matches_all(); }
     /// `whole` gives the row as a value. Errors: InvalidArgument for a field that the row does not
     /// have: one that is misspelled would hold for no row, or for every one.
-    template <class Whole>
-    Result<bool> matches(const Whole& whole) const {
-        if (filter_.matches_all()) {
-            return true;
-        }
-        const Value value = [&] {
-            const wire::OnlyFields only(fields_);
-            return whole();
-        }();
-        NL_TRY_VOID(check(value));
-        return filter_.matches(value);
-    }
+    Result<bool> matches(const std::function<Value()>& whole) const;
+    /// The same, with the errors of Nomad's lists.
+    Result<bool> takes(const std::function<Value()>& whole) const;
 
 private:
-    Result<void> check(const Value& row) const;
-
     expr::Filter filter_;
     std::vector<std::string> fields_;
 };
 /// Errors: InvalidArgument (400) with the text of Nomad's lists.
 Result<RowFilter> list_filter(const ReadOptions& options);
-/// Whether a list takes the row. Errors: as RowFilter::matches, with the text of Nomad's lists.
+/// As RowFilter::takes, at no cost without a filter.
 template <class Whole>
 Result<bool> list_takes(const RowFilter& filter, const Whole& whole) {
-    Result<bool> takes = filter.matches(whole);
-    if (!takes) {
-        return fail(takes.error().code, "failed to read result page: {}", takes.error().message);
-    }
-    return takes;
+    return filter.matches_all() ? Result<bool>(true) : filter.takes(std::cref(whole));
 }
+
+/// The items of a list, by their position in it.
+class ListItems {
+public:
+    ListItems() = default;
+    ListItems(const ListItems&) = delete;
+    ListItems& operator=(const ListItems&) = delete;
+    virtual ~ListItems() = default;
+
+    virtual SortToken token(std::size_t i) const = 0;
+    virtual Value whole(std::size_t i) const = 0;
+    virtual void append(std::string& out, std::size_t i) const = 0;
+};
+Result<Look> page_of(
+    const ListItems& items, std::size_t count, const ReadOptions& options, TokenKind kind
+);
 
 /// One page of items that are in order already. `token` says where an item stands, `whole` gives
 /// what the filter looks at, `append` writes its JSON.
@@ -68,25 +71,24 @@ Result<Look> list_page(
     const Whole& whole,
     const Append& append
 ) {
-    NL_TRY(const RowFilter filter, list_filter(options));
-    Page page(options, kind);
-    for (const Item& item : items) {
-        if (page.done()) {
-            break;
-        }
-        NL_TRY(const bool takes, list_takes(filter, [&] { return whole(item); }));
-        if (!takes) {
-            continue;
-        }
-        if (page.offer(token(item))) {
-            append(page.item(), item);
-        }
-    }
-    Look look;
-    look.response = {200, {{"Content-Type", "application/json"}}, page.take_json()};
-    look.next_token = page.take_next_token();
-    return look;
+    struct Items final : ListItems {
+        Items(const Item* all, const Token& t, const Whole& w, const Append& a)
+            : all_(all), token_(t), whole_(w), append_(a) {}
+        SortToken token(std::size_t i) const override { return token_(all_[i]); }
+        Value whole(std::size_t i) const override { return whole_(all_[i]); }
+        void append(std::string& out, std::size_t i) const override { append_(out, all_[i]); }
+
+    private:
+        const Item* all_;
+        const Token& token_;
+        const Whole& whole_;
+        const Append& append_;
+    };
+    return page_of(Items(items.data(), token, whole, append), items.size(), options, kind);
 }
+
+/// Gives a list that shows one table its index and its watch.
+Result<Look> of_table(Result<Look> look, const Context& c, state::TableId table);
 
 /// Rows with 16-byte ids, by creation (or, with a prefix, by id), written whole.
 template <class Row>

@@ -7,22 +7,22 @@
 #include "api/status.h"
 #include "wire/json.h"
 
-#include <concepts>
+#include <functional>
 #include <string>
-#include <utility>
+#include <string_view>
 #include <vector>
 
 namespace nl::api {
 
 /// One page of rows that are in order of `name_of(row)`, each written as `shown(row)` and filtered
 /// as `whole(row)`.
-template <class Row, class NameOf, class Shown, class Whole>
+template <class Row, class NameOf, class Shown = std::identity, class Whole = std::identity>
 Result<Look> list_named(
     const std::vector<const Row*>& rows,
     const ReadOptions& options,
     const NameOf& name_of,
-    const Shown& shown,
-    const Whole& whole
+    const Shown& shown = {},
+    const Whole& whole = {}
 ) {
     return list_page(
         rows,
@@ -33,79 +33,25 @@ Result<Look> list_named(
         [&](std::string& out, const Row* row) { wire::append_json(out, shown(*row)); }
     );
 }
-template <class Row, class NameOf, class Shown>
-Result<Look> list_named(
-    const std::vector<const Row*>& rows,
-    const ReadOptions& options,
-    const NameOf& name_of,
-    const Shown& shown
-) {
-    return list_named(rows, options, name_of, shown, [](const Row& row) -> const Row& {
-        return row;
-    });
-}
-template <class Row, class NameOf>
-Result<Look> list_named(
-    const std::vector<const Row*>& rows, const ReadOptions& options, const NameOf& name_of
-) {
-    return list_named(rows, options, name_of, [](const Row& row) -> const Row& { return row; });
-}
 
-/// The index and the watch of a list that shows one table.
-inline Look of_table(Look look, const Context& c, state::TableId table) {
-    look.index = table == state::TableId::CsiPlugins || table == state::TableId::CsiVolumes
-                     ? c.state.table_index(table)
-                     : waitable_index(c, table);
-    look.keys = {state::watch_table(table)};
-    return look;
-}
-
-/// The row that `find(context)` gives, as `shown(row)`; 404 with `none` without one.
-template <class Find, class Shown>
-Outcome read_named(
-    const Request& request,
-    const Context& context,
+/// A row that was looked for by its name, as `shown(row)`; 404 with `none` if it is null.
+template <class Row, class Shown = std::identity>
+Look named_look(
+    const Context& c,
     state::TableId table,
-    std::string none,
-    Find find,
-    Shown shown
+    std::string_view none,
+    const Row* row,
+    const Shown& shown = {}
 ) {
-    return read(
-        request,
-        context,
-        [table,
-         none = std::move(none),
-         find = std::move(find),
-         shown = std::move(shown)](const Context& c, const ReadOptions&) -> Result<Look> {
-            const auto* row = find(c);
-            if (row == nullptr) {
-                return missing(c, table, none);
-            }
-            return Look{
-                json_response(wire::to_json(shown(*row))),
-                row->modify_index,
-                {state::watch_table(table)},
-                {}
-            };
-        }
-    );
-}
-template <class Find>
-Outcome read_named(
-    const Request& request,
-    const Context& context,
-    state::TableId table,
-    std::string none,
-    Find find
-) {
-    return read_named(
-        request,
-        context,
-        table,
-        std::move(none),
-        std::move(find),
-        [](const auto& row) -> const auto& { return row; }
-    );
+    if (row == nullptr) {
+        return missing(c, table, std::string(none));
+    }
+    return {
+        json_response(wire::to_json(shown(*row))),
+        row->modify_index,
+        {state::watch_table(table)},
+        {}
+    };
 }
 
 }  // namespace nl::api

@@ -106,21 +106,18 @@ Outcome look_again(
     bool woken,
     bool timed_out
 ) {
-    auto look = look_or_share(*reading, context, woken);
-    if (!look) {
-        return error_response(look.error());
-    }
-    look->index = std::max(look->index, replaced_at(context.state));
+    NL_TRY(auto look, look_or_share(*reading, context, woken));
+    look.index = std::max(look.index, replaced_at(context.state));
     const bool waits = reading->options.min_index > Index(0) &&
-                       look->index <= reading->options.min_index && !timed_out &&
+                       look.index <= reading->options.min_index && !timed_out &&
                        context.now < reading->deadline;
     if (!waits) {
-        add_read_headers(*look, context, reading->envelope);
-        return std::move(look->response);
+        add_read_headers(look, context, reading->envelope);
+        return std::move(look.response);
     }
     Parked parked;
     parked.on = WaitChange{
-        .keys = std::move(look->keys),
+        .keys = std::move(look.keys),
         .seen = context.state.index(),
         .deadline = reading->deadline,
         .only_reads = true
@@ -135,16 +132,13 @@ Outcome look_again(
 Outcome begin_read(
     const Request& request, const Context& context, Looking look, Envelope envelope
 ) {
-    auto options = read_options(request);
-    if (!options) {
-        return error_response(options.error());
-    }
+    NL_TRY(auto options, read_options(request));
     Rng rng = context.rng();
-    const Instant deadline = context.now + jittered(options->wait, rng);
+    const Instant deadline = context.now + jittered(options.wait, rng);
     // An envelope's own fields differ from answer to answer.
     const bool shared = context.answers != nullptr && envelope == Envelope::No;
     const auto reading = std::make_shared<const Reading>(Reading{
-        .options = std::move(*options),
+        .options = std::move(options),
         .look = std::move(look),
         .envelope = envelope,
         .deadline = deadline,
@@ -161,6 +155,16 @@ bool is_hex(char c) {
 
 Outcome read(const Request& request, const Context& context, Looking look) {
     return begin_read(request, context, std::move(look), Envelope::No);
+}
+
+Outcome read(const Request& request, const PathValues& path, const Context& context, LookUp look) {
+    return read(
+        request,
+        context,
+        [look, ns = namespace_of(request), id = path.values.empty() ? std::string() : path[0]](
+            const Context& c, const ReadOptions& options
+        ) { return look(c, {.ns = ns, .id = id, .options = options}); }
+    );
 }
 
 Outcome read_envelope(const Request& request, const Context& context, Looking look) {

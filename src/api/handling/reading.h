@@ -7,6 +7,7 @@
 #include "api/handling/params.h"
 #include "api/outcome.h"
 #include "api/request.h"
+#include "api/routes.h"
 #include "base/error.h"
 #include "state/watch.h"
 
@@ -35,6 +36,22 @@ using Looking = std::function<Result<Look>(const Context&, const ReadOptions&)>;
 /// Reads the common parameters and answers what `look` finds, waiting if asked. `look` must hold no
 /// snapshot.
 Outcome read(const Request& request, const Context& context, Looking look);
+
+/// What most reads depend on besides the state.
+struct Query {
+    /// The namespace asked for.
+    const std::string& ns;
+    /// The path's first value; "" without one.
+    const std::string& id;
+    const ReadOptions& options;
+};
+using LookUp = Result<Look> (*)(const Context&, const Query&);
+Outcome read(const Request& request, const PathValues& path, const Context& context, LookUp look);
+/// The handler of a route that only looks: `reads<get_job>` in its row.
+template <LookUp Function>
+Outcome reads(const Request& request, const PathValues& path, const Context& context) {
+    return read(request, path, context, Function);
+}
 
 /// As `read`, answering an envelope: Index, KnownLeader, LastContact and NextToken are added to the
 /// object.

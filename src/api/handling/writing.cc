@@ -84,6 +84,10 @@ Response write_empty(Index index) {
     return {200, {{"X-Nomad-Index", fmt::format("{}", index)}}, {}};
 }
 
+Outcome answer_index(const Context&, const Applied& applied) {
+    return write_empty(applied.index);
+}
+
 Uuid new_id(const Context& context, std::uint64_t n) {
     Uuid seed;
     std::memcpy(seed.bytes.data(), context.entropy.data(), seed.bytes.size());

@@ -12,7 +12,11 @@
 #include <string>
 #include <string_view>
 
+namespace nl::state::commands {}
+
 namespace nl::api {
+
+namespace commands = state::commands;
 
 /// Makes the answer from the state that has applied the command.
 using Answering = std::function<Outcome(const Context&, const Applied&)>;
@@ -46,6 +50,8 @@ Response write_response(std::string json, Index index);
 Response write_envelope(std::string json, Index index, bool known_leader = false);
 /// Only the header: what most deletions answer.
 Response write_empty(Index index);
+/// Answers so what was applied.
+Outcome answer_index(const Context& context, const Applied& applied);
 
 /// A pending evaluation of a job, with a new id.
 model::Evaluation new_eval(

@@ -21,9 +21,7 @@
 namespace nl::api {
 namespace {
 
-namespace commands = state::commands;
-
-struct Item {
+struct BatchItem {
     std::string job_id;
     std::string namespace_;
     std::string error;
@@ -36,20 +34,18 @@ struct Item {
 
 /// What is carried from one entry of the log to the next.
 struct Batch {
-    std::vector<Item> items;
+    std::vector<BatchItem> items;
     std::size_t next{0};
 };
 
 void take_item(
-    const Value& given,
+    const JobRequest& given,
     const Request& request,
     const Context& context,
     std::size_t number,
-    Item& item
+    BatchItem& item
 ) {
-    if (const Value* job = member(given, "Job"); job != nullptr) {
-        item.job_id = text_member(*job, "ID");
-    }
+    item.job_id = text_member(given.job, "ID");
     auto intake = take_job(request, given, context);
     if (!intake) {
         item.error = intake.error().body;
@@ -87,7 +83,7 @@ void take_item(
         return;
     }
     keep_stored_form(job, old.get(), context);
-    const auto admitted = admit_job(job, old.get(), bool_member(given, "PolicyOverride"), context);
+    const auto admitted = admit_job(job, old.get(), given.policy_override, context);
     if (!admitted) {
         item.error = admitted.error().message;
         return;
@@ -95,8 +91,8 @@ void take_item(
     item.warnings = with_warnings(std::move(item.warnings), *admitted);
     commands::JobRegister command;
     command.keep_versions = context.agent->job_tracked_versions;
-    command.enforce_index = bool_member(given, "EnforceIndex");
-    const auto index = int_member(given, "JobModifyIndex").value_or(0);
+    command.enforce_index = given.enforce_index;
+    const auto index = given.job_modify_index;
     command.check_index = Index(static_cast<std::uint64_t>(std::max<std::int64_t>(0, index)));
     job.submit_time = context.wall.unix_ns;
     if (!job.periodic && (!job.parameterized_job || job.dispatched)) {
@@ -110,7 +106,7 @@ void take_item(
 }
 
 /// What became of one, from the state that holds it.
-void settle(Item& item, const Context& context, Index applied) {
+void settle(BatchItem& item, const Context& context, Index applied) {
     const commands::JobRegister& command = *item.command;
     const auto job = context.state.job(item.namespace_, item.job_id);
     if (job == nullptr && command.enforce_index) {
@@ -144,7 +140,7 @@ void settle(Item& item, const Context& context, Index applied) {
 
 Response answer(const Batch& batch, Index index) {
     std::string out = "{\"Results\":[";
-    for (const Item& item : batch.items) {
+    for (const BatchItem& item : batch.items) {
         if (out.back() == '}') {
             out += ',';
         }
@@ -191,12 +187,9 @@ Outcome go_on(std::shared_ptr<Batch> batch, const Context& context, Index index)
 }  // namespace
 
 Outcome register_batch(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const auto found = body->as_map()->find("Jobs");
-    const Value::List* jobs = found == body->as_map()->end() ? nullptr : found->second.as_list();
+    NL_TRY(auto body, body_object(request));
+    const auto found = body.as_map()->find("Jobs");
+    Value::List* jobs = found == body.as_map()->end() ? nullptr : found->second.as_list();
     if (jobs == nullptr) {
         return text_response(400, "Jobs must be a list of jobs to register");
     }
@@ -216,7 +209,7 @@ Outcome register_batch(const Request& request, const PathValues&, const Context&
             batch->items[i].error = "Job must be specified";
             continue;
         }
-        take_item((*jobs)[i], request, context, i, batch->items[i]);
+        take_item(body_as<JobRequest>(std::move((*jobs)[i])), request, context, i, batch->items[i]);
     }
     return go_on(batch, context, context.state.index());
 }

@@ -44,6 +44,12 @@ inline constexpr int kDecisionsMax = 16;
 using Decide = std::function<Outcome(const Context&, int decisions)>;
 /// What to do about a refusal: decide again after a conflict, else say why.
 Answering decide_again(Decide decide, int decisions);
+/// The same where deciding is handling the whole request.
+using DecidingHandler =
+    Outcome (*)(const Request&, const PathValues&, const Context&, int decisions);
+Answering again(
+    DecidingHandler handler, const Request& request, const PathValues& path, int decisions
+);
 
 Outcome dispatch(const Request& request, const PathValues& path, const Context& context);
 Outcome dispatch_payload(const Request& request, const PathValues& path, const Context& context);

@@ -118,10 +118,12 @@ jobspec::AdmitOptions admit_options(const Context& context) {
 /// The answer to a job that names one namespace in a request for another, if it does. "default" in
 /// a job is what canonicalizing one without a namespace gives, and no choice.
 std::optional<Response> other_namespace(
-    const Request& request, const Value& body, const model::JobSpec& spec, const Context& context
+    const Request& request,
+    const JobRequest& body,
+    const model::JobSpec& spec,
+    const Context& context
 ) {
-    const std::string asked =
-        first_of({text_param(request, "namespace"), text_member(body, "Namespace")});
+    const std::string asked = first_of({text_param(request, "namespace"), body.namespace_});
     const std::string own = spec.namespace_.value_or("");
     if (asked.empty() || own.empty() || own == asked || own == "default") {
         return {};
@@ -170,13 +172,12 @@ std::string warnings_text(const std::vector<std::string>& warnings) {
 }
 
 std::expected<Intake, Response> take_job(
-    const Request& request, const Value& body, const Context& context, IntakeFor purpose
+    const Request& request, const JobRequest& body, const Context& context, IntakeFor purpose
 ) {
-    const Value* given = member(body, "Job");
-    if (given == nullptr || given->as_map() == nullptr) {
+    if (body.job.as_map() == nullptr) {
         return std::unexpected(text_response(400, "Job must be specified"));
     }
-    auto spec = wire::from_value<model::JobSpec>(*given);
+    auto spec = wire::from_value<model::JobSpec>(body.job);
     if (!spec) {
         // Go names the whole way to a field, and the job is one of the request's own.
         constexpr std::string_view kOfJob = "Go struct field Job.";
@@ -191,7 +192,7 @@ std::expected<Intake, Response> take_job(
     }
     spec->region = first_of(
         {text_param(request, "region"),
-         text_member(body, "Region"),
+         body.region,
          spec->region.value_or(""),
          context.agent->region}
     );
@@ -210,9 +211,8 @@ std::expected<Intake, Response> take_job(
         if (auto refused = other_namespace(request, body, *spec, context)) {
             return std::unexpected(std::move(*refused));
         }
-        spec->namespace_ = first_of(
-            {text_param(request, "namespace"), text_member(body, "Namespace"), own, "default"}
-        );
+        spec->namespace_ =
+            first_of({text_param(request, "namespace"), body.namespace_, own, "default"});
     }
     const ServerLimits& limits = context.agent->limits;
     if (spec->priority.value_or(0) == 0) {

@@ -5,16 +5,51 @@
 #include "api/context.h"
 #include "api/request.h"
 #include "base/error.h"
+#include "base/fields.h"
 #include "base/value.h"
 #include "model/job/job.h"
 #include "policy/capability.h"
 
+#include <cstdint>
 #include <expected>
 #include <memory>
 #include <string>
 #include <vector>
 
 namespace nl::api {
+
+/// The body of a request that brings a job: to be registered, planned or checked.
+struct JobRequest {
+    Value job;
+    std::string region;
+    std::string namespace_;
+    /// Sets soft-mandatory policies aside.
+    bool policy_override = false;
+    bool enforce_index = false;
+    std::int64_t job_modify_index = 0;
+    std::int64_t eval_priority = 0;
+    bool preserve_counts = false;
+    bool preserve_resources = false;
+    bool resume = false;
+    Value submission;
+    /// Of a plan.
+    bool diff = false;
+    NL_FIELDS(
+        JobRequest,
+        (1, job),
+        (2, region),
+        (3, namespace_),
+        (4, policy_override),
+        (5, enforce_index),
+        (6, job_modify_index),
+        (7, eval_priority),
+        (8, preserve_counts),
+        (9, preserve_resources),
+        (10, resume),
+        (11, submission),
+        (12, diff)
+    )
+};
 
 struct Intake {
     model::Job job;
@@ -36,7 +71,7 @@ enum class IntakeFor : unsigned char { Registration, Check };
 /// neither may decide where it runs. Errors: an answer with Nomad's status and text.
 std::expected<Intake, Response> take_job(
     const Request& request,
-    const Value& body,
+    const JobRequest& body,
     const Context& context,
     IntakeFor purpose = IntakeFor::Registration
 );

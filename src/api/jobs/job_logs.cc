@@ -333,22 +333,19 @@ Result<JobLogsAsked> asked_logs(const Request& request, const PathValues& path) 
 }
 
 Outcome job_logs(const Request& request, const PathValues& path, const Context& context) {
-    auto asked = asked_logs(request, path);
-    if (!asked) {
-        return error_response(asked.error());
-    }
-    asked->job_id = job_at_work(context.state, asked->namespace_, asked->job_id);
+    NL_TRY(auto asked, asked_logs(request, path));
+    asked.job_id = job_at_work(context.state, asked.namespace_, asked.job_id);
     std::vector<Uuid> keepers = log_keepers(context);
-    if (context.state.job(asked->namespace_, asked->job_id) == nullptr && keepers.empty()) {
+    if (context.state.job(asked.namespace_, asked.job_id) == nullptr && keepers.empty()) {
         return text_response(404, "job not found");
     }
-    std::vector<TaskOutput> outputs = outputs_of(context, *asked);
+    std::vector<TaskOutput> outputs = outputs_of(context, asked);
     NodeSources sources;
     for (const TaskOutput& output : outputs) {
-        sources.calls.push_back(call_for(output, *asked));
+        sources.calls.push_back(call_for(output, asked));
     }
     for (const Uuid& node : keepers) {
-        sources.calls.push_back(ask_for_job_logs(node, asked->namespace_, asked->job_id));
+        sources.calls.push_back(ask_for_job_logs(node, asked.namespace_, asked.job_id));
     }
     sources.begin_more = std::make_shared<std::function<void(NodeSource)>>();
     Stream stream;
@@ -356,7 +353,7 @@ Outcome job_logs(const Request& request, const PathValues& path, const Context& 
         {"Content-Type", "application/x-ndjson"}, {"X-Content-Type-Options", "nosniff"}
     };
     stream.machine = std::make_unique<JobLogs>(
-        std::move(*asked), std::move(outputs), std::move(keepers), sources.begin_more
+        std::move(asked), std::move(outputs), std::move(keepers), sources.begin_more
     );
     stream.source = std::move(sources);
     return stream;

@@ -51,7 +51,7 @@ Response diagnosed(
             !ns.empty() && !parsed->job.namespace_) {
             parsed->job.namespace_ = ns;
         }
-        const Value::Map body{{"Job", jobspec::to_json_value(*parsed, jobspec::JobForm::ToSubmit)}};
+        const JobRequest body{.job = jobspec::to_json_value(*parsed, jobspec::JobForm::ToSubmit)};
         if (const auto intake = take_job(request, body, context, IntakeFor::Registration)) {
             add(intake->errors, "error");
             add(intake->warning_list, "warning");
@@ -70,26 +70,26 @@ Response diagnosed(
     );
 }
 
+struct ParseRequest {
+    std::string job_hcl;
+    std::string variables;
+    bool canonicalize = false;
+    NL_FIELDS(ParseRequest, (1, job_hcl), (2, variables), (3, canonicalize))
+};
+
 Outcome parse(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
+    NL_TRY(const auto& body, read_body<ParseRequest>(request));
     jobspec::ParseInput input;
-    input.source = text_member(*body, "JobHCL");
+    input.source = body.job_hcl;
     if (input.source.empty()) {
         return text_response(400, "Job spec is empty");
     }
-    input.variables_content = text_member(*body, "Variables");
+    input.variables_content = body.variables;
     input.now = context.wall;
     input.entropy = entropy_of(context);
-    const bool canonical = bool_member(*body, "Canonicalize");
-    const auto diagnostics = bool_param(request, "diagnostics");
-    if (!diagnostics) {
-        return error_response(diagnostics.error());
-    }
-    if (diagnostics->value_or(false)) {
-        return diagnosed(request, context, std::move(input), canonical);
+    NL_TRY(const auto& diagnostics, bool_param(request, "diagnostics"));
+    if (diagnostics.value_or(false)) {
+        return diagnosed(request, context, std::move(input), body.canonicalize);
     }
     auto parsed = jobspec::parse(input);
     if (!parsed) {
@@ -99,11 +99,11 @@ Outcome parse(const Request& request, const PathValues&, const Context& context)
         !ns.empty() && !parsed->job.namespace_) {
         parsed->job.namespace_ = ns;
     }
-    if (canonical) {
+    if (body.canonicalize) {
         jobspec::canonicalize(parsed->job);
     }
     return json_response(wire::write_json(jobspec::to_json_value(
-        *parsed, canonical ? jobspec::JobForm::Canonical : jobspec::JobForm::AsWritten
+        *parsed, body.canonicalize ? jobspec::JobForm::Canonical : jobspec::JobForm::AsWritten
     )));
 }
 

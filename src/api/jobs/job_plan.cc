@@ -87,44 +87,29 @@ struct DryRun {
 };
 
 Outcome plan(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const Value* given = member(*body, "Job");
-    if (given != nullptr && member(*given, "ID") == nullptr) {
+    NL_TRY(const auto& body, read_body<JobRequest>(request));
+    if (!body.job.is_null() && member(body.job, "ID") == nullptr) {
         return text_response(400, "Job must have a valid ID");
     }
-    auto intake = take_job(request, *body, context);
-    if (!intake) {
-        return intake.error();
-    }
-    model::Job& job = intake->job;
+    NL_TRY(auto intake, take_job(request, body, context));
+    model::Job& job = intake.job;
     if (job.id != path[0]) {
         return text_response(400, "Job ID does not match");
     }
-    if (!intake->errors.empty()) {
-        return text_response(500, errors_text(intake->errors));
+    if (!intake.errors.empty()) {
+        return text_response(500, errors_text(intake.errors));
     }
-    if (const auto allowed = check_job_access(
-            job,
-            policy::bit(policy::Capability::SubmitJob) | policy::bit(policy::Capability::PlanJob),
-            context
-        );
-        !allowed) {
-        return error_response(allowed.error());
-    }
+    NL_TRY_VOID(check_job_access(
+        job,
+        policy::bit(policy::Capability::SubmitJob) | policy::bit(policy::Capability::PlanJob),
+        context
+    ));
     const auto old = context.state.job(job.namespace_, job.id);
-    if (const auto allowed = check_registration(job, old.get(), context); !allowed) {
-        return error_response(allowed.error());
-    }
+    NL_TRY_VOID(check_registration(job, old.get(), context));
     keep_stored_form(job, old.get(), context);
-    const auto admitted = admit_job(job, old.get(), bool_member(*body, "PolicyOverride"), context);
-    if (!admitted) {
-        return error_response(admitted.error());
-    }
+    NL_TRY(const auto& admitted, admit_job(job, old.get(), body.policy_override, context));
     model::JobPlanResponse out;
-    out.warnings = with_warnings(intake->warnings, *admitted);
+    out.warnings = with_warnings(intake.warnings, admitted);
     out.job_modify_index = old != nullptr ? old->job_modify_index : Index(0);
 
     job.submit_time = context.wall.unix_ns;
@@ -143,11 +128,9 @@ Outcome plan(const Request& request, const PathValues& path, const Context& cont
     });
     return ask_servers(
         {RunAside{[run] { run->work(); }}},
-        [run,
-         old,
-         job = std::move(job),
-         wants_diff = bool_member(*body, "Diff"),
-         out = std::move(out)](const Context&, const ServerAnswered& answered) mutable -> Outcome {
+        [run, old, job = std::move(job), wants_diff = body.diff, out = std::move(out)](
+            const Context&, const ServerAnswered& answered
+        ) mutable -> Outcome {
             if (!answered.result) {
                 return text_response(500, answered.result.error().message);
             }

@@ -13,8 +13,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-
 /// The newest one; null if the job was never restarted, or so long ago that nobody knows.
 const model::Evaluation* newest_restart(
     const Context& c, const std::string& ns, const std::string& id

@@ -14,12 +14,30 @@
 namespace nl::api {
 namespace {
 
-namespace commands = state::commands;
-
-struct ScaleRequest {
-    std::optional<std::int64_t> count;
+struct ScaleTarget {
+    std::string job;
     std::string group;
+    NL_FIELDS(ScaleTarget, (1, job), (2, group))
+};
+struct ScaleRequest {
+    /// Without one the request only leaves an event.
+    std::optional<std::int64_t> count;
+    ScaleTarget target;
     bool error = false;
+    std::string message;
+    Value meta;
+    std::int64_t job_modify_index = 0;
+    bool policy_override = false;
+    NL_FIELDS(
+        ScaleRequest,
+        (1, count),
+        (2, target),
+        (3, error),
+        (4, message),
+        (5, meta),
+        (6, job_modify_index),
+        (7, policy_override)
+    )
 };
 
 /// Nomad's answer to a count that may not be, or nothing.
@@ -88,24 +106,14 @@ std::optional<Response> scale_problem(
 Outcome scale_job(
     const Request& request, const PathValues& path, const Context& context, int decisions
 ) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
+    NL_TRY(const auto& body, read_body<ScaleRequest>(request));
+    if (!body.target.job.empty() && body.target.job != path[0]) {
+        return text_response(400, "job ID in payload did not match URL");
     }
-    ScaleRequest wanted;
-    wanted.count = int_member(*body, "Count");
-    wanted.error = bool_member(*body, "Error");
-    if (const Value* target = member(*body, "Target")) {
-        wanted.group = text_member(*target, "Group");
-        const std::string named = text_member(*target, "Job");
-        if (!named.empty() && named != path[0]) {
-            return text_response(400, "job ID in payload did not match URL");
-        }
-    }
-    if (wanted.group.empty()) {
+    if (body.target.group.empty()) {
         return text_response(400, "missing task group name for scaling action");
     }
-    if (wanted.count && registration_is_closed(context)) {
+    if (body.count && registration_is_closed(context)) {
         return text_response(403, std::string(kRegistrationDisabled));
     }
     const std::string ns = namespace_of(request);
@@ -113,19 +121,20 @@ Outcome scale_job(
     if (job == nullptr) {
         return text_response(404, fmt::format("job \"{}\" not found", path[0]));
     }
-    const auto group = std::ranges::find(job->task_groups, wanted.group, &model::TaskGroup::name);
+    const auto group =
+        std::ranges::find(job->task_groups, body.target.group, &model::TaskGroup::name);
     if (group == job->task_groups.end()) {
         return text_response(
             400,
             fmt::format(
-                "task group \"{}\" specified for scaling does not exist in job", wanted.group
+                "task group \"{}\" specified for scaling does not exist in job", body.target.group
             )
         );
     }
-    if (auto problem = scale_problem(wanted, *group, *job, context)) {
+    if (auto problem = scale_problem(body, *group, *job, context)) {
         return std::move(*problem);
     }
-    const auto check = int_member(*body, "JobModifyIndex").value_or(0);
+    const auto check = body.job_modify_index;
     if (check > 0) {
         const std::string problem =
             check_index_problem(job.get(), static_cast<std::uint64_t>(check));
@@ -136,27 +145,23 @@ Outcome scale_job(
     commands::JobScale command;
     command.namespace_ = ns;
     command.job_id = job->id;
-    command.group = wanted.group;
+    command.group = body.target.group;
     command.event.time = context.wall.unix_ns;
-    command.event.count = wanted.count;
+    command.event.count = body.count;
     command.event.previous_count = group->count;
-    command.event.message = text_member(*body, "Message");
-    command.event.error = wanted.error;
-    if (const Value* meta = member(*body, "Meta"); meta != nullptr && meta->as_map() != nullptr) {
-        command.event.meta = *meta->as_map();
+    command.event.message = body.message;
+    command.event.error = body.error;
+    if (const Value::Map* meta = body.meta.as_map()) {
+        command.event.meta = *meta;
     }
     Uuid eval_id;
     std::string warnings;
-    if (wanted.count) {
+    if (body.count) {
         model::Job scaled = *job;
-        std::ranges::find(scaled.task_groups, wanted.group, &model::TaskGroup::name)->count =
-            *wanted.count;
-        const auto admitted =
-            admit_job(scaled, job.get(), bool_member(*body, "PolicyOverride"), context);
-        if (!admitted) {
-            return error_response(admitted.error());
-        }
-        warnings = with_warnings("", *admitted);
+        std::ranges::find(scaled.task_groups, body.target.group, &model::TaskGroup::name)->count =
+            *body.count;
+        NL_TRY(const auto& admitted, admit_job(scaled, job.get(), body.policy_override, context));
+        warnings = with_warnings("", admitted);
         scaled.submit_time = context.wall.unix_ns;
         commands::JobRegister registration;
         if (is_scheduled(scaled)) {
@@ -177,12 +182,7 @@ Outcome scale_job(
         command,
         context,
         register_answer(ns, job->id, eval_id, std::move(warnings), true),
-        decide_again(
-            [request, path](const Context& now, int left) {
-                return scale_job(request, path, now, left);
-            },
-            decisions
-        )
+        again(scale_job, request, path, decisions)
     );
 }
 

@@ -20,7 +20,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
 using JobPointer = const model::Job*;
 
 // ---- one job
@@ -323,20 +322,14 @@ constexpr SortColumn<JobPointer> kJobColumns[] = {
 };
 
 Outcome statuses(const Request& request, const PathValues&, const Context& context) {
-    auto wanted = wanted_jobs(request);
-    if (!wanted) {
-        return error_response(wanted.error());
-    }
-    const auto column = sort_column(kJobColumns, wanted->sort);
-    if (!column) {
-        return error_response(column.error());
-    }
+    NL_TRY(auto wanted, wanted_jobs(request));
+    NL_TRY(const auto& column, sort_column(kJobColumns, wanted.sort));
     return read(
         request,
         context,
-        [asked = namespace_of(request), column = *column, wanted = std::move(*wanted)](
-            const Context& c, const ReadOptions& options
-        ) -> Result<Look> {
+        [asked = namespace_of(request),
+         column,
+         wanted = std::move(wanted)](const Context& c, const ReadOptions& options) -> Result<Look> {
             // Jobs that are named may lie in any namespace the caller may read.
             const std::string ns = wanted.named ? std::string(kAllNamespaces) : asked;
             std::vector<JobPointer> jobs = jobs_wanted(c, wanted, ns, options.prefix);

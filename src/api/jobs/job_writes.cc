@@ -24,7 +24,6 @@
 namespace nl::api {
 namespace {
 
-namespace commands = state::commands;
 using policy::bit;
 using policy::Capability;
 
@@ -97,22 +96,31 @@ Answering decide_again(Decide decide, int decisions) {
     };
 }
 
+Answering again(
+    DecidingHandler handler, const Request& request, const PathValues& path, int decisions
+) {
+    return decide_again(
+        [handler, request, path](const Context& now, int left) {
+            return handler(request, path, now, left);
+        },
+        decisions
+    );
+}
+
 namespace {
 
-void preserve(model::Job& job, const model::Job& old, const Value& body) {
-    const bool counts = bool_member(body, "PreserveCounts");
-    const bool resources = bool_member(body, "PreserveResources");
+void preserve(model::Job& job, const model::Job& old, const JobRequest& body) {
     for (auto& group : job.task_groups) {
         const auto before = std::ranges::find(old.task_groups, group.name, &model::TaskGroup::name);
         if (before == old.task_groups.end()) {
             continue;
         }
-        if (counts) {
+        if (body.preserve_counts) {
             group.count = before->count;
         }
         for (auto& task : group.tasks) {
             const auto same = std::ranges::find(before->tasks, task.name, &model::Task::name);
-            if (resources && same != before->tasks.end()) {
+            if (body.preserve_resources && same != before->tasks.end()) {
                 task.resources = same->resources;
             }
         }
@@ -136,16 +144,15 @@ std::string readable_size(std::size_t bytes) {
 
 /// Takes a job's source; a too large one is left out with a warning.
 void take_submission(
-    const Value& body,
+    const Value& given,
     std::size_t bytes_max,
     commands::JobRegister& command,
     std::vector<std::string>& warnings
 ) {
-    const Value* given = member(body, "Submission");
-    if (given == nullptr) {
+    if (given.is_null()) {
         return;
     }
-    auto submission = wire::from_value<model::JobSubmission>(*given);
+    auto submission = wire::from_value<model::JobSubmission>(given);
     if (!submission || submission->source.empty()) {
         return;
     }
@@ -173,71 +180,51 @@ Outcome register_once(
     if (!path.values.empty() && path[0].ends_with("/tag")) {
         return text_response(404, "invalid job tag endpoint");
     }
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    auto intake = take_job(request, *body, context);
-    if (!intake) {
-        return intake.error();
-    }
-    model::Job& job = intake->job;
+    NL_TRY(const auto& body, read_body<JobRequest>(request));
+    NL_TRY(auto intake, take_job(request, body, context));
+    model::Job& job = intake.job;
     if (!path.values.empty() && job.id != path[0]) {
         return text_response(400, "Job ID does not match name");
     }
-    const auto priority = int_member(*body, "EvalPriority").value_or(0);
+    const std::int64_t priority = body.eval_priority;
     if (priority != 0 && (priority < 1 || priority > 100)) {
         return text_response(400, "Eval priority must be between 1 and 100 inclusively");
     }
     if (registration_is_closed(context)) {
         return text_response(403, std::string(kRegistrationDisabled));
     }
-    if (!intake->errors.empty()) {
-        return text_response(500, errors_text(intake->errors));
+    if (!intake.errors.empty()) {
+        return text_response(500, errors_text(intake.errors));
     }
-    if (const auto allowed = check_job_access(
-            job, bit(Capability::SubmitJob) | bit(Capability::RegisterJob), context
-        );
-        !allowed) {
-        return error_response(allowed.error());
-    }
+    NL_TRY_VOID(
+        check_job_access(job, bit(Capability::SubmitJob) | bit(Capability::RegisterJob), context)
+    );
     const auto old = context.state.job(job.namespace_, job.id);
-    if (const auto allowed = check_registration(job, old.get(), context); !allowed) {
-        return error_response(allowed.error());
-    }
+    NL_TRY_VOID(check_registration(job, old.get(), context));
     commands::JobRegister command;
-    command.enforce_index = bool_member(*body, "EnforceIndex");
+    command.enforce_index = body.enforce_index;
     if (command.enforce_index) {
-        const auto index = int_member(*body, "JobModifyIndex").value_or(0);
+        const auto index = body.job_modify_index;
         command.check_index = Index(static_cast<std::uint64_t>(std::max<std::int64_t>(0, index)));
         const std::string problem = check_index_problem(old.get(), command.check_index.value);
         if (!problem.empty()) {
             return text_response(500, problem);
         }
     }
-    const bool preserves =
-        bool_member(*body, "PreserveCounts") || bool_member(*body, "PreserveResources");
+    const bool preserves = body.preserve_counts || body.preserve_resources;
     Answering refused;
     if (preserves && !command.enforce_index) {
         if (old != nullptr) {
-            preserve(job, *old, *body);
+            preserve(job, *old, body);
         }
         command.enforce_index = true;
         command.check_index = old != nullptr ? old->job_modify_index : Index(0);
-        refused = decide_again(
-            [request, path](const Context& now, int left) {
-                return register_once(request, path, now, left);
-            },
-            decisions
-        );
+        refused = again(register_once, request, path, decisions);
     } else if (old != nullptr) {
-        preserve(job, *old, *body);
+        preserve(job, *old, body);
     }
     keep_stored_form(job, old.get(), context);
-    const auto admitted = admit_job(job, old.get(), bool_member(*body, "PolicyOverride"), context);
-    if (!admitted) {
-        return error_response(admitted.error());
-    }
+    NL_TRY(const auto& admitted, admit_job(job, old.get(), body.policy_override, context));
     job.submit_time = context.wall.unix_ns;
     job.nomad_token_id = submitter(context);
     Uuid eval_id;
@@ -251,25 +238,20 @@ Outcome register_once(
     }
     command.job = std::make_shared<const model::Job>(std::move(job));
     command.keep_versions = context.agent->job_tracked_versions;
-    command.resume = bool_member(*body, "Resume");
+    command.resume = body.resume;
     std::vector<std::string> more;
-    take_submission(*body, context.agent->limits.job_source_max, command, more);
-    more.insert(more.end(), admitted->begin(), admitted->end());
-    std::string warnings = with_warnings(intake->warnings, more);
-    if (intake->everywhere != nullptr) {
+    take_submission(body.submission, context.agent->limits.job_source_max, command, more);
+    more.insert(more.end(), admitted.begin(), admitted.end());
+    std::string warnings = with_warnings(intake.warnings, more);
+    if (intake.everywhere != nullptr) {
         return register_in_regions(
             {.command = std::move(command),
-             .everywhere = intake->everywhere,
-             .preserve_counts = bool_member(*body, "PreserveCounts"),
-             .preserve_resources = bool_member(*body, "PreserveResources"),
+             .everywhere = intake.everywhere,
+             .preserve_counts = body.preserve_counts,
+             .preserve_resources = body.preserve_resources,
              .warnings = std::move(warnings)},
             context,
-            decide_again(
-                [request, path](const Context& now, int left) {
-                    return register_once(request, path, now, left);
-                },
-                decisions
-            )
+            again(register_once, request, path, decisions)
         );
     }
     return propose(
@@ -373,43 +355,40 @@ Outcome deregister(const Request& request, const PathValues& path, const Context
 }
 
 Outcome validate(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    auto intake = take_job(request, *body, context, IntakeFor::Check);
-    if (!intake) {
-        return intake.error();
-    }
-    if (!may(context, intake->job.namespace_, Capability::ReadJob)) {
-        return denied(bit(Capability::ReadJob), intake->job.namespace_);
+    NL_TRY(const auto& body, read_body<JobRequest>(request));
+    NL_TRY(auto intake, take_job(request, body, context, IntakeFor::Check));
+    if (!may(context, intake.job.namespace_, Capability::ReadJob)) {
+        return denied(bit(Capability::ReadJob), intake.job.namespace_);
     }
     model::JobValidateResponse out;
     out.driver_config_validated = true;
-    out.validation_errors = intake->errors;
-    out.warnings = intake->warnings;
-    if (!intake->errors.empty()) {
-        out.error = errors_text(intake->errors);
+    out.validation_errors = intake.errors;
+    out.warnings = intake.warnings;
+    if (!intake.errors.empty()) {
+        out.error = errors_text(intake.errors);
     }
     return json_response(wire::to_json(out));
 }
 
+struct EvalOptions {
+    bool force_reschedule = false;
+    NL_FIELDS(EvalOptions, (1, force_reschedule))
+};
+struct EvaluateRequest {
+    std::string job_id;
+    EvalOptions eval_options;
+    NL_FIELDS(EvaluateRequest, (1, job_id), (2, eval_options))
+};
+
 Outcome evaluate(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = optional_body(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    bool force = false;
+    EvaluateRequest body;
     if (!request.body.empty()) {
-        const std::string id = text_member(*body, "JobID");
-        if (id.empty()) {
+        NL_TRY(body, read_body<EvaluateRequest>(request));
+        if (body.job_id.empty()) {
             return text_response(400, "Job ID must be specified");
         }
-        if (id != path[0]) {
+        if (body.job_id != path[0]) {
             return text_response(400, "JobID not same as job name");
-        }
-        if (const Value* options = member(*body, "EvalOptions")) {
-            force = bool_member(*options, "ForceReschedule");
         }
     }
     const auto job = context.state.job(namespace_of(request), path[0]);
@@ -425,7 +404,7 @@ Outcome evaluate(const Request& request, const PathValues& path, const Context& 
     model::Evaluation eval = new_eval(*job, "job-register", context);
     eval.job_modify_index = job->job_modify_index;
     auto answer = register_answer(job->namespace_, job->id, eval.id, "");
-    if (!force) {
+    if (!body.eval_options.force_reschedule) {
         return propose(commands::EvalUpsert{{eval}}, context, std::move(answer));
     }
     commands::AllocDesiredTransition command;
@@ -445,22 +424,43 @@ Outcome evaluate(const Request& request, const PathValues& path, const Context& 
 
 // ---- versions
 
+/// The body of a request about one version of a job.
+struct VersionRequest {
+    std::string job_id;
+    std::int64_t job_version = 0;
+    /// Of a revert.
+    std::optional<std::int64_t> enforce_prior_version;
+    bool policy_override = false;
+    /// What the version is marked as.
+    bool stable = false;
+    NL_FIELDS(
+        VersionRequest,
+        (1, job_id),
+        (2, job_version),
+        (3, enforce_prior_version),
+        (4, policy_override),
+        (5, stable)
+    )
+};
+
+Result<VersionRequest> version_request(const Request& request, const PathValues& path) {
+    NL_TRY(VersionRequest body, read_body<VersionRequest>(request));
+    if (body.job_id.empty()) {
+        return fail(ErrorCode::InvalidArgument, "JobID must be specified");
+    }
+    if (body.job_id != path[0]) {
+        return fail(ErrorCode::InvalidArgument, "Job ID does not match");
+    }
+    return body;
+}
+
 Outcome revert_job(
     const Request& request, const PathValues& path, const Context& context, int decisions
 ) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const std::string id = text_member(*body, "JobID");
-    if (id.empty()) {
-        return text_response(400, "JobID must be specified");
-    }
-    if (id != path[0]) {
-        return text_response(400, "Job ID does not match");
-    }
+    NL_TRY(const auto& body, version_request(request, path));
+    const std::string& id = body.job_id;
     const std::string ns = namespace_of(request);
-    const auto version = static_cast<std::uint64_t>(int_member(*body, "JobVersion").value_or(0));
+    const auto version = static_cast<std::uint64_t>(body.job_version);
     const auto current = context.state.job(ns, id);
     if (current == nullptr) {
         return text_response(500, fmt::format("job \"{}\" not found", id));
@@ -476,7 +476,7 @@ Outcome revert_job(
         );
     }
     commands::JobRegister command;
-    if (const auto prior = int_member(*body, "EnforcePriorVersion")) {
+    if (const auto prior = body.enforce_prior_version) {
         if (current->version != static_cast<std::uint64_t>(*prior)) {
             return text_response(
                 500,
@@ -489,20 +489,13 @@ Outcome revert_job(
     command.enforce_index = true;
     command.check_index = current->job_modify_index;
     // What the namespace, the caller's volumes or the servers' limits forbid today stays forbidden.
-    if (const auto allowed = check_stored_job(
-            *wanted, *current, bit(Capability::SubmitJob) | bit(Capability::RevertJob), context
-        );
-        !allowed) {
-        return error_response(allowed.error());
-    }
+    NL_TRY_VOID(check_stored_job(
+        *wanted, *current, bit(Capability::SubmitJob) | bit(Capability::RevertJob), context
+    ));
     model::Job job = *wanted;
     job.version_tag.reset();
     job.stable = false;
-    const auto admitted =
-        admit_job(job, current.get(), bool_member(*body, "PolicyOverride"), context);
-    if (!admitted) {
-        return error_response(admitted.error());
-    }
+    NL_TRY(const auto& admitted, admit_job(job, current.get(), body.policy_override, context));
     job.submit_time = context.wall.unix_ns;
     job.nomad_token_id = submitter(context);
     Uuid eval_id;
@@ -519,21 +512,16 @@ Outcome revert_job(
         return register_in_regions(
             {.command = std::move(command),
              .everywhere = std::move(everywhere),
-             .warnings = with_warnings("", *admitted)},
+             .warnings = with_warnings("", admitted)},
             context,
-            decide_again(
-                [request, path](const Context& now, int left) {
-                    return revert_job(request, path, now, left);
-                },
-                decisions
-            )
+            again(revert_job, request, path, decisions)
         );
     }
     // Alone among the writes this one has a read's headers too.
     return propose(
         command,
         context,
-        [answer = register_answer(ns, id, eval_id, with_warnings("", *admitted))](
+        [answer = register_answer(ns, id, eval_id, with_warnings("", admitted))](
             const Context& c, const Applied& applied
         ) {
             Outcome out = answer(c, applied);
@@ -543,12 +531,7 @@ Outcome revert_job(
             }
             return out;
         },
-        decide_again(
-            [request, path](const Context& now, int left) {
-                return revert_job(request, path, now, left);
-            },
-            decisions
-        )
+        again(revert_job, request, path, decisions)
     );
 }
 
@@ -557,22 +540,12 @@ Outcome revert(const Request& request, const PathValues& path, const Context& co
 }
 
 Outcome stable(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const std::string id = text_member(*body, "JobID");
-    if (id.empty()) {
-        return text_response(400, "JobID must be specified");
-    }
-    if (id != path[0]) {
-        return text_response(400, "Job ID does not match");
-    }
+    NL_TRY(const auto& body, version_request(request, path));
     commands::JobStability command;
     command.namespace_ = namespace_of(request);
-    command.job_id = id;
-    command.version = static_cast<std::uint64_t>(int_member(*body, "JobVersion").value_or(0));
-    command.stable = bool_member(*body, "Stable");
+    command.job_id = body.job_id;
+    command.version = static_cast<std::uint64_t>(body.job_version);
+    command.stable = body.stable;
     return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
         return write_response("{}", applied.index);
     });
@@ -601,14 +574,11 @@ Outcome tag_version(const Request& request, const PathValues& path, const Contex
         }
         command.remove = name;
     } else {
-        const auto body = body_object(request);
-        if (!body) {
-            return error_response(body.error());
-        }
-        const auto version = int_member(*body, "Version");
+        NL_TRY(const auto& body, body_object(request));
+        const auto version = int_member(body, "Version");
         command.version = version ? static_cast<std::uint64_t>(*version) : job->version;
         command.tag =
-            model::JobVersionTag{name, text_member(*body, "Description"), context.wall.unix_ns};
+            model::JobVersionTag{name, text_member(body, "Description"), context.wall.unix_ns};
         out = {name, command.tag->description, command.tag->tagged_time};
     }
     return propose(command, context, [out](const Context&, const Applied& applied) -> Outcome {

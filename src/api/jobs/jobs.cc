@@ -19,20 +19,15 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-
 constexpr std::string_view kJobNotFound = "job not found";
 
 Outcome list_jobs_route(const Request& request, const PathValues&, const Context& context) {
-    const auto with_meta = flag(request, "meta");
-    if (!with_meta) {
-        return error_response(with_meta.error());
-    }
+    NL_TRY(const auto& with_meta, flag(request, "meta"));
     return read(
         request,
         context,
         [ns = namespace_of(request),
-         meta = *with_meta](const Context& c, const ReadOptions& given) -> Result<Look> {
+         meta = with_meta](const Context& c, const ReadOptions& given) -> Result<Look> {
             ReadOptions options = given;
             options.reverse = false;
             std::vector<const model::Job*> jobs;
@@ -91,22 +86,17 @@ Outcome get_job(const Request& request, const PathValues& path, const Context& c
     );
 }
 
-Outcome no_job(const Request& request, const PathValues&, const Context& context) {
-    return read(request, context, [](const Context& c, const ReadOptions&) -> Result<Look> {
-        return missing(c, TableId::Jobs, std::string(kJobNotFound));
-    });
+Result<Look> no_job(const Context& c, const Query&) {
+    return missing(c, TableId::Jobs, std::string(kJobNotFound));
 }
 
 Outcome job_allocations(const Request& request, const PathValues& path, const Context& context) {
     const bool all = flag(request, "all").value_or(false);
-    const auto stubs = alloc_stub_options(request);
-    if (!stubs) {
-        return error_response(stubs.error());
-    }
+    NL_TRY(const auto& stubs, alloc_stub_options(request));
     return read(
         request,
         context,
-        [ns = namespace_of(request), id = path[0], every = all, options = *stubs](
+        [ns = namespace_of(request), id = path[0], every = all, options = stubs](
             const Context& c, const ReadOptions& given
         ) -> Result<Look> {
             const auto job = c.state.job(ns, id);
@@ -270,16 +260,13 @@ Result<std::vector<model::JobDiff>> diffs_of(
 }
 
 Outcome versions(const Request& request, const PathValues& path, const Context& context) {
-    const auto which = version_diffs(request);
-    if (!which) {
-        return error_response(which.error());
-    }
+    NL_TRY(const auto& which, version_diffs(request));
     return read_envelope(
         request,
         context,
         [ns = namespace_of(request),
          id = path[0],
-         which = *which](const Context& c, const ReadOptions&) -> Result<Look> {
+         which](const Context& c, const ReadOptions&) -> Result<Look> {
             const auto job = c.state.job(ns, id);
             if (job == nullptr) {
                 return missing(c, TableId::Jobs, "job versions not found");
@@ -544,7 +531,7 @@ constexpr Route kJobsRoutes[] = {
      "A job.",
      get_job,
      {.answer = "Job", .timer = "job.get_job"}},
-    {{kGet, "/v1/job/", Where::Server, "ns:read-job", ""}, "A job without a name.", no_job},
+    {{kGet, "/v1/job/", Where::Server, "ns:read-job", ""}, "A job without a name.", reads<no_job>},
 };
 
 }  // namespace

@@ -1,5 +1,6 @@
 #include "api/jobs/spec_findings.h"
 
+#include "base/letters.h"
 #include "hcl/syntax/parser.h"
 
 #include <fmt/format.h>
@@ -108,7 +109,7 @@ std::vector<std::string> words_of(std::string_view text) {
             out.emplace_back();
         }
         if (letter) {
-            out.back() += upper ? static_cast<char>(c - 'A' + 'a') : c;
+            out.back() += lower_case(c);
         }
         inside = letter;
         lower = letter && !upper;

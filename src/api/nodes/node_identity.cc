@@ -53,11 +53,8 @@ Result<std::string> new_node_identity(
 Outcome ask_identity(const std::string& named, bool renew, const Context& context) {
     Uuid id = context.agent->node_id;
     if (!named.empty()) {
-        const auto parsed = path_uuid(named, "node");
-        if (!parsed) {
-            return error_response(parsed.error());
-        }
-        id = *parsed;
+        NL_TRY(const auto& parsed, path_uuid(named, "node"));
+        id = parsed;
     } else if (id.is_nil()) {
         return text_response(400, "No local Node and node_id not provided");
     }
@@ -75,15 +72,12 @@ Outcome ask_identity(const std::string& named, bool renew, const Context& contex
     const Duration life = pool != nullptr && pool->node_identity_ttl.ns > 0
                               ? pool->node_identity_ttl
                               : kNodeIdentityLife;
-    const auto token = new_node_identity(*node, life, *key, context);
-    if (!token) {
-        return error_response(token.error());
-    }
+    NL_TRY(const auto& token, new_node_identity(*node, life, *key, context));
     WaitNode call;
     call.node = id;
     call.request.method = protocol::CallMethod::AgentHost;
     call.request.path = "identity";
-    call.request.set["token"] = *token;
+    call.request.set["token"] = token;
     if (renew) {
         call.request.set["renew"] = "true";
     }
@@ -108,11 +102,8 @@ Outcome get_node_identity(const Request& request, const PathValues&, const Conte
 }
 
 Outcome renew_node_identity(const Request& request, const PathValues&, const Context& context) {
-    const auto body = optional_body(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const std::string named = text_member(*body, "NodeID");
+    NL_TRY(const auto& body, optional_body(request));
+    const std::string named = text_member(body, "NodeID");
     return ask_identity(named.empty() ? text_param(request, "node_id") : named, true, context);
 }
 

@@ -85,11 +85,8 @@ Outcome get_node_metadata(const Request& request, const PathValues&, const Conte
 }
 
 Outcome put_node_metadata(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    std::string named = text_member(*body, "NodeID");
+    NL_TRY(const auto& body, body_object(request));
+    std::string named = text_member(body, "NodeID");
     if (named.empty()) {
         named = text_param(request, "node_id");
     }
@@ -97,7 +94,7 @@ Outcome put_node_metadata(const Request& request, const PathValues&, const Conte
     if (!call) {
         return std::move(call.error());
     }
-    const Value* meta = member(*body, "Meta");
+    const Value* meta = member(body, "Meta");
     const Value::Map* keys = meta != nullptr ? meta->as_map() : nullptr;
     if (keys == nullptr || keys->empty()) {
         return text_response(400, "missing required Meta object");

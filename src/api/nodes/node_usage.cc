@@ -19,8 +19,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-
 template <class Device>
 std::string device_name(const Device& device) {
     return fmt::format("{}/{}/{}", device.vendor, device.type, device.name);
@@ -95,14 +93,11 @@ Result<GroupOf> grouping(const Request& request) {
 }
 
 Outcome usage_sums(const Request& request, const PathValues&, const Context& context) {
-    const auto group_of = grouping(request);
-    if (!group_of) {
-        return error_response(group_of.error());
-    }
+    NL_TRY(const auto& group_of, grouping(request));
     return read(
         request,
         context,
-        [group_of = *group_of](const Context& c, const ReadOptions& options) -> Result<Look> {
+        [group_of](const Context& c, const ReadOptions& options) -> Result<Look> {
             NL_TRY(const RowFilter filter, list_filter(options));
             model::NodeUsageSums out;
             std::map<std::string, model::NodeUsageGroup> groups;

@@ -20,9 +20,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-namespace commands = state::commands;
-
 std::expected<NodeStubOptions, Response> stub_options(const Request& request) {
     NodeStubOptions out;
     const auto resources = bool_param(request, "resources");
@@ -116,21 +113,14 @@ Result<Look> list_used_nodes(
 }
 
 Outcome list_nodes_route(const Request& request, const PathValues&, const Context& context) {
-    const auto stubs = stub_options(request);
-    if (!stubs) {
-        return stubs.error();
-    }
+    NL_TRY(const auto& stubs, stub_options(request));
     const std::string sort = text_param(request, "sort");
-    if (stubs->usage || !sort.empty()) {
-        const auto column = sort_column(kNodeColumns, sort);
-        if (!column) {
-            return error_response(column.error());
-        }
+    if (stubs.usage || !sort.empty()) {
+        NL_TRY(const auto& column, sort_column(kNodeColumns, sort));
         return read(
             request,
             context,
-            [stubs = *stubs,
-             column = *column](const Context& c, const ReadOptions& options) -> Result<Look> {
+            [stubs, column](const Context& c, const ReadOptions& options) -> Result<Look> {
                 NL_TRY_VOID(check_uuid_prefix(options.prefix, "node"));
                 return list_used_nodes(c, options, stubs, *column);
             }
@@ -139,7 +129,7 @@ Outcome list_nodes_route(const Request& request, const PathValues&, const Contex
     return read(
         request,
         context,
-        [stubs = *stubs](const Context& c, const ReadOptions& given) -> Result<Look> {
+        [stubs](const Context& c, const ReadOptions& given) -> Result<Look> {
             NL_TRY_VOID(check_uuid_prefix(given.prefix, "node"));
             ReadOptions options = given;
             options.reverse = false;
@@ -157,51 +147,39 @@ Outcome list_nodes_route(const Request& request, const PathValues&, const Contex
     );
 }
 
-Outcome get_node(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            NL_TRY(const Uuid id, path_uuid(text, "node"));
-            const auto* node = c.state.node(id);
-            if (node == nullptr) {
-                return missing(c, TableId::Nodes, "node not found");
-            }
-            return Look{
-                json_response(shown_node_json(*node)),
-                node->modify_index,
-                {state::watch_row(TableId::Nodes, id)},
-                {}
-            };
-        }
-    );
+Result<Look> get_node(const Context& c, const Query& query) {
+    NL_TRY(const Uuid id, path_uuid(query.id, "node"));
+    const auto* node = c.state.node(id);
+    if (node == nullptr) {
+        return missing(c, TableId::Nodes, "node not found");
+    }
+    return Look{
+        json_response(shown_node_json(*node)),
+        node->modify_index,
+        {state::watch_row(TableId::Nodes, id)},
+        {}
+    };
 }
 
-Outcome node_allocations(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [text = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            // Any text is a node's id to this list; nothing runs on one that is none.
-            const Uuid id = Uuid::parse(text).value_or(Uuid{});
-            std::string json = "[";
-            for (const state::AllocView alloc : c.state.allocs_of_node(id)) {
-                if (!may_see(c, {policy::ObjectKind::Allocation, alloc.namespace_()})) {
-                    continue;
-                }
-                if (json.size() > 1) {
-                    json += ',';
-                }
-                wire::append_json(json, shown_alloc(alloc, c.state));
-            }
-            return Look{
-                json_response(json + "]"),
-                c.state.table_index(TableId::Allocs),
-                {state::watch_of_node(TableId::Allocs, id)},
-                {}
-            };
+Result<Look> node_allocations(const Context& c, const Query& query) {
+    // Any text is a node's id to this list; nothing runs on one that is none.
+    const Uuid id = Uuid::parse(query.id).value_or(Uuid{});
+    std::string json = "[";
+    for (const state::AllocView alloc : c.state.allocs_of_node(id)) {
+        if (!may_see(c, {policy::ObjectKind::Allocation, alloc.namespace_()})) {
+            continue;
         }
-    );
+        if (json.size() > 1) {
+            json += ',';
+        }
+        wire::append_json(json, shown_alloc(alloc, c.state));
+    }
+    return Look{
+        json_response(json + "]"),
+        c.state.table_index(TableId::Allocs),
+        {state::watch_of_node(TableId::Allocs, id)},
+        {}
+    };
 }
 
 /// For the jobs that a change of the node concerns; `node` as it will be.
@@ -232,15 +210,12 @@ std::expected<const model::Node*, Response> target(const PathValues& path, const
 }
 
 Outcome evaluate(const Request&, const PathValues& path, const Context& context) {
-    const auto node = target(path, context);
-    if (!node) {
-        return node.error();
-    }
-    commands::EvalUpsert command{node_evals(context, **node)};
+    NL_TRY(const auto& node, target(path, context));
+    commands::EvalUpsert command{node_evals(context, *node)};
     model::NodeUpdateResponse out;
     out.eval_ids = ids_of(command.evals);
-    out.node_modify_index = (*node)->modify_index;
-    out.scheduling_eligibility = model::to_string((*node)->scheduling_eligibility);
+    out.node_modify_index = node->modify_index;
+    out.scheduling_eligibility = model::to_string(node->scheduling_eligibility);
     out.num_nodes = static_cast<std::int64_t>(context.state.nodes().count());
     if (const Peer* leader = context.cluster.leader_peer()) {
         out.leader_rpc_addr = leader->address;
@@ -280,19 +255,27 @@ model::NodeEvent node_event(std::string message, std::string subsystem, const Co
     return event;
 }
 
+struct DrainSpec {
+    /// In nanoseconds.
+    std::int64_t deadline = 0;
+    bool ignore_system_jobs = false;
+    NL_FIELDS(DrainSpec, (1, deadline), (2, ignore_system_jobs))
+};
+struct DrainRequest {
+    /// Without one the drain ends.
+    std::optional<DrainSpec> drain_spec;
+    bool mark_eligible = false;
+    StringMap meta;
+    NL_FIELDS(DrainRequest, (1, drain_spec), (2, mark_eligible), (3, meta))
+};
+
 Outcome drain(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const auto node = target(path, context);
-    if (!node) {
-        return node.error();
-    }
+    NL_TRY(const auto& body, read_body<DrainRequest>(request));
+    NL_TRY(const auto& node, target(path, context));
     commands::NodeDrain command;
-    command.node_id = (*node)->id;
-    command.mark_eligible = bool_member(*body, "MarkEligible");
-    command.meta = text_map_member(*body, "Meta");
+    command.node_id = node->id;
+    command.mark_eligible = body.mark_eligible;
+    command.meta = body.meta;
     const Caller& caller = caller_of(context);
     if (caller.token) {
         command.accessor_id = "token:" + caller.token->accessor_id;
@@ -301,29 +284,29 @@ Outcome drain(const Request& request, const PathValues& path, const Context& con
     } else if (!caller.node.is_nil()) {
         command.accessor_id = "client:" + caller.node.str();
     }
-    if (const Value* spec = member(*body, "DrainSpec")) {
+    if (body.drain_spec) {
         model::DrainStrategy strategy;
-        strategy.deadline = Duration{int_member(*spec, "Deadline").value_or(0)};
-        strategy.ignore_system_jobs = bool_member(*spec, "IgnoreSystemJobs");
+        strategy.deadline = Duration{body.drain_spec->deadline};
+        strategy.ignore_system_jobs = body.drain_spec->ignore_system_jobs;
         strategy.started_at =
-            (*node)->drain_strategy ? (*node)->drain_strategy->started_at : context.wall;
+            node->drain_strategy ? node->drain_strategy->started_at : context.wall;
         if (strategy.deadline.ns > 0) {
             strategy.force_deadline = context.wall + strategy.deadline;
         }
         command.strategy = strategy;
         command.event = node_event(
-            (*node)->drain_strategy ? "Node drain strategy updated" : "Node drain strategy set",
+            node->drain_strategy ? "Node drain strategy updated" : "Node drain strategy set",
             "Drain",
             context
         );
     } else {
-        if ((*node)->drain_strategy) {
+        if (node->drain_strategy) {
             command.event = node_event("Node drain disabled", "Drain", context);
         }
         // Only a node that takes work again changes what can be placed.
         if (command.mark_eligible &&
-            (*node)->scheduling_eligibility == model::NodeEligibility::Ineligible) {
-            model::Node after = **node;
+            node->scheduling_eligibility == model::NodeEligibility::Ineligible) {
+            model::Node after = *node;
             after.drain_strategy.reset();
             after.scheduling_eligibility = model::NodeEligibility::Eligible;
             command.evals = node_evals(context, after);
@@ -333,30 +316,24 @@ Outcome drain(const Request& request, const PathValues& path, const Context& con
 }
 
 Outcome eligibility(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const std::string wanted = text_member(*body, "Eligibility");
+    NL_TRY(const auto& body, body_object(request));
+    const std::string wanted = text_member(body, "Eligibility");
     const auto parsed = model::parse_enum<model::NodeEligibility>(wanted);
     if (!parsed || wanted.empty()) {
         return text_response(500, fmt::format("invalid scheduling eligibility \"{}\"", wanted));
     }
-    const std::string named = text_member(*body, "NodeID");
-    const auto node = target(named.empty() ? path : PathValues{{named}}, context);
-    if (!node) {
-        return node.error();
-    }
+    const std::string named = text_member(body, "NodeID");
+    NL_TRY(const auto& node, target(named.empty() ? path : PathValues{{named}}, context));
     const bool eligible = *parsed == model::NodeEligibility::Eligible;
-    if (eligible && (*node)->drain_strategy) {
+    if (eligible && node->drain_strategy) {
         return text_response(
             500, "can not set node's scheduling eligibility to eligible while it is draining"
         );
     }
     commands::NodeEligibilityUpdate command;
-    command.node_id = (*node)->id;
+    command.node_id = node->id;
     command.eligibility = *parsed;
-    if ((*node)->scheduling_eligibility == *parsed) {
+    if (node->scheduling_eligibility == *parsed) {
         return write_response(wire::to_json(model::NodeEligibilityUpdateResponse{}), Index(0));
     }
     command.event = node_event(
@@ -366,7 +343,7 @@ Outcome eligibility(const Request& request, const PathValues& path, const Contex
         context
     );
     if (eligible) {
-        model::Node after = **node;
+        model::Node after = *node;
         after.scheduling_eligibility = *parsed;
         command.evals = node_evals(context, after);
     }
@@ -376,13 +353,10 @@ Outcome eligibility(const Request& request, const PathValues& path, const Contex
 }
 
 Outcome purge(const Request&, const PathValues& path, const Context& context) {
-    const auto node = target(path, context);
-    if (!node) {
-        return node.error();
-    }
+    NL_TRY(const auto& node, target(path, context));
     commands::NodeDeregister command;
-    command.nodes = {(*node)->id};
-    model::Node after = **node;
+    command.nodes = {node->id};
+    model::Node after = *node;
     after.status = model::NodeStatus::Down;
     command.evals = node_evals(context, after);
     return propose(command, context, node_answer<model::NodeUpdateResponse>(command.evals));
@@ -395,7 +369,7 @@ constexpr Route kNodesRoutes[] = {
      {.answer = "[]NodeListStub", .timer = "client.list"}},
     {{kGet, "/v1/node/{id}/allocations", Where::Server, "node:read", ""},
      "Allocations of a node.",
-     node_allocations,
+     reads<node_allocations>,
      {.answer = "[]Allocation", .timer = "client.get_allocs"}},
     {{kPut, "/v1/node/{id}/evaluate", Where::Leader, "node:write", ""},
      "Evaluate a node's jobs.",
@@ -415,7 +389,7 @@ constexpr Route kNodesRoutes[] = {
      {.answer = "NodeUpdateResponse", .timer = "client.deregister"}},
     {{kGet, "/v1/node/{id}", Where::Server, "node:read|own-node", ""},
      "A node.",
-     get_node,
+     reads<get_node>,
      {.answer = "Node", .timer = "client.get_node"}},
 };
 

@@ -17,8 +17,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-
 constexpr std::string_view kKnown = "known";
 
 /// The list as something that has a binary form of its own.
@@ -59,14 +57,11 @@ Outcome tell_global_objects(const Request& request, const PathValues&, const Con
         return text_response(403, "only the servers of other regions are told this");
     }
     const auto bytes = base64url_decode(text_param(request, kKnown));
-    auto known = bytes ? decode<ListDigests>(*bytes) : std::unexpected(bytes.error());
-    if (!known) {
-        return error_response(known.error());
-    }
+    NL_TRY(auto known, bytes ? decode<ListDigests>(*bytes) : std::unexpected(bytes.error()));
     return read(
         request,
         context,
-        [known = std::move(*known)](const Context& c, const ReadOptions&) -> Result<Look> {
+        [known = std::move(known)](const Context& c, const ReadOptions&) -> Result<Look> {
             const bool access = c.agent->acl_enabled;
             GlobalAnswer answer = answer_for(server::global_objects(c.state, access), known);
             answer.acl_enabled = access;

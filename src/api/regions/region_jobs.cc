@@ -279,9 +279,7 @@ std::optional<Outcome> ask_regions_first(
 }
 
 Outcome register_in_regions(RegionRegistration given, const Context& context, Answering refused) {
-    if (const auto allowed = check_reach(context); !allowed) {
-        return error_response(allowed.error());
-    }
+    NL_TRY_VOID(check_reach(context));
     const model::Job& copy = *given.command.job;
     const model::RegionJob* held = state::region_job(context.state, copy.namespace_, copy.id);
     const std::size_t known = state::region_jobs(context.state).count();
@@ -379,9 +377,7 @@ std::optional<Outcome> stop_in_regions(
     if (held == nullptr || (held->stop && !purge)) {
         return {};
     }
-    if (const auto allowed = check_reach(context); !allowed) {
-        return error_response(allowed.error());
-    }
+    NL_TRY_VOID(check_reach(context));
     model::RegionJob row = next_row(held->job, held, context);
     row.stop = true;
     row.purge = purge;

@@ -37,14 +37,22 @@ Result<WallTime> parse_moment(std::string_view text, const expr::Zone* zone, boo
     return ends ? at - nanoseconds(1) : at;
 }
 
+struct BackfillRequest {
+    std::string from;
+    std::string to;
+    std::int64_t max_parallel = 0;
+    bool dry_run = false;
+    NL_FIELDS(BackfillRequest, (1, from), (2, to), (3, max_parallel), (4, dry_run))
+};
+
 struct Span {
     WallTime from;
     WallTime to;
 };
 
-Result<Span> span_of(const Value& body, const model::Job& job, const Context& context) {
-    const std::string from = text_member(body, "From");
-    const std::string to = text_member(body, "To");
+Result<Span> span_of(const BackfillRequest& body, const model::Job& job, const Context& context) {
+    const std::string& from = body.from;
+    const std::string& to = body.to;
     if (from.empty()) {
         return fail(ErrorCode::InvalidArgument, "a backfill needs the day to begin at (From)");
     }
@@ -74,10 +82,7 @@ bool was_launched(const model::Job& job, const std::string& child, const Context
 }  // namespace
 
 Outcome backfill(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
+    NL_TRY(const auto& body, read_body<BackfillRequest>(request));
     const auto job = context.state.job(namespace_of(request), path[0]);
     if (job == nullptr) {
         return text_response(404, fmt::format("there is no job \"{}\"", path[0]));
@@ -99,11 +104,11 @@ Outcome backfill(const Request& request, const PathValues& path, const Context& 
     if (registration_is_closed(context)) {
         return text_response(403, std::string(kRegistrationDisabled));
     }
-    const std::int64_t parallel = int_member(*body, "MaxParallel").value_or(0);
+    const std::int64_t parallel = body.max_parallel;
     if (parallel < 0) {
         return text_response(400, "MaxParallel can't be negative");
     }
-    const auto span = span_of(*body, *job, context);
+    const auto span = span_of(body, *job, context);
     const auto launches = server::Launches::of(*job->periodic, context.agent->zones.get());
     if (!span || !launches) {
         return text_response(400, !span ? span.error().message : launches.error().message);
@@ -127,9 +132,7 @@ Outcome backfill(const Request& request, const PathValues& path, const Context& 
         child.submit_time = context.wall.unix_ns;
         child.nomad_token_id = submitter(context);
         child.backfill_parallel = parallel;
-        if (const auto admitted = admit_job(child, nullptr, false, context); !admitted) {
-            return error_response(admitted.error());
-        }
+        NL_TRY_VOID(admit_job(child, nullptr, false, context));
         made.emplace_back(child.id);
         state::commands::JobRegister one{.enforce_index = true};
         if (parallel == 0) {
@@ -142,7 +145,7 @@ Outcome backfill(const Request& request, const PathValues& path, const Context& 
     }
     const std::string answer =
         wire::write_json(Value::Map{{"Jobs", std::move(made)}, {"There", there}});
-    if (command.jobs.empty() || bool_member(*body, "DryRun")) {
+    if (command.jobs.empty() || body.dry_run) {
         return json_response(answer);
     }
     return propose(command, context, [answer](const Context&, const Applied& applied) -> Outcome {

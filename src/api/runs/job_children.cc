@@ -15,8 +15,6 @@
 namespace nl::api {
 namespace {
 
-namespace commands = state::commands;
-
 /// A job derived from a periodic or parameterized one.
 model::Job child_of(const model::Job& parent, std::string id, const Context& context) {
     model::Job child = parent;
@@ -36,6 +34,25 @@ model::Job child_of(const model::Job& parent, std::string id, const Context& con
     child.nomad_token_id = submitter(context);
     return child;
 }
+
+struct DispatchBody {
+    std::string job_id;
+    /// In base64.
+    std::string payload;
+    StringMap meta;
+    std::string id_prefix_template;
+    std::int64_t priority = 0;
+    bool policy_override = false;
+    NL_FIELDS(
+        DispatchBody,
+        (1, job_id),
+        (2, payload),
+        (3, meta),
+        (4, id_prefix_template),
+        (5, priority),
+        (6, policy_override)
+    )
+};
 
 struct DispatchRequest {
     Bytes payload;
@@ -145,9 +162,7 @@ Outcome dispatch_job(
     if (d.priority != 0) {
         child.priority = d.priority;
     }
-    if (const auto admitted = admit_job(child, nullptr, d.overrides, context); !admitted) {
-        return error_response(admitted.error());
-    }
+    NL_TRY_VOID(admit_job(child, nullptr, d.overrides, context));
     commands::JobRegister command;
     Uuid eval_id;
     // A child that is periodic itself is launched by the clock, not now; one of a job that limits
@@ -214,9 +229,7 @@ Outcome force_launch(
     }
     model::Job child = child_of(*job, free_launch_id(*job, context), context);
     child.periodic.reset();
-    if (const auto admitted = admit_job(child, nullptr, overrides, context); !admitted) {
-        return error_response(admitted.error());
-    }
+    NL_TRY_VOID(admit_job(child, nullptr, overrides, context));
     commands::JobRegister command;
     command.enforce_index = true;
     command.eval = new_eval(child, "periodic-job", context);
@@ -242,25 +255,18 @@ Outcome force_launch(
 }  // namespace
 
 Outcome dispatch(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const std::string id = text_member(*body, "JobID");
-    if (!id.empty() && id != path[0]) {
+    NL_TRY(const auto& body, read_body<DispatchBody>(request));
+    if (!body.job_id.empty() && body.job_id != path[0]) {
         return text_response(400, "Job ID does not match");
     }
     DispatchRequest d;
-    auto payload = base64_decode(text_member(*body, "Payload"));
-    if (!payload) {
-        return error_response(payload.error());
-    }
-    d.payload = std::move(*payload);
-    d.meta = text_map_member(*body, "Meta");
-    d.id_prefix = text_member(*body, "IdPrefixTemplate");
-    d.priority = int_member(*body, "Priority").value_or(0);
+    NL_TRY(auto payload, base64_decode(body.payload));
+    d.payload = std::move(payload);
+    d.meta = body.meta;
+    d.id_prefix = body.id_prefix_template;
+    d.priority = body.priority;
     d.token = text_param(request, "idempotency_token");
-    d.overrides = bool_member(*body, "PolicyOverride");
+    d.overrides = body.policy_override;
     const std::int64_t highest = context.agent->limits.job_priority_max;
     if (d.priority < 0 || d.priority > highest) {
         return text_response(
@@ -278,11 +284,8 @@ Outcome dispatch_payload(const Request& request, const PathValues& path, const C
 }
 
 Outcome force_periodic(const Request& request, const PathValues& path, const Context& context) {
-    const auto body = optional_body(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const bool overrides = bool_member(*body, "PolicyOverride");
+    NL_TRY(const auto& body, optional_body(request));
+    const bool overrides = bool_member(body, "PolicyOverride");
     return force_launch(namespace_of(request), path[0], overrides, context, kDecisionsMax);
 }
 

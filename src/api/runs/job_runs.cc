@@ -23,7 +23,6 @@ namespace nl::api {
 namespace {
 
 using state::AllocView;
-using state::TableId;
 
 constexpr std::string_view kPeriodicMark = "/periodic-";
 /// Allocations of one launch that tell when it began: those placed together begin together.

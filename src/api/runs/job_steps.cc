@@ -21,9 +21,6 @@
 namespace nl::api {
 namespace {
 
-namespace commands = state::commands;
-using state::TableId;
-
 struct FoundRun {
     std::shared_ptr<const model::Job> job;
     const model::Run* run{nullptr};
@@ -145,18 +142,26 @@ Outcome pause_run(const Request& request, const PathValues& path, const Context&
     return control({.run = found->run->id, .pause = !ends}, context, "{}");
 }
 
+struct AgainRequest {
+    /// A list of names.
+    Value steps;
+    bool all = false;
+    /// Without what follows the chosen steps.
+    bool only = false;
+    bool dry_run = false;
+    NL_FIELDS(AgainRequest, (1, steps), (2, all), (3, only), (4, dry_run))
+};
+
 /// Which steps begin again: those named, or all that went wrong, with what follows them.
 Result<std::vector<std::uint32_t>> steps_again(
-    const Value& body,
+    const AgainRequest& body,
     const jobspec::StepGraph& graph,
     const FoundRun& found,
     const Context& context
 ) {
     std::vector<std::uint32_t> chosen;
-    const Value* names = member(body, "Steps");
-    const bool is_all = bool_member(body, "All");
-    if (names != nullptr && names->as_list() != nullptr) {
-        for (const Value& name : *names->as_list()) {
+    if (const Value::List* names = body.steps.as_list()) {
+        for (const Value& name : *names) {
             const std::string text = name.as_string() != nullptr ? *name.as_string() : "";
             const auto step = graph.find(text);
             if (!step) {
@@ -168,7 +173,7 @@ Result<std::vector<std::uint32_t>> steps_again(
     if (chosen.empty()) {
         for (std::uint32_t i = 0; i < graph.steps().size(); ++i) {
             const model::RunStep* step = context.state.run_step(found.run->id, graph[i].name);
-            if (is_all || (step != nullptr && model::is_broken(step->state))) {
+            if (body.all || (step != nullptr && model::is_broken(step->state))) {
                 chosen.push_back(i);
             }
         }
@@ -178,7 +183,7 @@ Result<std::vector<std::uint32_t>> steps_again(
             ErrorCode::InvalidArgument, "nothing failed in this run; name steps, or ask for all"
         );
     }
-    return bool_member(body, "Only") ? chosen : graph.with_followers(chosen);
+    return body.only ? chosen : graph.with_followers(chosen);
 }
 
 Outcome run_again(const Request& request, const PathValues& path, const Context& context) {
@@ -186,10 +191,11 @@ Outcome run_again(const Request& request, const PathValues& path, const Context&
     if (!found) {
         return refuse(found.error());
     }
-    const auto body = optional_body(request);
-    if (!body) {
-        return text_response(400, body.error().message);
+    auto object = optional_body(request);
+    if (!object) {
+        return text_response(400, object.error().message);
     }
+    const auto body = body_as<AgainRequest>(std::move(*object));
     const auto newest = context.state.job(found->run->namespace_, found->run->job_id);
     if (found->job == nullptr || newest == nullptr || newest->stop ||
         newest->version != found->run->job_version) {
@@ -202,14 +208,14 @@ Outcome run_again(const Request& request, const PathValues& path, const Context&
         );
     }
     const jobspec::StepGraph graph(*found->job);
-    const auto steps = steps_again(*body, graph, *found, context);
+    const auto steps = steps_again(body, graph, *found, context);
     if (!steps) {
         return refuse(steps.error());
     }
     commands::RunControl command{.run = found->run->id};
     model::RunAgainInfo answer;
     answer.job_version = found->run->job_version;
-    const bool is_chosen = member(*body, "Steps") != nullptr || bool_member(*body, "All");
+    const bool is_chosen = !body.steps.is_null() || body.all;
     for (std::uint32_t i = 0; i < graph.steps().size(); ++i) {
         const std::string& name = graph[i].name;
         if (!std::ranges::binary_search(*steps, i)) {
@@ -228,7 +234,7 @@ Outcome run_again(const Request& request, const PathValues& path, const Context&
         command.again.push_back({.step = name, .whole = !keeps});
     }
     const std::string json = wire::to_json(answer);
-    if (bool_member(*body, "DryRun")) {
+    if (body.dry_run) {
         return json_response(json);
     }
     return control(std::move(command), context, json);

@@ -247,13 +247,10 @@ Outcome reach_outputs(const protocol::OutputAccess& access, const Context& conte
             }
         );
     }
-    auto call = output_read_call(name->prefix, name->entry, context);
-    if (!call) {
-        return error_response(call.error());
-    }
+    NL_TRY(auto call, output_read_call(name->prefix, name->entry, context));
     Stream stream;
     stream.headers = {{"Content-Type", "application/octet-stream"}};
-    stream.source = std::move(*call);
+    stream.source = std::move(call);
     stream.machine = byte_stream();
     return stream;
 }

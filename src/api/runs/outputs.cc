@@ -25,8 +25,6 @@
 namespace nl::api {
 namespace {
 
-namespace commands = state::commands;
-
 // ---- reading
 
 /// Whose outputs are asked for.
@@ -176,15 +174,12 @@ Outcome read_output_file(
             if (found == nullptr) {
                 return text_response(404, fmt::format("no output \"{}\" is kept", wanted));
             }
-            auto call = output_read_call(prefix, *found, c);
-            if (!call) {
-                return error_response(call.error());
-            }
+            NL_TRY(auto call, output_read_call(prefix, *found, c));
             Stream stream;
             stream.headers = {
                 {"Content-Type", "application/octet-stream"}, {"X-Content-Type-Options", "nosniff"}
             };
-            stream.source = std::move(*call);
+            stream.source = std::move(call);
             stream.machine = byte_stream();
             return stream;
         }
@@ -242,14 +237,11 @@ Outcome give_access(const Request& request, const PathValues& path, const Contex
     if (!access || !store) {
         return error_response(access ? store.error() : access.error());
     }
-    const auto permit = permit_output(*store, *access, node->id, context);
-    if (!permit) {
-        return error_response(permit.error());
-    }
+    NL_TRY(const auto& permit, permit_output(*store, *access, node->id, context));
     if (store->kind == protocol::kStoreOfNodes && !access->method.empty()) {
         return reach_outputs(*access, context);
     }
-    Response out{200, {{"Content-Type", "application/octet-stream"}}, encode(*permit)};
+    Response out{200, {{"Content-Type", "application/octet-stream"}}, encode(permit)};
     return out;
 }
 
@@ -307,13 +299,10 @@ Outcome write_store(StringMap items, const Context& context) {
 }
 
 Outcome put_store(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
+    NL_TRY(const auto& body, body_object(request));
     StringMap items;
     for (const auto& [field, item] : kStoreFields) {
-        items[item] = text_member(*body, field);
+        items[item] = text_member(body, field);
     }
     for (std::string* text : {&items["prefix"], &items["endpoint"]}) {
         while (text->ends_with('/')) {
@@ -327,18 +316,15 @@ Outcome put_store(const Request& request, const PathValues&, const Context& cont
 }
 
 Outcome get_store(const Request&, const PathValues&, const Context& context) {
-    const auto store = output_store(context);
-    if (!store) {
-        return error_response(store.error());
-    }
+    NL_TRY(const auto& store, output_store(context));
     return json_response(wire::write_json(Value(ValueMap{
-        {"Kind", store->kind},
-        {"Volume", store->volume},
-        {"Endpoint", store->endpoint},
-        {"Bucket", store->bucket},
-        {"Region", store->region},
-        {"Prefix", store->prefix},
-        {"AccessKeyID", store->access_key_id},
+        {"Kind", store.kind},
+        {"Volume", store.volume},
+        {"Endpoint", store.endpoint},
+        {"Bucket", store.bucket},
+        {"Region", store.region},
+        {"Prefix", store.prefix},
+        {"AccessKeyID", store.access_key_id},
     })));
 }
 

@@ -25,8 +25,6 @@ namespace {
 
 using policy::bit;
 using policy::Capability;
-using state::TableId;
-namespace commands = state::commands;
 
 // ---- plugins, as the nodes report them
 
@@ -97,39 +95,31 @@ Outcome list_plugins(const Request& request, const PathValues&, const Context& c
             }
         }
         const auto id_of = [](const model::CSIPlugin& row) { return row.id; };
-        NL_TRY(Look look, list_named(rows, options, id_of, plugin_stub));
-        return of_table(std::move(look), c, TableId::Nodes);
+        return of_table(list_named(rows, options, id_of, plugin_stub), c, TableId::Nodes);
     });
 }
 
-Outcome get_plugin(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            auto plugin = plugin_of(c.state, id);
-            if (!plugin) {
-                return missing(c, TableId::Nodes, "plugin not found");
+Result<Look> get_plugin(const Context& c, const Query& query) {
+    auto plugin = plugin_of(c.state, query.id);
+    if (!plugin) {
+        return missing(c, TableId::Nodes, "plugin not found");
+    }
+    // Of the plugin's allocations those that the caller may see.
+    for (const auto* reports : {&plugin->controllers, &plugin->nodes}) {
+        for (const auto& [node, info] : *reports) {
+            const auto alloc_id = Uuid::parse(info.alloc_id);
+            const auto alloc = alloc_id ? c.state.alloc(*alloc_id) : std::nullopt;
+            if (alloc && may_see(c, {policy::ObjectKind::Allocation, alloc->namespace_()})) {
+                plugin->allocations.push_back(alloc->stub());
             }
-            // Of the plugin's allocations those that the caller may see.
-            for (const auto* reports : {&plugin->controllers, &plugin->nodes}) {
-                for (const auto& [node, info] : *reports) {
-                    const auto alloc_id = Uuid::parse(info.alloc_id);
-                    const auto alloc = alloc_id ? c.state.alloc(*alloc_id) : std::nullopt;
-                    if (alloc &&
-                        may_see(c, {policy::ObjectKind::Allocation, alloc->namespace_()})) {
-                        plugin->allocations.push_back(alloc->stub());
-                    }
-                }
-            }
-            return Look{
-                json_response(wire::to_json(*plugin)),
-                plugin->modify_index,
-                {state::watch_table(TableId::Nodes)},
-                {}
-            };
         }
-    );
+    }
+    return Look{
+        json_response(wire::to_json(*plugin)),
+        plugin->modify_index,
+        {state::watch_table(TableId::Nodes)},
+        {}
+    };
 }
 
 // ---- volumes
@@ -291,16 +281,13 @@ Outcome store(const Request& request, const PathValues& path, const Context& con
     if (!path.values.empty() && path[0].find('/') != std::string::npos) {
         return text_response(404, "resource not found");
     }
-    auto volumes = read_volumes(request, path, context);
-    if (!volumes) {
-        return volumes.error();
-    }
+    NL_TRY(auto volumes, read_volumes(request, path, context));
     // What the body says besides the volumes; that it is an object was seen above.
     const auto body = body_object(request);
     const bool overrides = body && bool_member(*body, "PolicyOverride");
     std::vector<std::string> warnings;
     commands::CsiVolumeUpsert command;
-    for (model::CSIVolume& volume : *volumes) {
+    for (model::CSIVolume& volume : volumes) {
         const auto plugin = plugin_of(context.state, volume.plugin_id);
         if (!plugin) {
             return text_response(500, no_plugin(volume.plugin_id));
@@ -310,11 +297,8 @@ Outcome store(const Request& request, const PathValues& path, const Context& con
             (old->plugin_id != volume.plugin_id || old->external_id != volume.external_id)) {
             return text_response(500, fmt::format("volume exists: {}", volume.id));
         }
-        const auto admitted = admit_csi_volume(volume, old, overrides, context);
-        if (!admitted) {
-            return error_response(admitted.error());
-        }
-        warnings.insert(warnings.end(), admitted->begin(), admitted->end());
+        NL_TRY(const auto& admitted, admit_csi_volume(volume, old, overrides, context));
+        warnings.insert(warnings.end(), admitted.begin(), admitted.end());
         if (old != nullptr) {
             volume.read_allocs = old->read_allocs;
             volume.write_allocs = old->write_allocs;
@@ -343,11 +327,8 @@ Outcome store(const Request& request, const PathValues& path, const Context& con
 
 /// Only a plugin's controller can make a volume, and nodes here run none.
 Outcome create(const Request& request, const PathValues& path, const Context& context) {
-    const auto volumes = read_volumes(request, path, context);
-    if (!volumes) {
-        return volumes.error();
-    }
-    return text_response(500, no_plugin(volumes->front().plugin_id));
+    NL_TRY(const auto& volumes, read_volumes(request, path, context));
+    return text_response(500, no_plugin(volumes.front().plugin_id));
 }
 
 Outcome deregister(const Request& request, const PathValues& path, const Context& context) {
@@ -366,9 +347,7 @@ Outcome deregister(const Request& request, const PathValues& path, const Context
     }
     commands::CsiVolumeDelete command;
     command.names = {{ns, path[0]}};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 Outcome remove_csi_volume(const Request& request, const PathValues& path, const Context& context) {
@@ -392,9 +371,7 @@ Outcome detach(const Request& request, const PathValues& path, const Context& co
     std::erase_if(freed.write_allocs, on_node);
     commands::CsiVolumeUpsert command;
     command.rows.push_back(std::move(freed));
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 /// What only a running plugin knows: the volumes and snapshots it keeps.
@@ -404,11 +381,8 @@ Outcome ask_plugin(const Request&, const PathValues&, const Context&) {
 }
 
 Outcome create_snapshot(const Request& request, const PathValues&, const Context& context) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const Value* given = member(*body, "Snapshots");
+    NL_TRY(const auto& body, body_object(request));
+    const Value* given = member(body, "Snapshots");
     const Value::List* list = given != nullptr ? given->as_list() : nullptr;
     if (list == nullptr || list->empty()) {
         // Nothing was asked for, and nothing is done.
@@ -479,7 +453,7 @@ constexpr Route kCsiVolumesRoutes[] = {
      {.answer = "[]CSIPluginListStub", .timer = "plugin.list"}},
     {{kGet, "/v1/plugin/csi/{id*}", Where::Server, "plugin:read", ""},
      "A CSI plugin.",
-     get_plugin,
+     reads<get_plugin>,
      {.timer = "plugin.get"}},
 };
 

@@ -28,8 +28,6 @@ namespace {
 
 using policy::bit;
 using policy::Capability;
-using state::TableId;
-namespace commands = state::commands;
 
 /// How long the deletion of a volume waits for allocations that are ending.
 constexpr Duration kUsersEndWithin = seconds(30);
@@ -95,7 +93,7 @@ std::vector<std::string> problems_of(const model::HostVolume& volume, bool regis
     return out;
 }
 
-std::string problems_text(const std::vector<std::string>& problems) {
+std::string volume_problems_text(const std::vector<std::string>& problems) {
     if (problems.size() == 1) {
         return problems.front();
     }
@@ -323,157 +321,184 @@ Outcome give_up(const model::HostVolume& volume, bool is_new, const Error& error
     );
 }
 
-Outcome make(const Request& request, const Context& context, bool registering) {
-    const auto body = body_object(request);
-    if (!body) {
-        return error_response(body.error());
-    }
-    const Value* given = member(*body, "Volume");
-    if (given == nullptr) {
-        return text_response(500, "missing volume definition");
-    }
-    auto volume = wire::from_value<model::HostVolume>(*given);
-    if (!volume) {
-        return error_response(volume.error());
-    }
-    if (volume->namespace_.empty()) {
-        volume->namespace_ = namespace_of(request);
-    }
-    const policy::CapabilitySet needed =
-        bit(registering ? Capability::HostVolumeRegister : Capability::HostVolumeCreate);
-    if (!may(context, volume->namespace_, needed)) {
-        return denied(needed, volume->namespace_);
-    }
-    if (context.state.namespace_(volume->namespace_) == nullptr) {
-        return text_response(500, fmt::format("namespace \"{}\" not found", volume->namespace_));
-    }
+/// Gives a volume what it keeps of the one that it updates, or what a new one gets. The one that it
+/// updates; null for none.
+Result<const model::HostVolume*> complete(
+    model::HostVolume& volume, bool registering, const Context& context
+) {
     const model::HostVolume* known = nullptr;
-    if (!volume->id.empty()) {
-        known = context.state.host_volume(volume->namespace_, volume->id);
+    if (!volume.id.empty()) {
+        known = context.state.host_volume(volume.namespace_, volume.id);
         if (known == nullptr && !registering) {
-            return text_response(
-                500, fmt::format("cannot update volume \"{}\": volume does not exist", volume->id)
+            return fail(
+                ErrorCode::Internal, "cannot update volume \"{}\": volume does not exist", volume.id
             );
         }
-        if (!Uuid::parse(volume->id)) {
-            return text_response(400, fmt::format("invalid volume ID \"{}\"", volume->id));
+        if (!Uuid::parse(volume.id)) {
+            return fail(ErrorCode::InvalidArgument, "invalid volume ID \"{}\"", volume.id);
         }
     }
     if (known != nullptr) {
-        const std::string problem = update_problem(*volume, *known, users_of(context, *known).all);
+        const std::string problem = update_problem(volume, *known, users_of(context, *known).all);
         if (!problem.empty()) {
-            return text_response(
-                500, fmt::format("validating volume \"{}\" update failed: {}", known->id, problem)
+            return fail(
+                ErrorCode::Internal,
+                "validating volume \"{}\" update failed: {}",
+                known->id,
+                problem
             );
         }
-        volume->node_id = known->node_id;
-        volume->constraints = known->constraints;
-        volume->plugin_id = volume->plugin_id.empty() ? known->plugin_id : volume->plugin_id;
-        volume->create_index = known->create_index;
-        volume->create_time = known->create_time;
+        volume.node_id = known->node_id;
+        volume.constraints = known->constraints;
+        volume.plugin_id = volume.plugin_id.empty() ? known->plugin_id : volume.plugin_id;
+        volume.create_index = known->create_index;
+        volume.create_time = known->create_time;
     } else {
-        volume->id = volume->id.empty() ? new_id(context).str() : volume->id;
-        volume->create_time = context.wall.unix_ns;
-        volume->create_index = {};
-        fill_defaults(*volume, registering);
+        volume.id = volume.id.empty() ? new_id(context).str() : volume.id;
+        volume.create_time = context.wall.unix_ns;
+        volume.create_index = {};
+        fill_defaults(volume, registering);
     }
-    if (registering && volume->host_path.empty()) {
-        return text_response(500, "cannot register volume: host path is required");
+    return known;
+}
+
+Result<void> check_volume(
+    const model::HostVolume& volume,
+    const model::HostVolume* known,
+    bool registering,
+    const Context& context
+) {
+    if (registering && volume.host_path.empty()) {
+        return fail(ErrorCode::Internal, "cannot register volume: host path is required");
     }
-    const auto problems = problems_of(*volume, registering);
+    const auto problems = problems_of(volume, registering);
     if (!problems.empty()) {
-        return text_response(500, "volume validation failed: " + problems_text(problems));
+        return fail(
+            ErrorCode::Internal, "volume validation failed: {}", volume_problems_text(problems)
+        );
     }
-    if (const std::string problem = missing_object(context, *volume); !problem.empty()) {
-        return text_response(
-            500,
-            fmt::format("validating volume \"{}\" against state failed: {}", volume->name, problem)
+    if (const std::string problem = missing_object(context, volume); !problem.empty()) {
+        return fail(
+            ErrorCode::Internal,
+            "validating volume \"{}\" against state failed: {}",
+            volume.name,
+            problem
         );
     }
     // For one that asks for no size, anything that is left is enough for now: what its node has
     // made is held against the quota when it is noted.
     const std::int64_t asked = std::max(
-        {volume->requested_capacity_min_bytes,
-         volume->requested_capacity_max_bytes,
-         registering ? volume->capacity_bytes : 0,
+        {volume.requested_capacity_min_bytes,
+         volume.requested_capacity_max_bytes,
+         registering ? volume.capacity_bytes : 0,
          std::int64_t{1}}
     );
     const auto room = state::check_storage(
         context.state.tables(),
-        volume->namespace_,
+        volume.namespace_,
         context.agent->region,
         {.host_volumes = asked - (known == nullptr ? 0 : known->capacity_bytes)}
     );
     if (!room) {
-        return text_response(
-            500,
-            fmt::format("could not create volume \"{}\": {}", volume->name, room.error().message)
+        return fail(
+            ErrorCode::Internal,
+            "could not create volume \"{}\": {}",
+            volume.name,
+            room.error().message
         );
     }
-    const auto node = choose_node(context, *volume, registering);
+    return {};
+}
+
+/// Stores a volume as its node has made it.
+Outcome note_made(
+    model::HostVolume v,
+    bool is_new,
+    const std::string& warnings,
+    const NodeAnswered& answered,
+    const Context& now
+) {
+    if (!answered.items) {
+        return text_response(
+            500,
+            fmt::format(
+                "could not create volume \"{}\": {}", v.name, answered.items.error().message
+            )
+        );
+    }
+    NL_TRY(
+        const auto& made,
+        answered.items->empty()
+            ? Result<protocol::VolumeAnswer>(fail(ErrorCode::Internal, "no answer"))
+            : decode<protocol::VolumeAnswer>(answered.items->front())
+    );
+    v.host_path = made.host_path;
+    v.capacity_bytes = made.capacity_bytes;
+    v.state = "ready";
+    commands::HostVolumeUpsert command;
+    command.rows.push_back(v);
+    return propose(
+        command,
+        now,
+        [ns = v.namespace_,
+         id = v.id,
+         warnings](const Context& c, const Applied& applied) -> Outcome {
+            const auto* row = c.state.host_volume(ns, id);
+            return row == nullptr ? text_response(500, "volume not found")
+                                  : write_response(volume_body(*row, warnings), applied.index);
+        },
+        [v, is_new](const Context&, const Applied& applied) {
+            return give_up(v, is_new, applied.result.error());
+        }
+    );
+}
+
+Outcome make(const Request& request, const Context& context, bool registering) {
+    NL_TRY(const auto& body, body_object(request));
+    const Value* given = member(body, "Volume");
+    if (given == nullptr) {
+        return text_response(500, "missing volume definition");
+    }
+    NL_TRY(auto volume, wire::from_value<model::HostVolume>(*given));
+    if (volume.namespace_.empty()) {
+        volume.namespace_ = namespace_of(request);
+    }
+    const policy::CapabilitySet needed =
+        bit(registering ? Capability::HostVolumeRegister : Capability::HostVolumeCreate);
+    if (!may(context, volume.namespace_, needed)) {
+        return denied(needed, volume.namespace_);
+    }
+    if (context.state.namespace_(volume.namespace_) == nullptr) {
+        return text_response(500, fmt::format("namespace \"{}\" not found", volume.namespace_));
+    }
+    NL_TRY(const model::HostVolume* known, complete(volume, registering, context));
+    NL_TRY_VOID(check_volume(volume, known, registering, context));
+    const auto node = choose_node(context, volume, registering);
     if (!node) {
         return text_response(
-            500,
-            fmt::format("could not place volume \"{}\": {}", volume->name, node.error().message)
+            500, fmt::format("could not place volume \"{}\": {}", volume.name, node.error().message)
         );
     }
-    volume->node_id = node->str();
-    volume->node_pool = context.state.node(*node)->node_pool;
-    const auto admitted =
-        admit_host_volume(*volume, known, bool_member(*body, "PolicyOverride"), context);
-    if (!admitted) {
-        return error_response(admitted.error());
-    }
-    volume->state = "pending";
-    volume->modify_time = context.wall.unix_ns;
+    volume.node_id = node->str();
+    volume.node_pool = context.state.node(*node)->node_pool;
+    NL_TRY(
+        const auto& admitted,
+        admit_host_volume(volume, known, bool_member(body, "PolicyOverride"), context)
+    );
+    volume.state = "pending";
+    volume.modify_time = context.wall.unix_ns;
     WaitNode call;
     call.node = *node;
     call.request.method =
         registering ? protocol::CallMethod::VolumeRegister : protocol::CallMethod::VolumeCreate;
-    call.request.path = encode(*volume);
+    call.request.path = encode(volume);
     return ask_node(
         std::move(call),
-        [v = std::move(*volume),
-         warnings = with_warnings("", *admitted),
+        [v = std::move(volume),
+         warnings = with_warnings("", admitted),
          is_new = known == nullptr && !registering](
             const Context& now, const NodeAnswered& answered
-        ) mutable -> Outcome {
-            if (!answered.items) {
-                return text_response(
-                    500,
-                    fmt::format(
-                        "could not create volume \"{}\": {}", v.name, answered.items.error().message
-                    )
-                );
-            }
-            const auto made =
-                answered.items->empty()
-                    ? Result<protocol::VolumeAnswer>(fail(ErrorCode::Internal, "no answer"))
-                    : decode<protocol::VolumeAnswer>(answered.items->front());
-            if (!made) {
-                return error_response(made.error());
-            }
-            v.host_path = made->host_path;
-            v.capacity_bytes = made->capacity_bytes;
-            v.state = "ready";
-            commands::HostVolumeUpsert command;
-            command.rows.push_back(v);
-            return propose(
-                command,
-                now,
-                [ns = v.namespace_,
-                 id = v.id,
-                 warnings](const Context& c, const Applied& applied) -> Outcome {
-                    const auto* row = c.state.host_volume(ns, id);
-                    return row == nullptr
-                               ? text_response(500, "volume not found")
-                               : write_response(volume_body(*row, warnings), applied.index);
-                },
-                [v, is_new](const Context&, const Applied& applied) {
-                    return give_up(v, is_new, applied.result.error());
-                }
-            );
-        }
+        ) mutable -> Outcome { return note_made(std::move(v), is_new, warnings, answered, now); }
     );
 }
 
@@ -630,9 +655,7 @@ Outcome remove_claim(const Request& request, const PathValues& path, const Conte
     }
     commands::HostVolumeClaimDelete command;
     command.names = {path[0]};
-    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
-        return write_empty(applied.index);
-    });
+    return propose(command, context, answer_index);
 }
 
 constexpr Route kHostVolumesRoutes[] = {

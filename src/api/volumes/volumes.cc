@@ -12,8 +12,6 @@
 namespace nl::api {
 namespace {
 
-using state::TableId;
-
 model::HostVolumeStub volume_stub(const model::HostVolume& volume) {
     model::HostVolumeStub out;
     out.id = volume.id;
@@ -112,24 +110,20 @@ Outcome policies(const Request& request, const PathValues&, const Context& conte
                     rows.push_back(&policy);
                 }
             }
-            NL_TRY(
-                Look look,
+            return of_table(
                 list_named(
                     rows, options, [](const auto& row) { return row.id; }, policy_stub
-                )
+                ),
+                c,
+                TableId::ScalingPolicies
             );
-            return of_table(std::move(look), c, TableId::ScalingPolicies);
         }
     );
 }
 
-Outcome policy(const Request& request, const PathValues& path, const Context& context) {
-    return read_named(
-        request,
-        context,
-        TableId::ScalingPolicies,
-        "policy not found",
-        [id = path[0]](const Context& c) { return c.state.scaling_policy(id); }
+Result<Look> policy(const Context& c, const Query& query) {
+    return named_look(
+        c, TableId::ScalingPolicies, "policy not found", c.state.scaling_policy(query.id)
     );
 }
 
@@ -152,7 +146,7 @@ constexpr Route kVolumesRoutes[] = {
      {.answer = "[]ScalingPolicyListStub", .timer = "scaling.list_policies"}},
     {{kGet, "/v1/scaling/policy/{id}", Where::Server, "scaling:read-scaling-policy", ""},
      "A scaling policy.",
-     policy,
+     reads<policy>,
      {.answer = "ScalingPolicy", .timer = "scaling.get_policy"}},
 };
 
