@@ -81,6 +81,145 @@ StringMap gossip_stats(ServerHost& server) {
     };
 }
 
+/// Adds metrics whose one label is the host.
+struct HostMetrics {
+    api::Metrics& metrics;
+    const std::string& host;
+
+    template <class Number>
+    void gauge(const char* name, Number value) const {
+        metrics.gauges.push_back(
+            {.name = name, .labels = {{"host", host}}, .value = static_cast<double>(value)}
+        );
+    }
+    void counter(const char* name, std::uint64_t count) const {
+        metrics.counters.push_back(
+            {.name = name,
+             .labels = {{"host", host}},
+             .count = count,
+             .sum = static_cast<double>(count)}
+        );
+    }
+};
+
+void add_runtime_metrics(const HostMetrics& out, Instant started) {
+    rusage usage{};
+    getrusage(RUSAGE_SELF, &usage);
+    out.gauge("nomad.runtime.alloc_bytes", resident_bytes());
+    out.gauge("nomad.runtime.sys_bytes", resident_bytes());
+    out.gauge("nomad.runtime.num_goroutines", thread_count());
+    out.gauge("nomad.runtime.uptime_seconds", (io::now() - started).seconds());
+    out.gauge(
+        "nomad.runtime.cpu_seconds",
+        static_cast<double>(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
+            static_cast<double>(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6
+    );
+}
+
+void add_leader_metrics(const HostMetrics& out, ServerHost& server) {
+    const server::LeaderStatus duties = server.leading().status();
+    out.gauge("nomad.nomad.broker.total_ready", duties.broker.ready);
+    out.gauge("nomad.nomad.broker.total_unacked", duties.broker.unacked);
+    out.gauge("nomad.nomad.broker.total_waiting", duties.broker.waiting);
+    out.gauge("nomad.nomad.broker.total_pending", duties.broker.pending);
+    out.gauge("nomad.nomad.blocked_evals.total_blocked", duties.blocked);
+    out.gauge("nomad.nomad.plan.queue_depth", duties.plans_waiting);
+    out.gauge("nomad.nomad.plan.in_flight", duties.plans_in_flight);
+    out.gauge("nomad.nomad.heartbeat.active", duties.heartbeats);
+    out.gauge("nomad.nomad.client.sessions", duties.sessions);
+    out.gauge("nomad.nomad.state.watches", server.consensus().figures().watches);
+    out.counter("nomad.nomad.plan.accepted", duties.plans_accepted);
+    out.counter("nomad.nomad.plan.node_rejected", duties.placements_rejected);
+}
+
+void add_raft_metrics(
+    const HostMetrics& out, ServerHost& server, const server::ReplicaStatus& replica
+) {
+    out.gauge("nomad.raft.term", replica.raft.term.value);
+    out.gauge("nomad.raft.commit_index", replica.raft.commit.value);
+    out.gauge("nomad.raft.applied_index", replica.raft.applied.value);
+    out.gauge("nomad.raft.last_index", replica.raft.last.value);
+    out.gauge("nomad.raft.is_leader", replica.raft.role == raft::Role::Leader ? 1 : 0);
+    out.gauge("nomad.raft.proposals_waiting", replica.waiting_proposals);
+    out.gauge("nomad.raft.log_writes_in_flight", replica.log_writes_in_flight);
+    out.gauge("nomad.raft.log_bytes_since_snapshot", replica.log_bytes_since_snapshot);
+    out.gauge("nomad.raft.reads_waiting", replica.waiting_reads);
+    out.gauge("nomad.raft.apply_lag", replica.raft.commit - replica.raft.applied);
+    out.gauge("nomad.raft.cache_bytes", replica.raft.cache_bytes);
+    out.gauge("nomad.raft.snapshot_index", replica.snapshot_index.value);
+    out.gauge("nomad.raft.snapshot_running", replica.snapshot_running ? 1 : 0);
+    out.gauge("nomad.raft.snapshot_streams", replica.streams_out);
+    out.gauge("nomad.raft.repairing", replica.raft.repairing ? 1 : 0);
+    out.gauge("nomad.raft.disk_full", replica.raft.disk_full ? 1 : 0);
+    const Consensus::Figures figures = server.consensus().figures();
+    out.gauge("nomad.raft.replica_queue", figures.replica_queue);
+    out.gauge("nomad.raft.applier_queue", figures.applier_queue);
+    out.gauge("nomad.raft.requests_remembered", figures.requests);
+    // As the original spells them.
+    out.gauge("nomad.raft.appliedIndex", replica.raft.applied.value);
+    out.gauge("nomad.raft.lastIndex", replica.raft.last.value);
+    out.gauge("nomad.state.snapshotIndex", server.consensus().snapshot().index().value);
+    out.counter("nomad.raft.apply", figures.commits);
+    out.counter("nomad.raft.state.leader", figures.became_leader);
+    out.counter("nomad.raft.state.follower", figures.became_follower);
+    out.counter("nomad.raft.state.candidate", figures.became_candidate);
+    out.counter("nomad.raft.transition.heartbeat_timeout", figures.became_candidate);
+    out.counter("nomad.raft.barrier", figures.became_leader);
+    out.counter("nomad.raft.messages_malformed", replica.messages_malformed);
+    out.counter("nomad.raft.entries_scrubbed", replica.entries_scrubbed);
+    out.counter("nomad.raft.damage_found", replica.damage_found);
+    // From being given to the disk to being durable, in ms; the mean of all, as below.
+    const double writes_ms = static_cast<double>(replica.log_write_time.ns) / 1e6;
+    const double write_ms =
+        replica.log_writes == 0 ? 0 : writes_ms / static_cast<double>(replica.log_writes);
+    for (const char* name : {"nomad.raft.log_write", "nomad.raft.leader.dispatchLog"}) {
+        out.metrics.samples.push_back(
+            {.name = name,
+             .labels = {{"host", out.host}},
+             .count = replica.log_writes,
+             .sum = writes_ms,
+             .sum_of_squares = writes_ms * write_ms,
+             .min = write_ms,
+             .max = write_ms}
+        );
+    }
+}
+
+void add_peer_metrics(const HostMetrics& out, const server::ReplicaStatus& replica) {
+    for (const raft::PeerStatus& peer : replica.raft.peers) {
+        if (peer.id == replica.raft.self || peer.last_contact == Instant{}) {
+            continue;
+        }
+        // A follower is asked for a sign of life all the time: the oldest one counts.
+        static telemetry::Timer& contact =
+            telemetry::registry().timer("nomad.raft.leader.lastContact");
+        contact.add(io::now() - peer.last_contact);
+        out.metrics.counters.push_back(
+            {.name = "nomad.raft.replication.appendEntries.logs",
+             .labels = {{"host", out.host}, {"peer_id", fmt::format("{}", peer.id)}},
+             .count = peer.match.value,
+             .sum = static_cast<double>(peer.match.value)}
+        );
+    }
+    out.gauge("nomad.raft.peers", replica.raft.membership.members.size());
+}
+
+void add_server_metrics(const HostMetrics& out, ServerHost& server) {
+    add_leader_metrics(out, server);
+    if (const auto replica = server.consensus().replica_status()) {
+        add_raft_metrics(out, server, *replica);
+        out.counter(
+            "nomad.nomad.worker.sent_to_others", server.scheduling().pool()->sent_to_others()
+        );
+        out.counter(
+            "nomad.nomad.worker.done_for_leader", server.scheduling().pool()->done_for_leader()
+        );
+        add_peer_metrics(out, *replica);
+    }
+    add_cluster_metrics(out.metrics, server, out.host);
+    server.leading().add_metrics(out.metrics, out.host);
+}
+
 }  // namespace
 
 api::Metrics collect_metrics(
@@ -88,142 +227,10 @@ api::Metrics collect_metrics(
 ) {
     api::Metrics out;
     const std::string host = host_name();
-    const auto gauge = [&](std::string name, double value) {
-        out.gauges.push_back({.name = std::move(name), .labels = {{"host", host}}, .value = value});
-    };
-    rusage usage{};
-    getrusage(RUSAGE_SELF, &usage);
-    gauge("nomad.runtime.alloc_bytes", resident_bytes());
-    gauge("nomad.runtime.sys_bytes", resident_bytes());
-    gauge("nomad.runtime.num_goroutines", static_cast<double>(thread_count()));
-    gauge("nomad.runtime.uptime_seconds", (io::now() - started).seconds());
-    gauge(
-        "nomad.runtime.cpu_seconds",
-        static_cast<double>(usage.ru_utime.tv_sec + usage.ru_stime.tv_sec) +
-            static_cast<double>(usage.ru_utime.tv_usec + usage.ru_stime.tv_usec) / 1e6
-    );
+    const HostMetrics own{out, host};
+    add_runtime_metrics(own, started);
     if (server != nullptr) {
-        const server::LeaderStatus duties = server->leading().status();
-        gauge("nomad.nomad.broker.total_ready", static_cast<double>(duties.broker.ready));
-        gauge("nomad.nomad.broker.total_unacked", static_cast<double>(duties.broker.unacked));
-        gauge("nomad.nomad.broker.total_waiting", static_cast<double>(duties.broker.waiting));
-        gauge("nomad.nomad.broker.total_pending", static_cast<double>(duties.broker.pending));
-        gauge("nomad.nomad.blocked_evals.total_blocked", static_cast<double>(duties.blocked));
-        gauge("nomad.nomad.plan.queue_depth", static_cast<double>(duties.plans_waiting));
-        gauge("nomad.nomad.plan.in_flight", static_cast<double>(duties.plans_in_flight));
-        gauge("nomad.nomad.heartbeat.active", static_cast<double>(duties.heartbeats));
-        gauge("nomad.nomad.client.sessions", static_cast<double>(duties.sessions));
-        gauge(
-            "nomad.nomad.state.watches", static_cast<double>(server->consensus().figures().watches)
-        );
-        out.counters.push_back(
-            {.name = "nomad.nomad.plan.accepted",
-             .labels = {{"host", host}},
-             .count = duties.plans_accepted,
-             .sum = static_cast<double>(duties.plans_accepted)}
-        );
-        out.counters.push_back(
-            {.name = "nomad.nomad.plan.node_rejected",
-             .labels = {{"host", host}},
-             .count = duties.placements_rejected,
-             .sum = static_cast<double>(duties.placements_rejected)}
-        );
-        if (const auto replica = server->consensus().replica_status()) {
-            gauge("nomad.raft.term", static_cast<double>(replica->raft.term.value));
-            gauge("nomad.raft.commit_index", static_cast<double>(replica->raft.commit.value));
-            gauge("nomad.raft.applied_index", static_cast<double>(replica->raft.applied.value));
-            gauge("nomad.raft.last_index", static_cast<double>(replica->raft.last.value));
-            gauge("nomad.raft.is_leader", replica->raft.role == raft::Role::Leader ? 1 : 0);
-            gauge("nomad.raft.proposals_waiting", static_cast<double>(replica->waiting_proposals));
-            gauge(
-                "nomad.raft.log_writes_in_flight",
-                static_cast<double>(replica->log_writes_in_flight)
-            );
-            gauge(
-                "nomad.raft.log_bytes_since_snapshot",
-                static_cast<double>(replica->log_bytes_since_snapshot)
-            );
-            gauge("nomad.raft.reads_waiting", static_cast<double>(replica->waiting_reads));
-            gauge(
-                "nomad.raft.apply_lag",
-                static_cast<double>(replica->raft.commit - replica->raft.applied)
-            );
-            gauge("nomad.raft.cache_bytes", static_cast<double>(replica->raft.cache_bytes));
-            gauge("nomad.raft.snapshot_index", static_cast<double>(replica->snapshot_index.value));
-            gauge("nomad.raft.snapshot_running", replica->snapshot_running ? 1 : 0);
-            gauge("nomad.raft.snapshot_streams", static_cast<double>(replica->streams_out));
-            gauge("nomad.raft.repairing", replica->raft.repairing ? 1 : 0);
-            gauge("nomad.raft.disk_full", replica->raft.disk_full ? 1 : 0);
-            const Consensus::Figures figures = server->consensus().figures();
-            gauge("nomad.raft.replica_queue", static_cast<double>(figures.replica_queue));
-            gauge("nomad.raft.applier_queue", static_cast<double>(figures.applier_queue));
-            gauge("nomad.raft.requests_remembered", static_cast<double>(figures.requests));
-            // As the original spells them.
-            gauge("nomad.raft.appliedIndex", static_cast<double>(replica->raft.applied.value));
-            gauge("nomad.raft.lastIndex", static_cast<double>(replica->raft.last.value));
-            gauge(
-                "nomad.state.snapshotIndex",
-                static_cast<double>(server->consensus().snapshot().index().value)
-            );
-            const auto counter = [&out, &host](const char* name, std::uint64_t count) {
-                out.counters.push_back(
-                    {.name = name,
-                     .labels = {{"host", host}},
-                     .count = count,
-                     .sum = static_cast<double>(count)}
-                );
-            };
-            counter("nomad.raft.apply", figures.commits);
-            counter("nomad.raft.state.leader", figures.became_leader);
-            counter("nomad.raft.state.follower", figures.became_follower);
-            counter("nomad.raft.state.candidate", figures.became_candidate);
-            counter("nomad.raft.transition.heartbeat_timeout", figures.became_candidate);
-            counter("nomad.raft.barrier", figures.became_leader);
-            counter("nomad.raft.messages_malformed", replica->messages_malformed);
-            counter("nomad.raft.entries_scrubbed", replica->entries_scrubbed);
-            counter("nomad.raft.damage_found", replica->damage_found);
-            // From being given to the disk to being durable, in ms; the mean of all, as below.
-            const double writes_ms = static_cast<double>(replica->log_write_time.ns) / 1e6;
-            const double write_ms =
-                replica->log_writes == 0 ? 0 : writes_ms / static_cast<double>(replica->log_writes);
-            for (const char* name : {"nomad.raft.log_write", "nomad.raft.leader.dispatchLog"}) {
-                out.samples.push_back(
-                    {.name = name,
-                     .labels = {{"host", host}},
-                     .count = replica->log_writes,
-                     .sum = writes_ms,
-                     .sum_of_squares = writes_ms * write_ms,
-                     .min = write_ms,
-                     .max = write_ms}
-                );
-            }
-            counter(
-                "nomad.nomad.worker.sent_to_others", server->scheduling().pool()->sent_to_others()
-            );
-            counter(
-                "nomad.nomad.worker.done_for_leader", server->scheduling().pool()->done_for_leader()
-            );
-            for (const raft::PeerStatus& peer : replica->raft.peers) {
-                if (peer.id == replica->raft.self || peer.last_contact == Instant{}) {
-                    continue;
-                }
-                // A follower is asked for a sign of life all the time: the oldest one counts.
-                static telemetry::Timer& contact =
-                    telemetry::registry().timer("nomad.raft.leader.lastContact");
-                contact.add(io::now() - peer.last_contact);
-                out.counters.push_back(
-                    {.name = "nomad.raft.replication.appendEntries.logs",
-                     .labels = {{"host", host}, {"peer_id", fmt::format("{}", peer.id)}},
-                     .count = peer.match.value,
-                     .sum = static_cast<double>(peer.match.value)}
-                );
-            }
-            gauge("nomad.raft.peers", static_cast<double>(replica->raft.membership.members.size()));
-        }
-    }
-    if (server != nullptr) {
-        add_cluster_metrics(out, *server, host);
-        server->leading().add_metrics(out, host);
+        add_server_metrics(own, *server);
     }
     if (client != nullptr) {
         client->add_metrics(out);
@@ -238,7 +245,7 @@ api::Metrics collect_metrics(
              .sum = static_cast<double>(count)}
         );
     }
-    gauge("nomad.nomad.agent.http.connections", static_cast<double>(requests.connections));
+    own.gauge("nomad.nomad.agent.http.connections", requests.connections);
     telemetry::add_process_metrics(out);
     telemetry::registry().add_to(out, {{"host", host}}, io::now());
     return out;
