@@ -2,7 +2,7 @@
 
 #include "agent/agent_main.h"
 #include "agent/agent_view.h"
-#include "agent/config/address_template.h"
+#include "agent/config/addresses/address_template.h"
 #include "agent/config/client_options.h"
 #include "agent/config/server_settings.h"
 #include "agent/config/value_options.h"

@@ -4,7 +4,7 @@
 
 #include "agent/audit/audit_door.h"
 #include "agent/batch_queue/batch_queue_host.h"
-#include "agent/config/addresses.h"
+#include "agent/config/addresses/addresses.h"
 #include "agent/http/client_backend.h"
 #include "agent/http/http_listeners.h"
 #include "agent/membership/discovery.h"

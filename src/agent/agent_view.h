@@ -2,7 +2,7 @@
 // The agent as its API shows it (`GET /v1/agent/self` and what routes ask of it): the
 // configuration, completed by what the agent decided and found out.
 
-#include "agent/config/addresses.h"
+#include "agent/config/addresses/addresses.h"
 #include "agent/config/config.h"
 #include "agent/node/client_host.h"
 #include "api/context.h"

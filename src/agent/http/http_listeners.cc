@@ -1,6 +1,6 @@
 #include "agent/http/http_listeners.h"
 
-#include "agent/config/addresses.h"
+#include "agent/config/addresses/addresses.h"
 #include "agent/http/http_guard.h"
 #include "agent/http/http_sink.h"
 #include "agent/http/server_headers.h"

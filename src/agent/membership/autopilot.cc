@@ -1,6 +1,6 @@
 #include "agent/membership/autopilot.h"
 
-#include "agent/config/addresses.h"
+#include "agent/config/addresses/addresses.h"
 #include "agent/leader/cluster_log.h"
 #include "agent/leader/keyring_host.h"
 #include "agent/membership/server_info.h"

@@ -1,6 +1,6 @@
 #include "agent/membership/discovery.h"
 
-#include "agent/config/addresses.h"
+#include "agent/config/addresses/addresses.h"
 #include "drivers/processes/run_program.h"
 #include "io/log.h"
 

@@ -1,6 +1,6 @@
 #include "agent/membership/join_guard.h"
 
-#include "agent/config/addresses.h"
+#include "agent/config/addresses/addresses.h"
 #include "agent/membership/founding.h"
 #include "crypto/hash.h"
 

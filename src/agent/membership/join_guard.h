@@ -6,7 +6,7 @@
 // machines and servers that the owner named may. Until a cluster is founded there is nothing to
 // protect, and founders may be named on one side only. Any thread.
 
-#include "agent/config/interfaces.h"
+#include "agent/config/addresses/interfaces.h"
 #include "base/bytes.h"
 #include "io/grpc/grpc_server.h"
 #include "raft/message.h"

@@ -1,6 +1,6 @@
 #include "agent/membership/joining.h"
 
-#include "agent/config/addresses.h"
+#include "agent/config/addresses/addresses.h"
 #include "agent/consensus/recovery.h"
 #include "io/clock.h"
 #include "io/entropy.h"

@@ -1,7 +1,7 @@
 #include "agent/membership/own_member.h"
 
 #include "agent/agent_main.h"
-#include "agent/config/addresses.h"
+#include "agent/config/addresses/addresses.h"
 #include "agent/membership/server_info.h"
 #include "base/codec.h"
 #include "state/features.h"

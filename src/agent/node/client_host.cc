@@ -2,7 +2,7 @@
 // them in order.
 #include "agent/node/client_host.h"
 
-#include "agent/config/addresses.h"
+#include "agent/config/addresses/addresses.h"
 #include "agent/node/parts/node_effects.h"
 #include "agent/node/parts/node_facts.h"
 #include "agent/node/self_drain.h"

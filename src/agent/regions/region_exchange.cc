@@ -1,6 +1,6 @@
 #include "agent/regions/region_exchange.h"
 
-#include "agent/config/addresses.h"
+#include "agent/config/addresses/addresses.h"
 #include "agent/membership/server_info.h"
 #include "io/clock.h"
 #include "io/log.h"

@@ -1,6 +1,6 @@
 #include "agent/server/rpc_listener.h"
 
-#include "agent/config/addresses.h"
+#include "agent/config/addresses/addresses.h"
 #include "agent/http/rpc_sink.h"
 #include "agent/http/server_headers.h"
 #include "agent/http/traced_request.h"

@@ -3,7 +3,7 @@
 // {{ GetAllInterfaces | include "network" "10.0.0.0/8" | attr "address" }}. Source: the
 // documentation of go-sockaddr/template, which Nomad reads its addresses with.
 
-#include "agent/config/interfaces.h"
+#include "agent/config/addresses/interfaces.h"
 
 #include <string>
 #include <string_view>

@@ -1,4 +1,4 @@
-#include "agent/config/address_template.h"
+#include "agent/config/addresses/address_template.h"
 
 #include "base/letters.h"
 #include "expr/template/template.h"

@@ -4,8 +4,8 @@
 // are Nomad's, but for an agent that is told nothing: it listens on this machine only, unless its
 // configuration names servers elsewhere that have to reach it.
 
+#include "agent/config/addresses/interfaces.h"
 #include "agent/config/config.h"
-#include "agent/config/interfaces.h"
 
 #include <cstdint>
 #include <string>

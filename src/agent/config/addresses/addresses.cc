@@ -1,6 +1,6 @@
-#include "agent/config/addresses.h"
+#include "agent/config/addresses/addresses.h"
 
-#include "agent/config/address_template.h"
+#include "agent/config/addresses/address_template.h"
 
 #include <algorithm>
 

@@ -1,4 +1,4 @@
-#include "agent/config/interfaces.h"
+#include "agent/config/addresses/interfaces.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
