@@ -1,5 +1,7 @@
 #include "io/certificates.h"
 
+#include "base/letters.h"
+
 #include <fmt/format.h>
 #include <openssl/bn.h>
 #include <openssl/ec.h>
@@ -39,20 +41,21 @@ Error problem(const std::string& what) {
     const unsigned long code = ERR_get_error();
     std::array<char, 256> text{};
     ERR_error_string_n(code, text.data(), text.size());
-    return {ErrorCode::InvalidArgument, code == 0 ? what : fmt::format("{}: {}", what, text.data())};
+    return {
+        ErrorCode::InvalidArgument, code == 0 ? what : fmt::format("{}: {}", what, text.data())
+    };
 }
 
 bool add_part(X509_NAME* name, const std::string& field, const std::string& value) {
-    return value.empty() ||
-           X509_NAME_add_entry_by_txt(
-               name,
-               field.c_str(),
-               MBSTRING_UTF8,
-               reinterpret_cast<const unsigned char*>(value.data()),
-               static_cast<int>(value.size()),
-               -1,
-               0
-           ) == 1;
+    return value.empty() || X509_NAME_add_entry_by_txt(
+                                name,
+                                field.c_str(),
+                                MBSTRING_UTF8,
+                                reinterpret_cast<const unsigned char*>(value.data()),
+                                static_cast<int>(value.size()),
+                                -1,
+                                0
+                            ) == 1;
 }
 
 Result<void> extend(X509* certificate, X509* issuer, int nid, const std::string& value) {
@@ -90,7 +93,9 @@ Result<Certificate> begin(EVP_PKEY* key, const CertificateName& name, std::int64
     X509_NAME* subject = X509_get_subject_name(out.get());
     for (const auto& [field, value] : name.parts) {
         if (!add_part(subject, field, value)) {
-            return std::unexpected(problem(fmt::format("{} \"{}\" is no part of a name", field, value)));
+            return std::unexpected(
+                problem(fmt::format("{} \"{}\" is no part of a name", field, value))
+            );
         }
     }
     if (!add_part(subject, "CN", common_name)) {
@@ -114,10 +119,8 @@ std::string whole_name(const X509_NAME* name) {
     return memory_text([&](BIO* bio) {
         for (int i = X509_NAME_entry_count(name) - 1; i >= 0; --i) {
             const X509_NAME_ENTRY* part = X509_NAME_get_entry(name, i);
-            std::string field = OBJ_nid2sn(OBJ_obj2nid(X509_NAME_ENTRY_get_object(part)));
-            std::ranges::transform(field, field.begin(), [](char c) {
-                return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-            });
+            const std::string field =
+                upper_case(OBJ_nid2sn(OBJ_obj2nid(X509_NAME_ENTRY_get_object(part))));
             BIO_printf(bio, "%s=", field.c_str());
             ASN1_STRING_print_ex(bio, X509_NAME_ENTRY_get_data(part), ASN1_STRFLGS_RFC2253);
             BIO_puts(bio, i > 0 ? "," : "");
@@ -151,7 +154,9 @@ std::string common_name(const X509_NAME* name) {
     unsigned char* text = nullptr;
     const int size =
         ASN1_STRING_to_UTF8(&text, X509_NAME_ENTRY_get_data(X509_NAME_get_entry(name, at)));
-    std::string out(reinterpret_cast<const char*>(text), size > 0 ? static_cast<std::size_t>(size) : 0);
+    std::string out(
+        reinterpret_cast<const char*>(text), size > 0 ? static_cast<std::size_t>(size) : 0
+    );
     OPENSSL_free(text);
     return out;
 }
@@ -188,7 +193,9 @@ Result<PemPair> make_authority(const AuthorityRequest& request) {
     NL_TRY(const Certificate ca, begin(key.get(), request.name, request.days));
     X509_set_issuer_name(ca.get(), X509_get_subject_name(ca.get()));
     NL_TRY_VOID(extend(ca.get(), ca.get(), NID_basic_constraints, "critical,CA:TRUE"));
-    NL_TRY_VOID(extend(ca.get(), ca.get(), NID_key_usage, "critical,digitalSignature,keyCertSign,cRLSign"));
+    NL_TRY_VOID(
+        extend(ca.get(), ca.get(), NID_key_usage, "critical,digitalSignature,keyCertSign,cRLSign")
+    );
     NL_TRY_VOID(extend(ca.get(), ca.get(), NID_subject_key_identifier, "hash"));
     NL_TRY_VOID(extend(ca.get(), ca.get(), NID_authority_key_identifier, "keyid:always"));
     if (!request.permitted_domains.empty()) {
@@ -215,7 +222,9 @@ Result<PemPair> make_leaf(const LeafRequest& request, const PemPair& authority) 
     NL_TRY(const Certificate leaf, begin(key.get(), request.name, request.days));
     X509_set_issuer_name(leaf.get(), X509_get_subject_name(ca.get()));
     NL_TRY_VOID(extend(leaf.get(), ca.get(), NID_basic_constraints, "critical,CA:FALSE"));
-    NL_TRY_VOID(extend(leaf.get(), ca.get(), NID_key_usage, "critical,digitalSignature,keyEncipherment"));
+    NL_TRY_VOID(
+        extend(leaf.get(), ca.get(), NID_key_usage, "critical,digitalSignature,keyEncipherment")
+    );
     std::string usage;
     usage += request.for_server ? "serverAuth" : "";
     usage += request.for_client ? (usage.empty() ? "clientAuth" : ",clientAuth") : "";
@@ -268,8 +277,7 @@ Result<CertificateInfo> read_certificate(const std::string& text) {
     const Constraints constraints(static_cast<NAME_CONSTRAINTS*>(
         X509_get_ext_d2i(found.get(), NID_name_constraints, nullptr, nullptr)
     ));
-    for (int i = 0;
-         constraints && i < sk_GENERAL_SUBTREE_num(constraints->permittedSubtrees);
+    for (int i = 0; constraints && i < sk_GENERAL_SUBTREE_num(constraints->permittedSubtrees);
          ++i) {
         const GENERAL_NAME* name =
             sk_GENERAL_SUBTREE_value(constraints->permittedSubtrees, i)->base;

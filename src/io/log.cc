@@ -128,10 +128,7 @@ std::string make_line(
         line += "\"}";
         return line;
     }
-    std::string name(to_string(level));
-    std::ranges::transform(name, name.begin(), [](char c) {
-        return static_cast<char>(c - 'a' + 'A');
-    });
+    const std::string name = upper_case(to_string(level));
     std::string line = fmt::format("{} {:<7} {}: ", at, "[" + name + "]", component);
     // One line is one event: a message from outside cannot forge another.
     for (const char c : message) {
