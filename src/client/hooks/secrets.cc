@@ -69,7 +69,7 @@ private:
         if (!secrets_.error().empty()) {
             std::string why = secrets_.error();
             // Another try asks again: the variable may have been written meanwhile.
-            secrets_.forget();
+            secrets_.forget(c);
             task_->fail_setup(c, std::move(why));
         } else if (secrets_.ready()) {
             task_->resume_setup(c);

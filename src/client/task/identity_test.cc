@@ -158,6 +158,21 @@ TEST(Secrets, OneThatIsNotThereIsTriedAgainByTheRestartPolicy) {
     EXPECT_TRUE(w.runs(id, "main"));
 }
 
+TEST(Secrets, AFailedTryLeavesNoWatchOfTheOthersOpen) {
+    World w;
+    w.connect();
+    model::Task task = make_task("main");
+    task.secrets.push_back({.name = "db", .provider = "nomad", .path = "nomad/jobs/example"});
+    task.secrets.push_back({.name = "mail", .provider = "nomad", .path = "nomad/jobs"});
+    const Uuid id = w.push(make_job("service", {task}, restart_policy(2, seconds(1))));
+    ASSERT_EQ(w.watches.size(), 2U);
+    w.tell(protocol::WatchKind::Variable, protocol::VariableAnswer{});
+    EXPECT_EQ(w.events(id, "main"), "Received, Task Setup, Task hook failed, Restarting");
+    EXPECT_TRUE(w.watches.empty());
+    w.advance(seconds(3));
+    EXPECT_EQ(w.watches.size(), 2U);
+}
+
 // ---- data of the allocation before
 
 Uuid push_replacement(World& w, bool migrate, const Uuid& previous) {

@@ -167,15 +167,13 @@ void SecretRunner::end(RunnerContext& c) {
     values_.clear();
 }
 
-void SecretRunner::forget() {
+void SecretRunner::forget(RunnerContext& c) {
+    end(c);
     for (Item& item : items_) {
-        item.watch = 0;
         item.asked.reset();
         item.known = false;
     }
-    values_.clear();
     error_.clear();
-    vault_.reset();
     told_.clear();
     message_.reset();
 }

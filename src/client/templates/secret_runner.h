@@ -38,7 +38,7 @@ public:
     bool on_files(const env::FileDone& done);
     void end(RunnerContext& c);
     /// As before the first begin(), but for the Vault token: answers under way are not its own.
-    void forget();
+    void forget(RunnerContext& c);
 
     bool ready() const;
     /// "" unless one of them cannot be had.
