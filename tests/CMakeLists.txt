@@ -15,7 +15,7 @@ set_tests_properties(build/config_keys PROPERTIES LABELS build TIMEOUT 60)
 add_test(NAME e2e/venv COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/e2e/make_venv ${CMAKE_BINARY_DIR}/venv)
 set_tests_properties(e2e/venv PROPERTIES LABELS e2e FIXTURES_SETUP venv TIMEOUT 300)
 
-file(GLOB e2e CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/e2e/test_*.py)
+file(GLOB e2e CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/e2e/*/test_*.py)
 foreach(file IN LISTS e2e)
   get_filename_component(name ${file} NAME_WE)
   string(REPLACE "test_" "" name ${name})

@@ -37,8 +37,9 @@ def new_files() -> list[str]:
         return []
     old = set(lines_of("git", "ls-tree", "-r", "--name-only", SINCE))
     # A file that was moved is no new one.
-    moves = lines_of("git", "diff", "--name-status", "--find-renames", "-l0", "--diff-filter=R", SINCE)
-    old |= {line.split("\t")[2] for line in moves}
+    for move in lines_of("git", "log", "--reverse", "--format=", "--name-status", "--find-renames", "--diff-filter=R", f"{SINCE}..HEAD"):
+        if move and move.split("\t")[1] in old:
+            old.add(move.split("\t")[2])
     return [name for name in lines_of("git", "ls-files") if name not in old and (ROOT / name).is_file()]
 
 

@@ -1,4 +1,5 @@
 """docs/testing.md maps every known fault to a check: all rows are there, and what they name exists."""
+import glob
 import os
 import re
 import sys
@@ -44,8 +45,7 @@ def wrong_tenant_rows(text):
         for module, function in re.findall(r"\b(test_\w+)(?: `(\w+)`)?", covered):
             if function == "" and module in re.findall(r"`(\w+)`", covered):
                 continue
-            path = os.path.join(ROOT, "tests", "e2e", module + ".py")
-            code = open(path, encoding="utf-8").read() if os.path.exists(path) else ""
+            code = "".join(read(path) for path in glob.glob(os.path.join(ROOT, "tests", "e2e", "*", module + ".py")))
             if not re.search(rf"def {function}\(" if function else rf"def test_(\d+_)*{number}_", code):
                 wrong.append(f"T{number}: {module} has no test {function or 'with that number'}")
     if seen != TENANT_CASES:
@@ -58,7 +58,7 @@ def main():
     scenarios = names_of_files("src/raft/testdata", r"(\w+\.txt)")
     units = names_of_files("src", r"(\w+_test)\.cc")
     whole = names_of_files("tests/e2e", r"(test_\w+)\.py")
-    faults = read("tests", "e2e", "test_faults.py")
+    faults = read("tests", "e2e", "cluster", "test_faults.py")
     wrong = []
     seen = []
     for line in read("docs", "testing.md").splitlines():
@@ -77,7 +77,7 @@ def main():
                 wrong.append(f"row {number}: there is no {name}.cc")
         for name in re.findall(r"\btest_[a-z0-9_]+\b", covered):
             if name not in whole:
-                wrong.append(f"row {number}: there is no tests/e2e/{name}.py")
+                wrong.append(f"row {number}: there is no {name}.py in tests/e2e")
         for names in re.findall(r"\bP ((?:[a-z0-9_]+(?:, )?)+)", covered):
             for name in names.strip(", ").split(", "):
                 if name not in planted:

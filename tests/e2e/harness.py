@@ -14,8 +14,9 @@ import urllib.error
 import urllib.parse
 import urllib.request
 
-BINARY = os.environ.get("NOMAD_LITE") or os.path.join(
-    os.path.dirname(os.path.abspath(__file__)), "..", "..", "build", "release", "bin", "nomad-lite")
+E2E = os.path.dirname(os.path.abspath(__file__))
+ROOT = os.path.dirname(os.path.dirname(E2E))
+BINARY = os.environ.get("NOMAD_LITE") or os.path.join(ROOT, "build", "release", "bin", "nomad-lite")
 DEADLINE = 60.0  # ends a wait that is in vain; a loaded machine takes its time
 CRASHES = (signal.SIGABRT, signal.SIGSEGV, signal.SIGBUS, signal.SIGFPE, signal.SIGILL)
 POLL = 0.02  # between looks at things that have no index: a file that appears, a process that ends

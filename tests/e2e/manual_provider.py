@@ -9,8 +9,8 @@ import stat
 import sys
 from pathlib import Path
 
+from access.test_login import BROWSER, identity_token, set_up_provider
 from openbao import OpenBao
-from test_login import BROWSER, identity_token, set_up_provider
 
 
 def main():

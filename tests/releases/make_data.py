@@ -1,4 +1,4 @@
-"""Writes the data directories of a release, which tests/e2e/test_released_data.py opens with today's program.
+"""Writes the data directories of a release, which tests/e2e/upgrades/test_released_data.py opens with today's program.
 
 usage: NOMAD_LITE=<the release's binary> build/release/venv/bin/python tests/releases/make_data.py NAME
 
@@ -16,9 +16,9 @@ import tarfile
 HERE = os.path.dirname(os.path.abspath(__file__))
 sys.path.insert(0, os.path.join(HERE, "..", "e2e"))
 
+from access.test_acl import TokenApi, answered  # noqa: E402
 from harness import Agent, Api, Cluster, Process, free_port, stop_leftovers, until  # noqa: E402
 from releases import FOLDER, TOKEN, client_config, read_everything, server_config  # noqa: E402
-from test_acl import TokenApi, answered  # noqa: E402
 
 SOON = {"MinHealthyTime": 10_000_000, "HealthCheck": "task_states"}
 QUICK = {"Attempts": 3, "Interval": 60_000_000_000, "Delay": 100_000_000, "Mode": "delay"}

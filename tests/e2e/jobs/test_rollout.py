@@ -1,0 +1,130 @@
+"""Changed files reach one instance after the other, and stop at the first that does badly with them."""
+import contextlib
+import os
+import threading
+import urllib.error
+import urllib.request
+
+import pytest
+from harness import ROOT, Cluster
+
+EXAMPLE = os.path.join(ROOT, "examples", "changed-files.nomad.hcl")
+
+
+@pytest.fixture(scope="module")
+def agent():
+    with Cluster() as cluster:
+        node = cluster.single()
+        node.api().wait_leader()
+        node.api().wait("a ready node", "/v1/nodes", lambda nodes: [n for n in nodes if n["Status"] == "ready"])
+        yield node
+
+
+def write(api, page):
+    api.put("/v1/var/nomad/jobs/greeter", {"Path": "nomad/jobs/greeter", "Items": {"page": page}})
+
+
+def pages(api):
+    """What clients get from the instances that they are sent to."""
+    out = []
+    for row in api.get("/v1/service/greeter"):
+        try:
+            with urllib.request.urlopen(f"http://{row['Address']}:{row['Port']}/", timeout=5) as answer:
+                out.append(answer.read().decode().strip())
+        except (urllib.error.URLError, OSError):
+            out.append("")
+    return sorted(out)
+
+
+@contextlib.contextmanager
+def enough_serve(agent):
+    """Meanwhile two of the three always answer, and whoever can be found does."""
+    seen = []
+    stop = threading.Event()
+
+    def watch():
+        while not stop.is_set():
+            seen.append(pages(agent.api()))
+
+    watcher = threading.Thread(target=watch)
+    watcher.start()
+    try:
+        yield seen
+    finally:
+        stop.set()
+        watcher.join()
+    assert min(len([page for page in one if page]) for one in seen) >= 2, seen
+
+
+def live(allocs):
+    return [a for a in allocs if a["DesiredStatus"] == "run" and a["ClientStatus"] == "running"]
+
+
+def wait_rollout(api, what, wanted):
+    return api.wait(what, "/v1/job/greeter/allocations", lambda allocs: wanted([a.get("Rollout") or {} for a in live(allocs)]) and allocs, 120)
+
+
+def test_one_after_the_other_and_no_further_than_the_first_that_fails(agent):
+    api = agent.api()
+    write(api, "hello")
+    api.register_hcl(EXAMPLE)
+    api.wait("the deployment", "/v1/job/greeter/deployment", lambda d: d and d["Status"] == "successful", 120)
+    assert pages(api) == ["hello"] * 3
+
+    with enough_serve(agent) as seen:
+        write(api, "goodbye")
+        wait_rollout(api, "three healthy instances", lambda all: len(all) == 3 and all_are(all, True))
+    assert pages(api) == ["goodbye"] * 3
+    assert ["goodbye", "hello", "hello"] in seen or ["hello", "hello"] in seen, seen
+
+    # Of a value that does harm only one instance learns.
+    write(api, "missing")
+    wait_rollout(api, "an unhealthy instance", lambda all: any(one.get("Healthy") is False for one in all))
+    allocs = live(api.get("/v1/job/greeter/allocations"))
+    waiting = [a for a in allocs if a["Rollout"].get("Waiting")]
+    assert len(waiting) == 2, allocs
+    assert waiting[0]["Rollout"]["Files"] == ["server/secrets/page.env"]
+    assert pages(api).count("goodbye") == 2
+    status = agent.cli("job", "status", "greeter").stdout
+    assert "Rollout of Changed Files" in status
+    why = " ".join(api.get("/v1/job/greeter/explain")["Sentences"])
+    assert "is not healthy with the changed files" in why and "404" in why, why
+
+    # The state is all that a new leader needs, and the node all that its agent does.
+    before = {a["ID"]: a["TaskStates"]["server"]["StartedAt"] for a in waiting}
+    agent.kill()
+    agent.start()
+    api = agent.api()
+    api.wait_leader()
+    after = live(api.wait("the allocations", "/v1/job/greeter/allocations", lambda allocs: len(live(allocs)) == 3 and allocs))
+    assert {a["ID"]: a["TaskStates"]["server"]["StartedAt"] for a in after if a["ID"] in before} == before
+
+    # Corrected, it reaches all of them, the unhealthy one first.
+    write(api, "hello")
+    wait_rollout(api, "three healthy instances", lambda all: len(all) == 3 and all_are(all, True))
+    assert pages(api) == ["hello"] * 3
+
+
+def test_one_that_crashes_keeps_the_others_waiting(agent):
+    api = agent.api()
+    write(api, "hello")
+    api.register_hcl(EXAMPLE)
+    api.wait("three instances", "/v1/service/greeter", lambda rows: len(rows) == 3 and pages(api) == ["hello"] * 3, 60)
+    with enough_serve(agent):
+        crashed = live(api.get("/v1/job/greeter/allocations"))[0]["ID"]
+        agent.cli("alloc", "signal", "-s", "SIGKILL", crashed)
+        write(api, "goodbye")
+        api.wait("the new page", "/v1/service/greeter", lambda rows: pages(api) == ["goodbye"] * 3, 120)
+
+
+def all_are(rollouts, healthy):
+    """Each has taken what changed, and is known to do so with it."""
+    return all(one.get("Taken") and one.get("Healthy") is healthy and not one.get("Waiting") for one in rollouts)
+
+
+def test_what_runs_to_its_end_has_no_turns(agent):
+    with open(EXAMPLE, encoding="utf-8") as f:
+        text = f.read().replace('job "greeter" {', 'job "greeting" {\n  type = "batch"')
+    job = agent.api().put("/v1/jobs/parse", {"JobHCL": text.replace("update {", "meta {"), "Canonicalize": True})
+    answer = agent.api().put("/v1/validate/job", {"Job": job})
+    assert "only service and system jobs have" in answer["Error"], answer

@@ -1,0 +1,353 @@
+"""The manual is true of the program: its commands run as they stand, commands and flags that it only mentions exist, its links lead somewhere."""
+import glob
+import os
+import re
+import shlex
+import shutil
+import subprocess
+import sys
+
+import pytest
+from harness import BINARY, E2E, ROOT
+from manual_pages import AGENT, USUAL_PLACE, run_page, steps
+
+PAGES = sorted([*glob.glob(f"{ROOT}/*.md"), *glob.glob(f"{ROOT}/docs/**/*.md", recursive=True)])
+
+
+def read(path):
+    with open(path, encoding="utf-8") as f:
+        return f.read()
+
+
+def anchors(text):
+    """As GitHub makes them of headings."""
+    return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in re.findall(r"^#+ (.*)$", text, re.M)}
+
+
+def test_links():
+    wrong = []
+    for page in PAGES:
+        for link in re.findall(r"\]\(([^)\s]+)\)", read(page)):
+            path, _, anchor = link.partition("#")
+            if re.match(r"[a-z]+:", link):
+                continue
+            target = os.path.normpath(os.path.join(os.path.dirname(page), path)) if path else page
+            if not os.path.exists(target) or (anchor and anchor not in anchors(read(target))):
+                wrong.append(f"{os.path.relpath(page, ROOT)}: {link}")
+    assert wrong == []
+
+
+def test_scripts_can_be_run():
+    """Those that the manual names by their path, as one types them."""
+    named = {path for page in PAGES for path in re.findall(r"`((?:bench|tests|tools)/[\w/]+(?:\.py)?)[ `]", read(page))}
+    scripts = [path for path in sorted(named) if os.path.isfile(f"{ROOT}/{path}") and read(f"{ROOT}/{path}").startswith("#!")]
+    assert len(scripts) > 5 and [path for path in scripts if not os.access(f"{ROOT}/{path}", os.X_OK)] == []
+
+
+def shown_commands(text):
+    """The words of each `nomad-lite …` in blocks of code and in code within a sentence."""
+    blocks = re.findall(r"^(?:    |\t)(.*)$", text, re.M) + "\n".join(re.findall(r"^```sh\n(.*?)^```", text, re.M | re.S)).split("\n")
+    for line in blocks + re.findall(r"`(nomad(?:-lite)? [^`\n]+)`", text):
+        for call in re.findall(r"(?:^|[ (|;])nomad(?:-lite)? ([a-z][^|;#&>)]*)", line):
+            try:
+                yield shlex.split(call)
+            except ValueError:
+                yield call.split()
+
+
+def commands():
+    """{"job run": {"-detach", …}} from the manual page that is installed."""
+    page = subprocess.run([BINARY, "man-page"], capture_output=True, text=True, timeout=20, check=True).stdout.replace("\\-", "-")
+    described, general = page.split(".SH GENERAL OPTIONS")
+
+    def flags(text):
+        return set(re.findall(r"\\fB(-[a-z0-9-]+)\\fR", text))
+    return {part.split("\n", 1)[0]: flags(part) | flags(general) for part in described.split("\n.SS ")[1:]}
+
+
+def test_commands():
+    known = commands()
+    groups = {" ".join(name.split()[:n]) for name in known for n in range(1, 4)}
+    wrong, seen = [], 0
+    for page in PAGES:
+        if page.endswith("benchmarks.md"):
+            continue
+        for words in shown_commands(read(page)):
+            path = next((" ".join(words[:n]) for n in range(4, 0, -1) if " ".join(words[:n]) in known), None)
+            if path is None:
+                if " ".join(w for w in words if not w.startswith("-")) not in groups:
+                    wrong.append(f"{os.path.relpath(page, ROOT)}: {' '.join(words)}")
+                continue
+            seen += 1
+            flags = {"-" + f.lstrip("-").split("=")[0] for f in words[len(path.split()):] if re.match(r"--?[a-z]", f)}
+            program = path in ("alloc exec", "job action", "var lock", "operator api")
+            if not program and (more := flags - known[path] - {"-help", "-a", "-o"}):
+                wrong.append(f"{os.path.relpath(page, ROOT)}: {path} has no {more}")
+    assert wrong == [] and seen > 60
+
+
+def test_every_command_is_listed():
+    table = read(f"{ROOT}/docs/cli.md").split("## Every command\n")[1]
+    listed = []
+    for group, *cells in re.findall(r"^\| (?:`([a-z -]+)` )?\| ((?!as in)[^|]*)\| ([^|]*)\|$", table, re.M):
+        # Links keep their words; what comes before a colon says what the words are of.
+        words = re.sub(r"\]\([^)]*\)|\[", "", re.sub(r"of [^:]*:", "", ", ".join(cells)))
+        listed += [f"{group} {word}".strip() for word in re.findall(r"[a-z][a-z-]*", words)]
+    assert sorted(listed) == sorted(commands())
+
+
+def test_figures_of_the_readme():
+    """They are those of the page that has their commands, rounded."""
+    page, readme = read(f"{ROOT}/docs/benchmarks.md"), read(f"{ROOT}/README.md")
+    beside_etcd = [float(ratio) for ratio in re.findall(r"\| ([\d.]+) × etcd, ", page)]
+    of_nomad = [float(ratio) for ratio in re.findall(r"0\.\d+", re.search(r"\(([^()]*) times\s+etcd in the same run\)", page)[1])]
+    beside_nomad = [ours / theirs for ours, theirs in zip(beside_etcd, of_nomad, strict=True)]
+    started = float(re.search(r"submit → the process runs, one node \| p50 ([\d.]+) ms", page)[1])
+    failover = float(re.search(r"next write accepted p50 (\d+) ms", page)[1])
+    placed = float(re.search(r"`one --rounds 100`\) \| ([\d,]+) µs", page)[1].replace(",", ""))
+    for figure in (
+        f"{min(beside_etcd):.1f} to {max(beside_etcd):.1f} times those of etcd, {min(beside_nomad):.1f} to {max(beside_nomad):.1f} times Nomad's",
+        f"the process runs | {started:.0f} ms",
+        f"next write accepted | {failover / 1000:.1f} s",
+        f"placed in {placed / 1000:.1f} ms",
+    ):
+        assert figure in readme
+
+
+CONFIGURATION = f"""cat > agent.hcl << 'END OF FILE'
+{AGENT}END OF FILE
+"""
+# systemd does not run in tests. This keeps its words for the one unit, with the page's own configuration beside that of the agent.
+SYSTEMD = CONFIGURATION + """sudo() { "$@"; }
+systemctl() {
+  case "$*" in
+    "enable --now nomad-lite") ;;
+    "restart nomad-lite") kill $agent && wait $agent || true ;;
+    *) return 1 ;;
+  esac
+  nomad-lite agent -config agent.hcl $(ls audit.hcl vault.hcl publish.hcl autoscaler.hcl 2> /dev/null | sed 's/^/-config /') -data-dir "$PWD/data" >> agent.log 2>&1 &
+  agent=$!
+  until nomad-lite operator api /v1/status/leader 2> /dev/null | grep -q :; do sleep 0.1; done
+}
+"""
+ALONE = SYSTEMD + """systemctl enable --now nomad-lite
+until nomad-lite node status -self > /dev/null 2>&1; do sleep 0.1; done
+"""
+PROVIDER = f"""{sys.executable} {E2E}/manual_provider.py > provider.log 2>&1 &
+until [ -f provider.env ]; do kill -0 $! && sleep 0.1; done
+. ./provider.env
+"""
+# Two clusters under the names of the page, with the same token. An agent on loopback answers to no name but localhost.
+OLD_AND_NEW = f"""printf '127.0.0.1 localhost\\n10.9.0.2 new nomad-lite\\n10.9.0.3 old nomad\\n' > hosts
+mount --bind hosts /etc/hosts
+ip address add 10.9.0.2/24 dev lo
+ip address add 10.9.0.3/24 dev lo
+cat > agent.hcl << 'END OF FILE'
+{AGENT}acl {{
+  enabled = true
+}}
+END OF FILE
+echo 2b778dd9-f5f1-6f29-b4b4-9a5fa948757a > secret
+for name in new old; do
+  export NOMAD_ADDR=http://$name:4646
+  nomad-lite agent -config agent.hcl -bind "$(getent hosts $name | cut -d ' ' -f 1)" -data-dir "$PWD/$name" > $name.log 2>&1 &
+  until nomad-lite acl bootstrap secret > /dev/null 2>&1; do sleep 0.1; done
+done
+cp secret new.token
+cp secret old.token
+export NOMAD_TOKEN=$(cat secret)
+nomad-lite namespace apply apps
+printf 'namespace "apps" {{\\n  policy = "read"\\n}}\\n' | nomad-lite acl policy apply dev -
+until nomad-lite var put -namespace apps app/secret word=swordfish > /dev/null 2>&1; do sleep 0.1; done
+until nomad-lite node status -self > /dev/null 2>&1; do sleep 0.1; done
+for name in web backup; do
+  type=$([ $name = web ] && echo service || echo batch)
+  command=$([ $name = web ] && echo '"/bin/sleep", "1000"' || echo '"/bin/true"')
+  echo '{{"ID": "'$name'", "Name": "'$name'", "Type": "'$type'", "Datacenters": ["*"], "TaskGroups": [{{"Name": "g", "Tasks": [{{"Name": "t", "Driver": "raw_exec",
+    "Config": {{"command": "/usr/bin/env", "args": ['"$command"']}}}}]}}]}}' > $name.json
+  nomad-lite job run -json $name.json > /dev/null
+done
+until nomad-lite job status backup | grep -q '^Status *= dead'; do sleep 0.1; done
+"""
+# What a task has in its environment; the shell of the page takes its place.
+TASK = """cat > task.nomad.hcl << 'END OF FILE'
+job "task" {
+  group "g" {
+    task "t" {
+      driver = "raw_exec"
+      config {
+        command = "/bin/sleep"
+        args    = ["1000"]
+      }
+      identity {
+        env = true
+      }
+    }
+  }
+}
+END OF FILE
+nomad-lite job run task.nomad.hcl > /dev/null
+export $(nomad-lite alloc exec -job task env | tr -d '\\r' | grep -E '^NOMAD_(SECRETS_DIR|TOKEN)=')
+"""
+# A job whose allocation has been collected; the page shows the beginning of an id.
+COLLECTED = """cat > nightly-report.nomad.hcl << 'END OF FILE'
+job "nightly-report" {
+  type = "batch"
+  group "g" {
+    task "t" {
+      driver = "raw_exec"
+      config {
+        command = "/bin/echo"
+        args    = ["the report is written"]
+      }
+    }
+  }
+}
+END OF FILE
+nomad-lite job run nightly-report.nomad.hcl > /dev/null
+until nomad-lite job status nightly-report | grep -q '^Status *= dead'; do sleep 0.1; done
+ID=$(nomad-lite job allocs -t '{{range .}}{{.ID}}{{end}}' nightly-report)
+nomad-lite system gc
+until ! nomad-lite job status nightly-report > /dev/null 2>&1; do sleep 0.1; done
+"""
+# What a backfill of the page catches up with.
+DAILY = """cat > report.nomad.hcl << 'END OF FILE'
+job "report" {
+  type = "batch"
+  periodic {
+    cron = "0 3 * * *"
+  }
+  group "g" {
+    task "t" {
+      driver = "raw_exec"
+      config {
+        command = "/bin/true"
+      }
+    }
+  }
+}
+END OF FILE
+nomad-lite job run report.nomad.hcl > /dev/null
+"""
+RECEIVER = """notify "pager" {
+  type    = "command"
+  command = ["/bin/cat"]
+}
+"""
+# The job of the README, as a file.
+README_JOB = "cat > web.nomad.hcl << 'END OF FILE'\n" + re.sub(
+    r"^    ", "", re.search(r"<<'END'\n(.*?)    END\n", read(f"{ROOT}/README.md"), re.S)[1], flags=re.M) + "END OF FILE\n"
+# Page -> how it is run; see run_page.
+RUNS = {
+    "README.md": {"before": SYSTEMD, "elsewhere": ("tools/package", "sudo apt")},  # tests/package/check_package.py does these
+    "docs/first-day.md": {},
+    "docs/operating.md": {"before": ALONE, "sentences": ("nomad-lite operator debug -duration 2s -interval 1s",)},
+    "docs/nodes.md": {"before": ALONE + TASK},
+    "docs/cli.md": {
+        "before": "touch ~/.bashrc\n",
+        "sentences": ("nomad-lite job run -help", "nomad-lite -help", "nomad-lite job -help", "nomad-lite -autocomplete-install", "nomad-lite completion bash"),
+    },
+    "docs/jobs.md": {"before": f"ln -s {os.path.abspath(ROOT)}/examples examples\n" + ALONE},
+    "docs/workflows.md": {"before": ALONE + DAILY},
+    "docs/outputs.md": {"before": "mount -t tmpfs none /srv\n" + ALONE.replace("client {\n", 'client {\n  host_volume "shared" {\n    path = "/srv"\n  }\n')},
+    "docs/admission-policies.md": {"before": ALONE + README_JOB},
+    "docs/audit.md": {"before": USUAL_PLACE + ALONE},
+    "docs/publishing.md": {"before": USUAL_PLACE + ALONE},
+    "docs/logs.md": {"before": ALONE + COLLECTED, "filled_in": [("5a1c", "$ID")]},
+    "docs/autoscaling.md": {"before": ALONE},
+    # The page has a file for the machine's resolver: /etc is a copy.
+    "docs/dns.md": {"before": f"""cp -a /etc etc
+mkdir -p etc/systemd/resolved.conf.d etc/unbound/unbound.conf.d
+mount --bind etc /etc
+{ALONE}{README_JOB.replace('"exec"', '"raw_exec"')}nomad-lite job run -detach web.nomad.hcl
+until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 127; do sleep 0.1; done
+"""},
+    "docs/rebalancing.md": {"before": ALONE},
+    "docs/notifications.md": {"before": ALONE.replace("END OF FILE\nsudo", RECEIVER + "END OF FILE\nsudo")},
+    "docs/coming-from-nomad.md": {
+        "before": OLD_AND_NEW,
+        "sentences": ("nomad job stop -address=http://old:4646 web",),
+        # As the page says, a job that was stopped there is copied by its name.
+        "after": "nomad-lite job stop -purge web > /dev/null\n"
+                 "nomad-lite operator import -from http://old:4646 -only job/default/web -apply | grep '^job .*created'\n",
+    },
+    "docs/access.md": {
+        "before": ALONE.replace("END OF FILE\nsudo", "acl {\n  enabled = true\n}\nEND OF FILE\nsudo").replace("node status -self", "operator api /v1/status/leader")
+        + PROVIDER,
+        "filled_in": [("https://id.example.com", "$VAULT_ADDR/v1/identity/oidc/provider/nomad"), ('ID": "nomad', r'ID\": \"$CLIENT_ID'),
+                      ('Secret": "...', r'Secret\": \"$CLIENT_SECRET'),
+                      ("https://gitlab.example.com/oauth/discovery/keys", "$VAULT_ADDR/v1/identity/oidc/.well-known/keys"),
+                      ("https://gitlab.example.com", "$VAULT_ADDR/v1/identity/oidc")],
+    },
+    "docs/vault.md": {
+        "before": PROVIDER + ALONE,
+        "filled_in": [("http://nomad.example.com:4646", "http://127.0.0.1:4646"), ("https://vault.example.com:8200", "$VAULT_ADDR")],
+    },
+}
+# Pages whose commands need more than that, and the test that has it.
+ELSEWHERE = {
+    "docs/compose.md": "tests/e2e/commands/test_compose.py",
+    "docs/regions.md": "tests/e2e/cluster/test_regions.py",
+    "docs/security.md": "tests/e2e/access/test_security.py",
+    "docs/installing.md": "tests/package/check_package.py",
+    "CONTRIBUTING.md": ".ci/run",
+    "ui/README.md": "ui/check",
+}
+# Runs of minutes and hours; test_programs_of_developers looks whether what they name is there.
+BY_HAND = {"docs/testing.md"}
+# What the commands print, among other things.
+WANTED = {
+    "README.md": ["Deployment completed successfully"],
+    "docs/first-day.md": ["ended with 1", "The first failure was of task", r"The newest run, nightly/periodic-\d+: complete", r"\nbackup done\n", r"\nhello you\n",
+                          r"Secret ID", r"\[reader\]"],
+    "docs/cli.md": ["hello"],
+    "docs/nodes.md": ['"ID":"task"'],
+    "docs/jobs.md": ["Deployment completed successfully", r"ID += greeter"],
+    "docs/workflows.md": [r"report +all tables are loaded"],
+    "docs/outputs.md": [r"fit/local/model +8 B", r"written to results"],
+    "docs/admission-policies.md": ["PASS - drivers.sentinel", 'Successfully wrote "drivers"'],
+    "docs/publishing.md": ["Hello", "Bonjour"],
+    "docs/audit.md": [r"\d+ lines in 1 files? are as they were written", r"Head: \d+:"],
+    "docs/logs.md": [r"(?s)the report is written.*the report is written"],
+    "docs/autoscaling.md": [r"cpu +ok", r"\ng +1 +0 "],
+    "docs/dns.md": [r"\nweb\.service\.nomad\.\s+0\s+IN\s+A\s+127\.0\.0\.1\n", r"\sIN\s+SRV\s+1 1 2\d{4} "],
+    "docs/notifications.md": ["pager"],
+    "docs/rebalancing.md": ["0 3 \\* \\* \\*"],
+    "docs/access.md": [r"Policies +.*\bdev\b", r'"Roles"'],
+    "docs/vault.md": ["The password is there"],
+    # What the page shows that the command prints.
+    "docs/coming-from-nomad.md": [r"\s+".join(map(re.escape, line.split())) for line in
+                                  re.findall(r"^    ((?:Kind|namespace|policy|variable|job)  .*)$", read(f"{ROOT}/docs/coming-from-nomad.md"), re.M)],
+}
+
+
+@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("unshare"), reason="a network namespace needs root and unshare")
+@pytest.mark.parametrize("page", RUNS)
+def test_a_page_runs(page):
+    said = run_page(f"{ROOT}/{page}", **RUNS[page])
+    for wanted in WANTED.get(page, []):
+        assert re.search(wanted, said), f"{wanted}\n{said}"
+
+
+def test_every_page_with_commands_is_run():
+    pages = [*PAGES, f"{ROOT}/ui/README.md"]
+    with_commands = {os.path.relpath(page, ROOT) for page in pages if any(kind == "commands" for kind, _ in steps(read(page)))}
+    assert with_commands == set(RUNS) | set(ELSEWHERE) | BY_HAND
+    assert all(os.path.exists(f"{ROOT}/{test}") for test in ELSEWHERE.values())
+
+
+def test_programs_of_developers():
+    """Benchmarks and the like run for long; what their commands name is there."""
+    sources = "".join(read(path) for path in glob.glob(f"{ROOT}/bench/*.cc") + glob.glob(f"{ROOT}/bench/*.py") + glob.glob(f"{ROOT}/src/sim/**/*.cc", recursive=True))
+    seen, wrong = 0, []
+    for page in PAGES:
+        text = read(page)
+        for path in re.findall(r"(?<![\w/.])((?:tools|tests|bench|examples|src|ui)/[\w./-]*\w)", text):
+            if not glob.glob(f"{ROOT}/{path}*"):
+                wrong.append(f"{os.path.relpath(page, ROOT)}: {path}")
+        for program, words in re.findall(r"(?:`|^    )(sim|sim_planted|\w+_bench)((?: [\w./-]+)*)", text, re.M):
+            seen += 1
+            for word in re.findall(r"(?<= )--?[a-z]+|(?<=^ )[a-z][a-z0-9]*", words):
+                if f'"{word}"' not in sources:
+                    wrong.append(f"{os.path.relpath(page, ROOT)}: {program}{words}")
+    assert wrong == [] and seen > 20

@@ -1,0 +1,162 @@
+"""Commands that stand in a sentence or a table of the manual: each is run, here or by the test that has what it needs.
+
+A row of TYPED is the command as it stands, and what is typed for it, where a reader fills something in or has a file at hand.
+"""
+import os
+import re
+
+from manual.test_manual import ALONE, PAGES, README_JOB, ROOT, RUNS, commands, read
+from manual_pages import file_step, run_script, steps, told
+
+RULES = """cat > rules.hcl << 'END OF FILE'
+namespace "default" {
+  policy = "write"
+}
+END OF FILE
+"""
+# One that serves, as an import of a compose file makes it, with its driver in place of docker.
+SHOP = """cat > shop.nomad.hcl << 'END OF FILE'
+job "shop" {
+  group "shop" {
+    task "web" {
+      driver = "raw_exec"
+      config {
+        command = "/bin/sh"
+        args    = ["-c", "echo open; exec sleep 1000"]
+      }
+    }
+  }
+}
+END OF FILE
+"""
+WORKFLOW = "cat > etl.nomad.hcl << 'END OF FILE'\n" + next(
+    file_step(text)[1] for kind, text in steps(read(f"{ROOT}/docs/workflows.md")) if kind == "file") + "END OF FILE\n"
+BEFORE = ALONE.replace("END OF FILE\nsudo", "acl {\n  enabled = true\n}\nEND OF FILE\nsudo").replace("node status -self", "operator api /v1/status/leader") + f"""
+export NOMAD_TOKEN=$(until nomad-lite acl bootstrap -t '{{{{.SecretID}}}}' 2> /dev/null; do sleep 0.1; done)
+until nomad-lite node status -self > /dev/null 2>&1; do sleep 0.1; done
+refused() {{ if "$@"; then return 1; fi; }}
+allocation() {{ nomad-lite job allocs -t '{{{{range .}}}}{{{{if eq .ClientStatus "running"}}}}{{{{.ID}}}} {{{{end}}}}{{{{end}}}}' $1 | cut -d ' ' -f 1; }}
+ln -s {os.path.abspath(ROOT)}/examples examples
+cp -a /etc etc
+mkdir -p etc/nomad.d
+cp {os.path.abspath(ROOT)}/packaging/nomad.hcl etc/nomad.d
+mount --bind etc /etc
+nomad-lite namespace apply dev
+""" + README_JOB.replace('"exec"', '"raw_exec"').replace("count ", 'update {\n      min_healthy_time = "0s"\n    }\n    count ', 1) + RULES + SHOP + WORKFLOW
+TYPED = [
+    ("nomad-lite config validate /etc/nomad.d", ""),
+    ("job run -output", "job run -output web.nomad.hcl > web.json"),
+    ("job plan -json", "job plan -json web.json || [ $? = 1 ]"),
+    ("nomad-lite job run web.nomad.hcl", ""),
+    ("job status -json", ""),
+    ("job status -explain", "job status -explain web"),
+    ("job status -explain web", ""),
+    ("nomad-lite explain ID", "nomad-lite explain $(allocation web)"),
+    ("explain ID", "explain web"),
+    ("nomad-lite service info web", ""),
+    ("service info -healthy", "service info -healthy web"),
+    ("nomad-lite alloc checks ID", "nomad-lite alloc checks $(allocation web)"),
+    ("alloc logs -n 20", "alloc logs -n 20 -job web"),
+    ("alloc fs -n 20", "alloc fs -n 20 -job web alloc/logs/server.stderr.0"),
+    ("alloc signal -s NOPE", "refused nomad-lite alloc signal -s NOPE $(allocation web)"),
+    ("deployment status -json", ""),
+    ("node status -verbose", ""),
+    ("job scale", "job scale web 1"),
+    ("job history -p JOB", "job history -p web"),
+    ("job history -p", "job history -p web"),
+    ("job tag apply -name NAME [-version N] JOB", "job tag apply -name good -version 0 web"),
+    ("job revert JOB N", "job revert web 0"),
+    ("job tag unset -name NAME JOB", "job tag unset -name good web"),
+    ("job inspect -hcl JOB", "job inspect -hcl web"),
+    ("job restart JOB", "job restart web"),
+    ("alloc stop ID", "alloc stop $(allocation web)"),
+    ("alloc stop -no-replacement", "alloc stop -no-replacement $(allocation web)"),
+    ("job stop -purge", "job stop -purge web"),
+    ("job run shop.nomad.hcl", ""),
+    ("job status shop", ""),
+    ("alloc exec -job -task web shop sh", ""),
+    ("alloc restart -task web ALLOCATION", "alloc restart -task web $(allocation shop)"),
+    ("alloc logs -f -job -task web shop", "alloc logs -f -job -task web shop & follower=$!"),
+    ("job stop shop", ""),
+    ("alloc logs -f", "wait $follower"),
+    ("job graph etl.nomad.hcl", ""),
+    ("job run -resume", "job run -resume etl.nomad.hcl"),
+    # It has no token: whoever asks without one may run jobs then.
+    ("curl -X PUT --data @examples/many-jobs.json localhost:4646/v1/jobs/batch",
+     "acl policy apply anonymous rules.hcl && curl -X PUT --data @examples/many-jobs.json localhost:4646/v1/jobs/batch | grep '\"EvalID\": *\"[0-9a-f]'"),
+    ("operator snapshot save FILE", "operator snapshot save backup.snap"),
+    ("operator snapshot redact FILE", "operator snapshot redact backup.snap"),
+    ("operator root keyring rotate -now", ""),
+    # What has just run may not have ended yet.
+    ("operator root keyring remove ID",
+     "operator root keyring remove -force $(nomad-lite operator root keyring list -verbose | grep inactive | cut -d ' ' -f 1)"),
+    ("operator debug -output", "operator debug -duration 1s -interval 1s -output ."),
+    ("acl policy apply -namespace dev -job web …", "acl policy apply -namespace dev -job web web rules.hcl"),
+    ("acl policy apply -namespace NAME", "acl policy apply -namespace dev dev rules.hcl"),
+    ("acl policy apply -job", "acl policy apply -job web web rules.hcl"),
+    ("acl token create -global", "acl token create -global -policy web"),
+    ("acl role info -json", "acl role create -name reader -policy web && nomad-lite acl role info -json -by-name reader"),
+    ("var put k=@-", "var put app/db k=@- < rules.hcl"),
+    ("var list -filter", "var list -filter 'Path == \"app/db\"'"),
+    ("node pool init -out x", "refused nomad-lite node pool init -out x"),
+    ("tls ca create -domain", "tls ca create -domain example"),
+    ("nomad node drain -self -enable", ""),
+    ("nomad-lite node drain -self -enable", ""),
+    ("node drain -enable", "node drain -enable -self"),
+    ("node eligibility -enable", "node eligibility -enable -self"),
+    # Files of an agent that is stopped.
+    ("operator raft info DIR", "kill $agent && wait $agent; nomad-lite operator raft info data"),
+    ("operator raft logs DIR", "operator raft logs data > logs.json"),
+    ("operator raft state DIR", "operator raft state data > state.json"),
+    ("operator client-state DIR", "operator client-state data"),
+]
+# The page whose blocks have the same command, or the test that has what it needs.
+ELSEWHERE = {
+    "agent -config": "docs/first-day.md",
+    "job dispatch -wait": "docs/first-day.md",
+    "operator notify test [RECEIVER]": "docs/notifications.md",
+    "scaling policy status POLICY": "docs/autoscaling.md",
+    "operator audit verify PATH": "docs/audit.md",
+    "agent -vault-enabled -vault-address=...": "tests/e2e/access/test_own_authority.py",
+    "cluster rebalance -stop": "tests/e2e/cluster/test_rebalance.py",
+    "deployment unblock ID": "tests/e2e/jobs/test_job_operators.py",
+    "job eval -force-reschedule": "tests/e2e/jobs/test_job_operators.py",
+    "job cancel -version 0 etl": "tests/e2e/workflows/test_steps_cases.py",
+    "job import compose docker-compose.yml": "tests/e2e/commands/test_compose.py",
+    "job status ID": "tests/e2e/batch_queue/test_batch_queue.py",
+    "job stop -global": "tests/e2e/cluster/test_multiregion.py",
+    "nomad-lite alloc keep ID": "tests/e2e/workflows/test_outputs.py",
+    "nomad-lite operator snapshot restore s3://backups/nomad-snapshot": "tests/e2e/cluster/test_snapshot_s3.py",
+    "nomad-lite server force-leave NAME.REGION": "tests/e2e/cluster/test_regions.py",
+    "nomad-lite server join HOST": "tests/e2e/cluster/test_regions.py",
+}
+
+
+def mentioned():
+    """Commands with arguments or flags that stand between backticks, and the pages that have them."""
+    known, found = commands(), {}
+    for page in PAGES:
+        text = re.sub(r"^```.*?^```$|^ {4}[^\n]*$", "", read(page), flags=re.M | re.S) if "/adr/" not in page else ""
+        for code in re.findall(r"`([^`]+)`", text):
+            words = code.split() or [""]
+            path = words[1:] if words[0] in ("nomad", "nomad-lite") else words
+            length = next((n for n in range(4, 0, -1) if " ".join(path[:n]) in known), len(path))
+            if path[length:] and "{" not in code:
+                found.setdefault(" ".join(words), set()).add(os.path.relpath(page, ROOT))
+    return found
+
+
+def test_each_is_run_somewhere():
+    run = {command for command, _ in TYPED} | set(ELSEWHERE) | {command for page in RUNS.values() for command in page.get("sentences", ())}
+    assert {command: pages for command, pages in mentioned().items() if command not in run} == {}
+    assert [place for place in ELSEWHERE.values() if place not in RUNS and not os.path.exists(f"{ROOT}/{place}")] == []
+
+
+def test_they_run():
+    lines = []
+    for command, typed in TYPED:
+        line = typed or command
+        lines.append(line if line.startswith(("nomad", "refused", "wait", "kill")) else f"nomad-lite {line}")
+    said = run_script([BEFORE, *told(lines)])
+    for wanted in ("Configuration is valid!", r"\nopen\n", "all tables are loaded"):
+        assert re.search(wanted, said), f"{wanted}\n{said}"
