@@ -1,5 +1,7 @@
 #include "client/task/signals.h"
 
+#include "base/letters.h"
+
 #include <algorithm>
 #include <array>
 #include <utility>
@@ -20,10 +22,7 @@ constexpr std::array<std::pair<std::string_view, int>, 31> kSignals{{
 }  // namespace
 
 Result<int> parse_signal(std::string_view name) {
-    std::string upper(name);
-    std::ranges::transform(upper, upper.begin(), [](char c) {
-        return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-    });
+    std::string upper = upper_case(name);
     if (!upper.starts_with("SIG")) {
         upper.insert(0, "SIG");
     }

@@ -1,5 +1,6 @@
 #include "client/task/task_env.h"
 
+#include "base/letters.h"
 #include "client/alloc/step_values.h"
 #include "model/runs/steps.h"
 
@@ -20,14 +21,6 @@ std::string clean(std::string_view name, std::string_view also = "") {
                         (c >= '0' && c <= '9') || c == '_' ||
                         also.find(c) != std::string_view::npos;
         c = ok ? c : '_';
-    }
-    return out;
-}
-
-std::string upper(std::string_view name) {
-    std::string out(name);
-    for (char& c : out) {
-        c = c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
     }
     return out;
 }
@@ -168,7 +161,7 @@ void put_meta(StringMap& env, const TaskEnvInputs& in) {
         // Programs can read names with dots, though the shell cannot.
         for (const std::string& name : {clean(key, "."), clean(key)}) {
             env.insert_or_assign(std::string(kMeta) + name, value);
-            env.insert_or_assign(std::string(kMeta) + upper(name), value);
+            env.insert_or_assign(std::string(kMeta) + upper_case(name), value);
         }
     }
 }
