@@ -1,6 +1,7 @@
 #include "agent/log_forwarding/log_forwarding_format.h"
 
 #include "base/codec.h"
+#include "base/letters.h"
 #include "io/grpc/batch_queue_wire.h"
 #include "io/http/websocket_frames.h"
 #include "wire/value_json.h"
@@ -123,10 +124,8 @@ void add_field(Bytes& out, std::string_view name, std::string_view value) {
 
 std::string journal_name(std::string_view text) {
     std::string out = "NOMAD_";
-    for (const char c : text) {
-        out += c >= 'a' && c <= 'z'                               ? static_cast<char>(c - 'a' + 'A')
-               : (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ? c
-                                                                  : '_';
+    for (const char c : upper_case(text)) {
+        out += (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ? c : '_';
     }
     return out.substr(0, 64);
 }
