@@ -1,5 +1,7 @@
 #include "base/time.h"
 
+#include "base/calendar.h"
+
 #include <array>
 #include <cctype>
 #include <charconv>
@@ -9,33 +11,6 @@ namespace nl {
 namespace {
 
 constexpr std::int64_t kNsPerSecond = 1'000'000'000;
-constexpr std::int64_t kSecondsPerDay = 86'400;
-
-// Days since 1970-01-01 of a proleptic Gregorian date (the usual era arithmetic on a March-based
-// year).
-std::int64_t days_from_civil(std::int64_t year, int month, int day) {
-    year -= month <= 2 ? 1 : 0;
-    const std::int64_t era = (year >= 0 ? year : year - 399) / 400;
-    const std::int64_t year_of_era = year - era * 400;
-    const std::int64_t day_of_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-    const std::int64_t day_of_era =
-        year_of_era * 365 + year_of_era / 4 - year_of_era / 100 + day_of_year;
-    return era * 146'097 + day_of_era - 719'468;
-}
-
-void civil_from_days(std::int64_t days, CivilTime& out) {
-    days += 719'468;
-    const std::int64_t era = (days >= 0 ? days : days - 146'096) / 146'097;
-    const std::int64_t day_of_era = days - era * 146'097;
-    const std::int64_t year_of_era =
-        (day_of_era - day_of_era / 1'460 + day_of_era / 36'524 - day_of_era / 146'096) / 365;
-    const std::int64_t day_of_year =
-        day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    const std::int64_t shifted_month = (5 * day_of_year + 2) / 153;
-    out.day = static_cast<int>(day_of_year - (153 * shifted_month + 2) / 5 + 1);
-    out.month = static_cast<int>(shifted_month < 10 ? shifted_month + 3 : shifted_month - 9);
-    out.year = year_of_era + era * 400 + (out.month <= 2 ? 1 : 0);
-}
 
 // The fraction of `ns` in units of `unit` (a power of ten), without trailing zeros: ".5", or "".
 std::string fraction(std::int64_t ns, std::int64_t unit) {
@@ -199,25 +174,13 @@ CivilTime to_civil(WallTime t) {
         ns += kNsPerSecond;
         --s;
     }
-    std::int64_t days = s / kSecondsPerDay;
-    std::int64_t second_of_day = s % kSecondsPerDay;
-    if (second_of_day < 0) {
-        second_of_day += kSecondsPerDay;
-        --days;
-    }
-    CivilTime out;
-    civil_from_days(days, out);
-    out.hour = static_cast<int>(second_of_day / 3'600);
-    out.minute = static_cast<int>(second_of_day / 60 % 60);
-    out.second = static_cast<int>(second_of_day % 60);
+    CivilTime out = calendar::from_seconds(s);
     out.nanosecond = ns;
     return out;
 }
 
 WallTime from_civil(const CivilTime& c) {
-    const std::int64_t days = days_from_civil(c.year, c.month, c.day);
-    const std::int64_t s = days * kSecondsPerDay + c.hour * 3'600 + c.minute * 60 + c.second;
-    return WallTime{s * kNsPerSecond + c.nanosecond};
+    return WallTime{calendar::to_seconds(c) * kNsPerSecond + c.nanosecond};
 }
 
 std::string to_rfc3339(WallTime t) {

@@ -1,6 +1,8 @@
 #include "expr/cron.h"
 
+#include "base/calendar.h"
 #include "base/check.h"
+#include "base/letters.h"
 
 #include <algorithm>
 #include <charconv>
@@ -14,23 +16,6 @@ namespace {
 constexpr std::int64_t kDay = 86'400;
 constexpr std::int64_t kSecond = 1'000'000'000;
 
-constexpr std::array<std::string_view, 12> kMonths{
-    "january",
-    "february",
-    "march",
-    "april",
-    "may",
-    "june",
-    "july",
-    "august",
-    "september",
-    "october",
-    "november",
-    "december"
-};
-constexpr std::array<std::string_view, 7> kWeekdays{
-    "sunday", "monday", "tuesday", "wednesday", "thursday", "friday", "saturday"
-};
 constexpr std::array<std::pair<std::string_view, std::string_view>, 7> kShorthands{{
     {"@yearly", "0 0 0 1 1 * *"},
     {"@annually", "0 0 0 1 1 * *"},
@@ -60,21 +45,15 @@ constexpr int kSeventhDay = 7;
 constexpr std::size_t kDayField = 3;
 constexpr std::size_t kWeekdayField = 5;
 
-std::string lower(std::string_view text) {
-    std::string out(text);
-    std::ranges::transform(out, out.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
-    return out;
-}
-
-/// A name in full or by its first three letters.
-template <std::size_t N>
-std::optional<int> named(const std::array<std::string_view, N>& names, std::string_view text) {
-    const std::string word = lower(text);
-    for (std::size_t i = 0; i < N; ++i) {
-        if (word == names[i] || word == names[i].substr(0, 3)) {
-            return static_cast<int>(i);
+/// The number of a month or weekday, by its name in full or its first three letters.
+std::optional<int> named(
+    const Field& field, std::string_view (*name_of)(int), std::string_view text
+) {
+    const std::string word = lower_case(text);
+    for (int n = field.low; n <= field.high; ++n) {
+        const std::string name = lower_case(name_of(n));
+        if (word == name || word == name.substr(0, 3)) {
+            return n;
         }
     }
     return std::nullopt;
@@ -103,10 +82,9 @@ std::optional<int> value(std::string_view text, const Field& field) {
         return field.name == "weekday" && (text.size() > 1 || *n == kSeventhDay) ? 0 : *n;
     }
     if (field.name == "month") {
-        const auto n = named(kMonths, text);
-        return n ? std::optional(*n + 1) : std::nullopt;
+        return named(field, calendar::month_name, text);
     }
-    return field.name == "weekday" ? named(kWeekdays, text) : std::nullopt;
+    return field.name == "weekday" ? named(field, calendar::weekday_name, text) : std::nullopt;
 }
 
 Error refuse(const Field& field, std::string_view item, std::string_view why) {
@@ -171,12 +149,6 @@ void set_all(std::bitset<N>& bits, const std::vector<int>& values, int offset = 
     for (const int n : values) {
         bits.set(static_cast<std::size_t>(n - offset) % N);
     }
-}
-
-int days_in_month(std::int64_t year, int month) {
-    constexpr std::array<int, 12> kDays{31, 28, 31, 30, 31, 30, 31, 31, 30, 31, 30, 31};
-    const bool leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    return month == 2 && leap ? 29 : kDays[static_cast<std::size_t>(month - 1)];
 }
 
 bool is_working_day(int weekday) {
@@ -254,7 +226,7 @@ struct CronReader {
     }
 
     bool special_day(std::string_view item) {
-        const std::string word = lower(item);
+        const std::string word = lower_case(item);
         if (word == "l") {
             cron.last_day_ = true;
             return true;
@@ -324,7 +296,7 @@ Result<Cron> Cron::parse(std::string_view text) {
     }
     if (parts.size() == 1) {
         for (const auto& [name, meaning] : kShorthands) {
-            if (lower(parts[0]) == name) {
+            if (lower_case(parts[0]) == name) {
                 return parse(meaning);
             }
         }
@@ -392,7 +364,7 @@ bool Cron::day_matches(const CivilTime& day, int weekday) const {
         !months_.test(static_cast<std::size_t>(day.month))) {
         return false;
     }
-    const int length = days_in_month(day.year, day.month);
+    const int length = calendar::days_in_month(day.year, day.month);
     const bool by_day = day_of_month_matches(day, weekday, length);
     const bool by_weekday = weekday_matches(day, weekday, length);
     if (any_day_ || any_weekday_) {
@@ -405,9 +377,8 @@ std::optional<std::int64_t> Cron::next_on_clock(std::int64_t after) const {
     const std::int64_t from = std::max<std::int64_t>(after + 1, 0);
     const std::int64_t first_day = from / kDay;
     for (std::int64_t day = first_day; day <= first_day + kCronHorizonYears * 366; ++day) {
-        const CivilTime civil = to_civil(WallTime{day * kDay * kSecond});
-        // 1 January 1970 was a Thursday.
-        if (!day_matches(civil, static_cast<int>((day + 4) % 7))) {
+        const CivilTime civil = calendar::from_seconds(day * kDay);
+        if (!day_matches(civil, calendar::weekday(civil))) {
             continue;
         }
         const std::int64_t start = day == first_day ? from % kDay : 0;

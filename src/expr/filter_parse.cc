@@ -1,3 +1,4 @@
+#include "base/strings.h"
 #include "expr/filter.h"
 #include "expr/filter_node.h"
 
@@ -216,24 +217,7 @@ private:
         if (code > 0x10ffff || (code >= 0xd800 && code < 0xe000)) {
             return false;
         }
-        const auto tail = [&](unsigned shift) {
-            out.push_back(static_cast<char>(0x80 | (code >> shift & 0x3f)));
-        };
-        if (code < 0x80) {
-            out.push_back(static_cast<char>(code));
-        } else if (code < 0x800) {
-            out.push_back(static_cast<char>(0xc0 | code >> 6));
-            tail(0);
-        } else if (code < 0x10000) {
-            out.push_back(static_cast<char>(0xe0 | code >> 12));
-            tail(6);
-            tail(0);
-        } else {
-            out.push_back(static_cast<char>(0xf0 | code >> 18));
-            tail(12);
-            tail(6);
-            tail(0);
-        }
+        strings::append_utf8(out, code);
         return true;
     }
 

@@ -1,6 +1,7 @@
 #include "expr/version.h"
 
 #include "base/check.h"
+#include "base/strings.h"
 
 #include <algorithm>
 #include <array>
@@ -13,13 +14,9 @@ namespace {
 constexpr std::size_t kMaxVersionLength = 256;
 constexpr std::size_t kPartsMin = 3;
 
+/// White space as Go's regular expressions have it.
 std::string_view trim(std::string_view text) {
-    constexpr std::string_view kSpace = " \t\n\f\r";
-    const auto first = text.find_first_not_of(kSpace);
-    if (first == std::string_view::npos) {
-        return {};
-    }
-    return text.substr(first, text.find_last_not_of(kSpace) - first + 1);
+    return strings::trim(text, " \t\n\f\r");
 }
 
 bool is_digit(char c) {

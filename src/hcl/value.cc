@@ -1,6 +1,7 @@
 #include "hcl/value.h"
 
 #include "base/check.h"
+#include "base/letters.h"
 #include "hcl/text.h"
 
 #include <algorithm>
@@ -349,10 +350,7 @@ Result<Value> to_primitive(const Value& value, const Type& type) {
             if (text == "false" || text == "0") {
                 return Value::boolean(false);
             }
-            std::string lower = text;
-            std::ranges::transform(lower, lower.begin(), [](char c) {
-                return c >= 'A' && c <= 'Z' ? static_cast<char>(c + 32) : c;
-            });
+            const std::string lower = lower_case(text);
             if (lower == "true" || lower == "false") {
                 return refuse(fmt::format(
                     "a bool is required; to convert from string, use lowercase \"{}\"", lower
@@ -447,8 +445,7 @@ Result<Value> to_object(const Value& value, const Type& type) {
         const auto found = value.attributes().find(name);
         if (found == value.attributes().end()) {
             if (value.kind() == Kind::Map) {
-                return refuse(
-                    fmt::format("map has no element for required attribute \"{}\"", name)
+                return refuse(fmt::format("map has no element for required attribute \"{}\"", name)
                 );
             }
             missing.push_back(fmt::format("\"{}\"", name));

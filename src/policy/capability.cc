@@ -1,6 +1,7 @@
 #include "policy/capability.h"
 
 #include "base/check.h"
+#include "base/letters.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -146,9 +147,7 @@ std::string capability_hint(std::string_view word, std::string_view block) {
     constexpr std::size_t kWordMax = 64;
     std::string plain(word.substr(0, kWordMax));
     for (char& c : plain) {
-        c = c == '_' || c == ' '   ? '-'
-            : c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a')
-                                   : c;
+        c = c == '_' || c == ' ' ? '-' : lower_case(c);
     }
     const std::span<const std::string_view> all = capabilities_of(block);
     std::vector<std::string_view> near;

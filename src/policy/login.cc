@@ -1,5 +1,6 @@
 #include "policy/login.h"
 
+#include "base/letters.h"
 #include "expr/filter.h"
 #include "wire/value_json.h"
 
@@ -74,13 +75,6 @@ std::optional<std::string> claim_text(const Value& value) {
         return fmt::format("{:.0f}", std::trunc(*number));
     }
     return value.as_list() != nullptr ? std::optional(wire::write_json(value)) : std::nullopt;
-}
-
-std::string lower_case(std::string text) {
-    for (char& c : text) {
-        c = c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    }
-    return text;
 }
 
 Value selected_from(const MappedClaims& claims) {

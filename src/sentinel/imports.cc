@@ -2,6 +2,7 @@
 #include "sentinel/internal/imports.h"
 
 #include "base/bytes.h"
+#include "base/strings.h"
 #include "hcl/syntax/json.h"
 #include "hcl/text.h"
 
@@ -62,17 +63,9 @@ Datum trim(Machine& m, Pos at, Map*, Arguments a) {
     if (m.failed()) {
         return {};
     }
-    const std::string_view cut = set != nullptr ? std::string_view(*set) : " \t\n\v\f\r";
-    std::string_view rest = *text;
-    const auto first = rest.find_first_not_of(cut);
-    if (Left) {
-        rest.remove_prefix(std::min(first, rest.size()));
-    }
-    if (Right) {
-        const auto last = rest.find_last_not_of(cut);
-        rest = rest.substr(0, last == std::string_view::npos ? 0 : last + 1);
-    }
-    return m.text(std::string(rest));
+    const std::string_view cut = set != nullptr ? std::string_view(*set) : strings::kWhiteSpace;
+    const std::string_view rest = Left ? strings::trim_left(*text, cut) : *text;
+    return m.text(std::string(Right ? strings::trim_right(rest, cut) : rest));
 }
 
 template <std::string (*Change)(std::string_view)>

@@ -1,4 +1,6 @@
 // The imports `time` and `version`: values with fields and methods.
+#include "base/calendar.h"
+#include "base/letters.h"
 #include "expr/version.h"
 #include "sentinel/internal/imports.h"
 
@@ -8,38 +10,14 @@
 namespace nl::sentinel {
 namespace {
 
-constexpr std::string_view kMonths[] = {
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December",
-};
-constexpr std::string_view kDays[] = {
-    "Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"
-};
 constexpr std::int64_t kSecond = 1'000'000'000;
 
 extern const Native kTimeMethods[];
 
-std::size_t weekday(WallTime t) {
-    constexpr std::int64_t kDay = 86'400 * kSecond;
-    // 1970-01-01 was a Thursday.
-    const std::int64_t days = t.unix_ns / kDay - (t.unix_ns % kDay < 0 ? 1 : 0);
-    return static_cast<std::size_t>(((days + 4) % 7 + 7) % 7);
-}
-
 /// `zone`: seconds east of UTC.
 Datum timespace(Machine& m, WallTime t, std::int64_t zone) {
-    const WallTime local = t + seconds(zone);
-    const CivilTime c = to_civil(local);
+    const CivilTime c = to_civil(t + seconds(zone));
+    const int weekday = calendar::weekday(c);
     Map* out = m.map();
     const auto put = [&](std::string_view key, std::int64_t value) { m.put(*out, key, value); };
     put("year", c.year);
@@ -48,12 +26,12 @@ Datum timespace(Machine& m, WallTime t, std::int64_t zone) {
     put("hour", c.hour);
     put("minute", c.minute);
     put("second", c.second);
-    put("weekday", static_cast<std::int64_t>(weekday(local)));
+    put("weekday", weekday);
     put("unix", t.unix_ns / kSecond - (t.unix_ns % kSecond < 0 ? 1 : 0));
     put("unix_nano", t.unix_ns);
     put("zone", zone);
-    m.put(*out, "month_name", m.text(std::string(kMonths[c.month - 1])));
-    m.put(*out, "weekday_name", m.text(std::string(kDays[weekday(local)])));
+    m.put(*out, "month_name", m.text(std::string(calendar::month_name(c.month))));
+    m.put(*out, "weekday_name", m.text(std::string(calendar::weekday_name(weekday))));
     const std::int64_t minutes_off = std::abs(zone) / 60;
     m.put(
         *out,
@@ -298,16 +276,14 @@ const Module kVersion{"version", kVersionFunctions, {}, nullptr};
 Datum time_of_day(Machine& m, Pos at, std::string_view name) {
     const CivilTime c = to_civil(m.now());
     if (name == "day" || name == "weekday_name") {
-        std::string day(kDays[weekday(m.now())]);
-        day[0] = static_cast<char>(day[0] - 'A' + 'a');
-        return m.text(std::move(day));
+        return m.text(lower_case(calendar::weekday_name(calendar::weekday(c))));
     }
     const std::int64_t out = name == "hour"      ? c.hour
                              : name == "minute"  ? c.minute
                              : name == "second"  ? c.second
                              : name == "month"   ? c.month
                              : name == "year"    ? c.year
-                             : name == "weekday" ? static_cast<std::int64_t>(weekday(m.now()))
+                             : name == "weekday" ? calendar::weekday(c)
                                                  : -1;
     return out < 0 ? m.missing(at, "the time has no such part") : Datum(out);
 }

@@ -1,5 +1,6 @@
 #include "sentinel/internal/value.h"
 
+#include "base/strings.h"
 #include "expr/dyn.h"
 #include "hcl/syntax/json.h"
 #include "hcl/value.h"
@@ -117,12 +118,7 @@ std::string shown(const Datum& d, std::size_t bytes_max, bool quoted) {
     std::string out;
     show(out, d, bytes_max, quoted, 0);
     if (out.size() > bytes_max) {
-        std::size_t end = bytes_max;
-        // Not within a character.
-        while (end > 0 && (static_cast<unsigned char>(out[end]) & 0xC0) == 0x80) {
-            --end;
-        }
-        out.resize(end);
+        out.resize(strings::character_start(out, bytes_max));
         out += "...";
     }
     return out;

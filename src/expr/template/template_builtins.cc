@@ -1,6 +1,9 @@
 // The functions Go's templates have by themselves, and fmt.Sprintf.
 
+#include "base/letters.h"
+#include "base/strings.h"
 #include "expr/template/template.h"
+#include "expr/template/template_calls.h"
 
 #include <fmt/format.h>
 
@@ -13,10 +16,6 @@ namespace nl::expr {
 namespace {
 
 constexpr std::size_t kMaxWidth = 100'000;
-
-std::unexpected<Error> wrong(std::string message) {
-    return std::unexpected(Error{ErrorCode::InvalidArgument, std::move(message)});
-}
 
 struct Rune {
     std::uint32_t value{};
@@ -90,9 +89,7 @@ std::string integer(std::int64_t value, int base, bool upper, const Flags& flags
     const auto end = std::to_chars(buffer.data(), buffer.data() + buffer.size(), size, base);
     std::string digits(buffer.data(), end.ptr);
     if (upper) {
-        std::ranges::transform(digits, digits.begin(), [](char c) {
-            return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-        });
+        digits = upper_case(digits);
     }
     if (flags.precision > 0 && digits.size() < static_cast<std::size_t>(flags.precision)) {
         digits.insert(0, static_cast<std::size_t>(flags.precision) - digits.size(), '0');
@@ -116,7 +113,7 @@ std::string real(double value, char verb, const Flags& flags) {
     }
     std::array<char, 512> buffer{};
     const bool upper = verb == 'E' || verb == 'G';
-    const char low = upper ? static_cast<char>(verb - 'A' + 'a') : verb;
+    const char low = upper ? lower_case(verb) : verb;
     const auto format = low == 'e'   ? std::chars_format::scientific
                         : low == 'f' ? std::chars_format::fixed
                                      : std::chars_format::general;
@@ -232,22 +229,7 @@ std::string one(char verb, const Dyn& value, const Flags& flags) {
                     return pad(fmt::format("U+{:04X}", *number), flags);
                 }
                 std::string text;
-                const auto rune = static_cast<std::uint32_t>(*number);
-                if (rune < 0x80) {
-                    text.push_back(static_cast<char>(rune));
-                } else {
-                    fmt::memory_buffer buffer;
-                    const std::size_t extra = rune < 0x800 ? 1 : rune < 0x10000 ? 2 : 3;
-                    text.push_back(static_cast<char>(
-                        (extra == 1   ? 0xC0U
-                         : extra == 2 ? 0xE0U
-                                      : 0xF0U) |
-                        (rune >> (6 * extra))
-                    ));
-                    for (std::size_t i = extra; i-- > 0;) {
-                        text.push_back(static_cast<char>(0x80U | ((rune >> (6 * i)) & 0x3FU)));
-                    }
-                }
+                strings::append_utf8(text, static_cast<std::uint32_t>(*number));
                 return pad(text, flags);
             }
             return bad_verb(verb, value);

@@ -1,5 +1,7 @@
 // JSON, YAML and TOML for templates.
 
+#include "base/letters.h"
+#include "base/strings.h"
 #include "expr/template/template_functions.h"
 #include "hcl/functions.h"
 #include "hcl/syntax/json.h"
@@ -164,7 +166,7 @@ private:
                     NL_TRY(const std::uint32_t low, hex());
                     rune = 0x10000 + ((rune - 0xD800) << 10U) + (low - 0xDC00);
                 }
-                encode(out, rune);
+                strings::append_utf8(out, rune);
             } else {
                 return wrong("invalid character in string escape code");
             }
@@ -185,22 +187,6 @@ private:
         }
         at_ += 4;
         return value;
-    }
-    static void encode(std::string& out, std::uint32_t rune) {
-        if (rune < 0x80) {
-            out.push_back(static_cast<char>(rune));
-            return;
-        }
-        const unsigned extra = rune < 0x800 ? 1 : rune < 0x10000 ? 2 : 3;
-        out.push_back(static_cast<char>(
-            (extra == 1   ? 0xC0U
-             : extra == 2 ? 0xE0U
-                          : 0xF0U) |
-            (rune >> (6 * extra))
-        ));
-        for (unsigned i = extra; i-- > 0;) {
-            out.push_back(static_cast<char>(0x80U | ((rune >> (6 * i)) & 0x3FU)));
-        }
     }
 
     std::string_view text_;
@@ -306,10 +292,7 @@ void write_json(  // NOLINT(misc-no-recursion): bounded
 /// Whether a reader of YAML would take the text for something else than a text: a number, a date, a
 /// truth value, nothing.
 bool is_other_yaml(const std::string& text) {
-    std::string low = text;
-    std::ranges::transform(low, low.begin(), [](char c) {
-        return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-    });
+    const std::string low = lower_case(text);
     constexpr std::array<std::string_view, 15> kWords{
         "",
         "~",

@@ -3,6 +3,8 @@
 #include "expr/template/template_functions.h"
 
 #include "base/bytes.h"
+#include "base/strings.h"
+#include "expr/template/template_calls.h"
 #include "hcl/text.h"
 
 #include <fmt/format.h>
@@ -19,10 +21,6 @@ using Args = TemplateArguments;
 
 constexpr std::size_t kMaxLoop = 1'000'000;
 
-std::unexpected<Error> wrong(std::string message) {
-    return std::unexpected(Error{ErrorCode::InvalidArgument, std::move(message)});
-}
-
 Result<void> want(const Args& a, std::size_t least, std::size_t most) {
     if (a.size() < least || a.size() > most) {
         return wrong(
@@ -32,10 +30,6 @@ Result<void> want(const Args& a, std::size_t least, std::size_t most) {
         );
     }
     return {};
-}
-
-std::string str(const Dyn& value) {
-    return value.as_string() != nullptr ? *value.as_string() : value.is_nil() ? "" : value.text();
 }
 
 template <class F>
@@ -66,7 +60,7 @@ std::string title(const std::string& text) {
         const char c = text[i];
         if (start && in_word(c)) {
             std::size_t end = i + 1;
-            while (end < text.size() && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U) {
+            while (end < text.size() && strings::is_continuation(text[end])) {
                 ++end;
             }
             out += hcl::to_upper(std::string_view(text).substr(i, end - i));
@@ -81,54 +75,24 @@ std::string title(const std::string& text) {
     return out;
 }
 
-std::string trim_set(const std::string& text, std::string_view set) {
-    const std::size_t first = text.find_first_not_of(set);
-    if (first == std::string::npos) {
-        return "";
-    }
-    return text.substr(first, text.find_last_not_of(set) - first + 1);
-}
-
+/// An empty `from` is found around every character.
 std::string replace_all(const std::string& from, const std::string& to, const std::string& text) {
-    std::string out;
-    if (from.empty()) {
-        // Around every character.
-        out = to;
-        for (std::size_t i = 0; i < text.size(); ++i) {
-            out.push_back(text[i]);
-            const bool ends =
-                i + 1 == text.size() || (static_cast<unsigned char>(text[i + 1]) & 0xC0U) != 0x80U;
-            out += ends ? to : "";
+    if (!from.empty()) {
+        return strings::replace_all(text, from, to);
+    }
+    std::string out = to;
+    for (std::size_t i = 0; i < text.size(); ++i) {
+        out.push_back(text[i]);
+        if (i + 1 == text.size() || !strings::is_continuation(text[i + 1])) {
+            out += to;
         }
-        return out;
     }
-    std::size_t at = 0;
-    for (std::size_t found = text.find(from); found != std::string::npos;
-         found = text.find(from, at)) {
-        out.append(text, at, found - at).append(to);
-        at = found + from.size();
-    }
-    return out + text.substr(at);
+    return out;
 }
 
-DynList split(const std::string& by, const std::string& text) {
-    DynList out;
-    if (text.empty()) {
-        return out;
-    }
-    if (by.empty()) {
-        for (const char c : text) {
-            out.emplace_back(std::string(1, c));
-        }
-        return out;
-    }
-    std::size_t at = 0;
-    for (std::size_t found = text.find(by); found != std::string::npos; found = text.find(by, at)) {
-        out.emplace_back(text.substr(at, found - at));
-        at = found + by.size();
-    }
-    out.emplace_back(text.substr(at));
-    return out;
+/// Empty text has no parts.
+DynList split(std::string_view by, std::string_view text) {
+    return text.empty() ? DynList() : split_text(by, text);
 }
 
 Result<Dyn> arithmetic(char operation, const Args& a) {
@@ -273,7 +237,7 @@ Result<Dyn> explode(const std::map<std::string, Dyn, std::less<>>& pairs) {
     Value::Map tree;
     for (const auto& [path, value] : pairs) {
         Value::Map* at = &tree;
-        const DynList parts = split("/", trim_set(path, "/"));
+        const DynList parts = split("/", std::string(strings::trim(path, "/")));
         for (std::size_t i = 0; i + 1 < parts.size(); ++i) {
             Value& next = (*at)[*parts[i].as_string()];
             if (next.as_map() == nullptr) {
@@ -353,9 +317,10 @@ void add_text(TemplateFunctions& f) {
     f["toLower"] = text_to([](const std::string& s) { return hcl::to_lower(s); });
     f["toUpper"] = text_to([](const std::string& s) { return hcl::to_upper(s); });
     f["toTitle"] = text_to([](const std::string& s) { return title(s); });
-    f["trimSpace"] = text_to([](const std::string& s) { return trim_set(s, " \t\r\n\v\f"); });
-    f["trim"] =
-        text_with([](const std::string& set, const std::string& s) { return trim_set(s, set); });
+    f["trimSpace"] = text_to([](const std::string& s) { return std::string(strings::trim(s)); });
+    f["trim"] = text_with([](const std::string& set, const std::string& s) {
+        return std::string(strings::trim(s, set));
+    });
     f["trimPrefix"] = text_with([](const std::string& p, const std::string& s) {
         return s.starts_with(p) ? s.substr(p.size()) : s;
     });
@@ -363,7 +328,7 @@ void add_text(TemplateFunctions& f) {
         return s.ends_with(p) ? s.substr(0, s.size() - p.size()) : s;
     });
     f["split"] = text_with([](const std::string& by, const std::string& s) {
-        return split(by, trim_set(s, " \t\r\n\v\f"));
+        return split(by, strings::trim(s));
     });
     f["join"] = [](Args& a) -> Result<Dyn> {
         NL_TRY_VOID(want(a, 2, 2));

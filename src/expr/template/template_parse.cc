@@ -1,3 +1,4 @@
+#include "base/strings.h"
 #include "expr/template/template.h"
 #include "expr/template/template_node.h"
 
@@ -47,24 +48,6 @@ bool is_letter(char c) {
 }
 bool is_digit(char c) {
     return c >= '0' && c <= '9';
-}
-
-void append_utf8(std::string& out, std::uint32_t rune) {
-    if (rune < 0x80) {
-        out.push_back(static_cast<char>(rune));
-    } else if (rune < 0x800) {
-        out.push_back(static_cast<char>(0xC0U | (rune >> 6U)));
-        out.push_back(static_cast<char>(0x80U | (rune & 0x3FU)));
-    } else if (rune < 0x10000) {
-        out.push_back(static_cast<char>(0xE0U | (rune >> 12U)));
-        out.push_back(static_cast<char>(0x80U | ((rune >> 6U) & 0x3FU)));
-        out.push_back(static_cast<char>(0x80U | (rune & 0x3FU)));
-    } else {
-        out.push_back(static_cast<char>(0xF0U | (rune >> 18U)));
-        out.push_back(static_cast<char>(0x80U | ((rune >> 12U) & 0x3FU)));
-        out.push_back(static_cast<char>(0x80U | ((rune >> 6U) & 0x3FU)));
-        out.push_back(static_cast<char>(0x80U | (rune & 0x3FU)));
-    }
 }
 
 class Lexer {
@@ -343,7 +326,7 @@ private:
         }
         i = from + digits;
         if (kind == 'u' || kind == 'U') {
-            append_utf8(out, value);
+            strings::append_utf8(out, value);
         } else {
             out.push_back(static_cast<char>(value));
         }

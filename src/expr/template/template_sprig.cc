@@ -2,6 +2,9 @@
 // make keys. Source: Sprig's documentation.
 
 #include "base/bytes.h"
+#include "base/letters.h"
+#include "base/strings.h"
+#include "expr/template/template_calls.h"
 #include "expr/template/template_functions.h"
 
 #include <fmt/format.h>
@@ -21,14 +24,6 @@ using Fields = std::map<std::string, Dyn, std::less<>>;
 constexpr std::int64_t kMaxItems = 1'000'000;
 constexpr int kMaxSprigDepth = 100;
 
-std::unexpected<Error> bad_call(std::string message) {
-    return std::unexpected(Error{ErrorCode::InvalidArgument, std::move(message)});
-}
-
-std::string string_of(const Dyn& value) {
-    return value.as_string() != nullptr ? *value.as_string() : value.is_nil() ? "" : value.text();
-}
-
 using Body = Result<Dyn> (*)(Args&);
 
 struct Entry {
@@ -39,12 +34,6 @@ struct Entry {
 };
 constexpr std::size_t kAny = SIZE_MAX;
 
-char low(char c) {
-    return c >= 'A' && c <= 'Z' ? static_cast<char>(c - 'A' + 'a') : c;
-}
-char up(char c) {
-    return c >= 'a' && c <= 'z' ? static_cast<char>(c - 'a' + 'A') : c;
-}
 bool is_upper(char c) {
     return c >= 'A' && c <= 'Z';
 }
@@ -57,35 +46,6 @@ std::string map_text(std::string text, char (*change)(char)) {
     return text;
 }
 
-std::string trim_set(const std::string& text, std::string_view set, bool left, bool right) {
-    std::size_t first = left ? text.find_first_not_of(set) : 0;
-    if (first == std::string::npos) {
-        return "";
-    }
-    std::size_t end = right ? text.find_last_not_of(set) : text.size() - 1;
-    return text.empty() || end == std::string::npos ? "" : text.substr(first, end - first + 1);
-}
-
-DynList split(const std::string& by, const std::string& text, std::int64_t most) {
-    DynList out;
-    std::size_t at = 0;
-    if (by.empty()) {
-        for (const char c : text) {
-            out.emplace_back(std::string(1, c));
-        }
-        return out;
-    }
-    for (std::size_t found = text.find(by); found != std::string::npos; found = text.find(by, at)) {
-        if (most > 0 && static_cast<std::int64_t>(out.size()) + 1 >= most) {
-            break;
-        }
-        out.emplace_back(text.substr(at, found - at));
-        at = found + by.size();
-    }
-    out.emplace_back(text.substr(at));
-    return out;
-}
-
 Dyn numbered(const DynList& parts) {
     Fields out;
     for (std::size_t i = 0; i < parts.size(); ++i) {
@@ -94,21 +54,9 @@ Dyn numbered(const DynList& parts) {
     return make_map(std::move(out));
 }
 
-std::string replace_every(const std::string& from, const std::string& to, const std::string& text) {
-    std::string out;
-    std::size_t at = 0;
-    for (std::size_t found = from.empty() ? std::string::npos : text.find(from);
-         found != std::string::npos;
-         found = text.find(from, at)) {
-        out.append(text, at, found - at).append(to);
-        at = found + from.size();
-    }
-    return out + text.substr(at);
-}
-
 std::string indent(std::int64_t spaces, const std::string& text) {
     const std::string pad(static_cast<std::size_t>(std::clamp<std::int64_t>(spaces, 0, 1000)), ' ');
-    return pad + replace_every("\n", "\n" + pad, text);
+    return pad + strings::replace_all(text, "\n", "\n" + pad);
 }
 
 std::string snake(const std::string& text, char joint) {
@@ -128,7 +76,7 @@ std::string snake(const std::string& text, char joint) {
         if (begins && !out.empty() && out.back() != joint) {
             out.push_back(joint);
         }
-        out.push_back(low(c));
+        out.push_back(lower_case(c));
     }
     return out;
 }
@@ -141,7 +89,7 @@ std::string camel(const std::string& text) {
             start = true;
             continue;
         }
-        out.push_back(start ? up(c) : c);
+        out.push_back(start ? upper_case(c) : c);
         start = false;
     }
     return out;
@@ -150,8 +98,8 @@ std::string camel(const std::string& text) {
 std::string wrap(std::int64_t width, const std::string& joint, const std::string& text) {
     std::string out;
     std::size_t column = 0;
-    for (const Dyn& word : split(" ", text, -1)) {
-        const std::string item = string_of(word);
+    for (const Dyn& word : split_text(" ", text)) {
+        const std::string item = str(word);
         if (!out.empty() || column > 0) {
             if (static_cast<std::int64_t>(column + 1 + item.size()) > width) {
                 out += joint;
@@ -222,7 +170,7 @@ Result<Dyn> steps(std::int64_t from, std::int64_t to, std::int64_t step) {
         return DynList{};
     }
     if (std::abs((to - from) / step) > kMaxItems) {
-        return bad_call(fmt::format("more than {} numbers", kMaxItems));
+        return wrong(fmt::format("more than {} numbers", kMaxItems));
     }
     DynList out;
     for (std::int64_t i = from; step > 0 ? i < to : i > to; i += step) {
@@ -252,7 +200,7 @@ void merge_into(
 Result<Dyn> merge(Args& a, bool override_old) {
     DynObject* into = a[0].as_object();
     if (into == nullptr) {
-        return bad_call("merge: the first must be a dict");
+        return wrong("merge: the first must be a dict");
     }
     for (std::size_t i = 1; i < a.size(); ++i) {
         // A copy, since a dict may be merged into itself.
@@ -316,7 +264,7 @@ Result<Dyn> unbase32(const std::string& text) {
         }
         const std::size_t value = kLetters.find(c);
         if (value == std::string_view::npos) {
-            return bad_call("illegal base32 data");
+            return wrong("illegal base32 data");
         }
         bits = (bits << 5U) | value;
         have += 5;
@@ -326,27 +274,6 @@ Result<Dyn> unbase32(const std::string& text) {
         }
     }
     return out;
-}
-
-std::string clean_path(const std::string& path) {
-    const bool absolute = path.starts_with('/');
-    std::vector<std::string> parts;
-    for (const Dyn& piece : split("/", path, -1)) {
-        const std::string part = string_of(piece);
-        if (part.empty() || part == ".") {
-            continue;
-        }
-        if (part == ".." && !parts.empty() && parts.back() != "..") {
-            parts.pop_back();
-        } else if (part != ".." || !absolute) {
-            parts.push_back(part);
-        }
-    }
-    std::string out = absolute ? "/" : "";
-    for (std::size_t i = 0; i < parts.size(); ++i) {
-        out += (i > 0 ? "/" : "") + parts[i];
-    }
-    return out.empty() ? "." : out;
 }
 
 Dyn last_of(const Args& a) {
@@ -367,16 +294,16 @@ Result<Dyn> version_of(const std::string& text) {
         pre = rest.substr(at + 1);
         rest.resize(at);
     }
-    const DynList parts = split(".", rest, -1);
+    const DynList parts = split_text(".", rest);
     constexpr std::array<const char*, 3> kNames{"Major", "Minor", "Patch"};
     for (std::size_t i = 0; i < kNames.size(); ++i) {
         std::int64_t value = 0;
         if (i < parts.size()) {
-            const std::string digits = string_of(parts[i]);
+            const std::string digits = str(parts[i]);
             const char* end = digits.data() + digits.size();
             const auto [stop, error] = std::from_chars(digits.data(), end, value);
             if (error != std::errc{} || stop != end) {
-                return bad_call("Invalid Semantic Version");
+                return wrong("Invalid Semantic Version");
             }
         }
         out.emplace(kNames[i], Dyn(value));
@@ -393,12 +320,12 @@ Result<Dyn> version_of(const std::string& text) {
 
 Result<Dyn> dig(Args& a) {
     if (a.size() < 3) {
-        return bad_call("dig needs at least three arguments");
+        return wrong("dig needs at least three arguments");
     }
     Dyn at = a.back();
     for (std::size_t i = 0; i + 2 < a.size(); ++i) {
         const Fields& fields = fields_of(at);
-        const auto found = fields.find(string_of(a[i]));
+        const auto found = fields.find(str(a[i]));
         if (found == fields.end()) {
             return a[a.size() - 2];
         }
@@ -411,41 +338,41 @@ Result<Dyn> dig(Args& a) {
 // The functions that ask nothing of the world.
 const Entry kEntries[] = {
     // Strings.
-    {"upper", 1, 1, [](Args& a) -> Result<Dyn> { return map_text(string_of(a[0]), up); }},
-    {"lower", 1, 1, [](Args& a) -> Result<Dyn> { return map_text(string_of(a[0]), low); }},
+    {"upper", 1, 1, [](Args& a) -> Result<Dyn> { return upper_case(str(a[0])); }},
+    {"lower", 1, 1, [](Args& a) -> Result<Dyn> { return lower_case(str(a[0])); }},
     {"title", 1, 1, [](Args& a) -> Result<Dyn> {
-         std::string out = string_of(a[0]);
+         std::string out = str(a[0]);
          bool start = true;
          for (char& c : out) {
-             c = start ? up(c) : c;
+             c = start ? upper_case(c) : c;
              start = c == ' ';
          }
          return out;
      }},
     {"untitle", 1, 1, [](Args& a) -> Result<Dyn> {
-         std::string out = string_of(a[0]);
+         std::string out = str(a[0]);
          bool start = true;
          for (char& c : out) {
-             c = start ? low(c) : c;
+             c = start ? lower_case(c) : c;
              start = c == ' ';
          }
          return out;
      }},
-    {"trim", 1, 1, [](Args& a) -> Result<Dyn> { return trim_set(string_of(a[0]), " \t\r\n\v\f", true, true); }},
-    {"trimAll", 2, 2, [](Args& a) -> Result<Dyn> { return trim_set(string_of(a[1]), string_of(a[0]), true, true); }},
-    {"trimall", 2, 2, [](Args& a) -> Result<Dyn> { return trim_set(string_of(a[1]), string_of(a[0]), true, true); }},
+    {"trim", 1, 1, [](Args& a) -> Result<Dyn> { return std::string(strings::trim(str(a[0]))); }},
+    {"trimAll", 2, 2, [](Args& a) -> Result<Dyn> { return std::string(strings::trim(str(a[1]), str(a[0]))); }},
+    {"trimall", 2, 2, [](Args& a) -> Result<Dyn> { return std::string(strings::trim(str(a[1]), str(a[0]))); }},
     {"trimPrefix", 2, 2, [](Args& a) -> Result<Dyn> {
-         return string_of(a[1]).starts_with(string_of(a[0])) ? string_of(a[1]).substr(string_of(a[0]).size()) : string_of(a[1]);
+         return str(a[1]).starts_with(str(a[0])) ? str(a[1]).substr(str(a[0]).size()) : str(a[1]);
      }},
     {"trimSuffix", 2, 2, [](Args& a) -> Result<Dyn> {
-         return string_of(a[1]).ends_with(string_of(a[0])) ? string_of(a[1]).substr(0, string_of(a[1]).size() - string_of(a[0]).size())
-                                               : string_of(a[1]);
+         return str(a[1]).ends_with(str(a[0])) ? str(a[1]).substr(0, str(a[1]).size() - str(a[0]).size())
+                                               : str(a[1]);
      }},
     {"repeat", 2, 2, [](Args& a) -> Result<Dyn> {
          const std::int64_t count = to_int(a[0]);
-         const std::string text = string_of(a[1]);
+         const std::string text = str(a[1]);
          if (count < 0 || count * static_cast<std::int64_t>(text.size() + 1) > kMaxItems * 8) {
-             return bad_call("repeat: the result is too long");
+             return wrong("repeat: the result is too long");
          }
          std::string out;
          for (std::int64_t i = 0; i < count; ++i) {
@@ -454,19 +381,19 @@ const Entry kEntries[] = {
          return out;
      }},
     {"substr", 3, 3, [](Args& a) -> Result<Dyn> {
-         const std::string text = string_of(a[2]);
+         const std::string text = str(a[2]);
          const auto size = static_cast<std::int64_t>(text.size());
          const std::int64_t from = std::clamp<std::int64_t>(to_int(a[0]), 0, size);
          const std::int64_t end = to_int(a[1]) < 0 || to_int(a[1]) > size ? size : to_int(a[1]);
          return text.substr(static_cast<std::size_t>(from), static_cast<std::size_t>(std::max<std::int64_t>(end - from, 0)));
      }},
     {"nospace", 1, 1, [](Args& a) -> Result<Dyn> {
-         std::string out = string_of(a[0]);
+         std::string out = str(a[0]);
          std::erase_if(out, [](char c) { return c == ' ' || c == '\t' || c == '\n' || c == '\r'; });
          return out;
      }},
     {"trunc", 2, 2, [](Args& a) -> Result<Dyn> {
-         const std::string text = string_of(a[1]);
+         const std::string text = str(a[1]);
          const std::int64_t count = to_int(a[0]);
          const auto size = static_cast<std::int64_t>(text.size());
          if (count < 0) {
@@ -475,7 +402,7 @@ const Entry kEntries[] = {
          return text.substr(0, static_cast<std::size_t>(count));
      }},
     {"abbrev", 2, 2, [](Args& a) -> Result<Dyn> {
-         const std::string text = string_of(a[1]);
+         const std::string text = str(a[1]);
          const std::int64_t width = to_int(a[0]);
          return width < 4 || static_cast<std::int64_t>(text.size()) <= width
                     ? text
@@ -483,52 +410,52 @@ const Entry kEntries[] = {
      }},
     {"initials", 1, 1, [](Args& a) -> Result<Dyn> {
          std::string out;
-         for (const Dyn& word : split(" ", string_of(a[0]), -1)) {
-             out += string_of(word).substr(0, 1);
+         for (const Dyn& word : split_text(" ", str(a[0]))) {
+             out += str(word).substr(0, 1);
          }
          return out;
      }},
-    {"wrap", 2, 2, [](Args& a) -> Result<Dyn> { return wrap(to_int(a[0]), "\n", string_of(a[1])); }},
-    {"wrapWith", 3, 3, [](Args& a) -> Result<Dyn> { return wrap(to_int(a[0]), string_of(a[1]), string_of(a[2])); }},
-    {"contains", 2, 2, [](Args& a) -> Result<Dyn> { return string_of(a[1]).find(string_of(a[0])) != std::string::npos; }},
-    {"hasPrefix", 2, 2, [](Args& a) -> Result<Dyn> { return string_of(a[1]).starts_with(string_of(a[0])); }},
-    {"hasSuffix", 2, 2, [](Args& a) -> Result<Dyn> { return string_of(a[1]).ends_with(string_of(a[0])); }},
+    {"wrap", 2, 2, [](Args& a) -> Result<Dyn> { return wrap(to_int(a[0]), "\n", str(a[1])); }},
+    {"wrapWith", 3, 3, [](Args& a) -> Result<Dyn> { return wrap(to_int(a[0]), str(a[1]), str(a[2])); }},
+    {"contains", 2, 2, [](Args& a) -> Result<Dyn> { return str(a[1]).find(str(a[0])) != std::string::npos; }},
+    {"hasPrefix", 2, 2, [](Args& a) -> Result<Dyn> { return str(a[1]).starts_with(str(a[0])); }},
+    {"hasSuffix", 2, 2, [](Args& a) -> Result<Dyn> { return str(a[1]).ends_with(str(a[0])); }},
     {"quote", 0, kAny, [](Args& a) -> Result<Dyn> {
          std::string out;
          for (const Dyn& item : a) {
-             out += item.is_nil() ? "" : (out.empty() ? "" : " ") + go_quote(string_of(item));
+             out += item.is_nil() ? "" : (out.empty() ? "" : " ") + go_quote(str(item));
          }
          return out;
      }},
     {"squote", 0, kAny, [](Args& a) -> Result<Dyn> {
          std::string out;
          for (const Dyn& item : a) {
-             out += item.is_nil() ? "" : (out.empty() ? "'" : " '") + string_of(item) + "'";
+             out += item.is_nil() ? "" : (out.empty() ? "'" : " '") + str(item) + "'";
          }
          return out;
      }},
     {"cat", 0, kAny, [](Args& a) -> Result<Dyn> {
          std::string out;
          for (const Dyn& item : a) {
-             out += (out.empty() ? "" : " ") + string_of(item);
+             out += (out.empty() ? "" : " ") + str(item);
          }
          return out;
      }},
-    {"indent", 2, 2, [](Args& a) -> Result<Dyn> { return indent(to_int(a[0]), string_of(a[1])); }},
-    {"nindent", 2, 2, [](Args& a) -> Result<Dyn> { return "\n" + indent(to_int(a[0]), string_of(a[1])); }},
-    {"replace", 3, 3, [](Args& a) -> Result<Dyn> { return replace_every(string_of(a[0]), string_of(a[1]), string_of(a[2])); }},
+    {"indent", 2, 2, [](Args& a) -> Result<Dyn> { return indent(to_int(a[0]), str(a[1])); }},
+    {"nindent", 2, 2, [](Args& a) -> Result<Dyn> { return "\n" + indent(to_int(a[0]), str(a[1])); }},
+    {"replace", 3, 3, [](Args& a) -> Result<Dyn> { return strings::replace_all(str(a[2]), str(a[0]), str(a[1])); }},
     {"plural", 3, 3, [](Args& a) -> Result<Dyn> { return to_int(a[2]) == 1 ? a[0] : a[1]; }},
-    {"snakecase", 1, 1, [](Args& a) -> Result<Dyn> { return snake(string_of(a[0]), '_'); }},
-    {"kebabcase", 1, 1, [](Args& a) -> Result<Dyn> { return snake(string_of(a[0]), '-'); }},
-    {"camelcase", 1, 1, [](Args& a) -> Result<Dyn> { return camel(string_of(a[0])); }},
+    {"snakecase", 1, 1, [](Args& a) -> Result<Dyn> { return snake(str(a[0]), '_'); }},
+    {"kebabcase", 1, 1, [](Args& a) -> Result<Dyn> { return snake(str(a[0]), '-'); }},
+    {"camelcase", 1, 1, [](Args& a) -> Result<Dyn> { return camel(str(a[0])); }},
     {"swapcase", 1, 1, [](Args& a) -> Result<Dyn> {
-         return map_text(string_of(a[0]), [](char c) { return is_upper(c) ? low(c) : up(c); });
+         return map_text(str(a[0]), [](char c) { return is_upper(c) ? lower_case(c) : upper_case(c); });
      }},
-    {"toString", 1, 1, [](Args& a) -> Result<Dyn> { return string_of(a[0]); }},
+    {"toString", 1, 1, [](Args& a) -> Result<Dyn> { return str(a[0]); }},
     {"toStrings", 1, 1, [](Args& a) -> Result<Dyn> {
          DynList out;
          for (const Dyn& item : list_of(a[0])) {
-             out.emplace_back(string_of(item));
+             out.emplace_back(str(item));
          }
          return out;
      }},
@@ -536,55 +463,55 @@ const Entry kEntries[] = {
          std::string out;
          bool first = true;
          for (const Dyn& item : a[1].as_list() != nullptr ? list_of(a[1]) : DynList{a[1]}) {
-             out += (first ? "" : string_of(a[0])) + string_of(item);
+             out += (first ? "" : str(a[0])) + str(item);
              first = false;
          }
          return out;
      }},
-    {"splitList", 2, 2, [](Args& a) -> Result<Dyn> { return split(string_of(a[0]), string_of(a[1]), -1); }},
-    {"split", 2, 2, [](Args& a) -> Result<Dyn> { return numbered(split(string_of(a[0]), string_of(a[1]), -1)); }},
-    {"splitn", 3, 3, [](Args& a) -> Result<Dyn> { return numbered(split(string_of(a[0]), string_of(a[2]), to_int(a[1]))); }},
+    {"splitList", 2, 2, [](Args& a) -> Result<Dyn> { return split_text(str(a[0]), str(a[1])); }},
+    {"split", 2, 2, [](Args& a) -> Result<Dyn> { return numbered(split_text(str(a[0]), str(a[1]))); }},
+    {"splitn", 3, 3, [](Args& a) -> Result<Dyn> { return numbered(split_text(str(a[0]), str(a[2]), to_int(a[1]))); }},
     {"sortAlpha", 1, 1, [](Args& a) -> Result<Dyn> {
          std::vector<std::string> items;
          for (const Dyn& item : list_of(a[0])) {
-             items.push_back(string_of(item));
+             items.push_back(str(item));
          }
          std::ranges::sort(items);
          return DynList(items.begin(), items.end());
      }},
-    {"b64enc", 1, 1, [](Args& a) -> Result<Dyn> { return base64_encode(string_of(a[0])); }},
+    {"b64enc", 1, 1, [](Args& a) -> Result<Dyn> { return base64_encode(str(a[0])); }},
     {"b64dec", 1, 1, [](Args& a) -> Result<Dyn> {
-         const auto bytes = base64_decode(string_of(a[0]));
+         const auto bytes = base64_decode(str(a[0]));
          return bytes ? Dyn(std::string(bytes->begin(), bytes->end())) : Dyn("illegal base64 data");
      }},
-    {"b32enc", 1, 1, [](Args& a) -> Result<Dyn> { return base32(string_of(a[0])); }},
-    {"b32dec", 1, 1, [](Args& a) -> Result<Dyn> { return unbase32(string_of(a[0])); }},
+    {"b32enc", 1, 1, [](Args& a) -> Result<Dyn> { return base32(str(a[0])); }},
+    {"b32dec", 1, 1, [](Args& a) -> Result<Dyn> { return unbase32(str(a[0])); }},
     // Regular expressions.
     {"regexMatch", 2, 2, [](Args& a) -> Result<Dyn> {
-         NL_TRY(const bool out, regex_matches(string_of(a[0]), string_of(a[1])));
+         NL_TRY(const bool out, regex_matches(str(a[0]), str(a[1])));
          return Dyn(out);
      }},
     {"regexFind", 2, 2, [](Args& a) -> Result<Dyn> {
-         NL_TRY(const auto found, regex_find_all(string_of(a[0]), string_of(a[1]), 1));
+         NL_TRY(const auto found, regex_find_all(str(a[0]), str(a[1]), 1));
          return Dyn(found.empty() ? "" : found[0]);
      }},
     {"regexFindAll", 3, 3, [](Args& a) -> Result<Dyn> {
-         NL_TRY(const auto found, regex_find_all(string_of(a[0]), string_of(a[1]), to_int(a[2])));
+         NL_TRY(const auto found, regex_find_all(str(a[0]), str(a[1]), to_int(a[2])));
          return Dyn(DynList(found.begin(), found.end()));
      }},
     {"regexReplaceAll", 3, 3, [](Args& a) -> Result<Dyn> {
-         NL_TRY(std::string out, regex_replace(string_of(a[0]), string_of(a[2]), string_of(a[1]), false));
+         NL_TRY(std::string out, regex_replace(str(a[0]), str(a[2]), str(a[1]), false));
          return Dyn(std::move(out));
      }},
     {"regexReplaceAllLiteral", 3, 3, [](Args& a) -> Result<Dyn> {
-         NL_TRY(std::string out, regex_replace(string_of(a[0]), string_of(a[2]), string_of(a[1]), true));
+         NL_TRY(std::string out, regex_replace(str(a[0]), str(a[2]), str(a[1]), true));
          return Dyn(std::move(out));
      }},
     {"regexSplit", 3, 3, [](Args& a) -> Result<Dyn> {
-         NL_TRY(const auto parts, regex_split(string_of(a[0]), string_of(a[1]), to_int(a[2])));
+         NL_TRY(const auto parts, regex_split(str(a[0]), str(a[1]), to_int(a[2])));
          return Dyn(DynList(parts.begin(), parts.end()));
      }},
-    {"regexQuoteMeta", 1, 1, [](Args& a) -> Result<Dyn> { return regex_quote(string_of(a[0])); }},
+    {"regexQuoteMeta", 1, 1, [](Args& a) -> Result<Dyn> { return regex_quote(str(a[0])); }},
     // Numbers.
     {"add", 1, kAny, [](Args& a) { return fold(a, nullptr, wrap_add); }},
     {"add1", 1, 1, [](Args& a) -> Result<Dyn> { return wrap_add(to_int(a[0]), 1); }},
@@ -592,13 +519,13 @@ const Entry kEntries[] = {
     {"mul", 1, kAny, [](Args& a) { return fold(a, nullptr, wrap_mul); }},
     {"div", 2, 2, [](Args& a) -> Result<Dyn> {
          const std::int64_t by = to_int(a[1]);
-         return by == 0    ? Result<Dyn>(bad_call("division by zero"))
+         return by == 0    ? Result<Dyn>(wrong("division by zero"))
                 : by == -1 ? Dyn(wrap_mul(to_int(a[0]), -1))
                            : Dyn(to_int(a[0]) / by);
      }},
     {"mod", 2, 2, [](Args& a) -> Result<Dyn> {
          const std::int64_t by = to_int(a[1]);
-         return by == 0 ? Result<Dyn>(bad_call("division by zero")) : by == -1 ? Dyn(0) : Dyn(to_int(a[0]) % by);
+         return by == 0 ? Result<Dyn>(wrong("division by zero")) : by == -1 ? Dyn(0) : Dyn(to_int(a[0]) % by);
      }},
     {"max", 1, kAny, [](Args& a) { return fold(a, nullptr, [](std::int64_t x, std::int64_t y) { return std::max(x, y); }); }},
     {"biggest", 1, kAny, [](Args& a) { return fold(a, nullptr, [](std::int64_t x, std::int64_t y) { return std::max(x, y); }); }},
@@ -623,7 +550,7 @@ const Entry kEntries[] = {
     {"atoi", 1, 1, [](Args& a) -> Result<Dyn> { return to_int(a[0]); }},
     {"float64", 1, 1, [](Args& a) -> Result<Dyn> { return to_float(a[0]); }},
     {"toDecimal", 1, 1, [](Args& a) -> Result<Dyn> {
-         const std::string text = string_of(a[0]);
+         const std::string text = str(a[0]);
          std::int64_t out = 0;
          std::from_chars(text.data(), text.data() + text.size(), out, 8);
          return out;
@@ -637,7 +564,7 @@ const Entry kEntries[] = {
          NL_TRY(const Dyn numbers, steps(from, a.empty() ? from : to + (step > 0 ? 1 : -1), step));
          std::string out;
          for (const Dyn& item : list_of(numbers)) {
-             out += (out.empty() ? "" : " ") + string_of(item);
+             out += (out.empty() ? "" : " ") + str(item);
          }
          return out;
      }},
@@ -651,14 +578,14 @@ const Entry kEntries[] = {
     {"all", 0, kAny, [](Args& a) -> Result<Dyn> { return std::ranges::all_of(a, [](const Dyn& v) { return v.truth(); }); }},
     {"any", 0, kAny, [](Args& a) -> Result<Dyn> { return std::ranges::any_of(a, [](const Dyn& v) { return v.truth(); }); }},
     {"ternary", 3, 3, [](Args& a) -> Result<Dyn> { return a[2].truth() ? a[0] : a[1]; }},
-    {"fail", 1, 1, [](Args& a) -> Result<Dyn> { return bad_call(string_of(a[0])); }},
+    {"fail", 1, 1, [](Args& a) -> Result<Dyn> { return wrong(str(a[0])); }},
     // Data.
     {"toJson", 1, 1, [](Args& a) -> Result<Dyn> { return to_json(a[0], false, true); }},
     {"mustToJson", 1, 1, [](Args& a) -> Result<Dyn> { return to_json(a[0], false, true); }},
     {"toPrettyJson", 1, 1, [](Args& a) -> Result<Dyn> { return to_json(a[0], true, true); }},
     {"toRawJson", 1, 1, [](Args& a) -> Result<Dyn> { return to_json(a[0], false, false); }},
-    {"fromJson", 1, 1, [](Args& a) -> Result<Dyn> { return parse_json(string_of(a[0])).value_or(Dyn()); }},
-    {"mustFromJson", 1, 1, [](Args& a) -> Result<Dyn> { return parse_json(string_of(a[0])); }},
+    {"fromJson", 1, 1, [](Args& a) -> Result<Dyn> { return parse_json(str(a[0])).value_or(Dyn()); }},
+    {"mustFromJson", 1, 1, [](Args& a) -> Result<Dyn> { return parse_json(str(a[0])); }},
     // Lists.
     {"list", 0, kAny, [](Args& a) -> Result<Dyn> { return DynList(a); }},
     {"tuple", 0, kAny, [](Args& a) -> Result<Dyn> { return DynList(a); }},
@@ -733,7 +660,7 @@ const Entry kEntries[] = {
     {"chunk", 2, 2, [](Args& a) -> Result<Dyn> {
          const std::int64_t size = to_int(a[0]);
          if (size <= 0) {
-             return bad_call("chunk: the size must be above 0");
+             return wrong("chunk: the size must be above 0");
          }
          DynList out;
          DynList part;
@@ -752,33 +679,33 @@ const Entry kEntries[] = {
     {"dict", 0, kAny, [](Args& a) -> Result<Dyn> {
          Fields out;
          for (std::size_t i = 0; i < a.size(); i += 2) {
-             out.insert_or_assign(string_of(a[i]), i + 1 < a.size() ? a[i + 1] : Dyn(""));
+             out.insert_or_assign(str(a[i]), i + 1 < a.size() ? a[i + 1] : Dyn(""));
          }
          return make_map(std::move(out));
      }},
     {"get", 2, 2, [](Args& a) -> Result<Dyn> {
-         const auto at = fields_of(a[0]).find(string_of(a[1]));
+         const auto at = fields_of(a[0]).find(str(a[1]));
          return at == fields_of(a[0]).end() ? Dyn("") : at->second;
      }},
     {"set", 3, 3, [](Args& a) -> Result<Dyn> {
          if (a[0].as_object() == nullptr) {
-             return bad_call("set: the first must be a dict");
+             return wrong("set: the first must be a dict");
          }
-         a[0].as_object()->fields.insert_or_assign(string_of(a[1]), a[2]);
+         a[0].as_object()->fields.insert_or_assign(str(a[1]), a[2]);
          return a[0];
      }},
     {"unset", 2, 2, [](Args& a) -> Result<Dyn> {
          if (a[0].as_object() == nullptr) {
-             return bad_call("unset: the first must be a dict");
+             return wrong("unset: the first must be a dict");
          }
-         a[0].as_object()->fields.erase(string_of(a[1]));
+         a[0].as_object()->fields.erase(str(a[1]));
          return a[0];
      }},
-    {"hasKey", 2, 2, [](Args& a) -> Result<Dyn> { return fields_of(a[0]).contains(string_of(a[1])); }},
+    {"hasKey", 2, 2, [](Args& a) -> Result<Dyn> { return fields_of(a[0]).contains(str(a[1])); }},
     {"pluck", 1, kAny, [](Args& a) -> Result<Dyn> {
          DynList out;
          for (std::size_t i = 1; i < a.size(); ++i) {
-             const auto at = fields_of(a[i]).find(string_of(a[0]));
+             const auto at = fields_of(a[i]).find(str(a[0]));
              if (at != fields_of(a[i]).end()) {
                  out.push_back(at->second);
              }
@@ -804,7 +731,7 @@ const Entry kEntries[] = {
     {"pick", 1, kAny, [](Args& a) -> Result<Dyn> {
          Fields out;
          for (std::size_t i = 1; i < a.size(); ++i) {
-             const auto at = fields_of(a[0]).find(string_of(a[i]));
+             const auto at = fields_of(a[0]).find(str(a[i]));
              if (at != fields_of(a[0]).end()) {
                  out.insert(*at);
              }
@@ -814,7 +741,7 @@ const Entry kEntries[] = {
     {"omit", 1, kAny, [](Args& a) -> Result<Dyn> {
          Fields out = fields_of(a[0]);
          for (std::size_t i = 1; i < a.size(); ++i) {
-             out.erase(string_of(a[i]));
+             out.erase(str(a[i]));
          }
          return make_map(std::move(out));
      }},
@@ -827,45 +754,45 @@ const Entry kEntries[] = {
     // Kinds.
     {"kindOf", 1, 1, [](Args& a) -> Result<Dyn> { return std::string(a[0].kind()); }},
     {"typeOf", 1, 1, [](Args& a) -> Result<Dyn> { return go_sprintf("%T", {a[0]}); }},
-    {"kindIs", 2, 2, [](Args& a) -> Result<Dyn> { return string_of(a[0]) == a[1].kind(); }},
-    {"typeIs", 2, 2, [](Args& a) -> Result<Dyn> { return string_of(a[0]) == go_sprintf("%T", {a[1]}); }},
+    {"kindIs", 2, 2, [](Args& a) -> Result<Dyn> { return str(a[0]) == a[1].kind(); }},
+    {"typeIs", 2, 2, [](Args& a) -> Result<Dyn> { return str(a[0]) == go_sprintf("%T", {a[1]}); }},
     {"typeIsLike", 2, 2, [](Args& a) -> Result<Dyn> {
          const std::string type = go_sprintf("%T", {a[1]});
-         return string_of(a[0]) == type || "*" + string_of(a[0]) == type;
+         return str(a[0]) == type || "*" + str(a[0]) == type;
      }},
     {"deepEqual", 2, 2, [](Args& a) -> Result<Dyn> { return same(a[0], a[1]); }},
     // Paths.
     {"base", 1, 1, [](Args& a) -> Result<Dyn> {
-         const std::string path = trim_set(string_of(a[0]), "/", false, true);
-         return path.empty() ? (string_of(a[0]).empty() ? Dyn(".") : Dyn("/")) : Dyn(path.substr(path.rfind('/') + 1));
+         const std::string path(strings::trim_right(str(a[0]), "/"));
+         return path.empty() ? (str(a[0]).empty() ? Dyn(".") : Dyn("/")) : Dyn(path.substr(path.rfind('/') + 1));
      }},
     {"dir", 1, 1, [](Args& a) -> Result<Dyn> {
-         const std::string path = string_of(a[0]);
+         const std::string path = str(a[0]);
          const std::size_t slash = path.rfind('/');
-         return clean_path(slash == std::string::npos ? "." : path.substr(0, slash + 1));
+         return strings::clean_path(slash == std::string::npos ? "." : path.substr(0, slash + 1));
      }},
-    {"clean", 1, 1, [](Args& a) -> Result<Dyn> { return clean_path(string_of(a[0])); }},
+    {"clean", 1, 1, [](Args& a) -> Result<Dyn> { return strings::clean_path(str(a[0])); }},
     {"ext", 1, 1, [](Args& a) -> Result<Dyn> {
-         const std::string path = string_of(a[0]);
+         const std::string path = str(a[0]);
          const std::size_t dot = path.rfind('.');
          return dot == std::string::npos || path.find('/', dot) != std::string::npos ? "" : path.substr(dot);
      }},
-    {"isAbs", 1, 1, [](Args& a) -> Result<Dyn> { return string_of(a[0]).starts_with('/'); }},
+    {"isAbs", 1, 1, [](Args& a) -> Result<Dyn> { return str(a[0]).starts_with('/'); }},
     // Sums.
-    {"sha1sum", 1, 1, [](Args& a) -> Result<Dyn> { return hex_encode(template_digest("sha1", string_of(a[0]))); }},
-    {"sha256sum", 1, 1, [](Args& a) -> Result<Dyn> { return hex_encode(template_digest("sha256", string_of(a[0]))); }},
-    {"sha512sum", 1, 1, [](Args& a) -> Result<Dyn> { return hex_encode(template_digest("sha512", string_of(a[0]))); }},
-    {"md5sum", 1, 1, [](Args& a) -> Result<Dyn> { return hex_encode(template_digest("md5", string_of(a[0]))); }},
+    {"sha1sum", 1, 1, [](Args& a) -> Result<Dyn> { return hex_encode(template_digest("sha1", str(a[0]))); }},
+    {"sha256sum", 1, 1, [](Args& a) -> Result<Dyn> { return hex_encode(template_digest("sha256", str(a[0]))); }},
+    {"sha512sum", 1, 1, [](Args& a) -> Result<Dyn> { return hex_encode(template_digest("sha512", str(a[0]))); }},
+    {"md5sum", 1, 1, [](Args& a) -> Result<Dyn> { return hex_encode(template_digest("md5", str(a[0]))); }},
     {"adler32sum", 1, 1, [](Args& a) -> Result<Dyn> {
          std::uint32_t low_sum = 1;
          std::uint32_t high_sum = 0;
-         for (const char c : string_of(a[0])) {
+         for (const char c : str(a[0])) {
              low_sum = (low_sum + static_cast<unsigned char>(c)) % 65521;
              high_sum = (high_sum + low_sum) % 65521;
          }
          return std::to_string((high_sum << 16U) | low_sum);
      }},
-    {"semver", 1, 1, [](Args& a) { return version_of(string_of(a[0])); }},
+    {"semver", 1, 1, [](Args& a) { return version_of(str(a[0])); }},
     {"duration", 1, 1, [](Args& a) -> Result<Dyn> { return to_string(Duration{to_int(a[0]) * 1'000'000'000}); }},
     {"hello", 0, 0, [](Args&) -> Result<Dyn> { return "Hello!"; }},
 };
@@ -884,7 +811,7 @@ void add_sprig_functions(TemplateFunctions& functions, const TemplateWorld& worl
     for (const Entry& entry : kEntries) {
         functions[std::string("sprig_") + entry.name] = [&entry](Args& a) -> Result<Dyn> {
             if (a.size() < entry.least || a.size() > entry.most) {
-                return bad_call(fmt::format(
+                return wrong(fmt::format(
                     "wrong number of args for {}: want at least {} got {}",
                     entry.name,
                     entry.least,
@@ -896,7 +823,7 @@ void add_sprig_functions(TemplateFunctions& functions, const TemplateWorld& worl
     }
     for (const char* name : {"env", "expandenv", "getHostByName"}) {
         functions[std::string("sprig_") + name] = [](Args&) -> Result<Dyn> {
-            return bad_call("function is disabled");
+            return wrong("function is disabled");
         };
     }
     functions["sprig_unixEpoch"] = [&world](Args&) -> Result<Dyn> {
@@ -912,7 +839,7 @@ void add_sprig_functions(TemplateFunctions& functions, const TemplateWorld& worl
         return [&world, letters](Args& a) -> Result<Dyn> {
             const std::int64_t size = a.empty() ? 0 : to_int(last_of(a));
             if (size < 0 || size > kMaxItems) {
-                return bad_call("the length is out of range");
+                return wrong("the length is out of range");
             }
             return random_text(world, static_cast<std::size_t>(size), letters);
         };
@@ -922,7 +849,7 @@ void add_sprig_functions(TemplateFunctions& functions, const TemplateWorld& worl
     functions["sprig_randNumeric"] = random(kLetters.substr(52));
     functions["sprig_randInt"] = [&world](Args& a) -> Result<Dyn> {
         if (a.size() != 2 || to_int(a[1]) <= to_int(a[0])) {
-            return bad_call("randInt: want a lower and a higher bound");
+            return wrong("randInt: want a lower and a higher bound");
         }
         const auto span = static_cast<std::uint64_t>(to_int(a[1]) - to_int(a[0]));
         return to_int(a[0]) + static_cast<std::int64_t>(world.entropy() % span);

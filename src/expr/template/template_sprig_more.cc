@@ -2,7 +2,9 @@
 // "mustFirst" is "first", "osBase" is "base". Source: Sprig's documentation; semver constraints as
 // Masterminds/semver reads them.
 
+#include "base/letters.h"
 #include "base/time.h"
+#include "expr/template/template_calls.h"
 #include "expr/template/template_functions.h"
 
 #include <fmt/format.h>
@@ -21,18 +23,10 @@ namespace {
 
 using Args = TemplateArguments;
 
-std::unexpected<Error> refuse(std::string message) {
-    return std::unexpected(Error{ErrorCode::InvalidArgument, std::move(message)});
-}
-
-std::string words_of(const Dyn& value) {
-    return value.is_nil() ? "" : value.text();
-}
-
 Result<void> expect(const Args& a, std::size_t count) {
     return a.size() == count
                ? Result<void>()
-               : refuse(fmt::format("wrong number of args: want {} got {}", count, a.size()));
+               : wrong(fmt::format("wrong number of args: want {} got {}", count, a.size()));
 }
 
 // ---- versions
@@ -162,7 +156,7 @@ Result<bool> satisfies_all(const SemanticVersion& v, std::string_view rules) {
         rest.remove_prefix(number.size());
         const auto wanted = parse_version(number);
         if (!wanted) {
-            return refuse(fmt::format("improper constraint: {}", rules));
+            return wrong(fmt::format("improper constraint: {}", rules));
         }
         all = all && satisfies(v, sign, *wanted);
     }
@@ -171,11 +165,11 @@ Result<bool> satisfies_all(const SemanticVersion& v, std::string_view rules) {
 
 Result<Dyn> semver_compare(Args& a) {
     NL_TRY_VOID(expect(a, 2));
-    const auto version = parse_version(words_of(a[1]));
+    const auto version = parse_version(str(a[1]));
     if (!version || version->given == 0) {
-        return refuse("Invalid Semantic Version");
+        return wrong("Invalid Semantic Version");
     }
-    const std::string rules = words_of(a[0]);
+    const std::string rules = str(a[0]);
     for (std::size_t at = 0; at <= rules.size();) {
         const std::size_t end = std::min(rules.find("||", at), rules.size());
         NL_TRY(
@@ -193,7 +187,7 @@ Result<Dyn> semver_compare(Args& a) {
 
 Result<Dyn> url_parse(Args& a) {
     NL_TRY_VOID(expect(a, 1));
-    const std::string whole = words_of(a[0]);
+    const std::string whole = str(a[0]);
     std::string_view rest = whole;
     std::map<std::string, Dyn, std::less<>> out;
     const auto cut = [&](std::string_view sign) {
@@ -238,12 +232,12 @@ Result<Dyn> url_parse(Args& a) {
 Result<Dyn> url_join(Args& a) {
     NL_TRY_VOID(expect(a, 1));
     if (a[0].as_object() == nullptr) {
-        return refuse("urlJoin: want a dict");
+        return wrong("urlJoin: want a dict");
     }
     const auto part = [&](std::string_view name) {
         const auto& fields = a[0].as_object()->fields;
         const auto at = fields.find(name);
-        return at == fields.end() ? std::string() : words_of(at->second);
+        return at == fields.end() ? std::string() : str(at->second);
     };
     const auto with = [](const std::string& before, const std::string& text, const char* after) {
         return text.empty() ? std::string() : before + text + after;
@@ -289,7 +283,7 @@ Result<Dyn> duration_round(Args& a) {
 /// Cut on both sides, with "..." where something is missing.
 Result<Dyn> abbreviate_both(Args& a) {
     NL_TRY_VOID(expect(a, 3));
-    const std::string text = words_of(a[2]);
+    const std::string text = str(a[2]);
     const auto size = static_cast<std::int64_t>(text.size());
     const std::int64_t left = std::min(to_int(a[0]), size);
     const std::int64_t width = to_int(a[1]);
@@ -352,13 +346,13 @@ constexpr std::array<const char*, 16> kNotHere{
 void add_more_sprig_functions(TemplateFunctions& f, const TemplateWorld& world) {
     const auto name_of = [](std::string_view name) { return "sprig_" + std::string(name); };
     const auto must = [](std::string name) {
-        name[0] = static_cast<char>(name[0] - 'a' + 'A');
+        name[0] = upper_case(name[0]);
         return "sprig_must" + name;
     };
     for (const auto& [name, at] : kOfLists) {
         TemplateFunction checked = [inner = f.at(name_of(name)), name, at](Args& a) -> Result<Dyn> {
             if (at < a.size() && a[at].as_list() == nullptr && !a[at].is_nil()) {
-                return refuse(fmt::format("Cannot find {} on type {}", name, a[at].kind()));
+                return wrong(fmt::format("Cannot find {} on type {}", name, a[at].kind()));
             }
             return inner(a);
         };
@@ -379,7 +373,7 @@ void add_more_sprig_functions(TemplateFunctions& f, const TemplateWorld& world) 
     }
     for (const char* name : {"base", "dir", "clean", "ext", "isAbs"}) {
         std::string other = name;
-        other[0] = static_cast<char>(other[0] - 'a' + 'A');
+        other[0] = upper_case(other[0]);
         f["sprig_os" + other] = f.at(name_of(name));
     }
     f["sprig_semverCompare"] = semver_compare;
@@ -393,13 +387,13 @@ void add_more_sprig_functions(TemplateFunctions& f, const TemplateWorld& world) 
     };
     for (const char* name : kNotHere) {
         f[name_of(name)] = [name](Args&) -> Result<Dyn> {
-            return refuse(fmt::format("sprig_{} is not offered by this node", name));
+            return wrong(fmt::format("sprig_{} is not offered by this node", name));
         };
     }
     if (world.entropy) {
         f["sprig_shuffle"] = [&world](Args& a) -> Result<Dyn> {
             NL_TRY_VOID(expect(a, 1));
-            std::string text = words_of(a[0]);
+            std::string text = str(a[0]);
             for (std::size_t i = text.size(); i > 1; --i) {
                 std::swap(text[i - 1], text[world.entropy() % i]);
             }

@@ -2,6 +2,8 @@
 // scratch that the parts of one template share.
 
 #include "base/bytes.h"
+#include "base/calendar.h"
+#include "expr/template/template_calls.h"
 #include "expr/template/template_functions.h"
 
 #include <fmt/format.h>
@@ -14,10 +16,6 @@ namespace {
 
 using Args = TemplateArguments;
 
-std::unexpected<Error> wrong(std::string message) {
-    return std::unexpected(Error{ErrorCode::InvalidArgument, std::move(message)});
-}
-
 Result<void> want(const Args& a, std::size_t least, std::size_t most) {
     if (a.size() < least || a.size() > most) {
         return wrong(
@@ -27,33 +25,11 @@ Result<void> want(const Args& a, std::size_t least, std::size_t most) {
     return {};
 }
 
-std::string str(const Dyn& value) {
-    return value.is_nil() ? "" : value.text();
-}
-
 /// Go's reference time, as consul-template's `timestamp` takes it: the common parts.
 std::string format_time(WallTime at, std::string_view layout) {
     const CivilTime t = to_civil(at);
-    constexpr std::array<std::string_view, 12> kMonths{
-        "January",
-        "February",
-        "March",
-        "April",
-        "May",
-        "June",
-        "July",
-        "August",
-        "September",
-        "October",
-        "November",
-        "December"
-    };
-    constexpr std::array<std::string_view, 7> kDays{
-        "Thursday", "Friday", "Saturday", "Sunday", "Monday", "Tuesday", "Wednesday"
-    };
-    const std::int64_t days = at.unix_ns / 86'400'000'000'000;
-    const std::string_view day = kDays[static_cast<std::size_t>(((days % 7) + 7) % 7)];
-    const std::string_view month = kMonths[static_cast<std::size_t>(t.month - 1)];
+    const std::string_view day = calendar::weekday_name(calendar::weekday(t));
+    const std::string_view month = calendar::month_name(t.month);
     const int twelve = t.hour % 12 == 0 ? 12 : t.hour % 12;
     const std::vector<std::pair<std::string_view, std::string>> parts{
         {"2006", fmt::format("{:04}", t.year)},

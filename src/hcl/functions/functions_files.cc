@@ -1,4 +1,5 @@
 #include "base/bytes.h"
+#include "base/strings.h"
 #include "hcl/internal/function_groups.h"
 #include "hcl/text.h"
 
@@ -8,28 +9,6 @@ namespace nl::hcl::internal {
 namespace {
 
 constexpr std::string_view kDisabled = "filesystem function disabled";
-
-/// As Go's filepath.Clean.
-std::string cleaned(std::string_view path) {
-    const bool rooted = path.starts_with('/');
-    std::vector<std::string_view> parts;
-    while (!path.empty()) {
-        const std::size_t end = std::min(path.find('/'), path.size());
-        const std::string_view part = path.substr(0, end);
-        path.remove_prefix(std::min(end + 1, path.size()));
-        if (part.empty() || part == ".") {
-            continue;
-        }
-        if (part == ".." && !parts.empty() && parts.back() != "..") {
-            parts.pop_back();
-        } else if (part != ".." || !rooted) {
-            parts.push_back(part);
-        }
-    }
-    std::string out = rooted ? "/" : "";
-    out += fmt::format("{}", fmt::join(parts, "/"));
-    return out.empty() ? "." : out;
-}
 
 std::string expanded(std::string_view path, const FileAccess& files) {
     if (path == "~" || path.starts_with("~/")) {
@@ -106,9 +85,9 @@ void add_file_functions(FunctionTable& table) {
                 return wrong(std::string(kDisabled));
             }
             const std::string& given = a[0].as_string();
-            return Value::string(
-                cleaned(given.starts_with('/') ? given : e.files->working_directory() + "/" + given)
-            );
+            return Value::string(strings::clean_path(
+                given.starts_with('/') ? given : e.files->working_directory() + "/" + given
+            ));
         }
     };
     table["pathexpand"] = {
@@ -145,7 +124,7 @@ void add_file_functions(FunctionTable& table) {
             const std::string_view p = a[0].as_string();
             const std::size_t slash = p.find_last_of('/');
             return Value::string(
-                slash == std::string_view::npos ? "." : cleaned(p.substr(0, slash + 1))
+                slash == std::string_view::npos ? "." : strings::clean_path(p.substr(0, slash + 1))
             );
         }
     };

@@ -1,3 +1,4 @@
+#include "base/strings.h"
 #include "hcl/internal/function_groups.h"
 
 #include <re2/re2.h>
@@ -107,7 +108,7 @@ FunctionResult replaced(Arguments a, FunctionEnvironment&) {
         copied = end;
         // On by a character at least.
         std::size_t next = at + 1;
-        while (next < text.size() && (static_cast<unsigned char>(text[next]) & 0xC0) == 0x80) {
+        while (next < text.size() && strings::is_continuation(text[next])) {
             ++next;
         }
         at = std::max(next, end);

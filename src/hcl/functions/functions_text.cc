@@ -1,3 +1,4 @@
+#include "base/strings.h"
 #include "hcl/internal/function_groups.h"
 #include "hcl/text.h"
 
@@ -64,10 +65,7 @@ std::string_view trimmed(std::string_view text, std::string_view set) {
         text.remove_prefix(n);
     }
     while (!text.empty()) {
-        std::size_t start = text.size() - 1;
-        while (start > 0 && (static_cast<unsigned char>(text[start]) & 0xC0) == 0x80) {
-            --start;
-        }
+        const std::size_t start = strings::character_start(text, text.size() - 1);
         if (matching_front(text.substr(start), set) == 0) {
             break;
         }
@@ -85,10 +83,7 @@ std::string_view trimmed_space(std::string_view text) {
         text.remove_prefix(c.length);
     }
     while (!text.empty()) {
-        std::size_t start = text.size() - 1;
-        while (start > 0 && (static_cast<unsigned char>(text[start]) & 0xC0) == 0x80) {
-            --start;
-        }
+        const std::size_t start = strings::character_start(text, text.size() - 1);
         const CodePoint c = decode(text.substr(start));
         if (c.length == 0 || !is_space(c.value)) {
             break;
@@ -142,14 +137,10 @@ FunctionResult split(Arguments a, FunctionEnvironment&) {
         }
         return Value::list(Kind::String, std::move(items));
     }
-    while (true) {
-        const std::size_t found = rest.find(separator);
-        items.push_back(Value::string(rest.substr(0, found)));
-        if (found == std::string_view::npos) {
-            return Value::list(Kind::String, std::move(items));
-        }
-        rest.remove_prefix(found + separator.size());
+    for (const std::string_view part : strings::split(rest, separator)) {
+        items.push_back(Value::string(part));
     }
+    return Value::list(Kind::String, std::move(items));
 }
 
 FunctionResult replaced(Arguments a, FunctionEnvironment&) {

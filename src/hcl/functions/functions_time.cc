@@ -1,98 +1,115 @@
+#include "base/calendar.h"
 #include "hcl/internal/function_groups.h"
 
-#include <array>
+#include <algorithm>
+#include <utility>
 
 namespace nl::hcl::internal {
 namespace {
 
-constexpr std::array<std::string_view, 12> kMonths{
-    "January",
-    "February",
-    "March",
-    "April",
-    "May",
-    "June",
-    "July",
-    "August",
-    "September",
-    "October",
-    "November",
-    "December"
-};
-constexpr std::array<std::string_view, 7> kDays{
-    "Sunday", "Monday", "Tuesday", "Wednesday", "Thursday", "Friday", "Saturday"
-};
-
 /// A time as it is written: of any year, with the offset that formats show.
-struct Stamp {
-    int year{0};
-    int month{0};
-    int day{0};
-    int hour{0};
-    int minute{0};
-    int second{0};
-    std::int64_t nanos{0};
+struct Stamp : CivilTime {
     int offset_minutes{0};
 };
 
-/// Days since 1970-01-01 in the Gregorian calendar.
-std::int64_t days_since_epoch(int year, int month, int day) {
-    // Years begin in March, so that the leap day is the last one.
-    const std::int64_t y = year - (month <= 2 ? 1 : 0);
-    const std::int64_t era = (y >= 0 ? y : y - 399) / 400;
-    const std::int64_t in_era = y - era * 400;
-    const std::int64_t in_year = (153 * (month + (month > 2 ? -3 : 9)) + 2) / 5 + day - 1;
-    return era * 146'097 + in_era * 365 + in_era / 4 - in_era / 100 + in_year - 719'468;
-}
-
-/// The local date and time that many seconds later.
-Stamp later(const Stamp& stamp, std::int64_t seconds, std::int64_t nanos) {
+/// The local date and time so much later.
+CivilTime later(const CivilTime& time, Duration span) {
     constexpr std::int64_t kNano = 1'000'000'000;
-    constexpr std::int64_t kDay = 86'400;
-    nanos += stamp.nanos;
-    seconds += nanos / kNano;
-    nanos %= kNano;
-    if (nanos < 0) {
-        nanos += kNano;
-        --seconds;
-    }
-    seconds += days_since_epoch(stamp.year, stamp.month, stamp.day) * kDay + stamp.hour * 3'600 +
-               stamp.minute * 60 + stamp.second;
-    std::int64_t days = seconds / kDay;
-    std::int64_t rest = seconds % kDay;
-    if (rest < 0) {
-        rest += kDay;
-        --days;
-    }
-    Stamp out = stamp;
-    out.nanos = nanos;
-    out.hour = static_cast<int>(rest / 3'600);
-    out.minute = static_cast<int>(rest / 60 % 60);
-    out.second = static_cast<int>(rest % 60);
-    const std::int64_t shifted = days + 719'468;
-    const std::int64_t era = (shifted >= 0 ? shifted : shifted - 146'096) / 146'097;
-    const std::int64_t day_of_era = shifted - era * 146'097;
-    const std::int64_t year_of_era =
-        (day_of_era - day_of_era / 1'460 + day_of_era / 36'524 - day_of_era / 146'096) / 365;
-    const std::int64_t day_of_year =
-        day_of_era - (365 * year_of_era + year_of_era / 4 - year_of_era / 100);
-    const std::int64_t march_month = (5 * day_of_year + 2) / 153;
-    out.day = static_cast<int>(day_of_year - (153 * march_month + 2) / 5 + 1);
-    out.month = static_cast<int>(march_month + (march_month < 10 ? 3 : -9));
-    out.year = static_cast<int>(year_of_era + era * 400 + (out.month <= 2 ? 1 : 0));
-    return out;
+    const std::int64_t nanos = time.nanosecond + span.ns % kNano;
+    const std::int64_t carry = nanos < 0 ? -1 : nanos / kNano;
+    return calendar::from_seconds(calendar::to_seconds(time) + span.ns / kNano + carry);
 }
 
-/// RFC 3339, or why not.
-std::expected<Stamp, std::string> parse_stamp(std::string_view text) {
-    std::string_view rest = text;
-    Stamp out;
-    const auto number = [&](std::size_t length, int low, int high) -> std::optional<int> {
-        int n = 0;
-        if (rest.size() < length) {
+/// Reads RFC 3339 from the front; each part says what is wrong with it in Terraform's words.
+class StampReader {
+public:
+    explicit StampReader(std::string_view text) : rest_(text) {}
+
+    std::expected<Stamp, std::string> read() {
+        if (read_date() && read_time() && read_fraction() && read_offset()) {
+            return out_;
+        }
+        return std::unexpected(std::move(why_));
+    }
+
+private:
+    bool read_date() {
+        const auto year = number(4, 0, 9'999);
+        if (!year) {
+            return unusable("year");
+        }
+        const auto month = take('-') ? number(2, 1, 12) : std::nullopt;
+        if (!month) {
+            return unusable("month");
+        }
+        const auto day = take('-') ? number(2, 1, 31) : std::nullopt;
+        if (!day) {
+            return unusable("day of month");
+        }
+        out_.year = *year;
+        out_.month = *month;
+        out_.day = *day;
+        return true;
+    }
+
+    bool read_time() {
+        if (!take('T')) {
+            return refuse("missing required time introducer 'T'");
+        }
+        return read_part("hour", 23, out_.hour) &&
+               (take(':') ? read_part("minute", 59, out_.minute) : unusable("minute")) &&
+               (take(':') ? read_part("second", 59, out_.second) : unusable("second"));
+    }
+
+    bool read_part(std::string_view name, int most, int& out) {
+        const auto value = number(2, 0, 99);
+        if (!value) {
+            return unusable(name);
+        }
+        out = *value;
+        return out <= most ||
+               refuse(fmt::format("{} must be between 0 and {} inclusive", name, most));
+    }
+
+    bool read_fraction() {
+        if (!take('.')) {
+            return true;
+        }
+        const std::size_t digits = std::min(rest_.find_first_not_of("0123456789"), rest_.size());
+        std::int64_t unit = 100'000'000;
+        for (const char c : rest_.substr(0, digits)) {
+            out_.nanosecond += (c - '0') * unit;
+            unit /= 10;
+        }
+        rest_.remove_prefix(digits);
+        return digits > 0 || unusable("fraction of a second");
+    }
+
+    bool read_offset() {
+        if (rest_.empty()) {
+            return refuse("end of string before UTC offset");
+        }
+        if (out_.day > calendar::days_in_month(out_.year, out_.month)) {
+            return refuse("day out of range");
+        }
+        if (!take('Z')) {
+            const bool minus = take('-');
+            const auto hours = minus || take('+') ? number(2, 0, 24) : std::nullopt;
+            const auto minutes = hours && take(':') ? number(2, 0, 59) : std::nullopt;
+            if (!minutes) {
+                return unusable("UTC offset");
+            }
+            out_.offset_minutes = (*hours * 60 + *minutes) * (minus ? -1 : 1);
+        }
+        return rest_.empty() || refuse("extra characters after UTC offset");
+    }
+
+    std::optional<int> number(std::size_t length, int low, int high) {
+        if (rest_.size() < length) {
             return std::nullopt;
         }
-        for (const char c : rest.substr(0, length)) {
+        int n = 0;
+        for (const char c : rest_.substr(0, length)) {
             if (c < '0' || c > '9') {
                 return std::nullopt;
             }
@@ -101,95 +118,26 @@ std::expected<Stamp, std::string> parse_stamp(std::string_view text) {
         if (n < low || n > high) {
             return std::nullopt;
         }
-        rest.remove_prefix(length);
+        rest_.remove_prefix(length);
         return n;
-    };
-    const auto take = [&](char c) {
-        const bool found = rest.starts_with(c);
-        rest.remove_prefix(found ? 1 : 0);
+    }
+    bool take(char c) {
+        const bool found = rest_.starts_with(c);
+        rest_.remove_prefix(found ? 1 : 0);
         return found;
-    };
-    const auto unusable = [&](std::string_view what) {
-        return std::unexpected(fmt::format("cannot use \"{}\" as {}", rest, what));
-    };
-    const auto year = number(4, 0, 9'999);
-    if (!year) {
-        return unusable("year");
     }
-    const auto month = take('-') ? number(2, 1, 12) : std::nullopt;
-    if (!month) {
-        return unusable("month");
+    bool refuse(std::string why) {
+        why_ = std::move(why);
+        return false;
     }
-    const auto day = take('-') ? number(2, 1, 31) : std::nullopt;
-    if (!day) {
-        return unusable("day of month");
+    bool unusable(std::string_view what) {
+        return refuse(fmt::format("cannot use \"{}\" as {}", rest_, what));
     }
-    if (!take('T')) {
-        return std::unexpected("missing required time introducer 'T'");
-    }
-    const auto hour = number(2, 0, 99);
-    if (!hour) {
-        return unusable("hour");
-    }
-    if (*hour > 23) {
-        return std::unexpected("hour must be between 0 and 23 inclusive");
-    }
-    const auto minute = take(':') ? number(2, 0, 99) : std::nullopt;
-    if (!minute) {
-        return unusable("minute");
-    }
-    if (*minute > 59) {
-        return std::unexpected("minute must be between 0 and 59 inclusive");
-    }
-    const auto second = take(':') ? number(2, 0, 99) : std::nullopt;
-    if (!second) {
-        return unusable("second");
-    }
-    if (*second > 59) {
-        return std::unexpected("second must be between 0 and 59 inclusive");
-    }
-    if (take('.')) {
-        std::int64_t unit = 100'000'000;
-        const std::size_t digits = std::min(rest.find_first_not_of("0123456789"), rest.size());
-        if (digits == 0) {
-            return unusable("fraction of a second");
-        }
-        for (const char c : rest.substr(0, digits)) {
-            out.nanos += (c - '0') * unit;
-            unit /= 10;
-        }
-        rest.remove_prefix(digits);
-    }
-    if (rest.empty()) {
-        return std::unexpected("end of string before UTC offset");
-    }
-    if (*day > days_in_month(*year, *month)) {
-        return std::unexpected("day out of range");
-    }
-    if (!take('Z')) {
-        const bool minus = rest.starts_with('-');
-        if (!minus && !rest.starts_with('+')) {
-            return unusable("UTC offset");
-        }
-        rest.remove_prefix(1);
-        const auto hours = number(2, 0, 24);
-        const auto minutes = hours && take(':') ? number(2, 0, 59) : std::nullopt;
-        if (!minutes) {
-            return unusable("UTC offset");
-        }
-        out.offset_minutes = (*hours * 60 + *minutes) * (minus ? -1 : 1);
-    }
-    if (!rest.empty()) {
-        return std::unexpected("extra characters after UTC offset");
-    }
-    out.year = *year;
-    out.month = *month;
-    out.day = *day;
-    out.hour = *hour;
-    out.minute = *minute;
-    out.second = *second;
-    return out;
-}
+
+    std::string_view rest_;
+    Stamp out_;
+    std::string why_;
+};
 
 std::string offset_text(int minutes, std::string_view separator) {
     const int size = minutes < 0 ? -minutes : minutes;
@@ -227,54 +175,26 @@ std::string_view rule_of(char letter) {
 }
 
 std::optional<std::string> field(std::string_view verb, const Stamp& c) {
-    const Stamp& stamp = c;
-    const auto weekday = [&]() -> std::string_view {
-        const std::int64_t days = days_since_epoch(c.year, c.month, c.day);
-        return kDays[static_cast<std::size_t>(((days % 7) + 11) % 7)];
-    };
     const int hour12 = c.hour % 12 == 0 ? 12 : c.hour % 12;
-    const auto month = kMonths[static_cast<std::size_t>(c.month - 1)];
+    const std::pair<char, int> numbers[] = {
+        {'M', c.month}, {'D', c.day}, {'h', c.hour}, {'H', hour12}, {'m', c.minute}, {'s', c.second}
+    };
+    // A verb is one letter, once or several times: twice asks for two digits.
+    for (const auto& [letter, value] : numbers) {
+        if (verb[0] == letter && verb.size() <= 2) {
+            return verb.size() == 2 ? fmt::format("{:02}", value) : std::to_string(value);
+        }
+    }
     if (verb == "YYYY") {
         return fmt::format("{:04}", c.year);
     }
     if (verb == "YY") {
         return fmt::format("{:02}", c.year % 100);
     }
-    if (verb == "MMMM") {
-        return std::string(month);
-    }
-    if (verb == "MMM") {
-        return std::string(month.substr(0, 3));
-    }
-    if (verb == "MM") {
-        return fmt::format("{:02}", c.month);
-    }
-    if (verb == "M") {
-        return std::to_string(c.month);
-    }
-    if (verb == "DD") {
-        return fmt::format("{:02}", c.day);
-    }
-    if (verb == "D") {
-        return std::to_string(c.day);
-    }
-    if (verb == "EEEE") {
-        return std::string(weekday());
-    }
-    if (verb == "EEE") {
-        return std::string(weekday().substr(0, 3));
-    }
-    if (verb == "hh") {
-        return fmt::format("{:02}", c.hour);
-    }
-    if (verb == "h") {
-        return std::to_string(c.hour);
-    }
-    if (verb == "HH") {
-        return fmt::format("{:02}", hour12);
-    }
-    if (verb == "H") {
-        return std::to_string(hour12);
+    if (verb == "MMM" || verb == "MMMM" || verb == "EEE" || verb == "EEEE") {
+        const std::string_view name = verb[0] == 'M' ? calendar::month_name(c.month)
+                                                     : calendar::weekday_name(calendar::weekday(c));
+        return std::string(verb.size() == 3 ? name.substr(0, 3) : name);
     }
     if (verb == "AA") {
         return c.hour < 12 ? "AM" : "PM";
@@ -282,35 +202,23 @@ std::optional<std::string> field(std::string_view verb, const Stamp& c) {
     if (verb == "aa") {
         return c.hour < 12 ? "am" : "pm";
     }
-    if (verb == "mm") {
-        return fmt::format("{:02}", c.minute);
-    }
-    if (verb == "m") {
-        return std::to_string(c.minute);
-    }
-    if (verb == "ss") {
-        return fmt::format("{:02}", c.second);
-    }
-    if (verb == "s") {
-        return std::to_string(c.second);
-    }
     if (verb == "ZZZZZ") {
-        return offset_text(stamp.offset_minutes, ":");
+        return offset_text(c.offset_minutes, ":");
     }
     if (verb == "ZZZZ") {
-        return offset_text(stamp.offset_minutes, "");
+        return offset_text(c.offset_minutes, "");
     }
     if (verb == "ZZZ") {
-        return stamp.offset_minutes == 0 ? "UTC" : offset_text(stamp.offset_minutes, "");
+        return c.offset_minutes == 0 ? "UTC" : offset_text(c.offset_minutes, "");
     }
     if (verb == "Z") {
-        return stamp.offset_minutes == 0 ? "Z" : offset_text(stamp.offset_minutes, ":");
+        return c.offset_minutes == 0 ? "Z" : offset_text(c.offset_minutes, ":");
     }
     return std::nullopt;
 }
 
 FunctionResult format_date(Arguments a, FunctionEnvironment&) {
-    const auto stamp = parse_stamp(a[1].as_string());
+    const auto stamp = StampReader(a[1].as_string()).read();
     if (!stamp) {
         return wrong(fmt::format("not a valid RFC3339 timestamp: {}", stamp.error()), 1);
     }
@@ -361,7 +269,7 @@ FunctionResult format_date(Arguments a, FunctionEnvironment&) {
 }
 
 FunctionResult add_time(Arguments a, FunctionEnvironment&) {
-    const auto stamp = parse_stamp(a[0].as_string());
+    const auto stamp = StampReader(a[0].as_string()).read();
     if (!stamp) {
         return wrong(fmt::format("not a valid RFC3339 timestamp: {}", stamp.error()));
     }
@@ -369,8 +277,7 @@ FunctionResult add_time(Arguments a, FunctionEnvironment&) {
     if (!duration) {
         return wrong(duration.error().message);
     }
-    constexpr std::int64_t kNano = 1'000'000'000;
-    const Stamp c = later(*stamp, duration->ns / kNano, duration->ns % kNano);
+    const Stamp c{later(*stamp, *duration), stamp->offset_minutes};
     return Value::string(fmt::format(
         "{:04}-{:02}-{:02}T{:02}:{:02}:{:02}{}",
         c.year,

@@ -1,3 +1,4 @@
+#include "base/calendar.h"
 #include "hcl/internal/function_groups.h"
 #include "hcl/syntax/json.h"
 #include "hcl/text.h"
@@ -32,7 +33,8 @@ std::optional<std::string> yaml_timestamp(std::string_view text) {
     const auto year = digits(4, 4);
     const auto month = year && take('-') ? digits(1, 2) : std::nullopt;
     const auto day = month && take('-') ? digits(1, 2) : std::nullopt;
-    if (!day || *month < 1 || *month > 12 || *day < 1 || *day > days_in_month(*year, *month)) {
+    if (!day || *month < 1 || *month > 12 || *day < 1 ||
+        *day > calendar::days_in_month(*year, *month)) {
         return std::nullopt;
     }
     const std::string date = fmt::format("{:04}-{:02}-{:02}", *year, *month, *day);

@@ -21,14 +21,6 @@ inline std::unexpected<FunctionError> not_whole(std::string_view what = "", int 
     return wrong(fmt::format("{}{}", what, kWhole), argument);
 }
 
-/// `month` from 1 to 12.
-constexpr int days_in_month(int year, int month) {
-    const bool leap = year % 4 == 0 && (year % 100 != 0 || year % 400 == 0);
-    return month == 2 ? (leap ? 29 : 28) : (month == 4 || month == 6 || month == 9 || month == 11)
-                                               ? 30
-                                               : 31;
-}
-
 void add_number_functions(FunctionTable& table);
 void add_text_functions(FunctionTable& table);
 void add_format_functions(FunctionTable& table);

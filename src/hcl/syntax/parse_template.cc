@@ -1,4 +1,5 @@
 #include "base/check.h"
+#include "base/strings.h"
 #include "hcl/internal/token_parser.h"
 #include "hcl/text.h"
 #include "hcl/user_text.h"
@@ -22,10 +23,7 @@ void trim_left(std::string& text) {
 
 void trim_right(std::string& text) {
     while (!text.empty()) {
-        std::size_t start = text.size() - 1;
-        while (start > 0 && (static_cast<unsigned char>(text[start]) & 0xC0) == 0x80) {
-            --start;
-        }
+        const std::size_t start = strings::character_start(text, text.size() - 1);
         const CodePoint c = decode(std::string_view(text).substr(start));
         if (c.length == 0 || !is_space(c.value)) {
             return;

@@ -1,5 +1,6 @@
 #include "server/notifications/notification_text.h"
 
+#include "base/strings.h"
 #include "hcl/eval.h"
 #include "hcl/syntax/parser.h"
 #include "wire/value_json.h"
@@ -23,11 +24,7 @@ std::string clipped(std::string text, std::size_t bytes_max) {
     if (text.size() <= bytes_max) {
         return text;
     }
-    std::size_t end = bytes_max;
-    while (end > 0 && (static_cast<unsigned char>(text[end]) & 0xC0U) == 0x80U) {
-        --end;
-    }
-    text.resize(end);
+    text.resize(strings::character_start(text, bytes_max));
     return text + "...";
 }
 
