@@ -1,6 +1,7 @@
 #include "server/regions/region_jobs.h"
 
 #include "base/bytes.h"
+#include "base/check.h"
 #include "jobspec/region_copy.h"
 #include "sched/reconcile/reconcile.h"
 #include "server/nodes/node_evals.h"
@@ -96,6 +97,51 @@ const model::Deployment* open_deployment_of(
         }
     }
     return nullptr;
+}
+
+state::commands::DeploymentStatusSet status_after(
+    RegionStep step,
+    const model::Deployment& deployment,
+    const state::Snapshot& snapshot,
+    std::uint32_t keep_versions
+) {
+    state::commands::DeploymentStatusSet command;
+    command.update.deployment_id = deployment.id;
+    switch (step) {
+        case RegionStep::None:
+            NL_UNREACHABLE();
+        case RegionStep::Start:
+            command.update.status = model::DeploymentStatus::Running;
+            command.update.status_description = sched::running_description(deployment);
+            break;
+        case RegionStep::Unblock:
+            command.update.status = model::DeploymentStatus::Unblocking;
+            command.update.status_description = kTellsOthers;
+            break;
+        case RegionStep::Succeed:
+            command.update.status = model::DeploymentStatus::Successful;
+            command.update.status_description = "Deployment completed successfully";
+            break;
+        case RegionStep::Fail: {
+            const bool reverts = std::ranges::any_of(deployment.task_groups, [](const auto& g) {
+                return g.second.auto_revert;
+            });
+            Rollback rollback =
+                plan_rollback(snapshot, deployment, std::string(kFailedElsewhere), reverts);
+            command.update.status = model::DeploymentStatus::Failed;
+            command.update.status_description = std::move(rollback.description);
+            if (rollback.job != nullptr) {
+                command.rollback = state::commands::JobRegister{
+                    .job = std::move(rollback.job),
+                    .enforce_index = true,
+                    .check_index = rollback.check_index,
+                    .keep_versions = keep_versions
+                };
+            }
+            break;
+        }
+    }
+    return command;
 }
 
 }  // namespace
@@ -352,19 +398,7 @@ void RegionJobs::take_turns(const model::RegionJob& row, const state::Snapshot& 
     }
     const model::Deployment* deployment = open_deployment_of(snapshot, row);
     if (*phases[own] > RegionPhase::Unblocking) {
-        // It is over. What the scheduler held back without a deployment is placed now.
-        model::RegionJob closed = row;
-        closed.open = false;
-        closed.phase = *phases[own];
-        Box<model::Evaluation> eval;
-        const auto job = snapshot.job(row.namespace_, row.job_id);
-        if (closed.phase == RegionPhase::Successful && job != nullptr && !job->stop) {
-            eval = job_evaluation(*job, "deployment-watcher", wall_, *rng_);
-        }
-        if (!waits(key, row.modify_index, now_)) {
-            note(closed, std::move(eval));
-            asked_[key] = {row.modify_index, now_ + kAskedWait};
-        }
+        close_turn(row, *phases[own], snapshot);
         return;
     }
     if (deployment == nullptr || waits(key, deployment->modify_index, now_)) {
@@ -379,42 +413,10 @@ void RegionJobs::take_turns(const model::RegionJob& row, const state::Snapshot& 
     } else {
         unblocking_.erase(key);
     }
-    state::commands::DeploymentStatusSet command;
-    command.update.deployment_id = deployment->id;
-    switch (step) {
-        case RegionStep::None:
-            return;
-        case RegionStep::Start:
-            command.update.status = model::DeploymentStatus::Running;
-            command.update.status_description = sched::running_description(*deployment);
-            break;
-        case RegionStep::Unblock:
-            command.update.status = model::DeploymentStatus::Unblocking;
-            command.update.status_description = kTellsOthers;
-            break;
-        case RegionStep::Succeed:
-            command.update.status = model::DeploymentStatus::Successful;
-            command.update.status_description = "Deployment completed successfully";
-            break;
-        case RegionStep::Fail: {
-            const bool reverts = std::ranges::any_of(deployment->task_groups, [](const auto& g) {
-                return g.second.auto_revert;
-            });
-            Rollback rollback =
-                plan_rollback(snapshot, *deployment, std::string(kFailedElsewhere), reverts);
-            command.update.status = model::DeploymentStatus::Failed;
-            command.update.status_description = std::move(rollback.description);
-            if (rollback.job != nullptr) {
-                command.rollback = state::commands::JobRegister{
-                    .job = std::move(rollback.job),
-                    .enforce_index = true,
-                    .check_index = rollback.check_index,
-                    .keep_versions = options_.keep_versions
-                };
-            }
-            break;
-        }
+    if (step == RegionStep::None) {
+        return;
     }
+    auto command = status_after(step, *deployment, snapshot, options_.keep_versions);
     if (const auto job = snapshot.job(row.namespace_, row.job_id); job != nullptr) {
         command.eval = job_evaluation(*job, "deployment-watcher", wall_, *rng_);
         command.eval->deployment_id = deployment->id;
@@ -424,11 +426,42 @@ void RegionJobs::take_turns(const model::RegionJob& row, const state::Snapshot& 
     asked_[key] = {deployment->modify_index, now_ + kAskedWait};
 }
 
-void RegionJobs::fail_over(const model::RegionJob& row, const state::Snapshot& snapshot) {
+void RegionJobs::close_turn(
+    const model::RegionJob& row, RegionPhase phase, const state::Snapshot& snapshot
+) {
     const Key key{row.namespace_, row.job_id};
-    if (row.stop || waits(key, row.modify_index, now_)) {
-        return;
+    model::RegionJob closed = row;
+    closed.open = false;
+    closed.phase = phase;
+    // What the scheduler held back without a deployment is placed now.
+    Box<model::Evaluation> eval;
+    const auto job = snapshot.job(row.namespace_, row.job_id);
+    if (phase == RegionPhase::Successful && job != nullptr && !job->stop) {
+        eval = job_evaluation(*job, "deployment-watcher", wall_, *rng_);
     }
+    if (!waits(key, row.modify_index, now_)) {
+        note(closed, std::move(eval));
+        asked_[key] = {row.modify_index, now_ + kAskedWait};
+    }
+}
+
+const std::string* RegionJobs::rival_of(const model::RegionJob& row) const {
+    if (row.runs_in != options_.region) {
+        return nullptr;
+    }
+    for (const model::MultiregionRegion& region : row.job->multiregion->regions) {
+        if (region.name == options_.region) {
+            break;
+        }
+        const RegionJobNews* news = news_of(region.name, {row.namespace_, row.job_id});
+        if (news != nullptr && age_of(*news) == age_of(row) && news->runs_in == region.name) {
+            return &region.name;
+        }
+    }
+    return nullptr;
+}
+
+FailoverView RegionJobs::view_of(const model::RegionJob& row) {
     FailoverView view{
         .row = row,
         .region = options_.region,
@@ -437,50 +470,51 @@ void RegionJobs::fail_over(const model::RegionJob& row, const state::Snapshot& s
         .since_reached =
             row.reached.is_zero() ? Duration{INT64_MAX} : std::max(wall_ - row.reached, Duration{})
     };
-    const auto change = [&](model::RegionJob changed) {
-        put(std::move(changed), snapshot);
-        asked_[key] = {row.modify_index, now_ + kAskedWait};
-    };
-    std::vector<std::string> names;
-    for (const model::MultiregionRegion& region : row.job->multiregion->regions) {
-        names.push_back(region.name);
-    }
-    const std::size_t listed = names.size();
-    for (const std::string& region : row.audience) {
-        if (std::ranges::find(names, region) == names.end()) {
-            names.push_back(region);
-        }
-    }
-    bool is_own_before = false;
-    for (std::size_t i = 0; i < names.size(); ++i) {
-        if (names[i] == options_.region) {
-            is_own_before = true;
-            continue;
-        }
-        const RegionJobNews* news = news_of(names[i], key);
-        const bool same = news != nullptr && age_of(*news) == age_of(row);
-        if (same && row.runs_in == options_.region && news->runs_in == names[i] && i < listed &&
-            !is_own_before) {
-            // Both began without the other: the one that is named first goes on.
-            model::RegionJob yields = row;
-            ++yields.term;
-            yields.may_run_in.push_back(options_.region);
-            yields.runs_in = names[i];
-            yields.confirmed = false;
-            change(std::move(yields));
+    const auto add = [&](const std::string& name) {
+        if (name == options_.region ||
+            std::ranges::find(view.others, name, &OtherRegion::name) != view.others.end()) {
             return;
         }
-        const Peer& peer = peers_[names[i]];
-        const bool agrees = same && news->runs_in == row.runs_in;
+        const RegionJobNews* news = news_of(name, {row.namespace_, row.job_id});
+        const Peer& peer = peers_[name];
+        const bool agrees =
+            news != nullptr && age_of(*news) == age_of(row) && news->runs_in == row.runs_in;
         view.others.push_back(
-            {.name = names[i],
+            {.name = name,
              .silent = now_ - std::max(peer.heard, *began_),
              .acked = peer.acked == Instant{} ? Duration{INT64_MAX} : now_ - peer.acked,
              .agrees = agrees,
              .idle = agrees && news->idle,
              .misses = {peer.silent.begin(), peer.silent.end()}}
         );
+    };
+    for (const model::MultiregionRegion& region : row.job->multiregion->regions) {
+        add(region.name);
     }
+    std::ranges::for_each(row.audience, add);
+    return view;
+}
+
+void RegionJobs::fail_over(const model::RegionJob& row, const state::Snapshot& snapshot) {
+    const Key key{row.namespace_, row.job_id};
+    if (row.stop || waits(key, row.modify_index, now_)) {
+        return;
+    }
+    const auto change = [&](model::RegionJob changed) {
+        put(std::move(changed), snapshot);
+        asked_[key] = {row.modify_index, now_ + kAskedWait};
+    };
+    if (const std::string* rival = rival_of(row)) {
+        // Both began without the other: the one that is named first goes on.
+        model::RegionJob yields = row;
+        ++yields.term;
+        yields.may_run_in.push_back(options_.region);
+        yields.runs_in = *rival;
+        yields.confirmed = false;
+        change(std::move(yields));
+        return;
+    }
+    const FailoverView view = view_of(row);
     const Duration agreed = since_agreed(view);
     model::RegionJob changed = row;
     if (agreed.ns != INT64_MAX) {

@@ -54,6 +54,8 @@ struct RegionJobNews {
     )
 };
 
+struct FailoverView;
+
 struct RegionSilence {
     std::string region{};
     /// Since its leader was last heard.
@@ -173,7 +175,15 @@ private:
     void take_offered(const state::Snapshot& snapshot);
     void look_at(const model::RegionJob& row, const state::Snapshot& snapshot);
     void take_turns(const model::RegionJob& row, const state::Snapshot& snapshot);
+    /// This region's turn is over: it ended in `phase`.
+    void close_turn(
+        const model::RegionJob& row, model::RegionPhase phase, const state::Snapshot& snapshot
+    );
     void fail_over(const model::RegionJob& row, const state::Snapshot& snapshot);
+    /// A region that began in the same term as this one and is named before it; null if there is
+    /// none.
+    const std::string* rival_of(const model::RegionJob& row) const;
+    FailoverView view_of(const model::RegionJob& row);
     /// Stops what a job has launched that must not run in two regions, where another one runs it.
     void end_runs(const model::RegionJob& row, const state::Snapshot& snapshot);
     void note(const model::RegionJob& row, Box<model::Evaluation> eval = {});
