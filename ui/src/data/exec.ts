@@ -1,5 +1,5 @@
 // A program in a task, over a WebSocket. Bytes, not text: characters may arrive in two pieces.
-import { fromBase64 } from '../logic/log_lines';
+import { fromBase64 } from '../logic/logs/log_lines';
 import { apiUrl, token } from './client';
 
 export interface ExecTarget {

@@ -1,8 +1,8 @@
 // A file of an allocation, read like a log: its end first, then what follows.
 import { signal } from '@preact/signals';
-import { Earlier, type Reach } from '../logic/earlier';
-import { FrameReader, fromBase64, LineReader, type LogLine, restOfLine } from '../logic/log_lines';
-import { LogStore } from '../logic/log_store';
+import { Earlier, type Reach } from '../logic/logs/earlier';
+import { FrameReader, fromBase64, LineReader, type LogLine, restOfLine } from '../logic/logs/log_lines';
+import { LogStore } from '../logic/logs/log_store';
 import { ApiError, open } from './client';
 import { seenAgain, whileSeen } from './sight';
 

@@ -1,5 +1,5 @@
 // A job file on its way to the servers: parsed, planned, registered with its source.
-import { findingsOf } from '../logic/findings';
+import { findingsOf } from '../logic/editing/findings';
 import { ApiError, api } from './client';
 import type { Job, JobPlanResponse, JobRegisterResponse, SpecFinding } from './types';
 

@@ -1,9 +1,9 @@
 // Output of tasks, read into the lines of a log view: the newest first, then what follows, and earlier parts when they are asked for.
 import { signal } from '@preact/signals';
-import { Earlier, type Reach } from '../logic/earlier';
 import { time } from '../logic/format';
-import { type Frame, FrameReader, fromBase64, LineReader, type LogLine, restOfLine } from '../logic/log_lines';
-import { LogStore } from '../logic/log_store';
+import { Earlier, type Reach } from '../logic/logs/earlier';
+import { type Frame, FrameReader, fromBase64, LineReader, type LogLine, restOfLine } from '../logic/logs/log_lines';
+import { LogStore } from '../logic/logs/log_store';
 import { ApiError, api, open } from './client';
 import { seenAgain, whileSeen } from './sight';
 import type { AllocFileInfo } from './types';

@@ -1,7 +1,7 @@
 // The log of an agent as it writes it.
 import { signal } from '@preact/signals';
-import { LineReader, NewLines } from '../logic/log_lines';
-import { LogStore } from '../logic/log_store';
+import { LineReader, NewLines } from '../logic/logs/log_lines';
+import { LogStore } from '../logic/logs/log_store';
 import { ApiError, open } from './client';
 import { seenAgain, whileSeen } from './sight';
 

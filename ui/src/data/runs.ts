@@ -1,5 +1,5 @@
 // Runs of workflows, and what people want of them.
-import type { Run, Step } from '../logic/steps';
+import type { Run, Step } from '../logic/runs/steps';
 import { ask } from '../parts/dialog';
 import { notify } from '../parts/notice';
 import { attempt } from './actions';

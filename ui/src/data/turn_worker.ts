@@ -1,5 +1,5 @@
 // Shared by all tabs of a browser: says which of them follow something now.
-import { Turns } from '../logic/turns';
+import { Turns } from '../logic/logs/turns';
 
 /** `ask` and `end` come from a tab, `begin` and `over` go to it; `id` is the tab's own. `leave`: the tab is closed. */
 export type TurnMessage = { kind: 'ask' | 'end' | 'begin' | 'over'; id: number } | { kind: 'leave' };

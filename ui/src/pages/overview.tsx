@@ -13,7 +13,7 @@ import { Action, Empty, Sign, StatusText, Time } from '../parts/small';
 import { type Column, Table } from '../parts/table';
 import { to } from '../router';
 import { NodeLink } from './shared/node_link';
-import { runStatus } from './shared/run_status';
+import { runStatus } from './shared/runs/run_status';
 import { usageColumns } from './shared/usage';
 import './overview.css';
 

@@ -12,7 +12,7 @@ import { Action, Empty, Time } from '../parts/small';
 import { Table } from '../parts/table';
 import { to } from '../router';
 import { Filter, kept, Rest, useLong } from './shared/filter';
-import { runColumns } from './shared/runs';
+import { runColumns } from './shared/runs/runs';
 
 const RUNS_MAX = 1000;
 const DAY_MS = 86_400_000;

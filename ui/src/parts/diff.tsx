@@ -1,5 +1,5 @@
 // Differences as lines, each with a sign: added, removed, changed from one value to another.
-import type { DiffLine } from '../logic/diff';
+import type { DiffLine } from '../logic/editing/diff';
 import './diff.css';
 import { Secret } from './secret';
 

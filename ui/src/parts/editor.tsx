@@ -25,7 +25,7 @@ import { drawSelection, EditorView, highlightActiveLine, keymap, lineNumbers } f
 import { classHighlighter } from '@lezer/highlight';
 import { useEffect, useRef } from 'preact/hooks';
 import { href } from '../location';
-import { around, type JobNames, namesIn } from '../logic/hcl_place';
+import { around, type JobNames, namesIn } from '../logic/editing/hcl_place';
 import './editor.css';
 
 export interface Finding {

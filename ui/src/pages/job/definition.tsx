@@ -2,7 +2,7 @@
 import { useRead } from '../../data/read';
 import type { JobSubmission } from '../../data/types';
 import { param, setParams } from '../../location';
-import { variableValues } from '../../logic/variable_values';
+import { variableValues } from '../../logic/editing/variable_values';
 import { copyText } from '../../parts/copy';
 import { Action } from '../../parts/small';
 import type { JobTabProps } from '../job';

@@ -5,7 +5,7 @@ import { useRights } from '../../data/rights';
 import type { AllocListStub } from '../../data/types';
 import { param, setParams } from '../../location';
 import { exact, short } from '../../logic/format';
-import { currentInstances, endOf, outputOrder } from '../../logic/instances';
+import { currentInstances, endOf, outputOrder } from '../../logic/logs/instances';
 import { isLive } from '../../logic/rollout';
 import { LogView } from '../../parts/log_view';
 import { Menu } from '../../parts/menu';

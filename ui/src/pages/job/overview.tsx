@@ -8,8 +8,8 @@ import type { AllocListStub, AllocUsage, Evaluation, Job, JobSummary, TaskGroup,
 import { href } from '../../location';
 import { megabytes, megahertz, plural, time } from '../../logic/format';
 import { nextAttempt } from '../../logic/restart';
+import { isWorkflow } from '../../logic/runs/steps';
 import { allocProblem, allocStatus, changedAt, isRestarting, updateFailed, versionLeft } from '../../logic/status';
-import { isWorkflow } from '../../logic/steps';
 import { CountBar, UsageBar } from '../../parts/bar';
 import { lazyPart } from '../../parts/lazy';
 import { Section } from '../../parts/page';
@@ -36,7 +36,7 @@ interface JobExplanation {
   Groups: { TaskGroup: string; Sentences: string[] }[];
 }
 
-const RunView = lazyPart(() => import('../shared/run_view'));
+const RunView = lazyPart(() => import('../shared/runs/run_view'));
 const USAGE_MS = 5000;
 /** What replaces one stands at its place. */
 const byInstance = (a: AllocListStub, b: AllocListStub): number =>

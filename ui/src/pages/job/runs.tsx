@@ -4,9 +4,9 @@ import { useRead } from '../../data/read';
 import { useRights } from '../../data/rights';
 import type { Job, JobRun } from '../../data/types';
 import { href } from '../../location';
-import { cronWords } from '../../logic/cron';
-import type { RunWithSteps } from '../../logic/run_grid';
-import { after, isWorkflow } from '../../logic/steps';
+import { cronWords } from '../../logic/runs/cron';
+import type { RunWithSteps } from '../../logic/runs/run_grid';
+import { after, isWorkflow } from '../../logic/runs/steps';
 import { lazyPart } from '../../parts/lazy';
 import { Problem, Section } from '../../parts/page';
 import { Action, Empty } from '../../parts/small';
@@ -14,8 +14,8 @@ import { type Column, Table } from '../../parts/table';
 import { to } from '../../router';
 import { Rest } from '../shared/filter';
 import { RemovedLogs } from '../shared/kept_logs';
-import { RunGrid } from '../shared/run_grid';
-import { RunBars, runColumns } from '../shared/runs';
+import { RunGrid } from '../shared/runs/run_grid';
+import { RunBars, runColumns } from '../shared/runs/runs';
 
 const Backfill = lazyPart(() => import('./backfill'));
 

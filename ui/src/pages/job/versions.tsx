@@ -7,7 +7,7 @@ import { useRead } from '../../data/read';
 import { useRights } from '../../data/rights';
 import type { Job, JobDiff } from '../../data/types';
 import { href, param, setParams } from '../../location';
-import { diffLines } from '../../logic/diff';
+import { diffLines } from '../../logic/editing/diff';
 import { time } from '../../logic/format';
 import { ask } from '../../parts/dialog';
 import { Diff } from '../../parts/diff';

@@ -1,15 +1,15 @@
 // Runs of a workflow: one for each of its versions, and each with its steps.
 import { useRead } from '../../data/read';
 import { href, param } from '../../location';
-import type { RunWithSteps } from '../../logic/run_grid';
+import type { RunWithSteps } from '../../logic/runs/run_grid';
 import { Problem, Section } from '../../parts/page';
 import { Table } from '../../parts/table';
 import { to } from '../../router';
 import type { JobTabProps } from '../job';
 import { Rest } from '../shared/filter';
-import { RunGrid } from '../shared/run_grid';
-import RunView from '../shared/run_view';
-import { runColumns } from '../shared/runs';
+import { RunGrid } from '../shared/runs/run_grid';
+import RunView from '../shared/runs/run_view';
+import { runColumns } from '../shared/runs/runs';
 
 const RUNS_MAX = 200;
 

@@ -1,7 +1,7 @@
 // What the servers would do: how many allocations start, stop or change, what finds no room, and the differences.
 import type { JobPlanResponse } from '../../data/types';
-import { diffLines } from '../../logic/diff';
-import { effectOf } from '../../logic/effect';
+import { diffLines } from '../../logic/editing/diff';
+import { effectOf } from '../../logic/editing/effect';
 import { plural } from '../../logic/format';
 import { noRoom } from '../../logic/status';
 import { Diff } from '../../parts/diff';

@@ -4,7 +4,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { api } from '../../data/client';
 import { useRead } from '../../data/read';
 import type { VariableMetadata } from '../../data/types';
-import type { Template } from '../../logic/templates';
+import type { Template } from '../../logic/editing/templates';
 import { notify } from '../../parts/notice';
 
 const FOLDER = 'nomad/job-templates/';

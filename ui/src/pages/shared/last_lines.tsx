@@ -3,7 +3,7 @@ import { useEffect, useState } from 'preact/hooks';
 import { open } from '../../data/client';
 import { useRights } from '../../data/rights';
 import { href } from '../../location';
-import { plainText } from '../../logic/log_lines';
+import { plainText } from '../../logic/logs/log_lines';
 import { to } from '../../router';
 import './last_lines.css';
 

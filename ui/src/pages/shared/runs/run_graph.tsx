@@ -1,8 +1,8 @@
 // Steps of a run from left to right, with what each comes after. Arrow keys follow the lines.
 import { useEffect, useMemo, useRef } from 'preact/hooks';
-import { go, href } from '../../location';
-import { copies, drawing, type Step, stepStatus } from '../../logic/steps';
-import { Sign } from '../../parts/small';
+import { go, href } from '../../../location';
+import { copies, drawing, type Step, stepStatus } from '../../../logic/runs/steps';
+import { Sign } from '../../../parts/small';
 import './run_graph.css';
 
 const WIDTH = 168;

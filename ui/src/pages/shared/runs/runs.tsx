@@ -1,10 +1,10 @@
 // Launches of batch jobs with their results, for one job or for all.
-import type { JobRun } from '../../data/types';
-import { href } from '../../location';
-import { duration, exact, time } from '../../logic/format';
-import { now, StatusText, Time } from '../../parts/small';
-import type { Column } from '../../parts/table';
-import { to } from '../../router';
+import type { JobRun } from '../../../data/types';
+import { href } from '../../../location';
+import { duration, exact, time } from '../../../logic/format';
+import { now, StatusText, Time } from '../../../parts/small';
+import type { Column } from '../../../parts/table';
+import { to } from '../../../router';
 import { runStatus } from './run_status';
 import './runs.css';
 

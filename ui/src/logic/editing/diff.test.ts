@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { JobDiff } from '../data/types';
+import type { JobDiff } from '../../data/types';
 import { diffLines } from './diff';
 
 const field = (Type: string, Name: string, Old: string, New: string) => ({ Type, Name, Old, New, Annotations: null });

@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { TaskState } from '../data/types';
+import type { TaskState } from '../../data/types';
 import { currentInstances, endOf, outputOrder } from './instances';
 
 const at = (minute: number) => `2026-01-01T00:0${minute}:00Z`;

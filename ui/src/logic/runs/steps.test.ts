@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import type { AllocListStub } from '../data/types';
+import type { AllocListStub } from '../../data/types';
 import { after, drawing, firstOfInterest, type Run, runState, type Step, withRestarts } from './steps';
 
 const step = (Name: string, State: string, ...After: string[]): Step => ({

@@ -1,5 +1,5 @@
 // What is wrong with a job file, with places. Agents that give none write them into their sentences: `input.hcl:2,3-8: Summary; Detail`.
-import type { SpecFinding } from '../data/types';
+import type { SpecFinding } from '../../data/types';
 
 const PLACE = /(?:^|[\s(])[^\s:]*:(\d+),(\d+)-(?:(\d+),)?(\d+): ([^;]+)(?:; ([^\n]*))?/g;
 

@@ -1,7 +1,7 @@
 // Whose output a reader of a job's log wants to see first, and in which order.
-import type { AllocListStub } from '../data/types';
-import { time } from './format';
-import { isLive } from './rollout';
+import type { AllocListStub } from '../../data/types';
+import { time } from '../format';
+import { isLive } from '../rollout';
 
 type AllocLike = Pick<AllocListStub, 'ID' | 'Name' | 'ClientStatus' | 'DesiredStatus' | 'CreateIndex' | 'TaskStates'>;
 

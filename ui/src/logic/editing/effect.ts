@@ -1,6 +1,6 @@
 // What a plan would do to the allocations of a group, in words.
-import type { DesiredUpdates } from '../data/types';
-import { plural } from './format';
+import type { DesiredUpdates } from '../../data/types';
+import { plural } from '../format';
 
 type Counts = 'Ignore' | 'Place' | 'Migrate' | 'Stop' | 'InPlaceUpdate' | 'DestructiveUpdate' | 'Canary';
 

@@ -1,6 +1,6 @@
 // What a launch of a batch job came to, in a word with its reason.
-import type { JobRun } from '../../data/types';
-import { plainReason, type Status, type Tone } from '../../logic/status';
+import type { JobRun } from '../../../data/types';
+import { plainReason, type Status, type Tone } from '../../../logic/status';
 
 const TONES: Record<string, Tone> = {
   complete: 'good',

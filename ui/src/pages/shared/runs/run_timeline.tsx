@@ -1,10 +1,10 @@
 // When the steps of a run waited, ran and were tried again.
-import { href } from '../../location';
-import { duration } from '../../logic/format';
-import { stepTimes } from '../../logic/run_times';
-import { type Run, stepStatus } from '../../logic/steps';
-import { now } from '../../parts/small';
-import { Timeline, type TimelineLine } from '../../parts/timeline';
+import { href } from '../../../location';
+import { duration } from '../../../logic/format';
+import { stepTimes } from '../../../logic/runs/run_times';
+import { type Run, stepStatus } from '../../../logic/runs/steps';
+import { now } from '../../../parts/small';
+import { Timeline, type TimelineLine } from '../../../parts/timeline';
 
 interface RunTimelineProps {
   run: Run;

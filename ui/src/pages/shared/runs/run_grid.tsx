@@ -1,11 +1,11 @@
 // Runs of a workflow across, its steps down: since when does which step fail?
 import { useState } from 'preact/hooks';
-import { href } from '../../location';
-import { duration, exact, plural, time } from '../../logic/format';
-import { gridRows, type RunWithSteps, rowsOfInterest } from '../../logic/run_grid';
-import { stepStatus } from '../../logic/steps';
-import { Action, now, Sign } from '../../parts/small';
-import { narrow } from '../../parts/table';
+import { href } from '../../../location';
+import { duration, exact, plural, time } from '../../../logic/format';
+import { gridRows, type RunWithSteps, rowsOfInterest } from '../../../logic/runs/run_grid';
+import { stepStatus } from '../../../logic/runs/steps';
+import { Action, now, Sign } from '../../../parts/small';
+import { narrow } from '../../../parts/table';
 import { runStatus } from './run_status';
 import { RunBars } from './runs';
 import './run_grid.css';

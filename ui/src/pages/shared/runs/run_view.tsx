@@ -1,13 +1,12 @@
 // A run of a workflow: how it goes, its steps as a drawing and as a list, and the one that was chosen with its output.
 
-import { type KeptFilesKnown, useKeptFiles } from '../../data/outputs';
-import { useRights } from '../../data/rights';
-import { cancelRun, pauseRun, runAgain, useRun } from '../../data/runs';
-import type { AllocListStub, Job } from '../../data/types';
-import { Age } from '../../frame';
-import { href, param, setParams } from '../../location';
-import { duration, plural, short, time } from '../../logic/format';
-import { allocStatus } from '../../logic/status';
+import { type KeptFilesKnown, useKeptFiles } from '../../../data/outputs';
+import { useRights } from '../../../data/rights';
+import { cancelRun, pauseRun, runAgain, useRun } from '../../../data/runs';
+import type { AllocListStub, Job } from '../../../data/types';
+import { Age } from '../../../frame';
+import { href, param, setParams } from '../../../location';
+import { duration, plural, short, time } from '../../../logic/format';
 import {
   type Attempt,
   after,
@@ -18,14 +17,15 @@ import {
   type Step,
   stepStatus,
   withRestarts,
-} from '../../logic/steps';
-import { Problem, Section } from '../../parts/page';
-import { Pairs } from '../../parts/pairs';
-import { Action, now, Sign, StatusText, Time } from '../../parts/small';
-import { type Column, narrow, Table } from '../../parts/table';
-import { to } from '../../router';
-import { KeptFiles } from './kept_files';
-import { LastLines } from './last_lines';
+} from '../../../logic/runs/steps';
+import { allocStatus } from '../../../logic/status';
+import { Problem, Section } from '../../../parts/page';
+import { Pairs } from '../../../parts/pairs';
+import { Action, now, Sign, StatusText, Time } from '../../../parts/small';
+import { type Column, narrow, Table } from '../../../parts/table';
+import { to } from '../../../router';
+import { KeptFiles } from '../kept_files';
+import { LastLines } from '../last_lines';
 import { RunGraph } from './run_graph';
 import { RunTimeline } from './run_timeline';
 import './run_view.css';

@@ -1,14 +1,14 @@
 // Job files to begin with: the examples that the tests run, too.
-import batch from '../../../examples/batch.nomad.hcl?raw';
-import canary from '../../../examples/canary.nomad.hcl?raw';
-import cron from '../../../examples/cron.nomad.hcl?raw';
-import dispatch from '../../../examples/dispatch.nomad.hcl?raw';
-import http from '../../../examples/drivers/http.nomad.hcl?raw';
-import hello from '../../../examples/hello.nomad.hcl?raw';
-import perNode from '../../../examples/per-node.nomad.hcl?raw';
-import service from '../../../examples/service.nomad.hcl?raw';
-import workflow from '../../../examples/workflows/deploy.nomad.hcl?raw';
-import wasm from '../../../examples/workflows/simulate.nomad.hcl?raw';
+import batch from '../../../../examples/batch.nomad.hcl?raw';
+import canary from '../../../../examples/canary.nomad.hcl?raw';
+import cron from '../../../../examples/cron.nomad.hcl?raw';
+import dispatch from '../../../../examples/dispatch.nomad.hcl?raw';
+import http from '../../../../examples/drivers/http.nomad.hcl?raw';
+import hello from '../../../../examples/hello.nomad.hcl?raw';
+import perNode from '../../../../examples/per-node.nomad.hcl?raw';
+import service from '../../../../examples/service.nomad.hcl?raw';
+import workflow from '../../../../examples/workflows/deploy.nomad.hcl?raw';
+import wasm from '../../../../examples/workflows/simulate.nomad.hcl?raw';
 
 export interface Template {
   name: string;

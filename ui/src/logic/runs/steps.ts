@@ -1,6 +1,6 @@
 // Steps of a workflow: their states in words and tones, and where they stand in a drawing.
-import type { AllocListStub, Dependency, Job } from '../data/types';
-import { allocProblem, isRestarting, plainReason, type Status, type Tone } from './status';
+import type { AllocListStub, Dependency, Job } from '../../data/types';
+import { allocProblem, isRestarting, plainReason, type Status, type Tone } from '../status';
 
 export interface Attempt {
   State: string;

@@ -1,7 +1,7 @@
 // Differences between two versions of a job as lines. What has not changed is left out.
-import type { FieldDiff, JobDiff, ObjectDiff, TaskDiff, TaskGroupDiff } from '../data/types';
-import { duration } from './format';
-import { looksSecret } from './secrets';
+import type { FieldDiff, JobDiff, ObjectDiff, TaskDiff, TaskGroupDiff } from '../../data/types';
+import { duration } from '../format';
+import { looksSecret } from '../secrets';
 
 export type Change = 'Added' | 'Deleted' | 'Edited';
 

@@ -1,5 +1,5 @@
 // Steps of several runs of a workflow, side by side.
-import type { JobRun } from '../data/types';
+import type { JobRun } from '../../data/types';
 
 /** Of `job/ID/runs?steps=true`; agents that do not know the parameter leave the steps out. */
 export interface StepResult {
