@@ -175,6 +175,60 @@ struct BodyReader {
         }
     }
 
+    /// False if what stands in a dynamic block is not enough to make blocks of.
+    bool check_dynamic(const BodyContent& inside, bool has_for_each, bool has_content) {
+        if (!has_for_each) {
+            diagnostics.error(
+                "Missing required argument",
+                "The argument \"for_each\" is required, but no definition was found.",
+                inside.missing_range
+            );
+            return false;
+        }
+        if (!has_content) {
+            diagnostics.error(
+                "Missing dynamic content block",
+                "A dynamic block must have a nested block of type \"content\" to describe the body "
+                "of each generated block.",
+                inside.missing_range
+            );
+            return false;
+        }
+        for (const BodyAttribute& a : inside.attributes) {
+            if (a.name != "for_each" && a.name != "iterator" && a.name != "labels") {
+                diagnostics.error(
+                    "Unsupported argument",
+                    "An argument named \"" + a.name + "\" is not expected here.",
+                    a.name_range
+                );
+            }
+        }
+        return true;
+    }
+
+    /// Whether for_each can go through it.
+    bool check_collection(const Value& collection, const Range& range) {
+        if (collection.is_unknown()) {
+            return false;
+        }
+        if (collection.is_null()) {
+            diagnostics.error(
+                "Invalid dynamic for_each value", "Cannot use a null value in for_each.", range
+            );
+            return false;
+        }
+        if (!collection.is_sequence() && !collection.is_mapping()) {
+            diagnostics.error(
+                "Invalid dynamic for_each value",
+                "Cannot use a " + collection.type().friendly() +
+                    " value in for_each. An iterable collection is required.",
+                range
+            );
+            return false;
+        }
+        return true;
+    }
+
     void expand(const BodyBlock& dynamic) {
         const std::string& type = dynamic.labels[0];
         const BlockShape* shape = shape_of(shapes, type);
@@ -186,31 +240,8 @@ struct BodyReader {
         };
         const BodyAttribute* for_each = find("for_each");
         const auto content = std::ranges::find(inside.blocks, "content", &BodyBlock::type);
-        if (for_each == nullptr) {
-            diagnostics.error(
-                "Missing required argument",
-                "The argument \"for_each\" is required, but no definition was found.",
-                inside.missing_range
-            );
+        if (!check_dynamic(inside, for_each != nullptr, content != inside.blocks.end())) {
             return;
-        }
-        if (content == inside.blocks.end()) {
-            diagnostics.error(
-                "Missing dynamic content block",
-                "A dynamic block must have a nested block of type \"content\" to describe the body "
-                "of each generated block.",
-                inside.missing_range
-            );
-            return;
-        }
-        for (const BodyAttribute& a : inside.attributes) {
-            if (a.name != "for_each" && a.name != "iterator" && a.name != "labels") {
-                diagnostics.error(
-                    "Unsupported argument",
-                    "An argument named \"" + a.name + "\" is not expected here.",
-                    a.name_range
-                );
-            }
         }
         std::string iterator = type;
         if (const BodyAttribute* named = find("iterator")) {
@@ -227,24 +258,7 @@ struct BodyReader {
             iterator = named->expr_name();
         }
         const Value collection = for_each->evaluate(context, diagnostics);
-        if (collection.is_unknown()) {
-            return;
-        }
-        if (collection.is_null()) {
-            diagnostics.error(
-                "Invalid dynamic for_each value",
-                "Cannot use a null value in for_each.",
-                for_each->value_range
-            );
-            return;
-        }
-        if (!collection.is_sequence() && !collection.is_mapping()) {
-            diagnostics.error(
-                "Invalid dynamic for_each value",
-                "Cannot use a " + collection.type().friendly() +
-                    " value in for_each. An iterable collection is required.",
-                for_each->value_range
-            );
+        if (!check_collection(collection, for_each->value_range)) {
             return;
         }
         const auto one = [&](Value key, const Value& value) {

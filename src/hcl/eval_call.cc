@@ -87,13 +87,119 @@ Value Evaluator::convert_call(const Expr& e) {
     }
     auto converted = convert(v, type);
     if (!converted) {
-        return mistake(
-            "Invalid function argument",
-            fmt::format("Invalid value for \"value\" parameter: {}.", converted.error().message),
-            e.operands[0]->start_range
-        );
+        return invalid_argument("value", converted.error().message, e.operands[0]->start_range);
     }
     return std::move(*converted);
+}
+
+Value Evaluator::invalid_argument(
+    std::string_view parameter, std::string_view why, const Range& range
+) {
+    return mistake(
+        "Invalid function argument",
+        fmt::format("Invalid value for \"{}\" parameter: {}.", parameter, why),
+        range
+    );
+}
+
+Value Evaluator::unknown_function(const Expr& e) {
+    Range name_range = e.range;
+    name_range.end = e.start_range.end;
+    --name_range.end.column;
+    --name_range.end.byte;
+    if (const std::size_t space = e.name.rfind("::"); space != std::string::npos) {
+        return mistake(
+            "Call to unknown function",
+            fmt::format("There are no functions in namespace \"{}\".", e.name.substr(0, space + 2)),
+            name_range
+        );
+    }
+    std::vector<std::string_view> known{"try", "can", "convert"};
+    for (const auto& [name, unused] : *context_.functions) {
+        known.push_back(name);
+    }
+    const std::string_view near = nearest_name(e.name, known);
+    return mistake(
+        "Call to unknown function",
+        fmt::format("There is no function named \"{}\".", e.name) +
+            (near.empty() ? "" : fmt::format(" Did you mean \"{}\"?", near)),
+        name_range
+    );
+}
+
+bool Evaluator::evaluate_arguments(const Expr& e, Given& given) {
+    for (std::size_t i = 0; i < e.operands.size(); ++i) {
+        Value v = run(*e.operands[i]);
+        if (!e.expand_last || i + 1 < e.operands.size()) {
+            given.values.push_back(std::move(v));
+            given.sources.push_back(e.operands[i]->start_range);
+            continue;
+        }
+        if (v.is_unknown()) {
+            return false;
+        }
+        if (v.is_null() || !v.is_sequence()) {
+            mistake(
+                "Invalid expanding argument value",
+                v.is_null() ? "The expanding argument (indicated by ...) must not be null."
+                            : "The expanding argument (indicated by ...) must be of a tuple, list, "
+                              "or set type.",
+                e.operands[i]->range
+            );
+            return false;
+        }
+        for (const Value& item : v.items()) {
+            given.values.push_back(item);
+            given.sources.push_back(e.operands[i]->range);
+        }
+    }
+    return true;
+}
+
+bool Evaluator::fit_arguments(const Expr& e, const Function& function, Given& given) {
+    const auto& parameters = function.parameters;
+    if (given.values.size() < parameters.size()) {
+        mistake(
+            "Not enough function arguments",
+            fmt::format(
+                "Function \"{}\" expects{} {} argument(s). Missing value for \"{}\".",
+                e.name,
+                function.rest ? " at least" : "",
+                parameters.size(),
+                parameters[given.values.size()].name
+            ),
+            call_end(e)
+        );
+        return false;
+    }
+    if (!function.rest && given.values.size() > parameters.size()) {
+        mistake(
+            "Too many function arguments",
+            fmt::format("Function \"{}\" expects only {} argument(s).", e.name, parameters.size()),
+            given.sources[parameters.size()]
+        );
+        return false;
+    }
+
+    bool fit = true;
+    for (std::size_t i = 0; i < given.values.size(); ++i) {
+        const Parameter& p = i < parameters.size() ? parameters[i] : *function.rest;
+        Value& value = given.values[i];
+        auto converted = convert(value, p.type);
+        if (!converted) {
+            invalid_argument(p.name, converted.error().message, given.sources[i]);
+            fit = false;
+            continue;
+        }
+        value = std::move(*converted);
+        if (value.is_null() && !p.allow_null) {
+            invalid_argument(p.name, "argument must not be null", given.sources[i]);
+            fit = false;
+        } else if (!p.allow_unknown && !value.is_wholly_known()) {
+            fit = false;
+        }
+    }
+    return fit;
 }
 
 Value Evaluator::call(const Expr& e) {
@@ -106,142 +212,36 @@ Value Evaluator::call(const Expr& e) {
     if (e.name == "convert") {
         return convert_call(e);
     }
-    const Function* function = nullptr;
-    if (context_.functions != nullptr) {
-        if (const auto found = context_.functions->find(e.name);
-            found != context_.functions->end()) {
-            function = &found->second;
-        }
+    if (context_.functions == nullptr) {
+        return mistake("Function calls not allowed", "Functions may not be called here.", e.range);
     }
-    Range name_range = e.range;
-    name_range.end = e.start_range.end;
-    --name_range.end.column;
-    --name_range.end.byte;
-    if (function == nullptr) {
-        std::vector<std::string_view> known{"try", "can", "convert"};
-        if (context_.functions != nullptr) {
-            for (const auto& [name, unused] : *context_.functions) {
-                known.push_back(name);
-            }
-        } else {
-            return mistake(
-                "Function calls not allowed", "Functions may not be called here.", e.range
-            );
-        }
-        if (const std::size_t space = e.name.rfind("::"); space != std::string::npos) {
-            return mistake(
-                "Call to unknown function",
-                fmt::format(
-                    "There are no functions in namespace \"{}\".", e.name.substr(0, space + 2)
-                ),
-                name_range
-            );
-        }
-        const std::string_view near = nearest_name(e.name, known);
-        return mistake(
-            "Call to unknown function",
-            fmt::format("There is no function named \"{}\".", e.name) +
-                (near.empty() ? "" : fmt::format(" Did you mean \"{}\"?", near)),
-            name_range
-        );
+    const auto found = context_.functions->find(e.name);
+    if (found == context_.functions->end()) {
+        return unknown_function(e);
     }
-
-    std::vector<Value> arguments;
-    std::vector<Range> sources;
-    for (std::size_t i = 0; i < e.operands.size(); ++i) {
-        Value v = run(*e.operands[i]);
-        if (!e.expand_last || i + 1 < e.operands.size()) {
-            arguments.push_back(std::move(v));
-            sources.push_back(e.operands[i]->start_range);
-            continue;
-        }
-        if (v.is_unknown()) {
-            return Value::unknown();
-        }
-        if (v.is_null() || !v.is_sequence()) {
-            return mistake(
-                "Invalid expanding argument value",
-                v.is_null() ? "The expanding argument (indicated by ...) must not be null."
-                            : "The expanding argument (indicated by ...) must be of a tuple, list, "
-                              "or set type.",
-                e.operands[i]->range
-            );
-        }
-        for (const Value& item : v.items()) {
-            arguments.push_back(item);
-            sources.push_back(e.operands[i]->range);
-        }
-    }
-    const auto& parameters = function->parameters;
-    if (arguments.size() < parameters.size()) {
-        return mistake(
-            "Not enough function arguments",
-            fmt::format(
-                "Function \"{}\" expects{} {} argument(s). Missing value for \"{}\".",
-                e.name,
-                function->rest ? " at least" : "",
-                parameters.size(),
-                parameters[arguments.size()].name
-            ),
-            call_end(e)
-        );
-    }
-    if (!function->rest && arguments.size() > parameters.size()) {
-        return mistake(
-            "Too many function arguments",
-            fmt::format("Function \"{}\" expects only {} argument(s).", e.name, parameters.size()),
-            sources[parameters.size()]
-        );
-    }
-
-    bool fine = true;
-    bool known = true;
-    for (std::size_t i = 0; i < arguments.size(); ++i) {
-        const Parameter& p = i < parameters.size() ? parameters[i] : *function->rest;
-        const auto refuse = [&](std::string_view why) {
-            mistake(
-                "Invalid function argument",
-                fmt::format("Invalid value for \"{}\" parameter: {}.", p.name, why),
-                sources[i]
-            );
-            fine = false;
-        };
-        auto converted = convert(arguments[i], p.type);
-        if (!converted) {
-            refuse(converted.error().message);
-            continue;
-        }
-        arguments[i] = std::move(*converted);
-        if (arguments[i].is_null() && !p.allow_null) {
-            refuse("argument must not be null");
-        } else if (!p.allow_unknown && !arguments[i].is_wholly_known()) {
-            known = false;
-        }
-    }
-    if (!fine || !known) {
+    const Function& function = found->second;
+    Given given;
+    if (!evaluate_arguments(e, given) || !fit_arguments(e, function, given)) {
         return Value::unknown();
     }
     FunctionEnvironment none;
     auto result =
-        function->call(arguments, context_.environment != nullptr ? *context_.environment : none);
-    if (!result) {
-        const FunctionError& error = result.error();
-        if (error.argument >= 0 && static_cast<std::size_t>(error.argument) < sources.size()) {
-            const auto at = static_cast<std::size_t>(error.argument);
-            const Parameter& p = at < parameters.size() ? parameters[at] : *function->rest;
-            return mistake(
-                "Invalid function argument",
-                fmt::format("Invalid value for \"{}\" parameter: {}.", p.name, error.message),
-                sources[at]
-            );
-        }
-        return mistake(
-            "Error in function call",
-            fmt::format("Call to function \"{}\" failed: {}.", e.name, error.message),
-            e.start_range
-        );
+        function.call(given.values, context_.environment != nullptr ? *context_.environment : none);
+    if (result) {
+        return std::move(*result);
     }
-    return std::move(*result);
+    const FunctionError& error = result.error();
+    if (const auto at = static_cast<std::size_t>(error.argument);
+        error.argument >= 0 && at < given.sources.size()) {
+        const Parameter& p =
+            at < function.parameters.size() ? function.parameters[at] : *function.rest;
+        return invalid_argument(p.name, error.message, given.sources[at]);
+    }
+    return mistake(
+        "Error in function call",
+        fmt::format("Call to function \"{}\" failed: {}.", e.name, error.message),
+        e.start_range
+    );
 }
 
 }  // namespace nl::hcl::internal

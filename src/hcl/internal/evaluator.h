@@ -11,6 +11,7 @@
 #include <span>
 #include <string>
 #include <string_view>
+#include <vector>
 
 namespace nl::hcl::internal {
 
@@ -47,6 +48,16 @@ private:
     void one_round(const ForParts& parts, const EvalContext& inner, bool as_text, Rounds& out);
     Value splat(const Expr& e);
     Value call(const Expr& e);
+    Value unknown_function(const Expr& e);
+    /// The arguments of a call, each with where it was written.
+    struct Given {
+        std::vector<Value> values;
+        std::vector<Range> sources;
+    };
+    /// These two are false where the function cannot be called: for a mistake, or an unknown value.
+    bool evaluate_arguments(const Expr& e, Given& given);
+    bool fit_arguments(const Expr& e, const Function& function, Given& given);
+    Value invalid_argument(std::string_view parameter, std::string_view why, const Range& range);
     Value attempt(const Expr& e);
     Value ask(const Expr& e);
     Value convert_call(const Expr& e);
