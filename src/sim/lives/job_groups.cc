@@ -278,6 +278,40 @@ LifeOutcome run_groups(std::uint64_t seed, const LifeFaults& faults) {
 
 // ---- system jobs
 
+namespace {
+
+std::string unsettled_agents(
+    const state::Snapshot& snapshot, std::int64_t nodes, bool stays_failed
+) {
+    const model::Deployment* d = snapshot.latest_deployment("default", "agents");
+    if (d == nullptr || model::is_active(d->status)) {
+        return "the deployment goes on";
+    }
+    if (stays_failed) {
+        return d->status == DeploymentStatus::Failed ? "" : "the deployment did not fail";
+    }
+    const auto job = snapshot.job("default", "agents");
+    if (!all_good(*job) || !job->stable) {
+        return "no good version is registered";
+    }
+    std::map<Uuid, int> on;
+    for (const state::AllocView alloc : snapshot.allocs_of_job("default", "agents")) {
+        if (wants_to_run(alloc)) {
+            if (alloc.job().version != job->version) {
+                return "an older version runs";
+            }
+            ++on[alloc.node_id()];
+        }
+    }
+    if (static_cast<std::int64_t>(on.size()) != nodes ||
+        std::ranges::any_of(on, [](const auto& one) { return one.second != 1; })) {
+        return fmt::format("{} of {} nodes have one", on.size(), nodes);
+    }
+    return "";
+}
+
+}  // namespace
+
 LifeOutcome run_system_updates(std::uint64_t seed, const LifeFaults& faults) {
     Life life(seed, faults);
     server::testing::Cluster& cluster = life.cluster;
@@ -317,31 +351,7 @@ LifeOutcome run_system_updates(std::uint64_t seed, const LifeFaults& faults) {
     };
     Make last = Make::Good;
     const auto unsettled = [&](const state::Snapshot& snapshot) -> std::string {
-        const model::Deployment* d = snapshot.latest_deployment("default", "agents");
-        if (d == nullptr || model::is_active(d->status)) {
-            return "the deployment goes on";
-        }
-        if (last != Make::Good && !update.auto_revert) {
-            return d->status == DeploymentStatus::Failed ? "" : "the deployment did not fail";
-        }
-        const auto job = snapshot.job("default", "agents");
-        if (!all_good(*job) || !job->stable) {
-            return "no good version is registered";
-        }
-        std::map<Uuid, int> on;
-        for (const state::AllocView alloc : snapshot.allocs_of_job("default", "agents")) {
-            if (wants_to_run(alloc)) {
-                if (alloc.job().version != job->version) {
-                    return "an older version runs";
-                }
-                ++on[alloc.node_id()];
-            }
-        }
-        if (static_cast<std::int64_t>(on.size()) != nodes ||
-            std::ranges::any_of(on, [](const auto& one) { return one.second != 1; })) {
-            return fmt::format("{} of {} nodes have one", on.size(), nodes);
-        }
-        return "";
+        return unsettled_agents(snapshot, nodes, last != Make::Good && !update.auto_revert);
     };
     int number = 0;
     cluster.run_job(version(number, Make::Good));

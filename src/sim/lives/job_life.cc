@@ -203,6 +203,63 @@ LifeOutcome run_updates(std::uint64_t seed, const LifeFaults& faults) {
 
 // ---- drains
 
+namespace {
+
+model::Job drained_service(std::int64_t count, std::int64_t parallel, bool is_updated, Rng& rng) {
+    model::Job web = make_job("web", "service", count);
+    web.task_groups[0].migrate = model::MigrateStrategy{
+        .max_parallel = parallel,
+        .health_check = "task_states",
+        .min_healthy_time = seconds(5),
+        .healthy_deadline = minutes(1)
+    };
+    web.task_groups[0].reschedule_policy = model::ReschedulePolicy{
+        .delay = seconds(5), .delay_function = "constant", .unlimited = true
+    };
+    if (is_updated) {
+        web.task_groups[0].update = model::UpdateStrategy{
+            .stagger = seconds(30),
+            .max_parallel = 1,
+            .health_check = "task_states",
+            .min_healthy_time = seconds(5),
+            .healthy_deadline = minutes(1),
+            .progress_deadline = minutes(30),
+            .auto_promote = rng.below(2) == 0,
+            .canary = 1
+        };
+    }
+    return web;
+}
+
+std::string unsettled_drains(
+    const state::Snapshot& snapshot, std::int64_t count, const std::set<Uuid>& drained
+) {
+    if (serving(snapshot, "web") != count) {
+        return fmt::format("{} of {} serve", serving(snapshot, "web"), count);
+    }
+    if (const model::Deployment* d = snapshot.latest_deployment("default", "web");
+        d != nullptr && d->status != model::DeploymentStatus::Successful) {
+        return "the last version is not deployed";
+    }
+    for (const Uuid& id : drained) {
+        const model::Node* node = snapshot.node(id);
+        if (node->drain_strategy) {
+            return "a drain goes on";
+        }
+        if (node->scheduling_eligibility != model::NodeEligibility::Ineligible) {
+            return "a drained node takes work";
+        }
+        for (const state::AllocView alloc : snapshot.allocs_of_node(id)) {
+            if (!alloc.terminal() && alloc.job().type != "system") {
+                return fmt::format("{} is still on a drained node", alloc.job_id());
+            }
+        }
+    }
+    return "";
+}
+
+}  // namespace
+
 LifeOutcome run_drains(std::uint64_t seed, const LifeFaults& faults) {
     Life life(seed, faults);
     server::testing::Cluster& cluster = life.cluster;
@@ -216,30 +273,9 @@ LifeOutcome run_drains(std::uint64_t seed, const LifeFaults& faults) {
     };
     const std::int64_t count = life.rng.between(2, 6);
     const std::int64_t parallel = life.rng.between(1, 2);
-    model::Job web = make_job("web", "service", count);
-    web.task_groups[0].migrate = model::MigrateStrategy{
-        .max_parallel = parallel,
-        .health_check = "task_states",
-        .min_healthy_time = seconds(5),
-        .healthy_deadline = minutes(1)
-    };
-    web.task_groups[0].reschedule_policy = model::ReschedulePolicy{
-        .delay = seconds(5), .delay_function = "constant", .unlimited = true
-    };
     // Half of them are changed meanwhile, with a canary first.
     const std::int64_t updated = life.rng.between(0, 1);
-    if (updated > 0) {
-        web.task_groups[0].update = model::UpdateStrategy{
-            .stagger = seconds(30),
-            .max_parallel = 1,
-            .health_check = "task_states",
-            .min_healthy_time = seconds(5),
-            .healthy_deadline = minutes(1),
-            .progress_deadline = minutes(30),
-            .auto_promote = life.rng.below(2) == 0,
-            .canary = 1
-        };
-    }
+    model::Job web = drained_service(count, parallel, updated > 0, life.rng);
     cluster.run_job(web);
     cluster.run_job(make_job("everywhere", "system", 1));
     cluster.run_job(make_job("work", "batch", 3));
@@ -306,36 +342,11 @@ LifeOutcome run_drains(std::uint64_t seed, const LifeFaults& faults) {
         life.step(seconds(life.rng.between(0, 10)));
     }
     life.end_faults();
-    const auto unsettled = [&]() -> std::string {
-        const auto snapshot = cluster.snapshot();
-        if (serving(snapshot, "web") != count) {
-            return fmt::format("{} of {} serve", serving(snapshot, "web"), count);
-        }
-        if (const model::Deployment* d = snapshot.latest_deployment("default", "web");
-            d != nullptr && d->status != model::DeploymentStatus::Successful) {
-            return "the last version is not deployed";
-        }
-        for (const Uuid& id : drained) {
-            const model::Node* node = snapshot.node(id);
-            if (node->drain_strategy) {
-                return "a drain goes on";
-            }
-            if (node->scheduling_eligibility != model::NodeEligibility::Ineligible) {
-                return "a drained node takes work";
-            }
-            for (const state::AllocView alloc : snapshot.allocs_of_node(id)) {
-                if (!alloc.terminal() && alloc.job().type != "system") {
-                    return fmt::format("{} is still on a drained node", alloc.job_id());
-                }
-            }
-        }
-        return "";
-    };
     std::string why = "nothing was looked at";
     for (int round = 0; round < kSettlingRounds * 2 && life.good() && !why.empty(); ++round) {
         promote(life, "web", true);
         life.step(seconds(10));
-        why = unsettled();
+        why = unsettled_drains(cluster.snapshot(), count, drained);
     }
     if (!why.empty()) {
         life.violate(fmt::format(

@@ -53,6 +53,58 @@ std::size_t moves_left(const server::testing::Cluster& cluster, const state::Sna
         .moves.size();
 }
 
+std::int64_t wanted_to_run(const state::Snapshot& snapshot) {
+    std::int64_t count = 0;
+    for (const state::AllocView alloc : snapshot.allocs_of_job("default", "web")) {
+        count += wants_to_run(alloc) ? 1 : 0;
+    }
+    return count;
+}
+
+void set_eligible(server::testing::Cluster& cluster, const Uuid& node, bool is_eligible) {
+    state::commands::NodeEligibilityUpdate command;
+    command.node_id = node;
+    command.eligibility =
+        is_eligible ? model::NodeEligibility::Eligible : model::NodeEligibility::Ineligible;
+    static_cast<void>(cluster.command(command));
+}
+
+/// Now and then a node opens, closes or joins, or an operator starts or stops the moves.
+void change_cluster(Life& life, std::uint64_t& nodes) {
+    server::testing::Cluster& cluster = life.cluster;
+    if (life.rng.below(10) == 0) {
+        set_eligible(cluster, node_id(1 + life.rng.below(nodes)), life.rng.below(4) != 0);
+    }
+    if (life.rng.below(20) == 0) {
+        ++nodes;
+        cluster.add_node(
+            sched::testing::make_node(node_id(nodes), fmt::format("n{}", nodes), 40'000, 80'000)
+        );
+    }
+    if (life.rng.below(15) == 0) {
+        state::commands::RebalanceRunSet run;
+        if (life.rng.below(3) != 0) {
+            run.start.ensure().id = Uuid::random(life.rng);
+            run.start->started_by = model::kByOperator;
+        }
+        static_cast<void>(cluster.command(run));
+    }
+}
+
+std::string unsettled_moves(server::testing::Cluster& cluster, std::int64_t count) {
+    const auto snapshot = cluster.snapshot();
+    const model::RebalanceProgress& progress = state::rebalancing(snapshot).progress;
+    const std::int64_t living = wanted_to_run(snapshot);
+    if (serving(snapshot, "web") != count || living != count) {
+        return fmt::format("{} of {} serve, {} live", serving(snapshot, "web"), count, living);
+    }
+    if (!progress.moves.empty()) {
+        return "something still moves";
+    }
+    const std::size_t left = moves_left(cluster, snapshot);
+    return left == 0 ? "" : fmt::format("{} would run better elsewhere", left);
+}
+
 }  // namespace
 
 LifeOutcome run_rebalances(std::uint64_t seed, const LifeFaults& faults) {
@@ -68,15 +120,8 @@ LifeOutcome run_rebalances(std::uint64_t seed, const LifeFaults& faults) {
     );
     // All begin on one node, as after an outage.
     std::uint64_t nodes = cluster.nodes().size();
-    const auto set_eligible = [&](const Uuid& node, bool is_eligible) {
-        state::commands::NodeEligibilityUpdate command;
-        command.node_id = node;
-        command.eligibility =
-            is_eligible ? model::NodeEligibility::Eligible : model::NodeEligibility::Ineligible;
-        static_cast<void>(cluster.command(command));
-    };
     for (std::uint64_t n = 2; n <= nodes; ++n) {
-        set_eligible(node_id(n), false);
+        set_eligible(cluster, node_id(n), false);
     }
     cluster.run_job(service(count, parallel, starts_first));
     cluster.advance(minutes(2));
@@ -118,10 +163,7 @@ LifeOutcome run_rebalances(std::uint64_t seed, const LifeFaults& faults) {
             }
         }
         std::string wrong = places.check(snapshot, all, starts_first ? 0 : parallel);
-        std::int64_t live = 0;
-        for (const state::AllocView alloc : snapshot.allocs_of_job("default", "web")) {
-            live += wants_to_run(alloc) ? 1 : 0;
-        }
+        const std::int64_t live = wanted_to_run(snapshot);
         if (!faults.node_loss && live > count + (starts_first ? parallel : 0)) {
             wrong = fmt::format("{} live", live);
         }
@@ -139,52 +181,20 @@ LifeOutcome run_rebalances(std::uint64_t seed, const LifeFaults& faults) {
     life.begin_faults();
     is_faulty = true;
     for (int step = 0; step < kFaultySteps && life.good(); ++step) {
-        if (life.rng.below(10) == 0) {
-            set_eligible(node_id(1 + life.rng.below(nodes)), life.rng.below(4) != 0);
-        }
-        if (life.rng.below(20) == 0) {
-            ++nodes;
-            cluster.add_node(
-                sched::testing::make_node(node_id(nodes), fmt::format("n{}", nodes), 40'000, 80'000)
-            );
-        }
-        if (life.rng.below(15) == 0) {
-            state::commands::RebalanceRunSet run;
-            if (life.rng.below(3) != 0) {
-                run.start.ensure().id = Uuid::random(life.rng);
-                run.start->started_by = model::kByOperator;
-            }
-            static_cast<void>(cluster.command(run));
-        }
+        change_cluster(life, nodes);
         life.step(seconds(life.rng.between(0, 20)));
     }
     life.end_faults();
     is_faulty = false;
     for (std::uint64_t n = 1; n <= nodes; ++n) {
-        set_eligible(node_id(n), true);
+        set_eligible(cluster, node_id(n), true);
     }
-    const auto unsettled = [&]() -> std::string {
-        const auto snapshot = cluster.snapshot();
-        const model::RebalanceProgress& progress = state::rebalancing(snapshot).progress;
-        std::int64_t living = 0;
-        for (const state::AllocView alloc : snapshot.allocs_of_job("default", "web")) {
-            living += wants_to_run(alloc) ? 1 : 0;
-        }
-        if (serving(snapshot, "web") != count || living != count) {
-            return fmt::format("{} of {} serve, {} live", serving(snapshot, "web"), count, living);
-        }
-        if (!progress.moves.empty()) {
-            return "something still moves";
-        }
-        const std::size_t left = moves_left(cluster, snapshot);
-        return left == 0 ? "" : fmt::format("{} would run better elsewhere", left);
-    };
     std::string why = "nothing was looked at";
     // After a failure nothing moves by itself for an hour.
     for (int round = 0; round < kSettlingRounds * 2 && life.good() && !why.empty(); ++round) {
         promote(life, "web", true);
         life.step(seconds(30));
-        why = unsettled();
+        why = unsettled_moves(cluster, count);
     }
     if (!why.empty()) {
         life.violate(

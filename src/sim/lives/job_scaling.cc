@@ -127,6 +127,53 @@ struct LastChange {
     Duration cooldown;
 };
 
+std::int64_t count_of(const state::Snapshot& snapshot) {
+    return snapshot.job("default", "web")->task_groups[0].count;
+}
+
+/// A plan may be made before the count changes and take effect after it: what may be missing is
+/// counted from the version that is being deployed.
+std::int64_t deployed_count(const state::Snapshot& snapshot) {
+    const model::Deployment* d = snapshot.latest_deployment("default", "web");
+    const auto job =
+        d == nullptr ? nullptr : snapshot.job_version("default", "web", d->job_version);
+    return job == nullptr ? count_of(snapshot) : job->task_groups[0].count;
+}
+
+std::int64_t well_in(const state::Snapshot& snapshot, server::testing::Cluster& cluster) {
+    std::int64_t n = 0;
+    for (const state::AllocView alloc : snapshot.allocs_of_job("default", "web")) {
+        n += serves_on(alloc, cluster) ? 1 : 0;
+    }
+    return n;
+}
+
+/// "" for a good one. `wanted`: the count that fitted when the load was measured, `age` ago.
+std::string wrong_order(
+    const server::ScalingOrder& order,
+    const ScaledPlan& plan,
+    std::optional<std::int64_t> wanted,
+    Duration age
+) {
+    if (order.count < plan.min || order.count > plan.max) {
+        return fmt::format("{} are ordered", order.count);
+    }
+    if (wanted && (order.count > order.before ? order.count > *wanted : order.count < *wanted)) {
+        return fmt::format(
+            "from {} to {} where {} were wanted when it was measured",
+            order.before,
+            order.count,
+            *wanted
+        );
+    }
+    if (age > server::kScalingLookAgeMax) {
+        return fmt::format(
+            "from {} to {} by measurements of {} before", order.before, order.count, to_string(age)
+        );
+    }
+    return "";
+}
+
 }  // namespace
 
 LifeOutcome run_scaling(std::uint64_t seed, const LifeFaults& faults) {
@@ -147,17 +194,6 @@ LifeOutcome run_scaling(std::uint64_t seed, const LifeFaults& faults) {
             why,
             picture(cluster.snapshot(), "web")
         ));
-    };
-    const auto count_of = [](const state::Snapshot& snapshot) {
-        return snapshot.job("default", "web")->task_groups[0].count;
-    };
-    // A plan may be made before the count changes and take effect after it: what may be missing is
-    // counted from the version that is being deployed.
-    const auto deployed_count = [&](const state::Snapshot& snapshot) {
-        const model::Deployment* d = snapshot.latest_deployment("default", "web");
-        const auto job =
-            d == nullptr ? nullptr : snapshot.job_version("default", "web", d->job_version);
-        return job == nullptr ? count_of(snapshot) : job->task_groups[0].count;
     };
     const auto bounded = [&](std::int64_t count) { return std::clamp(count, plan.min, plan.max); };
 
@@ -186,27 +222,12 @@ LifeOutcome run_scaling(std::uint64_t seed, const LifeFaults& faults) {
                 to_string(last->cooldown)
             ));
         }
-        if (order.count < plan.min || order.count > plan.max) {
-            violate(fmt::format("{} are ordered", order.count));
-        }
         // Of nodes that are lost nobody knows what they carry.
-        const std::int64_t wanted = bounded(measured.at(begun));
-        const bool is_up = order.count > order.before;
-        if (!faults.node_loss && (is_up ? order.count > wanted : order.count < wanted)) {
-            violate(fmt::format(
-                "from {} to {} where {} were wanted when it was measured",
-                order.before,
-                order.count,
-                wanted
-            ));
-        }
-        if (cluster.now - begun > server::kScalingLookAgeMax) {
-            violate(fmt::format(
-                "from {} to {} by measurements of {} before",
-                order.before,
-                order.count,
-                to_string(cluster.now - begun)
-            ));
+        const auto wanted =
+            faults.node_loss ? std::nullopt : std::optional(bounded(measured.at(begun)));
+        if (const std::string why = wrong_order(order, plan, wanted, cluster.now - begun);
+            !why.empty()) {
+            violate(why);
         }
     };
 
@@ -214,14 +235,7 @@ LifeOutcome run_scaling(std::uint64_t seed, const LifeFaults& faults) {
     cluster.run_job(scaled_job(plan, std::max<std::int64_t>(plan.min, 1), 0, is_updated));
     cluster.advance(minutes(2));
     std::int64_t count = count_of(cluster.snapshot());
-    const auto well_in = [&](const state::Snapshot& snapshot) {
-        std::int64_t n = 0;
-        for (const state::AllocView alloc : snapshot.allocs_of_job("default", "web")) {
-            n += serves_on(alloc, cluster) ? 1 : 0;
-        }
-        return n;
-    };
-    std::int64_t well = well_in(cluster.snapshot());
+    std::int64_t well = well_in(cluster.snapshot(), cluster);
     cluster.watch = [&](const state::Snapshot& snapshot) {
         life.remember(snapshot, "web");
         const std::int64_t next = count_of(snapshot);
@@ -232,7 +246,7 @@ LifeOutcome run_scaling(std::uint64_t seed, const LifeFaults& faults) {
             ++life.outcome.promoted;
         }
         count = next;
-        const std::int64_t before = std::exchange(well, well_in(snapshot));
+        const std::int64_t before = std::exchange(well, well_in(snapshot, cluster));
         const std::int64_t needed = std::min(count, deployed_count(snapshot));
         if (!faults.node_loss && well < before &&
             well < needed - (is_updated ? plan.parallel : 0)) {

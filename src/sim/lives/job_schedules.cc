@@ -126,6 +126,56 @@ server::LeaderOptions impatient() {
     return options;
 }
 
+std::string unsettled_schedules(const state::Snapshot& snapshot, Ledger& ledger, int dispatched) {
+    if (const auto job = snapshot.job("default", "preview"); job != nullptr) {
+        return "the preview is still there";
+    }
+    auto& finished = ledger.children("work");
+    if (static_cast<int>(finished.size()) != dispatched ||
+        !std::ranges::all_of(finished, [](const auto& one) { return one.second.finished; })) {
+        return "a dispatched child has not finished";
+    }
+    const auto kept =
+        std::ranges::count_if(finished, [](const auto& one) { return !one.second.gone; });
+    if (kept != std::min<std::int64_t>(kKept, dispatched)) {
+        return fmt::format("{} finished children are kept", kept);
+    }
+    for (const char* missed : kPolicies) {
+        for (const auto& [id, child] : ledger.children(fmt::format("every-{}", missed))) {
+            if (!child.gone) {
+                return fmt::format("{} is still there", id);
+            }
+        }
+    }
+    return "";
+}
+
+void check_launches(
+    Life& life, std::uint64_t seed, Ledger& ledger, WallTime begun, WallTime ended
+) {
+    // With "run_all" every time that came was launched; a calendar that is set back brings none
+    // again, and what it had passed already was launched then.
+    std::int64_t left_out = 0;
+    const auto& launched = ledger.children("every-run_all");
+    const std::int64_t period = kPeriod.ns / 1'000'000'000;
+    for (std::int64_t at = (begun.unix_ns / 1'000'000'000 / period + 1) * period;
+         WallTime{at * 1'000'000'000} < ended;
+         at += period) {
+        left_out += launched.contains(fmt::format("every-run_all/periodic-{}", at)) ? 0 : 1;
+    }
+    if (left_out > 0) {
+        life.violate(fmt::format("seed {}: {} times were left out", seed, left_out));
+    }
+    for (const char* missed : kPolicies) {
+        for (const auto& [id, child] : ledger.children(fmt::format("every-{}", missed))) {
+            ++life.outcome.successful;
+            if (time_of(id).unix_ns % kPeriod.ns != 0) {
+                life.violate(fmt::format("seed {}: {} is no time of its job", seed, id));
+            }
+        }
+    }
+}
+
 }  // namespace
 
 LifeOutcome run_schedules(std::uint64_t seed, const LifeFaults& faults) {
@@ -196,59 +246,15 @@ LifeOutcome run_schedules(std::uint64_t seed, const LifeFaults& faults) {
         stop.job_id = fmt::format("every-{}", missed);
         static_cast<void>(cluster.command(stop));
     }
-    const auto unsettled = [&]() -> std::string {
-        const auto snapshot = cluster.snapshot();
-        if (const auto job = snapshot.job("default", "preview"); job != nullptr) {
-            return "the preview is still there";
-        }
-        auto& finished = ledger.children("work");
-        if (static_cast<int>(finished.size()) != dispatched ||
-            !std::ranges::all_of(finished, [](const auto& one) { return one.second.finished; })) {
-            return "a dispatched child has not finished";
-        }
-        const auto kept =
-            std::ranges::count_if(finished, [](const auto& one) { return !one.second.gone; });
-        if (kept != std::min<std::int64_t>(kKept, dispatched)) {
-            return fmt::format("{} finished children are kept", kept);
-        }
-        for (const char* missed : kPolicies) {
-            for (const auto& [id, child] : ledger.children(fmt::format("every-{}", missed))) {
-                if (!child.gone) {
-                    return fmt::format("{} is still there", id);
-                }
-            }
-        }
-        return "";
-    };
     std::string why = "nothing was looked at";
     for (int round = 0; round < kSettlingRounds && life.good() && !why.empty(); ++round) {
         life.step(seconds(20));
-        why = unsettled();
+        why = unsettled_schedules(cluster.snapshot(), ledger, dispatched);
     }
     if (!why.empty()) {
         life.violate(fmt::format("seed {} at the end: {}", seed, why));
     }
-    // With "run_all" every time that came was launched; a calendar that is set back brings none
-    // again, and what it had passed already was launched then.
-    std::int64_t left_out = 0;
-    const auto& launched = ledger.children("every-run_all");
-    const std::int64_t period = kPeriod.ns / 1'000'000'000;
-    for (std::int64_t at = (begun.unix_ns / 1'000'000'000 / period + 1) * period;
-         WallTime{at * 1'000'000'000} < ended;
-         at += period) {
-        left_out += launched.contains(fmt::format("every-run_all/periodic-{}", at)) ? 0 : 1;
-    }
-    if (left_out > 0) {
-        life.violate(fmt::format("seed {}: {} times were left out", seed, left_out));
-    }
-    for (const char* missed : kPolicies) {
-        for (const auto& [id, child] : ledger.children(fmt::format("every-{}", missed))) {
-            ++life.outcome.successful;
-            if (time_of(id).unix_ns % kPeriod.ns != 0) {
-                life.violate(fmt::format("seed {}: {} is no time of its job", seed, id));
-            }
-        }
-    }
+    check_launches(life, seed, ledger, begun, ended);
     return life.outcome;
 }
 
