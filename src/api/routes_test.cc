@@ -1,5 +1,6 @@
 #include "api/routes.h"
 
+#include "api/regions/global_writes.h"
 #include "api/status.h"
 #include "api/testing/bodies.h"
 #include "api/testing/cluster_rig.h"
@@ -78,6 +79,27 @@ TEST(Routes, OpenApiIsJsonAndNamesEveryPath) {
         std::string path(route.pattern);
         std::erase(path, '*');
         EXPECT_TRUE(paths.contains(path)) << path;
+    }
+}
+
+TEST(Routes, NounsOfRowsHaveSchemas) {
+    const Value description = wire::parse_json(openapi_json("1")).value_or(Value());
+    const auto& schemas = *description.as_map()->at("components").as_map()->at("schemas").as_map();
+    for (const Route& route : routes()) {
+        for (const std::string_view type : {route.body, route.answer}) {
+            std::string noun(type);
+            std::erase_if(noun, [](char c) { return std::string_view("[]{}").contains(c); });
+            EXPECT_TRUE(noun.empty() || schemas.contains(noun)) << route.pattern << " " << noun;
+        }
+    }
+}
+
+TEST(Routes, GlobalWritesPassTheQuickLook) {
+    // Such a write would stay in a region that is not the authoritative one.
+    for (const Route& route : routes()) {
+        const Request request{.method = "PUT", .path = std::string(route.pattern)};
+        EXPECT_TRUE(route.global == Global::Never || may_write_global_object(request))
+            << route.pattern;
     }
 }
 

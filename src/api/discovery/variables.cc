@@ -134,26 +134,19 @@ Result<Look> list_variables(const Context& c, const Query& query) {
     return look;
 }
 
-Outcome get_variable(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request),
-         name = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            const state::WatchKey key = state::watch_row(TableId::Variables, ns, name);
-            const auto* row = c.state.variable(ns, name);
-            if (row == nullptr) {
-                Look look = missing(c, TableId::Variables, "variable not found");
-                look.keys = {key};
-                return look;
-            }
-            model::VariableMetadata meta = row->meta;
-            hide_lock(meta, c);
-            model::VariableDecrypted shown = with_meta(meta);
-            NL_TRY(shown.items, decrypted(*row, c));
-            return Look{json_response(wire::to_json(shown)), row->meta.modify_index, {key}, {}};
-        }
-    );
+Result<Look> get_variable(const Context& c, const Query& query) {
+    const state::WatchKey key = state::watch_row(TableId::Variables, query.ns, query.id);
+    const auto* row = c.state.variable(query.ns, query.id);
+    if (row == nullptr) {
+        Look look = missing(c, TableId::Variables, "variable not found");
+        look.keys = {key};
+        return look;
+    }
+    model::VariableMetadata meta = row->meta;
+    hide_lock(meta, c);
+    model::VariableDecrypted shown = with_meta(meta);
+    NL_TRY(shown.items, decrypted(*row, c));
+    return Look{json_response(wire::to_json(shown)), row->meta.modify_index, {key}, {}};
 }
 
 Outcome no_path(const Request&, const PathValues&, const Context&) {
@@ -447,7 +440,7 @@ constexpr Route kVariablesRoutes[] = {
      {.answer = "[]VariableMetadata", .timer = "variables.list"}},
     {{kGet, "/v1/var/{path*}", Where::Server, "var:read", ""},
      "A variable.",
-     get_variable,
+     reads<get_variable>,
      {.timer = "variables.read"}},
     {{kPut,
       "/v1/var/{path*}",

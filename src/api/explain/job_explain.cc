@@ -225,47 +225,40 @@ Value::List placements(const Context& c, const std::string& ns, const std::strin
     return out;
 }
 
-Outcome explain(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request),
-         id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            const auto job = c.state.job(ns, id);
-            if (job == nullptr) {
-                return missing(c, TableId::Jobs, "job not found");
-            }
-            std::vector<std::string> sentences = job_sentences(c, *job);
-            // Of a periodic or parameterized job the newest launch is of interest, too.
-            const auto work = c.state.job(ns, job_at_work(c.state, ns, id));
-            if (work->id != id) {
-                std::ranges::move(job_sentences(c, *work), std::back_inserter(sentences));
-            }
-            Value::List groups;
-            for (const sched::ExplainedGroup& group : sched::explain_job(c.state, *work)) {
-                groups.push_back(shown(group));
-            }
-            return Look{
-                json_response(wire::write_json(Value::Map{
-                    {"JobID", id},
-                    {"Sentences", texts(sentences)},
-                    {"Groups", std::move(groups)},
-                    {"Placements", placements(c, ns, work->id)}
-                })),
-                c.state.table_index({TableId::Evals, TableId::Nodes, TableId::Allocs}),
-                {state::watch_of_job(TableId::Evals, ns, id),
-                 state::watch_of_job(TableId::Evals, ns, work->id)},
-                {}
-            };
-        }
-    );
+Result<Look> explain(const Context& c, const Query& query) {
+    const auto job = c.state.job(query.ns, query.id);
+    if (job == nullptr) {
+        return missing(c, TableId::Jobs, "job not found");
+    }
+    std::vector<std::string> sentences = job_sentences(c, *job);
+    // Of a periodic or parameterized job the newest launch is of interest, too.
+    const auto work = c.state.job(query.ns, job_at_work(c.state, query.ns, query.id));
+    if (work->id != query.id) {
+        std::ranges::move(job_sentences(c, *work), std::back_inserter(sentences));
+    }
+    Value::List groups;
+    for (const sched::ExplainedGroup& group : sched::explain_job(c.state, *work)) {
+        groups.push_back(shown(group));
+    }
+    return Look{
+        json_response(wire::write_json(Value::Map{
+            {"JobID", query.id},
+            {"Sentences", texts(sentences)},
+            {"Groups", std::move(groups)},
+            {"Placements", placements(c, query.ns, work->id)}
+        })),
+        c.state.table_index({TableId::Evals, TableId::Nodes, TableId::Allocs}),
+        {state::watch_of_job(TableId::Evals, query.ns, query.id),
+         state::watch_of_job(TableId::Evals, query.ns, work->id)},
+        {}
+    };
 }
 
 constexpr Route kJobExplainRoutes[] = {
     {{kGet, "/v1/job/{id*}/explain", Where::Server, "ns:read-job", ""},
      "How a job is and why; what its groups wait for, and the smallest change that would help; why "
      "its allocations are where they are.",
-     explain},
+     reads<explain>},
 };
 
 }  // namespace

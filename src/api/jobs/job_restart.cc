@@ -50,25 +50,18 @@ model::JobRestart shown_restart(const Context& c, const model::Evaluation& eval)
     return out;
 }
 
-Outcome get_restart(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request),
-         id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            const auto* eval = newest_restart(c, ns, id);
-            if (eval == nullptr) {
-                return missing(c, TableId::Evals, "the job is not being restarted");
-            }
-            return Look{
-                json_response(wire::to_json(shown_restart(c, *eval))),
-                c.state.table_index({TableId::Evals, TableId::Allocs}),
-                {state::watch_of_job(TableId::Evals, ns, id),
-                 state::watch_of_job(TableId::Allocs, ns, id)},
-                {}
-            };
-        }
-    );
+Result<Look> get_restart(const Context& c, const Query& query) {
+    const auto* eval = newest_restart(c, query.ns, query.id);
+    if (eval == nullptr) {
+        return missing(c, TableId::Evals, "the job is not being restarted");
+    }
+    return Look{
+        json_response(wire::to_json(shown_restart(c, *eval))),
+        c.state.table_index({TableId::Evals, TableId::Allocs}),
+        {state::watch_of_job(TableId::Evals, query.ns, query.id),
+         state::watch_of_job(TableId::Allocs, query.ns, query.id)},
+        {}
+    };
 }
 
 Answering restart_answer(const Uuid& id) {
@@ -120,7 +113,7 @@ Outcome end_restart(const Request& request, const PathValues& path, const Contex
 constexpr Route kJobRestartRoutes[] = {
     {{kGet, "/v1/job/{id*}/restart", Where::Server, "ns:read-job", ""},
      "How far the restart of a job is.",
-     get_restart,
+     reads<get_restart>,
      {.answer = "JobRestart"}},
     {{kPut, "/v1/job/{id*}/restart", Where::Leader, "ns:alloc-lifecycle", ""},
      "Replace a job's allocations, a few at a time.",

@@ -66,24 +66,17 @@ Outcome list_jobs_route(const Request& request, const PathValues&, const Context
     );
 }
 
-Outcome get_job(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request),
-         id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            const auto job = c.state.job(ns, id);
-            if (job == nullptr) {
-                return missing(c, TableId::Jobs, std::string(kJobNotFound));
-            }
-            return Look{
-                json_response(wire::to_json(*job)),
-                job->modify_index,
-                {state::watch_row(TableId::Jobs, ns, id)},
-                {}
-            };
-        }
-    );
+Result<Look> get_job(const Context& c, const Query& query) {
+    const auto job = c.state.job(query.ns, query.id);
+    if (job == nullptr) {
+        return missing(c, TableId::Jobs, std::string(kJobNotFound));
+    }
+    return Look{
+        json_response(wire::to_json(*job)),
+        job->modify_index,
+        {state::watch_row(TableId::Jobs, query.ns, query.id)},
+        {}
+    };
 }
 
 Result<Look> no_job(const Context& c, const Query&) {
@@ -116,24 +109,17 @@ Outcome job_allocations(const Request& request, const PathValues& path, const Co
     );
 }
 
-Outcome evaluations(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request),
-         id = path[0]](const Context& c, const ReadOptions& given) -> Result<Look> {
-            std::vector<const model::Evaluation*> rows;
-            for (const auto& eval : c.state.evals_of_job(ns, id)) {
-                rows.push_back(&eval);
-            }
-            ReadOptions whole = given;
-            whole.prefix.clear();
-            NL_TRY(Look look, list_by_creation(std::move(rows), whole));
-            look.index = c.state.table_index(TableId::Evals);
-            look.keys = {state::watch_of_job(TableId::Evals, ns, id)};
-            return look;
-        }
-    );
+Result<Look> evaluations(const Context& c, const Query& query) {
+    std::vector<const model::Evaluation*> rows;
+    for (const auto& eval : c.state.evals_of_job(query.ns, query.id)) {
+        rows.push_back(&eval);
+    }
+    ReadOptions whole = query.options;
+    whole.prefix.clear();
+    NL_TRY(Look look, list_by_creation(std::move(rows), whole));
+    look.index = c.state.table_index(TableId::Evals);
+    look.keys = {state::watch_of_job(TableId::Evals, query.ns, query.id)};
+    return look;
 }
 
 Outcome deployments(const Request& request, const PathValues& path, const Context& context) {
@@ -161,42 +147,28 @@ Outcome deployments(const Request& request, const PathValues& path, const Contex
     );
 }
 
-Outcome latest_deployment(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request),
-         id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            const auto* deployment = c.state.latest_deployment(ns, id);
-            return Look{
-                json_response(deployment != nullptr ? wire::to_json(*deployment) : "null"),
-                deployment != nullptr ? deployment->modify_index
-                                      : c.state.table_index(TableId::Deployments),
-                {state::watch_of_job(TableId::Deployments, ns, id)},
-                {}
-            };
-        }
-    );
+Result<Look> latest_deployment(const Context& c, const Query& query) {
+    const auto* deployment = c.state.latest_deployment(query.ns, query.id);
+    return Look{
+        json_response(deployment != nullptr ? wire::to_json(*deployment) : "null"),
+        deployment != nullptr ? deployment->modify_index
+                              : c.state.table_index(TableId::Deployments),
+        {state::watch_of_job(TableId::Deployments, query.ns, query.id)},
+        {}
+    };
 }
 
-Outcome summary(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request),
-         id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            const auto* found = c.state.job_summary(ns, id);
-            if (found == nullptr) {
-                return missing(c, TableId::JobSummaries, std::string(kJobNotFound));
-            }
-            return Look{
-                json_response(wire::to_json(shown_summary(*found))),
-                found->modify_index,
-                {state::watch_row(TableId::JobSummaries, ns, id)},
-                {}
-            };
-        }
-    );
+Result<Look> summary(const Context& c, const Query& query) {
+    const auto* found = c.state.job_summary(query.ns, query.id);
+    if (found == nullptr) {
+        return missing(c, TableId::JobSummaries, std::string(kJobNotFound));
+    }
+    return Look{
+        json_response(wire::to_json(shown_summary(*found))),
+        found->modify_index,
+        {state::watch_row(TableId::JobSummaries, query.ns, query.id)},
+        {}
+    };
 }
 
 /// Which versions the differences of a list of versions are taken between.
@@ -351,35 +323,28 @@ Outcome submission(const Request& request, const PathValues& path, const Context
     );
 }
 
-Outcome services(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request),
-         id = path[0]](const Context& c, const ReadOptions& options) -> Result<Look> {
-            if (c.state.job(ns, id) == nullptr) {
-                return missing(c, TableId::Jobs, std::string(kJobNotFound));
-            }
-            std::vector<const model::ServiceRegistration*> rows;
-            for (const auto& service : c.state.services_of_job(ns, id)) {
-                rows.push_back(&service);
-            }
-            NL_TRY(
-                Look look,
-                list_page(
-                    rows,
-                    options,
-                    TokenKind::Text,
-                    [](const auto* s) { return SortToken{0, s->namespace_ + "." + s->id}; },
-                    [](const auto* s) { return wire::to_value(*s); },
-                    [](std::string& out, const auto* s) { wire::append_json(out, *s); }
-                )
-            );
-            look.index = waitable_index(c, TableId::Services);
-            look.keys = {state::watch_of_job(TableId::Services, ns, id)};
-            return look;
-        }
+Result<Look> services(const Context& c, const Query& query) {
+    if (c.state.job(query.ns, query.id) == nullptr) {
+        return missing(c, TableId::Jobs, std::string(kJobNotFound));
+    }
+    std::vector<const model::ServiceRegistration*> rows;
+    for (const auto& service : c.state.services_of_job(query.ns, query.id)) {
+        rows.push_back(&service);
+    }
+    NL_TRY(
+        Look look,
+        list_page(
+            rows,
+            query.options,
+            TokenKind::Text,
+            [](const auto* s) { return SortToken{0, s->namespace_ + "." + s->id}; },
+            [](const auto* s) { return wire::to_value(*s); },
+            [](std::string& out, const auto* s) { wire::append_json(out, *s); }
+        )
     );
+    look.index = waitable_index(c, TableId::Services);
+    look.keys = {state::watch_of_job(TableId::Services, query.ns, query.id)};
+    return look;
 }
 
 Outcome actions(const Request& request, const PathValues& path, const Context& context) {
@@ -452,30 +417,23 @@ model::JobScaleStatus scale_status(const Context& c, const model::Job& job) {
     return out;
 }
 
-Outcome job_scale(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request),
-         id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            const auto job = c.state.job(ns, id);
-            if (job == nullptr) {
-                return missing(c, TableId::Jobs, std::string(kJobNotFound));
-            }
-            Index index = job->modify_index;
-            if (const auto* events = c.state.scaling_events(ns, id)) {
-                index = std::max(index, events->modify_index);
-            }
-            return Look{
-                json_response(wire::to_json(scale_status(c, *job))),
-                index,
-                {state::watch_row(TableId::Jobs, ns, id),
-                 state::watch_row(TableId::ScalingEvents, ns, id),
-                 state::watch_of_job(TableId::Allocs, ns, id)},
-                {}
-            };
-        }
-    );
+Result<Look> job_scale(const Context& c, const Query& query) {
+    const auto job = c.state.job(query.ns, query.id);
+    if (job == nullptr) {
+        return missing(c, TableId::Jobs, std::string(kJobNotFound));
+    }
+    Index index = job->modify_index;
+    if (const auto* events = c.state.scaling_events(query.ns, query.id)) {
+        index = std::max(index, events->modify_index);
+    }
+    return Look{
+        json_response(wire::to_json(scale_status(c, *job))),
+        index,
+        {state::watch_row(TableId::Jobs, query.ns, query.id),
+         state::watch_row(TableId::ScalingEvents, query.ns, query.id),
+         state::watch_of_job(TableId::Allocs, query.ns, query.id)},
+        {}
+    };
 }
 
 constexpr Route kJobsRoutes[] = {
@@ -493,7 +451,7 @@ constexpr Route kJobsRoutes[] = {
      {.answer = "[]AllocListStub", .timer = "job.allocations", .reserves_end = true}},
     {{kGet, "/v1/job/{id*}/evaluations", Where::Server, "ns:read-job", ""},
      "Evaluations of a job.",
-     evaluations,
+     reads<evaluations>,
      {.answer = "[]Evaluation", .timer = "job.evaluations", .reserves_end = true}},
     {{kGet, "/v1/job/{id*}/deployments", Where::Server, "ns:read-job", "all"},
      "Deployments of a job.",
@@ -501,7 +459,7 @@ constexpr Route kJobsRoutes[] = {
      {.answer = "[]Deployment", .timer = "job.deployments", .reserves_end = true}},
     {{kGet, "/v1/job/{id*}/deployment", Where::Server, "ns:read-job", ""},
      "The newest deployment of a job.",
-     latest_deployment,
+     reads<latest_deployment>,
      {.answer = "Deployment", .timer = "job.latest_deployment", .reserves_end = true}},
     {{kGet, "/v1/job/{id*}/versions", Where::Server, "ns:read-job", "diffs diff_tag diff_version"},
      "Versions of a job.",
@@ -509,7 +467,7 @@ constexpr Route kJobsRoutes[] = {
      {.timer = "job.get_job_versions", .reserves_end = true}},
     {{kGet, "/v1/job/{id*}/summary", Where::Server, "ns:read-job", ""},
      "How many allocations of a job are in which state.",
-     summary,
+     reads<summary>,
      {.answer = "JobSummary", .timer = "job_summary.get_job_summary", .reserves_end = true}},
     {{kGet, "/v1/job/{id*}/submission", Where::Server, "ns:read-job", "version"},
      "The source of a version of a job.",
@@ -517,7 +475,7 @@ constexpr Route kJobsRoutes[] = {
      {.answer = "JobSubmission", .reserves_end = true}},
     {{kGet, "/v1/job/{id*}/services", Where::Server, "ns:read-job", ""},
      "Services of a job.",
-     services,
+     reads<services>,
      {.answer = "[]ServiceRegistration", .reserves_end = true}},
     {{kGet, "/v1/job/{id*}/actions", Where::Server, "ns:read-job", ""},
      "Actions of a job.",
@@ -525,11 +483,11 @@ constexpr Route kJobsRoutes[] = {
      {.answer = "[]JobAction", .reserves_end = true}},
     {{kGet, "/v1/job/{id*}/scale", Where::Server, "ns:read-job|ns:read-job-scaling", ""},
      "Counts of a job and how they were scaled.",
-     job_scale,
+     reads<job_scale>,
      {.answer = "JobScaleStatus", .timer = "job.scale_status", .reserves_end = true}},
     {{kGet, "/v1/job/{id*}", Where::Server, "ns:read-job", ""},
      "A job.",
-     get_job,
+     reads<get_job>,
      {.answer = "Job", .timer = "job.get_job"}},
     {{kGet, "/v1/job/", Where::Server, "ns:read-job", ""}, "A job without a name.", reads<no_job>},
 };

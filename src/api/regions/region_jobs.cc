@@ -469,31 +469,24 @@ model::RegionJobStatus status_of(const Context& c, const model::RegionJob& row) 
     return out;
 }
 
-Outcome region_status(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request),
-         id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            const model::RegionJob* row = state::region_job(c.state, ns, id);
-            if (row == nullptr) {
-                return missing(c, state::TableId::Jobs, "this job is of one region alone");
-            }
-            return Look{
-                json_response(wire::to_json(status_of(c, *row))),
-                c.state.table_index({state::TableId::Jobs, state::TableId::Deployments}),
-                {watch_list(state::TableId::Jobs, ns),
-                 state::watch_of_job(state::TableId::Deployments, ns, id)},
-                {}
-            };
-        }
-    );
+Result<Look> region_status(const Context& c, const Query& query) {
+    const model::RegionJob* row = state::region_job(c.state, query.ns, query.id);
+    if (row == nullptr) {
+        return missing(c, state::TableId::Jobs, "this job is of one region alone");
+    }
+    return Look{
+        json_response(wire::to_json(status_of(c, *row))),
+        c.state.table_index({state::TableId::Jobs, state::TableId::Deployments}),
+        {watch_list(state::TableId::Jobs, query.ns),
+         state::watch_of_job(state::TableId::Deployments, query.ns, query.id)},
+        {}
+    };
 }
 
 constexpr Route kRegionJobRoutes[] = {
     {{kGet, "/v1/job/{id*}/regions", Where::Server, "ns:read-job", ""},
      "How this region is with a job of many regions.",
-     region_status,
+     reads<region_status>,
      {.answer = "RegionJobStatus"}},
 };
 

@@ -193,24 +193,17 @@ std::string secretless_json(const model::CSIVolume& volume, const state::Snapsho
     return json + ",\"Allocations\":" + (users.empty() ? "[]" : wire::to_json(users)) + "}";
 }
 
-Outcome get_csi_volume(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request),
-         id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            const model::CSIVolume* row = c.state.csi_volume(ns, id);
-            if (row == nullptr) {
-                return missing(c, TableId::CsiVolumes, "volume not found");
-            }
-            return Look{
-                json_response(secretless_json(*row, c.state)),
-                row->modify_index,
-                {watch_list(TableId::CsiVolumes, ns), state::watch_table(TableId::Nodes)},
-                {}
-            };
-        }
-    );
+Result<Look> get_csi_volume(const Context& c, const Query& query) {
+    const model::CSIVolume* row = c.state.csi_volume(query.ns, query.id);
+    if (row == nullptr) {
+        return missing(c, TableId::CsiVolumes, "volume not found");
+    }
+    return Look{
+        json_response(secretless_json(*row, c.state)),
+        row->modify_index,
+        {watch_list(TableId::CsiVolumes, query.ns), state::watch_table(TableId::Nodes)},
+        {}
+    };
 }
 
 std::string problems_of(const model::CSIVolume& volume) {
@@ -437,7 +430,7 @@ constexpr Route kCsiVolumesRoutes[] = {
      detach},
     {{kGet, "/v1/volume/csi/{id*}", Where::Server, "ns:csi-read-volume", ""},
      "A CSI volume.",
-     get_csi_volume,
+     reads<get_csi_volume>,
      {.timer = "volume.get"}},
     {{kPut, "/v1/volume/csi/{id*}", Where::Leader, "some-ns:csi-write-volume&plugin:read", ""},
      "Register a CSI volume.",

@@ -509,31 +509,23 @@ Outcome register_one(const Request& request, const PathValues&, const Context& c
     return make(request, context, true);
 }
 
-Outcome get_host_volume(const Request& request, const PathValues& path, const Context& context) {
-    return read(
-        request,
-        context,
-        [ns = namespace_of(request),
-         id = path[0]](const Context& c, const ReadOptions&) -> Result<Look> {
-            const model::HostVolume* row = c.state.host_volume(ns, id);
-            if (row == nullptr) {
-                return missing(c, TableId::HostVolumes, "volume not found");
-            }
-            model::HostVolume shown = *row;
-            for (const Uuid& user : users_of(c, *row).all) {
-                model::AllocListStub& stub =
-                    shown.allocations.emplace_back(c.state.alloc(user)->stub());
-                stub.allocated_resources.reset();
-                fill_display_messages(stub.task_states);
-            }
-            return Look{
-                json_response(wire::to_json(shown)),
-                row->modify_index,
-                {watch_list(TableId::HostVolumes, ns), watch_list(TableId::Allocs, ns)},
-                {}
-            };
-        }
-    );
+Result<Look> get_host_volume(const Context& c, const Query& query) {
+    const model::HostVolume* row = c.state.host_volume(query.ns, query.id);
+    if (row == nullptr) {
+        return missing(c, TableId::HostVolumes, "volume not found");
+    }
+    model::HostVolume shown = *row;
+    for (const Uuid& user : users_of(c, *row).all) {
+        model::AllocListStub& stub = shown.allocations.emplace_back(c.state.alloc(user)->stub());
+        stub.allocated_resources.reset();
+        fill_display_messages(stub.task_states);
+    }
+    return Look{
+        json_response(wire::to_json(shown)),
+        row->modify_index,
+        {watch_list(TableId::HostVolumes, query.ns), watch_list(TableId::Allocs, query.ns)},
+        {}
+    };
 }
 
 /// Waits until `deadline` for allocations that are ending anyway: whoever stops a job and deletes
@@ -667,7 +659,7 @@ constexpr Route kHostVolumesRoutes[] = {
      register_one},
     {{kGet, "/v1/volume/host/{id}", Where::Server, "ns:host-volume-read", ""},
      "A host volume.",
-     get_host_volume,
+     reads<get_host_volume>,
      {.answer = "HostVolume"}},
     {{kDelete, "/v1/volume/host/{id}", Where::Leader, "ns:host-volume-delete", "force"},
      "Delete a host volume.",
