@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "sched/reconcile/reconciler.h"
 #include "sched/reconcile/reschedule.h"
+#include "sched/reconcile/update_kind.h"
 
 #include <map>
 #include <utility>

@@ -2,6 +2,7 @@
 
 #include "model/runs/steps.h"
 #include "sched/reconcile/reconciler.h"
+#include "sched/reconcile/update_kind.h"
 
 #include <algorithm>
 #include <set>
