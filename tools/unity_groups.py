@@ -2,7 +2,8 @@
 """Puts the sources of a module into groups that are compiled as one file each.
 
 Most of what a small file costs is its headers and the templates that its neighbours instantiate too, so files are compiled together. Names of anonymous
-namespaces (and aliases) that two files define differently keep them in different groups, so nobody has to think of it while writing.
+namespaces (and aliases) that two files define differently keep them in different groups, and so does a local type that would hide the one that a later
+file means. So nobody has to think of it while writing.
 
 A new file must not move all files behind it into other groups, which would compile the rest of its module again. So each folder is grouped by itself first,
 and then the groups that are small are joined. A group is named after its first file.
@@ -21,17 +22,24 @@ LINES_MAX = 5000
 TEMPLATE_ARGUMENTS = re.compile(r"<[^<>]*>")
 DEFINES = re.compile(r"([A-Za-z_]\w*)\s*(?:final\b[^({=\[;]*|:\s[^({=\[;]*)?(?:[({=\[;]|$)")
 ALIAS = re.compile(r"(using|namespace) [^{]*;$")
+NO_CODE = re.compile(r'//.*|"(?:\\.|[^"\\\n])*"')
+TYPE = re.compile(r"(?<![\w:.])[A-Z][a-z]\w*")
 KEYWORDS = {"namespace", "template", "return", "if", "else", "for", "while", "switch", "case", "default", "public", "private", "extern"}
 
 
 @dataclass
-class Group:
-    files: list[str]
+class Source:
+    path: str
     lines: int
     names: dict[str, str]  # what each local name means
+    types_used: set[str]  # those that it takes from elsewhere, without a namespace before them
 
-    def fits(self, other: "Group") -> bool:
-        return self.lines + other.lines <= LINES_MAX and all(self.names.get(name, meaning) == meaning for name, meaning in other.names.items())
+    def goes_with(self, other: "Source") -> bool:
+        first, later = (self, other) if self.path < other.path else (other, self)
+        return later.types_used.isdisjoint(first.names) and all(first.names[name] == later.names[name] for name in first.names.keys() & later.names.keys())
+
+
+Group = list[Source]
 
 
 def local_names(file: str, text: str) -> dict[str, str]:
@@ -53,14 +61,21 @@ def local_names(file: str, text: str) -> dict[str, str]:
     return names
 
 
+def read(path: str) -> Source:
+    with open(path, encoding="utf-8") as file:
+        text = file.read()
+    names = local_names(path, text)
+    return Source(path, text.count("\n"), names, set(TYPE.findall(NO_CODE.sub("", text))) - names.keys())
+
+
 def joined(parts: list[Group]) -> list[Group]:
     """Each part goes into the first group that has room for it."""
     groups: list[Group] = []
     for part in parts:
-        if group := next((group for group in groups if group.fits(part)), None):
-            group.files += part.files
-            group.lines += part.lines
-            group.names |= part.names
+        for group in groups:
+            if sum(source.lines for source in group + part) <= LINES_MAX and all(a.goes_with(b) for a in group for b in part):
+                group += part
+                break
         else:
             groups.append(part)
     return groups
@@ -69,13 +84,11 @@ def joined(parts: list[Group]) -> list[Group]:
 def main(files: list[str]) -> None:
     folders: dict[PurePath, list[Group]] = {}
     for file in files:
-        with open(file, encoding="utf-8") as source:
-            text = source.read()
-        folders.setdefault(PurePath(file).parent, []).append(Group([file], text.count("\n"), local_names(file, text)))
+        folders.setdefault(PurePath(file).parent, []).append([read(file)])
     for group in joined([group for alone in folders.values() for group in joined(alone)]):
-        first = PurePath(group.files[0])
-        for file in group.files:
-            print(f"{file};{first.parent.name}_{first.stem}")
+        first = PurePath(group[0].path)
+        for source in group:
+            print(f"{source.path};{first.parent.name}_{first.stem}")
 
 
 if __name__ == "__main__":
