@@ -196,7 +196,6 @@ void ClientHostImpl::stop() {
     checks_.reset();
     storage_.stop_outputs();
     calls_.stop_reads();
-    metrics_.stop();
 
     if (started_ && loop_.node().all_ended()) {
         // Nothing is left that they would have to keep. The supervisor last: the drivers start it

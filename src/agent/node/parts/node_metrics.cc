@@ -17,11 +17,6 @@ constexpr std::size_t kTaskCounters = 6;
 
 }  // namespace
 
-void NodeMetrics::stop() {
-    const std::lock_guard collecting(collecting_);
-    stopped_ = true;
-}
-
 void NodeMetrics::count_load() {
     const client::Node& node = needs_.loop->node();
     const std::lock_guard lock(mutex_);
@@ -94,7 +89,6 @@ void NodeMetrics::follow_tasks(Tasks tasks) {
 }
 
 void NodeMetrics::add_tasks(api::Metrics& metrics) {
-    const std::lock_guard collecting(collecting_);
     Tasks tasks;
     {
         const std::lock_guard lock(mutex_);
@@ -110,7 +104,7 @@ void NodeMetrics::add_tasks(api::Metrics& metrics) {
             add_run_limit(metrics, needs_.setup->options.name, task, io::wall_now());
         }
         client::Driver* driver =
-            task.running && !stopped_ ? needs_.drivers->registry().find(task.driver) : nullptr;
+            task.running ? needs_.drivers->registry().find(task.driver) : nullptr;
         const auto usage =
             driver != nullptr
                 ? driver->usage(task.id)
@@ -120,26 +114,20 @@ void NodeMetrics::add_tasks(api::Metrics& metrics) {
 }
 
 void NodeMetrics::add_node(api::Metrics& metrics) {
-    const std::lock_guard collecting(collecting_);
-    ClientLoad load;
-    {
-        const std::lock_guard lock(mutex_);
-        load = load_;
-    }
+    const bool connected = !needs_.session->status().server.empty();
+    const std::lock_guard lock(mutex_);
     const StringMap labels{
         {"host", needs_.setup->options.name},
         {"node_id", needs_.setup->identity.id.str()},
         {"datacenter", needs_.setup->options.datacenter},
         {"node_class", needs_.setup->options.config.node_class.value_or("none")},
         {"node_pool", needs_.setup->options.config.node_pool.value_or("default")},
-        {"node_status", needs_.session->status().server.empty() ? "initializing" : "ready"},
-        {"node_scheduling_eligibility", load.eligibility}
+        {"node_status", connected ? "ready" : "initializing"},
+        {"node_scheduling_eligibility", load_.eligibility}
     };
     const model::HostStats host = host_stats_.read(needs_.setup->alloc_dir, io::wall_now());
-    add_client_metrics(metrics, labels, load, host, ticks_);
-    if (!stopped_) {
-        needs_.names->add_metrics(metrics, labels);
-    }
+    add_client_metrics(metrics, labels, load_, host, ticks_);
+    needs_.names->add_metrics(metrics, labels);
 }
 
 }  // namespace nl::agent

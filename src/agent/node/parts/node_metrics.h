@@ -3,7 +3,7 @@
 //
 // Owns: the load as it was last counted, and what one collection needs of the one before. It has no
 // thread: the node's loop counts, and whoever collects measures.
-// Needs: the node's loop, the task table, the session, and until stop() the drivers and the names.
+// Needs: the node's loop, the task table, the session, the drivers and the names.
 // Threads: each function says its own.
 
 #include "agent/metrics/client_metrics.h"
@@ -35,10 +35,6 @@ public:
 
     explicit NodeMetrics(const Needs& needs) : needs_(needs) {}
 
-    /// The owner's. Waits for a collection under way; later ones, which the API goes on asking for
-    /// while the agent ends, do without drivers and names.
-    void stop();
-
     // On the loop.
 
     void count_load();
@@ -46,10 +42,13 @@ public:
     /// may forget.
     void count_soon();
 
-    // Any thread.
+    // One collector at a time, and none once the host stops.
 
     void add_tasks(api::Metrics& metrics);
     void add_node(api::Metrics& metrics);
+
+    // Any thread.
+
     /// How the node stands with the servers, in the words of Nomad's `agent-info`.
     StringMap figures() const;
 
@@ -68,17 +67,15 @@ private:
     /// How long after a change it does.
     Duration count_pause_;
 
-    /// Guards what the loop has counted.
+    /// Guards what the loop has counted, and the readings of the machine.
     mutable std::mutex mutex_;
     ClientLoad load_;
     /// With publish_allocation_metrics.
     Tasks tasks_ = std::make_shared<const std::vector<client::TaskSummary>>();
-
-    /// Guards the rest; the loop never waits for it.
-    std::mutex collecting_;
-    bool stopped_{false};
     drivers::HostStatsReader host_stats_;
     CpuTicks ticks_;
+
+    // The collector's.
     /// The tasks of the last collection and, in the same order, what the next one needs of them.
     Tasks measured_tasks_;
     std::vector<TaskCounts> task_counts_;
