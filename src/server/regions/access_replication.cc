@@ -68,9 +68,9 @@ bool has_expired(const model::ACLToken& token, WallTime now) {
     return token.expiration_time && *token.expiration_time <= now;
 }
 
-class Steps {
+class ReplicationSteps {
 public:
-    Steps(WallTime now, const ReplicationLimits& limits) : now_(now), limits_(limits) {}
+    ReplicationSteps(WallTime now, const ReplicationLimits& limits) : now_(now), limits_(limits) {}
 
     /// Writes the rows of `theirs` that are not the same in `ours`.
     template <class Row, class Put, class Delete>
@@ -263,7 +263,7 @@ std::vector<ReplicationStep> replication_steps(
     WallTime now,
     const ReplicationLimits& limits
 ) {
-    Steps steps(now, limits);
+    ReplicationSteps steps(now, limits);
     steps.remove(kTokens, theirs.tokens, ours.tokens);
     steps.remove(kBindingRules, theirs.binding_rules, ours.binding_rules);
 
