@@ -1,7 +1,7 @@
 #include "agent/config/client_options.h"
 
 #include "agent/config/value_options.h"
-#include "drivers/builtin/raw_exec.h"
+#include "drivers/driver_setup.h"
 
 #include <algorithm>
 #include <string_view>
