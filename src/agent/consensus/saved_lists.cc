@@ -1,6 +1,8 @@
 #include "agent/consensus/saved_lists.h"
 
 #include "base/codec.h"
+#include "model/csi.h"
+#include "model/host_volume.h"
 #include "server/replica/saved_state.h"
 #include "state/effects.h"
 #include "state/saving/saved.h"

@@ -1,5 +1,6 @@
 // Commands that only read a job: inspect, history, deployments, allocs, scaling-events.
 
+#include "base/check.h"
 #include "cli/context.h"
 #include "cli/job/diff.h"
 #include "cli/output/answer_shape.h"
