@@ -5,6 +5,7 @@
 #include "sched/feasible/quota_use.h"
 #include "sched/reconcile/runs_well.h"
 #include "sched/reconcile/update_kind.h"
+#include "server/regions/region_failover.h"
 #include "state/containers/keys.h"
 
 #include <algorithm>
@@ -540,6 +541,21 @@ void keep_unreplaced(
     });
 }
 
+bool places_held_back(const state::Snapshot& snapshot, const model::Plan& plan, WallTime now) {
+    return plan.job != nullptr && !plan.placements.empty() &&
+           is_held_back(snapshot, *plan.job, now);
+}
+
+/// The plan of a job that another region may have taken over waits until the other regions leave it
+/// to this one, or until the job is stopped here: then its placements are refused.
+bool waits_for_regions(const state::Snapshot& snapshot, const model::Plan& plan, WallTime now) {
+    if (!places_held_back(snapshot, plan, now)) {
+        return false;
+    }
+    const auto job = snapshot.job(plan.job->namespace_, plan.job->id);
+    return job != nullptr && !job->stop;
+}
+
 bool changes_nothing(const state::commands::AcceptedPlan& accepted) {
     return accepted.placements.empty() && accepted.stops.empty() && accepted.updates.empty() &&
            accepted.evals.empty() && !accepted.deployment && accepted.deployment_updates.empty();
@@ -559,7 +575,8 @@ struct PlanApplier::Draft {
 
 struct PlanApplier::Refused {
     std::vector<std::uint32_t> all;
-    /// By a quota, or for what others took: that says nothing about their nodes.
+    /// By a quota, for what others took, or for another region's sake: that says nothing about
+    /// their nodes.
     std::vector<std::uint32_t> limited;
 
     bool has(std::uint32_t number) const { return std::ranges::binary_search(all, number); }
@@ -575,6 +592,11 @@ PlanApplier::Refused PlanApplier::refused_of(
     for (const auto& [number, before] : updates) {
         if (others_took_one(draft.snapshot, sorted.plan, before.task_group())) {
             out.limited.push_back(number);
+        }
+    }
+    if (places_held_back(draft.snapshot, sorted.plan, draft.now)) {
+        for (const model::Placement& placement : sorted.plan.placements) {
+            out.limited.push_back(placement.number);
         }
     }
     std::ranges::sort(out.limited);
@@ -699,7 +721,8 @@ std::optional<state::commands::PlanResults> PlanApplier::take_command(
         const model::Plan& plan = item.plan;
         const Updates updates =
             disruptions == nullptr || plan.job == nullptr ? Updates() : updates_of(snapshot, plan);
-        if (!updates.empty() && !disruptions->is_settled({plan.job->namespace_, plan.job->id})) {
+        if ((!updates.empty() && !disruptions->is_settled({plan.job->namespace_, plan.job->id})) ||
+            waits_for_regions(snapshot, plan, now)) {
             waiting.push_back(std::move(item));
             continue;
         }

@@ -1,6 +1,8 @@
 #include "server/regions/region_failover.h"
 
 #include "jobspec/region_copy.h"
+#include "server/regions/region_rollout.h"
+#include "state/queries/region_jobs.h"
 
 #include <algorithm>
 #include <utility>
@@ -33,18 +35,18 @@ bool are_sure(const FailoverView& view, std::string_view lost, Duration span, bo
 }
 
 FailoverStep begin(const FailoverView& view, const model::MultiregionFailover& failover) {
-    const bool is_strict = failover.stop_after.ns > 0;
     for (const std::string& region : view.row.may_run_in) {
         const auto other = std::ranges::find(view.others, region, &OtherRegion::name);
         if (other == view.others.end() || other->idle) {
             continue;
         }
         const bool is_lost = other->silent >= failover.lost_after;
-        if (!is_lost || (is_strict && !are_sure(view, region, failover.lost_after, true))) {
+        if (!is_lost ||
+            (is_strict(view.row) && !are_sure(view, region, failover.lost_after, true))) {
             return FailoverStep::None;
         }
     }
-    if (is_strict && since_agreed(view) >= jobspec::patience(failover)) {
+    if (is_strict(view.row) && since_agreed(view) >= jobspec::patience(failover)) {
         return FailoverStep::None;
     }
     return FailoverStep::Begin;
@@ -106,10 +108,32 @@ FailoverStep failover_step(const FailoverView& view) {
     if (!view.row.confirmed) {
         return begin(view, failover);
     }
-    const bool is_cut_off =
-        failover.stop_after.ns > 0 &&
-        std::min(since_agreed(view), view.since_reached) >= jobspec::patience(failover);
-    return is_cut_off ? FailoverStep::Rest : FailoverStep::None;
+    if (!is_strict(view.row)) {
+        return FailoverStep::None;
+    }
+    const Duration patience = jobspec::patience(failover);
+    const bool is_cut_off = std::min(since_agreed(view), view.since_reached) >= patience;
+    // The nodes may have ended the job by themselves meanwhile, and only a new beginning is sure to
+    // bring it back.
+    const bool was_away = view.since_reached - view.led >= patience;
+    return is_cut_off || was_away ? FailoverStep::Rest : FailoverStep::None;
+}
+
+bool is_strict(const model::RegionJob& row) {
+    return has_failover(row) && row.job->multiregion->failover->stop_after.ns > 0;
+}
+
+bool is_held_back(const state::Snapshot& snapshot, const model::Job& job, WallTime now) {
+    const model::RegionJob* row =
+        job.multiregion ? state::region_job(snapshot, job.namespace_, job.id) : nullptr;
+    if (row != nullptr && !row->stop && is_strict(*row)) {
+        return !row->confirmed ||
+               now - row->reached >= jobspec::patience(*row->job->multiregion->failover);
+    }
+    // Anybody may name a parent; a launch's id is longer than its parent's, so this has an end.
+    const bool is_launch = !job.parent_id.empty() && job.parent_id.size() < job.id.size();
+    const auto parent = is_launch ? snapshot.job(job.namespace_, job.parent_id) : nullptr;
+    return parent != nullptr && is_held_back(snapshot, *parent, now);
 }
 
 }  // namespace nl::server

@@ -11,9 +11,12 @@
 // half is for nodes that lose the region's servers. A region that helped another one to start has
 // heard nothing of the first for lost_after, and answers it with the new term from then on. Any two
 // majorities have a region in common, so the first one has stopped before the second one starts.
+// A region that comes back still has the job as one that it runs. It places nothing of it
+// (is_held_back), stops it, and begins anew if the others still leave it to this one.
 
 #include "base/time.h"
 #include "model/job/region_job.h"
+#include "state/snapshot.h"
 
 #include <cstdint>
 #include <string>
@@ -57,6 +60,8 @@ struct FailoverView {
     std::size_t regions{0};
     /// Since the state last noted that enough others agreed.
     Duration since_reached;
+    /// For how long this server has led the region.
+    Duration led;
 };
 
 FailoverStep failover_step(const FailoverView& view);
@@ -64,5 +69,12 @@ FailoverStep failover_step(const FailoverView& view);
 /// Since when enough others have agreed, as their answers tell; the longest time there is if they
 /// do not.
 Duration since_agreed(const FailoverView& view);
+
+/// Whether the job must never run in two regions.
+bool is_strict(const model::RegionJob& row);
+
+/// Whether nothing of the job may be placed now: it, or the job that launched it, must never run in
+/// two regions, and the state does not say that the others still leave it to this one.
+bool is_held_back(const state::Snapshot& snapshot, const model::Job& job, WallTime now);
 
 }  // namespace nl::server

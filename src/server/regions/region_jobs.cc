@@ -28,11 +28,6 @@ bool is_for(const model::RegionJob& row, const std::string& region) {
     return std::ranges::find(row.audience, region) != row.audience.end();
 }
 
-/// Whether the job must never run in two regions.
-bool is_strict(const model::RegionJob& row) {
-    return has_failover(row) && row.job->multiregion->failover->stop_after.ns > 0;
-}
-
 /// What the job has launched here, and what that has.
 void add_runs(
     const state::Snapshot& snapshot,
@@ -468,7 +463,8 @@ FailoverView RegionJobs::view_of(const model::RegionJob& row) {
         .others = {},
         .regions = row.job->multiregion->regions.size(),
         .since_reached =
-            row.reached.is_zero() ? Duration{INT64_MAX} : std::max(wall_ - row.reached, Duration{})
+            row.reached.is_zero() ? Duration{INT64_MAX} : std::max(wall_ - row.reached, Duration{}),
+        .led = now_ - *began_
     };
     const auto add = [&](const std::string& name) {
         if (name == options_.region ||

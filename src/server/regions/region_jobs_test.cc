@@ -9,6 +9,7 @@
 #include <array>
 #include <map>
 #include <string>
+#include <utility>
 
 namespace nl::server {
 namespace {
@@ -204,6 +205,19 @@ model::Job one_at_a_time(Duration lost_after, Duration stop_after) {
     return job;
 }
 
+model::Job launched_one_at_a_time() {
+    model::Job job = one_at_a_time(minutes(2), minutes(1));
+    job.type = "batch";
+    job.periodic = model::PeriodicConfig{
+        .enabled = true,
+        .spec = "* * * * *",
+        .spec_type = "cron",
+        .prohibit_overlap = true,
+        .time_zone = "UTC"
+    };
+    return job;
+}
+
 std::string where(Regions& regions) {
     std::string out;
     for (const std::string& name : kNames) {
@@ -274,15 +288,7 @@ TEST(RegionFailover, WithStopAfterLaunchesRunInOneRegionToo) {
     regions.watch = [&] {
         ASSERT_EQ(where(regions).find(' '), std::string::npos) << where(regions);
     };
-    model::Job job = one_at_a_time(minutes(2), minutes(1));
-    job.type = "batch";
-    job.periodic = model::PeriodicConfig{
-        .enabled = true,
-        .spec = "* * * * *",
-        .spec_type = "cron",
-        .prohibit_overlap = true,
-        .time_zone = "UTC"
-    };
+    const model::Job job = launched_one_at_a_time();
     ASSERT_TRUE(regions.submit("west", job));
     regions.advance(seconds(90));
     EXPECT_EQ(where(regions), "west");
@@ -312,6 +318,56 @@ TEST(RegionFailover, ARegionWithoutLeaderIsLost) {
     regions.elect("west");
     regions.advance(minutes(1));
     EXPECT_EQ(where(regions), "east");
+}
+
+/// West runs the job, is without a leader until east has taken over, and comes back. For a while
+/// its new leader can neither stop the job nor reach the others.
+void expect_that_west_stays_out(const model::Job& job) {
+    Regions regions(kNames, 11);
+    regions.nodes_stop_after = seconds(30);
+    ASSERT_TRUE(regions.submit("west", job));
+    regions.advance(seconds(90));
+    ASSERT_EQ(where(regions), "west");
+    regions.lose_leader("west");
+    regions.advance(minutes(4));
+    ASSERT_EQ(where(regions), "east");
+    regions.lose = [] { return true; };
+    regions.elect("west");
+    regions.advance(seconds(10));
+    ASSERT_TRUE(regions.row("west", "one")->confirmed);
+    EXPECT_EQ(where(regions), "east");
+    regions.lose = nullptr;
+    regions.watch = [&] { ASSERT_EQ(where(regions), "east"); };
+    regions.advance(minutes(2));
+    EXPECT_EQ(regions.at("west").cluster.status().plans_waiting, 0U);
+}
+
+TEST(RegionFailover, ARegionThatComesBackDoesNotReplaceWhatItsNodesHaveEnded) {
+    model::Job job = one_at_a_time(minutes(2), minutes(1));
+    job.task_groups[0].reschedule_policy = model::ReschedulePolicy{
+        .delay = seconds(5), .delay_function = "constant", .unlimited = true
+    };
+    expect_that_west_stays_out(job);
+}
+
+TEST(RegionFailover, ARegionThatComesBackDoesNotRunTheLaunchThatIsDue) {
+    expect_that_west_stays_out(launched_one_at_a_time());
+}
+
+TEST(RegionFailover, WhatNodesEndedWithoutServersBeginsAnewThoughACommandIsLost) {
+    Regions regions(kNames, 12);
+    regions.nodes_stop_after = seconds(30);
+    // Nothing of this job is rescheduled.
+    ASSERT_TRUE(regions.submit("west", one_at_a_time(minutes(2), minutes(1))));
+    regions.advance(seconds(30));
+    regions.lose_leader("west");
+    regions.advance(seconds(45));
+    ASSERT_EQ(where(regions), "");
+    regions.elect("west");
+    // The new leader's first command, which is to stop the job.
+    regions.lose = [is_first = true]() mutable { return std::exchange(is_first, false); };
+    regions.advance(seconds(30));
+    EXPECT_EQ(regions.running("west", "one"), 2U);
 }
 
 }  // namespace

@@ -19,5 +19,13 @@ TEST(JobRegions, NothingIsLostAndNothingRunsTwice) {
     EXPECT_GT(taken_over, 10U);
 }
 
+TEST(JobRegions, ALeaderComesBackAndItsFirstCommandIsLost) {
+    for (const std::uint64_t seed : {73U, 78U, 132U, 219U}) {
+        const LifeOutcome out =
+            run_regions(seed, {.leader_loss = true, .lost_commands = true, .node_loss = true});
+        EXPECT_EQ(out.violation, "");
+    }
+}
+
 }  // namespace
 }  // namespace nl::sim
