@@ -7,6 +7,9 @@
 #include "io/testing/temp_dir.h"
 
 #include <gtest/gtest.h>
+#include <netinet/in.h>
+#include <sys/socket.h>
+#include <unistd.h>
 
 #include <atomic>
 #include <future>
@@ -78,6 +81,28 @@ struct Fixture {
         return promise->get_future();
     }
 };
+
+// Of some 28,000 ports that the system chooses from, one in seventy is taken for TCP here.
+TEST(DnsListener, TakesAPortThatIsFreeForBothTransports) {
+    const sockaddr_in any_port{.sin_family = AF_INET, .sin_addr = {htonl(INADDR_LOOPBACK)}};
+    std::vector<int> taken(400);
+    for (int& fd : taken) {
+        fd = ::socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
+        EXPECT_EQ(::bind(fd, reinterpret_cast<const sockaddr*>(&any_port), sizeof any_port), 0);
+    }
+    peer::Reactor reactor{"test"};
+    for (int i = 0; i < 1000; ++i) {
+        const auto opened = DnsListener::open(
+            reactor, "127.0.0.1:0", [](BytesView, const DnsClient&) { return BytesView(); }
+        );
+        EXPECT_TRUE(opened) << opened.error().message;
+        // Until the sockets of the one before are closed.
+        reactor.run_and_wait([] {});
+    }
+    for (const int fd : taken) {
+        ::close(fd);
+    }
+}
 
 TEST(DnsForwarder, GivesEachClientItsAnswer) {
     Fixture f;

@@ -81,6 +81,27 @@ void set_port(SocketAddress& address, const SocketAddress& from) {
     std::memcpy(&address.storage, &to, sizeof to);
 }
 
+/// Ports that are tried where the system chooses.
+constexpr int kPortTriesMax = 16;
+
+struct Sockets {
+    int udp;
+    int tcp;
+    /// With the port that both have.
+    SocketAddress at;
+};
+
+Result<Sockets> bind_both(SocketAddress at, const std::string& name) {
+    NL_TRY(const int udp, bound_socket(at, SOCK_DGRAM, name));
+    set_port(at, address_of(udp));
+    const auto tcp = bound_socket(at, SOCK_STREAM, name);
+    if (!tcp) {
+        ::close(udp);
+        return std::unexpected(tcp.error());
+    }
+    return Sockets{udp, *tcp, at};
+}
+
 /// What both transports share. Lives as long as either is watched.
 struct Shared {
     Reactor& reactor;
@@ -464,16 +485,17 @@ Result<std::unique_ptr<DnsListener>> DnsListener::open(
     if (!found || found->empty()) {
         return fail(ErrorCode::InvalidArgument, "\"{}\" is no address to listen on", address);
     }
-    SocketAddress at = found->front();
-    NL_TRY(const int udp, bound_socket(at, SOCK_DGRAM, address));
-    set_port(at, address_of(udp));
-    const auto tcp = bound_socket(at, SOCK_STREAM, address);
-    if (!tcp) {
-        ::close(udp);
-        return std::unexpected(tcp.error());
+    Result<Sockets> bound = bind_both(found->front(), address);
+    // The system chooses a port that is free for UDP, which says nothing of TCP.
+    for (int tries = 1; !bound && address.ends_with(":0") && tries < kPortTriesMax; ++tries) {
+        bound = bind_both(found->front(), address);
     }
+    NL_TRY(const Sockets sockets, std::move(bound));
     auto out = std::make_unique<DnsListenerImpl>(
-        std::make_shared<Shared>(reactor, std::move(handler)), udp, *tcp, peer::to_text(at)
+        std::make_shared<Shared>(reactor, std::move(handler)),
+        sockets.udp,
+        sockets.tcp,
+        peer::to_text(sockets.at)
     );
     if (!out->watch()) {
         return fail(ErrorCode::Unavailable, "{}: it cannot be watched", address);
