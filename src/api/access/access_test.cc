@@ -16,7 +16,7 @@ namespace {
 
 using testing::ClusterRig;
 using testing::Identities;
-using testing::job_json;
+using testing::tenant_job_json;
 using testing::Tenants;
 
 // ---- the table: every route with no token, a wrong one, too little and enough
@@ -209,8 +209,10 @@ TEST(Access, AnotherTenantsObjectsAreAsIfTheyDidNotExist) {
     EXPECT_EQ(stop.body, "allocation not found");
     EXPECT_EQ(t.ask_as(token, "GET", "/v1/allocation/" + t.allocs["t1"].str()).status, 200);
     EXPECT_EQ(t.ask_as(token, "GET", "/v1/job/web?namespace=t2").status, 403);
-    EXPECT_EQ(t.ask_as(token, "PUT", "/v1/jobs", job_json("evil", "t2")).status, 403);
-    EXPECT_EQ(t.ask_as(token, "PUT", "/v1/jobs?namespace=t2", job_json("evil", "t1")).status, 403);
+    EXPECT_EQ(t.ask_as(token, "PUT", "/v1/jobs", tenant_job_json("evil", "t2")).status, 403);
+    EXPECT_EQ(
+        t.ask_as(token, "PUT", "/v1/jobs?namespace=t2", tenant_job_json("evil", "t1")).status, 403
+    );
     EXPECT_EQ(t.ask_as(token, "DELETE", "/v1/job/web?namespace=t2").status, 403);
     EXPECT_EQ(t.rig.store.snapshot().job("t2", "evil"), nullptr);
 }
@@ -286,15 +288,16 @@ TEST(Access, TheNamespaceThatIsActedInIsTheOneThatIsChecked) {
     // A job is not moved into another namespace than it names.
     for (const char* path : {"/v1/jobs", "/v1/job/new/plan"}) {
         const std::string asked = std::string(path) + "?namespace=t1";
-        EXPECT_EQ(t.ask_as(token, "PUT", asked, job_json("new", "t2")).status, 403) << path;
-        const Response moved = t.ask_as(token, "PUT", asked, job_json("new", "t3"));
+        EXPECT_EQ(t.ask_as(token, "PUT", asked, tenant_job_json("new", "t2")).status, 403) << path;
+        const Response moved = t.ask_as(token, "PUT", asked, tenant_job_json("new", "t3"));
         EXPECT_EQ(moved.status, 400) << path;
         EXPECT_NE(moved.body.find("mismatched request namespace"), std::string::npos) << moved.body;
     }
     EXPECT_EQ(t.rig.store.snapshot().job("t1", "new"), nullptr);
     // "default" is what canonicalizing puts where nothing stood.
     EXPECT_EQ(
-        t.ask_as(token, "PUT", "/v1/jobs?namespace=t1", job_json("new", "default")).status, 200
+        t.ask_as(token, "PUT", "/v1/jobs?namespace=t1", tenant_job_json("new", "default")).status,
+        200
     );
     EXPECT_NE(t.rig.store.snapshot().job("t1", "new"), nullptr);
     // Volumes, by the namespace in the body.
@@ -330,7 +333,7 @@ TEST(Access, ChecksAreShownToWhoReadsTheirJob) {
 
 TEST(Access, GoingBackToAVersionIsARegistration) {
     Tenants t;
-    std::string changed = job_json("web", "t1");
+    std::string changed = tenant_job_json("web", "t1");
     changed.replace(changed.find("/bin/true"), 9, "/bin/echo");
     EXPECT_EQ(t.ask_as(t.manager, "PUT", "/v1/jobs", changed).status, 200);
     model::Namespace strict = *t.rig.store.snapshot().namespace_("t1");

@@ -14,7 +14,7 @@ namespace {
 
 using testing::ClusterRig;
 using testing::Identities;
-using testing::job_json;
+using testing::tenant_job_json;
 using testing::Tenants;
 namespace commands = state::commands;
 
@@ -122,7 +122,8 @@ TEST(Access, PlanningAndParsingNeedARight) {
     for (const char* path : {"/v1/jobs/parse", "/v1/validate/job", "/v1/job/web/plan"}) {
         for (const std::string& who : {std::string(), token}) {
             const std::string target = std::string(path) + "?namespace=t1";
-            EXPECT_EQ(t.ask_as(who, "PUT", target, job_json("web", "t1")).status, 403) << path;
+            EXPECT_EQ(t.ask_as(who, "PUT", target, tenant_job_json("web", "t1")).status, 403)
+                << path;
         }
     }
 }

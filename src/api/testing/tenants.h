@@ -14,7 +14,7 @@
 
 namespace nl::api::testing {
 
-inline std::string job_json(const std::string& id, const std::string& ns) {
+inline std::string tenant_job_json(const std::string& id, const std::string& ns) {
     return fmt::format(
         R"({{"Job":{{"ID":"{0}","Name":"{0}","Namespace":"{1}","Type":"service",)"
         R"("Datacenters":["*"],"TaskGroups":[{{"Name":"g","Count":1,"Tasks":[{{"Name":"t",)"
@@ -39,7 +39,7 @@ struct Tenants {
         t2.name = "t2";
         rig.apply_body(state::commands::NamespaceUpsert{{t1, t2}});
         for (const std::string ns : {"t1", "t2"}) {
-            evals[ns] = rig.register_job(job_json("web", ns));
+            evals[ns] = rig.register_job(tenant_job_json("web", ns));
             allocs[ns] = rig.place("web", node, ns);
         }
         rig.add_root_key();
