@@ -33,6 +33,11 @@ function(nl_unity target)
   target_compile_options(${target} PRIVATE -Wno-subobject-linkage -Wno-shadow -Wshadow=local)
 endfunction()
 
+# nl_tables(FILE...): files that only make tables of fields, once. They hold more code than their lines say, and none that is worth -O2.
+function(nl_tables)
+  set_source_files_properties(${ARGN} PROPERTIES COMPILE_OPTIONS $<$<CONFIG:Release>:-O1> SKIP_UNITY_BUILD_INCLUSION ON)
+endfunction()
+
 function(nl_module name kind)
   cmake_parse_arguments(M "BRIEF_OPTIMISING;EXCEPTIONS" "" "DEPS;LIBS;TEST_DEPS;EXCLUDE" ${ARGN})
   file(GLOB_RECURSE all CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)

@@ -222,6 +222,17 @@ void read_value(Reader& r, Value& v) {
     r.fail();
 }
 
+char* ListType::start(void* list, std::size_t count) const {
+    resize(list, 0);
+    return static_cast<char*>(resize(list, count));
+}
+
+void* ListType::add(void* list) const {
+    std::size_t count = 0;
+    items(list, count);
+    return static_cast<char*>(resize(list, count + 1)) + count * stride;
+}
+
 StructType::StructType(std::string_view name, bool as_written, void (*add_fields)(StructType& self))
     : Type{
           Kind::Sized,
@@ -379,9 +390,9 @@ void read_list(const Type& self, Reader& r, void* value) {
             inner.fail();
             return;
         }
-        type.start(value, static_cast<std::size_t>(count));
-        for (std::uint64_t i = 0; i < count && !inner.failed(); ++i) {
-            item.read(item, inner, type.add(value));
+        char* at = type.start(value, static_cast<std::size_t>(count));
+        for (std::uint64_t i = 0; i < count && !inner.failed(); ++i, at += type.stride) {
+            item.read(item, inner, at);
         }
     });
 }

@@ -180,8 +180,14 @@ struct ListType : Type {
     const Type& (*item)();
     std::size_t stride;
     const void* (*items)(const void* list, std::size_t& count);
-    void (*start)(void* list, std::size_t count);  ///< empties it and makes room
-    void* (*add)(void* list);                      ///< a new last item with its defaults
+    /// As std::vector's; gives the first item. The only function that changes a list, since each
+    /// is compiled for every type of item.
+    void* (*resize)(void* list, std::size_t count);
+
+    /// Replaces all items by `count` with their defaults, and gives the first.
+    char* start(void* list, std::size_t count) const;
+    /// A new last item with its defaults.
+    void* add(void* list) const;
 };
 
 /// std::map<std::string, X>.
@@ -298,12 +304,11 @@ inline constexpr ListType kList{
         count = v.size();
         return v.data();
     },
-    [](void* list, std::size_t count) {
+    [](void* list, std::size_t count) -> void* {
         T& v = *static_cast<T*>(list);
-        v.clear();
-        v.reserve(count);
+        v.resize(count);
+        return v.data();
     },
-    [](void* list) -> void* { return &static_cast<T*>(list)->emplace_back(); },
 };
 
 template <class T>

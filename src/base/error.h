@@ -3,7 +3,7 @@
 // caller (and in the end api/status.cc) treats the failure; the message is one clear sentence:
 // lower case, no full stop, naming the object and the limit.
 
-#include <fmt/format.h>
+#include "base/format.h"
 
 #include <expected>
 #include <string>

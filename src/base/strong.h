@@ -1,7 +1,7 @@
 #pragma once
 // Integers that cannot be swapped by accident. `struct TermTag; using Term = StrongInt<TermTag>;`
 
-#include <fmt/format.h>
+#include "base/format.h"
 
 #include <compare>
 #include <cstdint>

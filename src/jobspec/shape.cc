@@ -146,9 +146,9 @@ void convert(const Shape& from_shape, const void* from, const Shape& to_shape, v
         from_shape.copy(from, to);
     } else if (from_shape.list != nullptr) {
         const Items items = items_of(from_shape, from);
-        to_shape.list->start(to, items.count);
+        char* first = to_shape.list->start(to, items.count);
         for (std::size_t i = 0; i < items.count; ++i) {
-            convert(*from_shape.item, items[i], *to_shape.item, to_shape.list->add(to));
+            convert(*from_shape.item, items[i], *to_shape.item, first + i * to_shape.list->stride);
         }
     } else if (from_shape.map != nullptr) {
         each_in_map(from_shape, from, [&](std::string_view key, const void* item) {

@@ -1,1 +1,2 @@
 nl_module(model pure DEPS base)
+nl_tables(codec.cc)

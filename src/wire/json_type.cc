@@ -228,13 +228,13 @@ Result<void> JsonList::read(const Value& value, void* object, std::string_view w
     if (list == nullptr) {
         return json_mismatch(value, where, "[]");
     }
-    shape_.start(object, list->size());
+    char* item = shape_.start(object, list->size());
     const JsonType& type = item_;
     for (const Value& from : *list) {
-        void* item = shape_.add(object);
         if (!from.is_null()) {
             NL_TRY_VOID(type.read(from, item, where));
         }
+        item += shape_.stride;
     }
     return {};
 }
