@@ -1,5 +1,5 @@
 #pragma once
-// The client's side of a stream or session that another server answers (agent/forwarded.h is that
+// The client's side of a stream or session that another server answers (forwarded.h is that
 // server's side). Pieces go on as fast as the client takes them, and as much again is granted; what
 // a session's client says is collected and carried over by one control call at a time.
 
