@@ -1,1 +1,1 @@
-nl_module(client pure BRIEF_OPTIMISING DEPS base crypto env hcl expr routing model wire request protocol TEST_DEPS nl_server)
+nl_module(client pure BRIEF_OPTIMISING DEPS base crypto env hcl expr routing model wire jobspec request protocol TEST_DEPS nl_server)

@@ -1,5 +1,7 @@
 #include "client/driver.h"
 
+#include "jobspec/driver_options.h"
+
 #include <charconv>
 
 namespace nl::client {
@@ -33,13 +35,11 @@ Result<std::unique_ptr<ExecProcess>> Driver::exec(const TaskId&, const ExecSpec&
 }
 
 bool has_images(std::string_view driver) {
-    return driver == "docker" || driver == "podman" || driver == "containerd" ||
-           driver == "containerd-driver";
+    return jobspec::isolation_of(driver) == jobspec::DriverIsolation::Image;
 }
 
 bool has_own_files(std::string_view driver) {
-    return driver == "exec" || driver == "java" || driver == "docker" || driver == "podman" ||
-           driver == "containerd" || driver == "containerd-driver" || driver == "wasm";
+    return has_images(driver) || jobspec::isolation_of(driver) == jobspec::DriverIsolation::Files;
 }
 
 void perform(Driver& driver, const DriverCall& call) {

@@ -72,22 +72,24 @@ std::vector<DriverOption> options_of() {
 
 struct DriverEntry {
     std::string_view name;
+    DriverIsolation isolation;
     std::vector<DriverOption> (*options)(){};
     /// Null if names and kinds of options say all.
     std::string (*problem)(const ValueMap& config){};
 };
 
 constexpr DriverEntry kDriverEntries[] = {
-    {"raw_exec", options_of<RawExecConfig>},
-    {"exec", options_of<ExecConfig>},
-    {"java", options_of<JavaConfig>},
-    {"http", options_of<HttpConfig>, http_config_problem},
-    {"wasm", options_of<WasmConfig>, wasm_config_problem},
-    {"qemu", options_of<QemuConfig>},
-    {"mock_driver", options_of<MockConfig>},
-    {"docker", options_of<ContainerConfig>},
-    {"podman", options_of<ContainerConfig>},
-    {"containerd-driver", options_of<CtrTaskBlock>},
+    {"raw_exec", DriverIsolation::None, options_of<RawExecConfig>},
+    {"exec", DriverIsolation::Files, options_of<ExecConfig>},
+    {"java", DriverIsolation::Files, options_of<JavaConfig>},
+    {"http", DriverIsolation::NoCommands, options_of<HttpConfig>, http_config_problem},
+    {"wasm", DriverIsolation::Files, options_of<WasmConfig>, wasm_config_problem},
+    {"qemu", DriverIsolation::NoCommands, options_of<QemuConfig>},
+    {"mock_driver", DriverIsolation::None, options_of<MockConfig>},
+    {"docker", DriverIsolation::Image, options_of<ContainerConfig>},
+    {"podman", DriverIsolation::Image, options_of<ContainerConfig>},
+    {"containerd", DriverIsolation::Image, options_of<CtrTaskBlock>},
+    {"containerd-driver", DriverIsolation::Image, options_of<CtrTaskBlock>},
 };
 
 }  // namespace
@@ -101,6 +103,11 @@ const DriverOptions& driver_options() {
         return out;
     }();
     return kAll;
+}
+
+DriverIsolation isolation_of(std::string_view driver) {
+    const auto* at = std::ranges::find(kDriverEntries, driver, &DriverEntry::name);
+    return at == std::end(kDriverEntries) ? DriverIsolation::NoCommands : at->isolation;
 }
 
 std::string driver_config_problem(std::string_view driver, const ValueMap& config) {

@@ -41,6 +41,21 @@ struct DriverOptions {
 /// Of the drivers of this program, made from the field lists of driver_configs.h.
 const DriverOptions& driver_options();
 
+/// How a driver keeps its tasks apart from the node.
+enum class DriverIsolation : unsigned char {
+    /// Not at all: a program beside a task runs on the node itself.
+    None,
+    /// It runs no commands of the job on the node, and knows the allocation's directories by the
+    /// node's paths. So are drivers that this program does not have.
+    NoCommands,
+    /// A file system of its own, in which those directories are /alloc, /local and /secrets.
+    Files,
+    /// The same, made from an image.
+    Image,
+};
+
+DriverIsolation isolation_of(std::string_view driver);
+
 /// What the driver refuses beyond options of the wrong name or kind, in one sentence; "" if
 /// nothing.
 std::string driver_config_problem(std::string_view driver, const ValueMap& config);

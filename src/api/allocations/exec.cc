@@ -9,6 +9,7 @@
 #include "api/routes.h"
 #include "api/status.h"
 #include "base/codec.h"
+#include "jobspec/driver_options.h"
 #include "protocol/node_calls.h"
 #include "wire/value_json.h"
 
@@ -353,10 +354,9 @@ Outcome begin_session(const Request& request, const Asked& asked, Resolve resolv
 std::expected<void, Refusal> check_driver(
     const Context& context, const state::AllocView& alloc, std::string_view task
 ) {
-    constexpr std::array<std::string_view, 2> kIsolateNothing{"raw_exec", "mock_driver"};
     for (const model::Task& one : alloc.group().tasks) {
         if (one.name == task &&
-            std::ranges::find(kIsolateNothing, one.driver) != kIsolateNothing.end() &&
+            jobspec::isolation_of(one.driver) == jobspec::DriverIsolation::None &&
             !may(context, alloc.namespace_(), policy::Capability::AllocNodeExec)) {
             return std::unexpected(Refusal{
                 403,
