@@ -4,12 +4,10 @@ if(NOT EXISTS ${NL_PYTHON})
   set(NL_PYTHON python3)
 endif()
 
-add_test(NAME build/include_order COMMAND ${NL_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/build/include_order_test.py)
-set_tests_properties(build/include_order PROPERTIES LABELS build TIMEOUT 60)
-add_test(NAME build/testing_map COMMAND ${NL_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/build/testing_map_test.py)
-set_tests_properties(build/testing_map PROPERTIES LABELS build TIMEOUT 60)
-add_test(NAME build/config_keys COMMAND ${NL_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/build/config_keys_test.py)
-set_tests_properties(build/config_keys PROPERTIES LABELS build TIMEOUT 60)
+foreach(name include_order testing_map config_keys doc_paths)
+  add_test(NAME build/${name} COMMAND ${NL_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/build/${name}_test.py)
+  set_tests_properties(build/${name} PROPERTIES LABELS build TIMEOUT 60)
+endforeach()
 
 # Clients from PyPI live in a virtual environment of the build folder, made once.
 add_test(NAME e2e/venv COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/e2e/make_venv ${CMAKE_BINARY_DIR}/venv)
