@@ -26,6 +26,9 @@ endforeach()
 # Builds Prometheus the first time.
 set_tests_properties(e2e/prometheus PROPERTIES TIMEOUT 1800 COST 1000)
 
+# Long, because they wait for what users would wait for: deadlines, delays, schedules. They begin early.
+set_tests_properties(e2e/job_lives e2e/steps_cases e2e/job_operators e2e/multiregion e2e/manual PROPERTIES COST 500)
+
 # These look at the whole machine: its control groups, mounts, rules of the firewall, processes left behind.
 foreach(file IN LISTS e2e)
   get_filename_component(name ${file} NAME_WE)

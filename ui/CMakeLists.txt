@@ -4,5 +4,6 @@ foreach(kind unit e2e)
   set_tests_properties(ui/${kind} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900
     ENVIRONMENT "NL_UI=${NL_UI};NOMAD_LITE=${CMAKE_BINARY_DIR}/bin/nomad-lite")
 endforeach()
-set_tests_properties(ui/unit PROPERTIES LABELS unit)
-set_tests_properties(ui/e2e PROPERTIES LABELS ui)
+set_tests_properties(ui/unit PROPERTIES LABELS unit PROCESSORS 2)
+# The longest test, with two browsers at a time: it begins first.
+set_tests_properties(ui/e2e PROPERTIES LABELS ui PROCESSORS 2 COST 2000 TIMEOUT 1500)

@@ -4,7 +4,7 @@ nl_warnings(sim)
 target_link_libraries(sim PRIVATE nl_sim)
 set_target_properties(sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 add_test(NAME sim/replicas COMMAND sim --seeds 400)
-set_tests_properties(sim/replicas PROPERTIES LABELS sim TIMEOUT 600)
+set_tests_properties(sim/replicas PROPERTIES LABELS sim PROCESSORS 2 TIMEOUT 600)
 
 # The same sources once more with bugs that can be switched on (src/raft/planted.h); nothing of it is in any other target.
 file(GLOB planted_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/raft/*.cc ${CMAKE_SOURCE_DIR}/src/storage/*.cc
@@ -23,4 +23,4 @@ target_compile_definitions(sim_planted PRIVATE NL_PLANTED_BUGS)
 target_include_directories(sim_planted PRIVATE ${CMAKE_SOURCE_DIR}/src)
 target_link_libraries(sim_planted PRIVATE nl_base fmt::fmt)
 add_test(NAME sim/planted COMMAND sim_planted)
-set_tests_properties(sim/planted PROPERTIES LABELS sim TIMEOUT 900)
+set_tests_properties(sim/planted PROPERTIES LABELS sim PROCESSORS 2 TIMEOUT 900)
