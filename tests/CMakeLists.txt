@@ -24,7 +24,7 @@ foreach(file IN LISTS e2e)
 endforeach()
 
 # Builds Prometheus the first time.
-set_tests_properties(e2e/prometheus PROPERTIES TIMEOUT 1800 COST 1000)
+set_tests_properties(e2e/prometheus PROPERTIES PROCESSORS 2 TIMEOUT 1800 COST 1000)
 
 # Long, because they wait for what users would wait for: deadlines, delays, schedules. They begin early.
 set_tests_properties(e2e/job_lives e2e/steps_cases e2e/job_operators e2e/multiregion e2e/manual PROPERTIES COST 500)

@@ -10,7 +10,7 @@ from harness import E2E, Cluster
 from region_set import one_agent_regions
 
 GO = shutil.which("go") or "/usr/local/go/bin/go"
-GO_BUILD_SECONDS = 800  # Prometheus takes three minutes of two idle cores the first time
+GO_BUILD_SECONDS = 1500  # Prometheus takes three minutes of two idle cores the first time, and shares them with other tests
 SECTIONS = ["jobs", "plan", "batch", "allocations", "checks", "exec", "nodes", "events", "variables", "deployments", "search", "evaluations", "operator", "acl"]
 
 
