@@ -1,0 +1,159 @@
+#include "model/consul_kv.h"
+
+#include "base/letters.h"
+#include "base/strings.h"
+
+#include <charconv>
+
+namespace nl::model::consul_kv {
+namespace {
+
+constexpr std::string_view kValueItem = "value";
+constexpr std::string_view kBinaryItem = "value_base64";
+constexpr std::string_view kFlagsItem = "flags";
+constexpr std::string_view kLockIndexItem = "lock_index";
+constexpr std::string_view kReleasingLock = "consul-release:";
+constexpr std::string_view kDeletingLock = "consul-delete:";
+
+bool stays_in_path(char c) {
+    return (lower_case(c) >= 'a' && lower_case(c) <= 'z') || (c >= '0' && c <= '9') || c == '-' ||
+           c == '_' || c == '/';
+}
+
+/// RFC 3629: JSON carries nothing else unchanged.
+bool is_utf8_text(std::string_view text) {
+    constexpr std::uint32_t kLeast[] = {0, 0x80, 0x800, 0x10000};
+    for (std::size_t at = 0; at < text.size();) {
+        const auto first = static_cast<unsigned char>(text[at++]);
+        if (first < 0x80) {
+            continue;
+        }
+        const std::size_t more = first >= 0xF0 ? 3 : (first >= 0xE0 ? 2 : 1);
+        if (first < 0xC0 || first > 0xF4 || text.size() - at < more) {
+            return false;
+        }
+        std::uint32_t code = first & (0x3FU >> more);
+        for (const char c : text.substr(at, more)) {
+            if (!strings::is_continuation(c)) {
+                return false;
+            }
+            code = (code << 6U) | (static_cast<unsigned char>(c) & 0x3FU);
+        }
+        if (code < kLeast[more] || code > 0x10FFFF || (code >= 0xD800 && code <= 0xDFFF)) {
+            return false;
+        }
+        at += more;
+    }
+    return true;
+}
+
+std::uint64_t number_item(const StringMap& items, std::string_view name) {
+    std::uint64_t number = 0;
+    if (const auto found = items.find(name); found != items.end()) {
+        std::from_chars(found->second.data(), found->second.data() + found->second.size(), number);
+    }
+    return number;
+}
+
+}  // namespace
+
+std::string path_of(std::string_view key) {
+    std::string path(kPathPrefix);
+    for (const char c : key) {
+        if (stays_in_path(c)) {
+            path += c;
+        } else {
+            path += '~' + upper_case(hex_encode({&c, 1}));
+        }
+    }
+    return path;
+}
+
+Result<std::string> checked_path_of(std::string_view key) {
+    if (key.empty()) {
+        return fail(ErrorCode::InvalidArgument, "Missing key name");
+    }
+    std::string path = path_of(key);
+    if (path.size() > kPathCharsMax) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "the key counts as {} characters and may have {}; each but letters, digits, \"-\", "
+            "\"_\" and \"/\" counts as three: choose a shorter one",
+            path.size() - kPathPrefix.size(),
+            kPathCharsMax - kPathPrefix.size()
+        );
+    }
+    return path;
+}
+
+std::optional<std::string> key_of(std::string_view path) {
+    if (!path.starts_with(kPathPrefix)) {
+        return {};
+    }
+    std::string key;
+    for (std::size_t at = kPathPrefix.size(); at < path.size(); ++at) {
+        if (path[at] == '~') {
+            key += hex_decode(lower_case(path.substr(at + 1, 2))).value_or("");
+            at += 2;
+        } else {
+            key += path[at];
+        }
+    }
+    // One key has one path.
+    return !key.empty() && path_of(key) == path ? std::optional(key) : std::nullopt;
+}
+
+Result<StringMap> items_of(const Entry& entry) {
+    StringMap items;
+    if (is_utf8_text(entry.value)) {
+        items.emplace(kValueItem, entry.value);
+    } else {
+        items.emplace(kBinaryItem, base64_encode(entry.value));
+    }
+    if (entry.flags != 0) {
+        items.emplace(kFlagsItem, std::to_string(entry.flags));
+    }
+    if (entry.lock_index != 0) {
+        items.emplace(kLockIndexItem, std::to_string(entry.lock_index));
+    }
+    std::size_t size = 0;
+    for (const auto& [name, text] : items) {
+        size += name.size() + text.size();
+    }
+    if (size > kItemsBytesMax) {
+        return fail(
+            ErrorCode::TooLarge,
+            "the value takes {} bytes as a variable, which holds {}: divide it among several keys",
+            size,
+            kItemsBytesMax
+        );
+    }
+    return items;
+}
+
+Entry entry_of(const StringMap& items) {
+    Entry entry;
+    if (const auto text = items.find(kValueItem); text != items.end()) {
+        entry.value = text->second;
+    } else if (const auto binary = items.find(kBinaryItem); binary != items.end()) {
+        entry.value = base64_decode(binary->second).value_or("");
+    }
+    entry.flags = number_item(items, kFlagsItem);
+    entry.lock_index = number_item(items, kLockIndexItem);
+    return entry;
+}
+
+std::string lock_id_of(std::string_view session, bool deletes) {
+    return std::string(deletes ? kDeletingLock : kReleasingLock).append(session);
+}
+
+std::string_view session_of(std::string_view lock_id) {
+    const bool of_session = lock_id.starts_with(kReleasingLock) || ends_with_lock(lock_id);
+    return of_session ? lock_id.substr(lock_id.find(':') + 1) : std::string_view();
+}
+
+bool ends_with_lock(std::string_view lock_id) {
+    return lock_id.starts_with(kDeletingLock);
+}
+
+}  // namespace nl::model::consul_kv
