@@ -4,6 +4,7 @@
 #include "agent/agent_view.h"
 #include "agent/config/addresses/address_template.h"
 #include "agent/config/client_options.h"
+#include "agent/config/consul_config.h"
 #include "agent/config/server_settings.h"
 #include "agent/config/value_options.h"
 #include "agent/host_data.h"
@@ -474,6 +475,8 @@ Result<void> Agent::begin_client() {
     o.http_address = http_advertised_;
     o.version = kNomadVersion;
     o.config = *c.client;
+    o.config.dns = dns_block_with_consul(c);
+    o.consul_attributes = consul_attributes(c, name_);
     o.plugins = c.plugin;
     o.vaults = enabled_vaults(c);
     o.vault = vault_settings(c);

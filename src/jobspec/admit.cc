@@ -1,7 +1,6 @@
 #include "jobspec/admit.h"
 
 #include "base/letters.h"
-#include "model/job/service_provider.h"
 
 #include <fmt/format.h>
 
@@ -243,7 +242,8 @@ bool is_implied_for_consul(const Constraint& c) {
            (c.r_target == ">= 1.8.0" || c.r_target == ">= 1.7.0");
 }
 
-/// Services that the built-in catalogue serves need no Consul on their node.
+/// Every node meets this constraint but those of version 0.1.0. Where no Consul is configured they
+/// serve these services too, and must stay eligible.
 void imply_consul(
     std::vector<Constraint>& constraints,
     const std::vector<Service>& services,
@@ -255,7 +255,7 @@ void imply_consul(
         if (s.provider != "consul") {
             continue;
         }
-        if (!options.consul && model::needs_no_consul(s)) {
+        if (!options.consul && !s.connect) {
             served_here = true;
             continue;
         }

@@ -16,8 +16,8 @@ void canonicalize(model::JobSpec& job);
 
 /// What the servers that take a job in are joined to.
 struct AdmitOptions {
-    /// Without a Consul the built-in catalogue serves what Consul would
-    /// (model/job/service_provider.h).
+    /// Their configuration has a `consul` block: services of that provider get the constraint
+    /// that Nomad gives them.
     bool consul{false};
     /// What a task logs in to Vault with if it brings no identity of its own, by cluster.
     std::map<std::string, model::WorkloadIdentity> vault_identities{};

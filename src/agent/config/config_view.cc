@@ -166,7 +166,7 @@ Value::Map shown_config(const Config& config) {
         out["TLSConfig"].as_map()->erase(name);
     }
     lay_over(*out["UI"].as_map(), shown_ui(config.ui));
-    // A Consul that is named is never spoken to, but what it means for services counts
+    // A Consul that is named is never spoken to, but it shows in the constraints of jobs
     // (api/jobs/job_intake.cc).
     out["Consuls"] = Value::List{};
     if (!config.consul.empty()) {

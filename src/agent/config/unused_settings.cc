@@ -1,5 +1,6 @@
 #include "agent/config/unused_settings.h"
 
+#include "agent/config/consul_config.h"
 #include "agent/config/setting.h"
 
 #include <algorithm>
@@ -54,6 +55,9 @@ void find_unused(
 
 std::vector<std::string> unused_in(const Config& config) {
     TextList lines;
+    if (!config.consul.empty()) {
+        lines.push_back(in_place_of_consul(config));
+    }
     find_unused(config_settings(), &config, "", lines);
     return lines;
 }

@@ -83,7 +83,7 @@ DnsSettings read_dns(BlockReader& in) {
     if (in.has("domain")) {
         out.domains.front() = read_domain(in, "domain");
     }
-    if (in.has("alt_domain")) {
+    if (in.has("alt_domain") && !in.text("alt_domain").empty()) {
         out.domains.push_back(read_domain(in, "alt_domain"));
     }
     const std::int64_t port = in.has("port") ? in.number("port", -1) : out.port;

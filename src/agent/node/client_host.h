@@ -30,6 +30,8 @@ public:
         /// The clusters that are enabled, and the rules for them.
         std::vector<VaultOptions> vaults;
         client::VaultSettings vault;
+        /// `consul.version` and its like (agent/config/consul_config.h).
+        StringMap consul_attributes;
         /// Absolute; holds client/ and alloc/ unless the configuration names others.
         std::string data_dir;
         /// A developer's own machine: artifacts may come from it.

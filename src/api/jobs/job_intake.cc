@@ -101,8 +101,7 @@ bool oversubscribes(const std::string& pool_name, const Context& context) {
     return context.state.scheduler_config().memory_oversubscription_enabled;
 }
 
-/// Whether the servers' configuration names a Consul: without one the built-in catalogue serves its
-/// services.
+/// Whether the servers' configuration has a `consul` block.
 bool has_consul(const AgentView& agent) {
     const Value* consuls = member(agent.config, "Consuls");
     return consuls != nullptr && consuls->as_list() != nullptr && !consuls->as_list()->empty();
@@ -153,7 +152,6 @@ jobspec::Findings validated(const model::Job& job, const Context& context, bool 
          .memory_oversubscription = oversubscribes(job.node_pool, context),
          .vault = vault,
          .other_vaults = std::move(vaults),
-         .consul = has_consul(*context.agent),
          .drivers = &jobspec::driver_options(),
          .thorough = thorough,
          .zones = context.agent->zones.get(),

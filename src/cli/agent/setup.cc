@@ -8,8 +8,8 @@ namespace {
 
 Result<int> setup_consul(Context& context) {
     return failure(
-        "{0} does not use Consul: services are registered with provider = \"nomad\" and "
-        "found with `{0} service list`, so there is nothing to set up",
+        "{0} does not use Consul: its services and keys are built in, and are found with "
+        "`{0} service list` and `{0} var list consul/kv/`, so there is nothing to set up",
         context.program()
     );
 }

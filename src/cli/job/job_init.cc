@@ -107,7 +107,7 @@ job "example" {
 
 constexpr std::string_view kConnect =
     R"(# Two services that talk through a Consul service mesh: each has a proxy beside it, and only the
-# proxies talk to each other, encrypted. Needs Consul and Docker on the nodes.
+# proxies talk to each other, encrypted. Needs Nomad with Consul: here it is not placed.
 job "mesh" {
   group "api" {
     network {

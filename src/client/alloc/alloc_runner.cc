@@ -5,7 +5,6 @@
 #include "client/task/task_events.h"
 #include "model/allocation/task_event_words.h"
 #include "model/job/change_modes.h"
-#include "model/job/service_provider.h"
 #include "model/runs/steps.h"
 
 #include <algorithm>
@@ -355,14 +354,14 @@ Instant AllocRunner::deadline() const {
     return std::min({at, health_.deadline(health_rule()), rollout_.deadline(rollout_rule())});
 }
 
-std::vector<TaskSeen> AllocRunner::seen_tasks(const RunnerContext& c) const {
+std::vector<TaskSeen> AllocRunner::seen_tasks() const {
     std::vector<TaskSeen> out;
     const std::vector<model::CheckQueryResult> checks = services_.checks().results();
     for (const auto& runner : tasks_) {
         const model::Task& task = runner->task();
         std::size_t wanted = 0;
         for (const model::Service& service : task.services) {
-            wanted += model::in_own_catalogue(service, c.node) ? service.checks.size() : 0;
+            wanted += service.checks.size();
         }
         const auto passing = std::ranges::count_if(checks, [&](const auto& check) {
             return check.task == task.name && check.status == "success";
@@ -399,7 +398,7 @@ void AllocRunner::begin(RunnerContext& c, Role role) {
         }
         if (!task.after.empty()) {
             const bool runs_to_end = model::runs_to_end(*alloc_->job, *group_);
-            const TaskTurn turn = turn_of(task, seen_tasks(c), runs_to_end);
+            const TaskTurn turn = turn_of(task, seen_tasks(), runs_to_end);
             if (turn == TaskTurn::Never) {
                 runner->kill(
                     c, events::said("Skipped", "What it comes after can't happen any more")
@@ -453,7 +452,7 @@ void AllocRunner::coordinate(RunnerContext& c) {
         stop_in_order(c);
     } else if (failed != nullptr) {
         const model::TaskEvent reason = events::sibling_failed(failed->task().name);
-        std::set<std::string> others = after_failure(seen_tasks(c));
+        std::set<std::string> others = after_failure(seen_tasks());
         others.insert(failed->task().name);
         kill_all_but_poststop(c, &reason, others);
         begin(Role::Main);

@@ -111,7 +111,7 @@ private:
     void coordinate(RunnerContext& c);
     /// Begins tasks of the role whose turn has come: after others of the group and after services.
     void begin(RunnerContext& c, Role role);
-    std::vector<TaskSeen> seen_tasks(const RunnerContext& c) const;
+    std::vector<TaskSeen> seen_tasks() const;
     /// Whether tasks that come after the failure of another are still to run, or run.
     bool goes_on_after_failure() const;
     /// Asks for the allocation's namespace once its directory is there, and for its end when every

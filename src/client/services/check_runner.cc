@@ -34,6 +34,13 @@ std::string in_short(const std::string& output) {
     return out;
 }
 
+/// Source: Consul's documentation of HTTP and script checks.
+bool is_warning(const CheckSpec& spec, const CheckDone& done) {
+    constexpr std::int64_t kTooManyRequests = 429;
+    return !done.success && ((spec.type == "http" && done.status_code == kTooManyRequests) ||
+                             (spec.type == "script" && done.status_code == 1));
+}
+
 }  // namespace
 
 void CheckRunner::set(const std::string& owner, std::vector<CheckSpec> checks, Instant now) {
@@ -98,11 +105,19 @@ std::optional<CheckRunner::Restart> CheckRunner::done(
     state.running = false;
     state.due = now + state.spec.interval;
     const std::string status = done.success ? "success" : "failure";
-    state.status = status;
+    const std::int64_t needed =
+        done.success ? state.spec.success_before_passing : state.spec.failures_before_critical;
+    const bool first = !std::exchange(state.probed, true);
+    if (first || status == state.status || ++state.against >= needed) {
+        state.status = status;
+        state.against = 0;
+    }
+    state.warns = is_warning(state.spec, done);
     state.status_code = done.status_code;
     state.output = done.output;
     state.at = wall;
-    if (done.success) {
+    if (done.success || state.status == "success" ||
+        (state.warns && state.spec.restart_ignores_warnings)) {
         state.failures = 0;
         return std::nullopt;
     }
@@ -138,14 +153,14 @@ Instant CheckRunner::deadline() const {
 }
 
 bool CheckRunner::all_pass() const {
-    return std::ranges::all_of(checks_, [](const auto& entry) {
-        return entry.second.spec.readiness || entry.second.status == "success";
+    return std::ranges::none_of(checks_, [](const auto& entry) {
+        return entry.second.holds_up_update();
     });
 }
 
 std::string CheckRunner::first_failing() const {
     for (const auto& [id, state] : checks_) {
-        if (!state.spec.readiness && state.status != "success") {
+        if (state.holds_up_update()) {
             return fmt::format(
                 "check \"{}\" of service \"{}\": {}",
                 state.spec.name,

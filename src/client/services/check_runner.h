@@ -72,6 +72,16 @@ private:
         WallTime at;
         std::int64_t failures{};
         Instant grace_until;
+        /// Results in a row that say otherwise than `status`.
+        std::int64_t against{};
+        bool probed{};
+        /// The last result was a warning.
+        bool warns{};
+
+        bool holds_up_update() const {
+            return !spec.readiness && status != "success" &&
+                   !(warns && spec.update_ignores_warnings);
+        }
     };
     std::map<std::string, State> checks_;
     std::uint64_t last_probe_ = 0;

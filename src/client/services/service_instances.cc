@@ -1,7 +1,6 @@
 #include "client/services/service_instances.h"
 
 #include "base/bytes.h"
-#include "model/job/service_provider.h"
 #include "routing/route.h"
 
 #include <charconv>
@@ -183,7 +182,12 @@ CheckSpec check_spec(
     if (const auto& restart = check.check_restart ? check.check_restart : service.check_restart) {
         out.restart_limit = restart->limit;
         out.restart_grace = restart->grace;
+        out.restart_ignores_warnings = restart->ignore_warnings;
     }
+    out.update_ignores_warnings =
+        check.on_update == "ignore_warnings" || service.on_update == "ignore_warnings";
+    out.success_before_passing = check.success_before_passing;
+    out.failures_before_critical = check.failures_before_critical;
     out.restart_task = !in.task.empty()           ? in.task
                        : !check.task_name.empty() ? check.task_name
                                                   : service.task_name;
@@ -225,9 +229,6 @@ ServiceInstances service_instances(const ServiceInputs& in) {
     ServiceInstances out;
     const bool canary = in.alloc.deployment_status && in.alloc.deployment_status->canary;
     for (const model::Service& service : in.services) {
-        if (!model::in_own_catalogue(service, in.node)) {
-            continue;
-        }
         model::ServiceRegistration instance;
         instance.service_name = in.env.expand(service.name);
         const std::string label = in.env.expand(service.port_label);

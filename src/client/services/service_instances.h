@@ -45,6 +45,13 @@ struct CheckSpec {
     Duration restart_grace;
     /// The task that check_restart restarts; "" is every task of the group.
     std::string restart_task;
+    /// A warning is Consul's: HTTP status 429, or a script's exit code 1. It is a failure but for
+    /// these two.
+    bool restart_ignores_warnings{};
+    bool update_ignores_warnings{};
+    /// Results in a row that change the status; the first result of all counts at once.
+    std::int64_t success_before_passing{};
+    std::int64_t failures_before_critical{};
 
     friend bool operator==(const CheckSpec&, const CheckSpec&) = default;
 };

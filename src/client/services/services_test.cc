@@ -222,6 +222,38 @@ TEST(Checks, TooManyFailuresRestartTheTaskAsThePolicyAllows) {
     EXPECT_EQ(w.reported[id].client_status, AllocClientStatus::Failed);
 }
 
+/// Whether the one check passes after each of these HTTP statuses: "+" or "-", and "!" for a
+/// restart.
+std::string course_of(CheckSpec spec, std::initializer_list<std::int64_t> statuses) {
+    spec.id = "check";
+    spec.type = "http";
+    CheckRunner runner;
+    runner.set("", {spec}, {});
+    std::string out;
+    for (const std::int64_t status : statuses) {
+        const CheckWork work = runner.take_due({}, {}).at(0);
+        const bool restarts =
+            runner.done({{}, spec.id, work.probe, status == 200, status, ""}, {}, {}).has_value();
+        out += restarts ? "!" : runner.all_pass() ? "+" : "-";
+    }
+    return out;
+}
+
+TEST(Checks, ChangeTheirStatusAfterEnoughResultsInARow) {
+    const CheckSpec slow{.success_before_passing = 2, .failures_before_critical = 3};
+    EXPECT_EQ(course_of(slow, {200, 500, 500, 200, 500, 500, 500, 200, 200}), "++++++--+");
+    EXPECT_EQ(course_of(slow, {500, 200, 500, 200, 200}), "----+");
+    EXPECT_EQ(
+        course_of({.restart_limit = 1, .failures_before_critical = 2}, {200, 500, 500}), "++!"
+    );
+}
+
+TEST(Checks, AWarningIsAFailureUnlessItIsIgnored) {
+    EXPECT_EQ(course_of({.restart_limit = 1}, {429}), "!");
+    EXPECT_EQ(course_of({.restart_limit = 1, .restart_ignores_warnings = true}, {429, 500}), "-!");
+    EXPECT_EQ(course_of({.update_ignores_warnings = true}, {429, 500}), "+-");
+}
+
 TEST(Templates, AreRenderedBeforeTheTaskStarts) {
     World w;
     w.connect();

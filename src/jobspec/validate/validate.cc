@@ -3,7 +3,7 @@
 #include "base/size_text.h"
 #include "expr/cron.h"
 #include "jobspec/validate/findings.h"
-#include "model/job/service_provider.h"
+#include "jobspec/validate/mesh_warnings.h"
 
 #include <algorithm>
 #include <iterator>
@@ -352,40 +352,6 @@ void job_warnings(const Job& job, const ValidateOptions& options, Mistakes& out)
     }
 }
 
-/// Services that wait for a node with Consul, in which nodes here do not register: one sentence for
-/// the first of them.
-void consul_warnings(const Job& job, const ValidateOptions& options, Mistakes& out) {
-    const auto look = [&](const std::vector<model::Service>& services) {
-        const auto waits = std::ranges::find_if(services, [&](const model::Service& s) {
-            return s.provider == "consul" && (options.consul || !model::needs_no_consul(s));
-        });
-        if (waits == services.end()) {
-            return false;
-        }
-        if (waits->connect) {
-            out.add(
-                "Service {} is for Consul's mesh: the job waits for a node with Consul",
-                quoted(waits->name)
-            );
-        } else {
-            out.add(
-                "Service {} is for Consul, which the servers' configuration names: the job waits "
-                "for a node with Consul. With provider = \"nomad\", or without the servers' consul "
-                "block, the built-in catalogue serves it",
-                quoted(waits->name)
-            );
-        }
-        return true;
-    };
-    for (const TaskGroup& group : job.task_groups) {
-        if (look(group.services) || std::ranges::any_of(group.tasks, [&](const model::Task& task) {
-                return look(task.services);
-            })) {
-            return;
-        }
-    }
-}
-
 }  // namespace
 
 std::string errors_text(const std::vector<std::string>& errors) {
@@ -422,7 +388,7 @@ Findings validate(const Job& job, const ValidateOptions& options) {
     Mistakes warnings;
     job_warnings(job, options, warnings);
     if (options.thorough) {
-        consul_warnings(job, options, warnings);
+        mesh_warnings(job, warnings);
         scaling_warnings(job, options.zones, options.scaling_sources, warnings);
         script_warnings(job, warnings);
     }

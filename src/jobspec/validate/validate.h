@@ -19,8 +19,6 @@ struct ValidateOptions {
     /// Whether the servers are joined to a Vault, and the names of further ones.
     bool vault{false};
     std::vector<std::string> other_vaults{};
-    /// Whether they are joined to a Consul.
-    bool consul{false};
     /// What the drivers take; null leaves their configurations to the nodes. Outlives the call.
     const DriverOptions* drivers{nullptr};
     /// Also what Nomad's servers leave to the nodes to find out. Clients of its validation expect

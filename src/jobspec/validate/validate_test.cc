@@ -507,8 +507,8 @@ TEST(Admit, ConstraintsFollowFromWhatIsUsed) {
     EXPECT_THAT(constraints_of(with_consul), ElementsAre("${attr.consul.version} semver >= 1.8.0"));
     EXPECT_EQ(with_consul.task_groups.at(0).services.at(0).provider, "consul");
     EXPECT_THAT(
-        validate(with_consul, {.consul = true, .thorough = true}).warnings,
-        testing::Contains(HasSubstr("the job waits for a node with Consul"))
+        validate(with_consul, {.thorough = true}).warnings,
+        testing::Not(testing::Contains(HasSubstr("Consul")))
     );
     EXPECT_THAT(
         constraints_of(job(made("", "", "vault {}"))),

@@ -1,7 +1,6 @@
 #include "sched/reconcile/runs_well.h"
 
 #include "model/job/change_modes.h"
-#include "model/job/service_provider.h"
 #include "model/runs/steps.h"
 #include "state/features.h"
 #include "state/queries/rebalancing.h"
@@ -18,14 +17,10 @@ constexpr Duration kFoundWithin = seconds(10);
 /// may have said so to servers that did not keep it, or be too old to say it.
 constexpr Duration kUntoldMax = hours(1);
 
-bool offers_services(const model::TaskGroup& group, const model::Node* node) {
-    const auto any = [&](const std::vector<model::Service>& services) {
-        return node != nullptr && std::ranges::any_of(services, [&](const auto& s) {
-                   return model::in_own_catalogue(s, *node);
-               });
-    };
-    return any(group.services) ||
-           std::ranges::any_of(group.tasks, [&](const auto& task) { return any(task.services); });
+bool offers_services(const model::TaskGroup& group) {
+    return !group.services.empty() || std::ranges::any_of(group.tasks, [](const auto& task) {
+        return !task.services.empty();
+    });
 }
 
 /// Its deployment goes on and has not judged it yet.
@@ -63,8 +58,7 @@ bool runs_well(
     if (takes_turns || (group.migrate && model::type_of(alloc.job(), group) == "service" &&
                         state::cluster_tends_itself(snapshot))) {
         ripe = kUntoldMax;
-    } else if (offers_services(group, snapshot.node(alloc.node_id())) &&
-               snapshot.services_of_alloc(alloc.id()).empty()) {
+    } else if (offers_services(group) && snapshot.services_of_alloc(alloc.id()).empty()) {
         ripe = ripe + kFoundWithin;
     }
     if (ripe.ns <= 0) {

@@ -8,6 +8,22 @@
 #include <utility>
 
 namespace nl::agent {
+namespace {
+
+std::vector<std::string> denied_fingerprints(const ClientConfig& config) {
+    std::vector<std::string> denied;
+    for (const char* key : {"fingerprint.denylist", "fingerprint.blacklist"}) {
+        if (const auto at = config.options.find(key); at != config.options.end()) {
+            std::string text = at->second;
+            std::erase(text, ' ');
+            std::ranges::replace(text, ',', ':');
+            denied = split_path(text);
+        }
+    }
+    return denied;
+}
+
+}  // namespace
 
 Result<void> NodeFacts::open(const Publisher* publisher) {
     publisher_ = publisher;
@@ -43,16 +59,7 @@ void NodeFacts::find_slow_facts() {
     for (const auto& [name, block] : setup_->options.config.fingerprint) {
         clouds.push_back(name);
     }
-    std::vector<std::string> refused;
-    for (const char* key : {"fingerprint.denylist", "fingerprint.blacklist"}) {
-        if (const auto at = setup_->options.config.options.find(key);
-            at != setup_->options.config.options.end()) {
-            std::string text = at->second;
-            std::ranges::replace(text, ',', ':');
-            refused = split_path(text);
-        }
-    }
-    found.merge(drivers::cloud_attributes(clouds, refused));
+    found.merge(drivers::cloud_attributes(clouds, denied_fingerprints(setup_->options.config)));
     found.merge(storage_->secret_plugins().attributes());
     loop_->post([this, more = std::move(found), devices = std::move(cards)] {
         more_attributes_ = more;
@@ -76,6 +83,9 @@ void NodeFacts::tell_node() {
     }
     for (const auto& [key, value] : vault_attributes_) {
         out.attributes.insert_or_assign(key, value);
+    }
+    if (std::ranges::count(denied_fingerprints(setup_->options.config), "consul") == 0) {
+        out.attributes.merge(StringMap(setup_->options.consul_attributes));
     }
     if (publisher_) {
         out.attributes.merge(publisher_->attributes());

@@ -1,0 +1,66 @@
+#include "agent/config/consul_config.h"
+
+#include "agent/dns/dns_settings.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <optional>
+
+namespace nl::agent {
+namespace {
+
+/// Constraints ask for a least version: this is the release whose behaviour is offered.
+constexpr const char* kConsulVersion = "1.22.0";
+
+/// Where the node's name server answers for the domain "consul", if it does.
+std::optional<std::uint16_t> consul_dns_port(const Config& config) {
+    const auto dns = dns_settings(dns_block_with_consul(config));
+    if (!dns || !dns->enabled || std::ranges::count(dns->domains, "consul") == 0) {
+        return std::nullopt;
+    }
+    return dns->port;
+}
+
+}  // namespace
+
+StringMap consul_attributes(const Config& config, const std::string& node_name) {
+    const bool server = config.server && config.server->enabled.value_or(false);
+    const std::optional<std::uint16_t> dns_port = consul_dns_port(config);
+    return {
+        {"consul.version", kConsulVersion},
+        {"consul.revision", "built-in"},
+        {"consul.sku", "oss"},
+        {"consul.server", server ? "true" : "false"},
+        {"consul.datacenter", config.datacenter.value_or("dc1")},
+        {"consul.ft.namespaces", "false"},
+        // By these two no sidecar or gateway is placed here.
+        {"consul.connect", "false"},
+        {"consul.grpc", "-1"},
+        {"consul.dns.port", dns_port ? std::to_string(*dns_port) : "-1"},
+        {"unique.consul.name", node_name}
+    };
+}
+
+ValueMap dns_block_with_consul(const Config& config) {
+    ValueMap dns = config.client ? config.client->dns : ValueMap{};
+    if (!config.consul.empty()) {
+        const auto given = dns_settings(dns);
+        if (given && given->domains.front() != "consul") {
+            dns.try_emplace("alt_domain", std::string("consul"));
+        }
+    }
+    return dns;
+}
+
+std::string in_place_of_consul(const Config& config) {
+    const bool node = config.client && config.client->enabled.value_or(false);
+    const std::optional<std::uint16_t> dns_port = node ? consul_dns_port(config) : std::nullopt;
+    return fmt::format(
+        "consul: no Consul is contacted; in its place the built-in catalogue has the services and "
+        "their checks, and the variables below consul/kv/ are the keys{}",
+        dns_port ? fmt::format("; NAME.service.consul is answered at port {}", *dns_port) : ""
+    );
+}
+
+}  // namespace nl::agent
