@@ -40,6 +40,7 @@ enum class WatchKind : unsigned char {
     Services = 3,      // ServiceNamesAnswer
     Alloc = 4,         // AllocAnswer: the end of an allocation on another node
     Identity = 5,      // IdentityAnswer: a fresh token of the task; told once, it has no changes
+    Consul = 6,        // ConsulAnswer (consul_watches.h)
 };
 
 /// Something of the servers' state that an allocation's task wants to know, now and whenever it

@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "base/codec.h"
+#include "client/templates/consul_functions.h"
 #include "client/templates/env_file.h"
 #include "client/templates/template_values.h"
 #include "model/job/change_modes.h"
@@ -147,6 +148,23 @@ void TemplateRunner::ask_services_by_templates() {
     };
 }
 
+void TemplateRunner::ask_consul_by_templates() {
+    world_.consul = [this](std::string_view function, const expr::TemplateArguments& arguments) {
+        const ConsulSource source{
+            .region = context_->settings.region,
+            .node = context_->node,
+            .ask =
+                [this](std::string_view subject, const std::string& name) {
+                    const Need& n = need(*context_, WatchKind::Consul, std::string(subject), name);
+                    return ConsulSource::Told{n.known ? &n.raw : nullptr, n.error};
+                },
+            .miss = [this](std::string what) { missing_.insert(std::move(what)); },
+            .last_keys = last_keys_
+        };
+        return call_consul_function(source, function, arguments);
+    };
+}
+
 void TemplateRunner::ask_files_by_templates() {
     world_.file = [this](const std::string& path) -> expr::TemplateWorld::Maybe<std::string> {
         const std::string key = file_key(path);
@@ -175,6 +193,7 @@ void TemplateRunner::make_functions(const RunnerSettings& settings) {
     world_.entropy = [this] { return context_->rng.next(); };
     ask_variables_by_templates();
     ask_services_by_templates();
+    ask_consul_by_templates();
     ask_files_by_templates();
     if (vault_) {
         ask_vault_by_templates();
@@ -592,8 +611,11 @@ void TemplateRunner::on_watch(RunnerContext& c, const protocol::WatchUpdate& upd
     const std::string key = at->second;
     Need& n = needs_[key];
     n.error = update.message;
-    if (update.error == 0) {
-        const auto kind = static_cast<WatchKind>(key.front() - '0');
+    const auto kind = static_cast<WatchKind>(key.front() - '0');
+    if (update.error == 0 && kind == WatchKind::Consul) {
+        n.known = true;
+        n.raw = update.data;
+    } else if (update.error == 0) {
         auto seen = read_answer(kind, update.data);
         if (!seen) {
             n.error = seen.error().message;

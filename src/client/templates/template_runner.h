@@ -125,6 +125,7 @@ private:
         bool found{};
         std::string error;
         expr::Dyn value;
+        /// A file's content, or the answer to a watch of the kind Consul.
         std::string raw;
     };
 
@@ -148,6 +149,7 @@ private:
     void make_functions(const RunnerSettings& settings);
     void ask_variables_by_templates();
     void ask_services_by_templates();
+    void ask_consul_by_templates();
     void ask_files_by_templates();
     void ask_vault_by_templates();
     /// After anything that may have moved what is asked of Vault.
@@ -167,6 +169,8 @@ private:
     /// Files with variables that an earlier run of the agent wrote and the task goes on with.
     std::map<Ticket, std::size_t> kept_reads_;
     std::map<std::string, std::string> env_contents_;
+    /// What `key` gave last (consul_functions.h).
+    StringMap last_keys_;
     /// While a template runs: what it asked for, and whether something was not there.
     std::set<std::string> asked_;
     std::set<std::string> missing_;

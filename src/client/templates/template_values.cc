@@ -237,6 +237,7 @@ Result<SeenAnswer> read_answer(WatchKind kind, const Bytes& data) {
             }
             return SeenAnswer{true, Dyn(std::move(out))};
         }
+        case WatchKind::Consul:
         case WatchKind::Alloc:
         case WatchKind::Identity:
             break;

@@ -461,6 +461,53 @@ void add_numbers(TemplateFunctions& f) {
     };
 }
 
+/// Pairs by the first part of their keys, and then by the rest, which becomes their key.
+Result<Dyn> by_key(Args& a) {
+    NL_TRY_VOID(want(a, 1, 1));
+    std::map<std::string, Dyn, std::less<>> folders;
+    for (const Dyn& pair : a[0].as_list() != nullptr ? *a[0].as_list() : DynList{}) {
+        const std::string key = str(field_of(pair, "Key"));
+        const std::size_t slash = key.find('/');
+        if (slash == std::string::npos || slash + 1 == key.size()) {
+            continue;
+        }
+        auto fields = pair.as_object()->fields;
+        fields.insert_or_assign("Key", key.substr(slash + 1));
+        const Dyn& folder = folders.try_emplace(key.substr(0, slash), make_map({})).first->second;
+        folder.as_object()->fields[key.substr(slash + 1)] = make_struct(std::move(fields));
+    }
+    return make_map(std::move(folders));
+}
+
+/// What one key of byMeta, "zone" or "shard|int", adds to the name of an instance's group.
+Result<std::string> meta_part(const Dyn& instance, const std::string& key) {
+    constexpr std::string_view kAsNumber = "|int";
+    const bool as_number = key.ends_with(kAsNumber);
+    const std::string name = key.substr(0, key.size() - (as_number ? kAsNumber.size() : 0));
+    std::string value = str(field_of(field_of(instance, "ServiceMeta"), name));
+    if (as_number) {
+        NL_TRY(const Dyn number, parse_number(value, "byMeta", false));
+        return fmt::format("{:05}", to_int(number));
+    }
+    return regex_replace(
+        "[^a-zA-Z0-9_-]", "_", value.empty() ? fmt::format("_no_{}_", name) : value, true
+    );
+}
+
+Result<Dyn> by_meta(Args& a) {
+    NL_TRY_VOID(want(a, 2, 2));
+    std::map<std::string, DynList> groups;
+    for (const Dyn& instance : a[1].as_list() != nullptr ? *a[1].as_list() : DynList{}) {
+        std::string name;
+        for (const Dyn& key : split(",", str(a[0]))) {
+            NL_TRY(const std::string part, meta_part(instance, str(key)));
+            name += (name.empty() ? "" : "_") + part;
+        }
+        groups[name].push_back(instance);
+    }
+    return make_map({groups.begin(), groups.end()});
+}
+
 void add_lists(TemplateFunctions& f) {
     f["in"] = [](Args& a) -> Result<Dyn> {
         NL_TRY_VOID(want(a, 2, 2));
@@ -474,13 +521,7 @@ void add_lists(TemplateFunctions& f) {
     f["containsAny"] = contains_some([](std::size_t, std::size_t n) { return n > 0; });
     f["containsNone"] = contains_some([](std::size_t, std::size_t n) { return n == 0; });
     f["containsNotAll"] = contains_some([](std::size_t w, std::size_t n) { return n < w; });
-    f["byKey"] = [](Args& a) -> Result<Dyn> {
-        NL_TRY_VOID(want(a, 1, 1));
-        return group(a[0], [](const Dyn& item) {
-            const std::string key = str(field_of(item, "Key"));
-            return std::vector<std::string>{key.substr(0, key.find('/'))};
-        });
-    };
+    f["byKey"] = by_key;
     f["byTag"] = [](Args& a) -> Result<Dyn> {
         NL_TRY_VOID(want(a, 1, 1));
         return group(a[0], [](const Dyn& item) {
@@ -498,20 +539,7 @@ void add_lists(TemplateFunctions& f) {
             return std::vector<std::string>{field_of(item, "Port").text()};
         });
     };
-    f["byMeta"] = [](Args& a) -> Result<Dyn> {
-        NL_TRY_VOID(want(a, 2, 2));
-        const DynList keys = split(",", str(a[0]));
-        return group(a[1], [&keys](const Dyn& item) {
-            std::string key;
-            const Dyn meta = field_of(item, "Meta");
-            for (const Dyn& part : keys) {
-                std::string name = str(part);
-                name = name.substr(0, name.find('|'));
-                key += (key.empty() ? "" : "_") + str(field_of(meta, name));
-            }
-            return std::vector<std::string>{key};
-        });
-    };
+    f["byMeta"] = by_meta;
     f["explode"] = [](Args& a) -> Result<Dyn> {
         NL_TRY_VOID(want(a, 1, 1));
         std::map<std::string, Dyn, std::less<>> pairs;

@@ -1,9 +1,8 @@
 #pragma once
-// The functions that consul-template gives a template beyond Go's own, without those that need
-// Consul, and Sprig's under their names with "sprig_". What they ask of the world comes in
-// through TemplateWorld; a world that has not got something yet says so, and the template is
-// rendered again when it has. Source: the documentation of
-// consul-template and of Sprig.
+// The functions that consul-template gives a template beyond Go's own, and Sprig's under their
+// names with "sprig_". What they ask of the world comes in through TemplateWorld; a world that has
+// not got something yet says so, and the template is rendered again when it has. Source: the
+// documentation of consul-template and of Sprig.
 
 #include "base/time.h"
 #include "base/value.h"
@@ -36,6 +35,8 @@ struct TemplateWorld {
     std::function<Maybe<DynList>(const std::string& name)> service;
     /// "" or "@region".
     std::function<Maybe<DynList>(const std::string& region)> services;
+    /// Answers a call of `key`, `service` or another function that reads from Consul.
+    std::function<Result<Dyn>(std::string_view function, const TemplateArguments&)> consul{};
     /// Of Vault; null where there is none. `parameters` are "key=value" and make it a write.
     using Parameters = std::vector<std::string>;
     std::function<Maybe<Dyn>(const std::string& path, const Parameters& parameters)> secret{};

@@ -75,12 +75,6 @@ std::string format_time(WallTime at, std::string_view layout) {
     return out;
 }
 
-TemplateFunction missing(std::string needs) {
-    return [needs](Args&) -> Result<Dyn> {
-        return wrong(needs + " is not there for templates of this cluster");
-    };
-}
-
 Dyn make_scratch() {
     auto scratch = std::make_shared<DynObject>();
     // The methods are the scratch's own: they may not keep it alive.
@@ -199,6 +193,42 @@ void add_vault_functions(TemplateFunctions& f, const TemplateWorld& w) {
     };
 }
 
+void add_consul_functions(TemplateFunctions& f, const TemplateWorld& w) {
+    for (const char* name :
+         {"key",
+          "keyExists",
+          "keyOrDefault",
+          "ls",
+          "safeLs",
+          "tree",
+          "safeTree",
+          "service",
+          "services",
+          "node",
+          "nodes",
+          "datacenters"}) {
+        f[name] = [&w, name](Args& a) -> Result<Dyn> {
+            return w.consul ? w.consul(name, a) : wrong(fmt::format("{}: no cluster here", name));
+        };
+    }
+    for (const char* name : {"connect", "caRoots", "caLeaf"}) {
+        f[name] = [name](Args&) -> Result<Dyn> {
+            return wrong(fmt::format(
+                "{}: Consul's service mesh is not part of this program; `service` finds "
+                "instances, and Vault's `pkiCert` issues certificates",
+                name
+            ));
+        };
+    }
+    // As in a Consul that has no peers and no partitions but the default one.
+    for (const char* name : {"peerings", "exportedServices", "importedServices"}) {
+        f[name] = [](Args&) -> Result<Dyn> { return DynList{}; };
+    }
+    f["partitions"] = [](Args&) -> Result<Dyn> {
+        return DynList{make_struct({{"Name", "default"}, {"Description", ""}})};
+    };
+}
+
 }  // namespace
 
 /// One for each execution, which every part of the template shares.
@@ -311,28 +341,7 @@ void add_world_functions(TemplateFunctions& f, const TemplateWorld& w) {
         }
         return wrong(fmt::format("sockaddr: \"{}\" is not understood here", text));
     };
-    for (const char* name :
-         {"key",
-          "keyExists",
-          "keyOrDefault",
-          "ls",
-          "safeLs",
-          "tree",
-          "safeTree",
-          "service",
-          "services",
-          "connect",
-          "caRoots",
-          "caLeaf",
-          "node",
-          "nodes",
-          "datacenters",
-          "partitions",
-          "peerings",
-          "exportedServices",
-          "importedServices"}) {
-        f[name] = missing("Consul");
-    }
+    add_consul_functions(f, w);
     add_vault_functions(f, w);
 }
 

@@ -2,6 +2,7 @@
 // that templates, service discovery and migration stand on.
 
 #include "base/check.h"
+#include "server/nodes/consul_answers.h"
 #include "server/nodes/node_streams.h"
 #include "state/commands/records.h"
 
@@ -162,6 +163,7 @@ NodeStreams::WatchName NodeStreams::name_of(const protocol::WatchRequest& reques
         case protocol::WatchKind::Service:
         case protocol::WatchKind::Alloc:
         case protocol::WatchKind::Identity:
+        case protocol::WatchKind::Consul:
             return {request.kind, request.namespace_, request.name};
         case protocol::WatchKind::VariableList:
         case protocol::WatchKind::Services:
@@ -293,10 +295,14 @@ Result<Bytes> NodeStreams::look(
         case protocol::WatchKind::Variable:
         case protocol::WatchKind::VariableList:
         case protocol::WatchKind::Service:
+        case protocol::WatchKind::Consul:
         case protocol::WatchKind::Services: {
             const auto alloc = at.snapshot.alloc(request.alloc_id);
             if (!alloc || alloc->node_id() != node || alloc->client_terminal()) {
                 return fail(ErrorCode::PermissionDenied, "Permission denied");
+            }
+            if (request.kind == protocol::WatchKind::Consul) {
+                return consul_answer({at.snapshot, *alloc, request, options_});
             }
             return look_for_task(*alloc, request, at);
         }
@@ -409,6 +415,16 @@ void NodeStreams::watch_changes(const std::vector<state::Effects>& effects, cons
                 // Its node is back and goes on with it: what was refused to its tasks is theirs.
                 add_all_of(change.node_id, change.id);
             }
+        }
+    }
+    // They sort last, so that a cluster without any pays one comparison.
+    if (std::get<0>(watchers_.rbegin()->first) == protocol::WatchKind::Consul) {
+        const ConsulChanges changes = consul_changes(effects, at.snapshot);
+        for (const std::string_view subject : changes.subjects) {
+            add_kind(protocol::WatchKind::Consul, std::string(subject));
+        }
+        for (const auto& [subject, name] : changes.names) {
+            add({protocol::WatchKind::Consul, std::string(subject), name});
         }
     }
     for (const auto& [id, number] : due) {

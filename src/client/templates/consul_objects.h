@@ -1,0 +1,28 @@
+#pragma once
+// Keys, instances and nodes with the fields that consul-template gives them. Pure.
+
+#include "expr/dyn.h"
+#include "protocol/consul_watches.h"
+
+#include <string>
+
+namespace nl::client {
+
+/// `name` is the key without the prefix that was asked for.
+expr::Dyn consul_pair(const protocol::ConsulKey& key, const std::string& name);
+/// An element of `services`.
+expr::Dyn consul_service_name(const model::ServiceRegistrationStub& service);
+/// An element of `nodes`.
+expr::Dyn consul_node(const protocol::ConsulNode& node, const std::string& region);
+/// An element of `(node).Services`.
+expr::Dyn consul_node_service(const protocol::ConsulInstance& instance);
+/// "passing" or "critical", with its node's health.
+const char* consul_status(
+    const protocol::ConsulInstance& instance, const protocol::ConsulNode& node
+);
+/// An element of `service`.
+expr::Dyn consul_instance(
+    const protocol::ConsulInstance& instance, const protocol::ConsulNode& node
+);
+
+}  // namespace nl::client

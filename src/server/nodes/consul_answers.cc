@@ -1,0 +1,335 @@
+#include "server/nodes/consul_answers.h"
+
+#include "model/consul_kv.h"
+#include "protocol/consul_watches.h"
+#include "server/nodes/consul_instance.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <map>
+
+namespace nl::server {
+namespace {
+
+using protocol::ConsulAnswer;
+using protocol::ConsulInstance;
+using protocol::ConsulNode;
+namespace consul_kv = model::consul_kv;
+namespace subject = protocol::consul_subject;
+
+/// The services by which Nomad's agents and Consul's servers are found in Consul.
+constexpr const char* kServersService = "nomad";
+constexpr const char* kNodesService = "nomad-client";
+constexpr const char* kConsulService = "consul";
+
+bool asker_sees(const ConsulQuestion& q, policy::ObjectKind kind, std::string_view ns = {}) {
+    return !q.options.may_see || q.options.may_see(q.snapshot, q.alloc, q.request.task, {kind, ns});
+}
+
+/// The namespaces whose services the task may read.
+std::vector<std::string> seen_namespaces(const ConsulQuestion& q) {
+    std::vector<std::string> out{q.alloc.namespace_()};
+    for (const model::Namespace& one : q.snapshot.namespaces()) {
+        if (one.name != out.front() && asker_sees(q, policy::ObjectKind::Service, one.name)) {
+            out.push_back(one.name);
+        }
+    }
+    return out;
+}
+
+Result<void> add_key(const ConsulQuestion& q, const state::VariableRow& row, ConsulAnswer& out) {
+    auto key = consul_kv::key_of(row.meta.path);
+    if (!key) {
+        return {};
+    }
+    if (!q.options.open_variable) {
+        return fail(ErrorCode::Unimplemented, "this server keeps no variables");
+    }
+    NL_TRY(const auto variable, q.options.open_variable(q.snapshot, row));
+    consul_kv::Entry entry = consul_kv::entry_of(variable.items);
+    out.keys.push_back(
+        {.key = std::move(*key),
+         .value = std::move(entry.value),
+         .flags = entry.flags,
+         .lock_index = entry.lock_index,
+         .session = std::string(row.meta.lock ? consul_kv::session_of(row.meta.lock->id) : ""),
+         .create_index = row.meta.create_index,
+         .modify_index = row.meta.modify_index}
+    );
+    return {};
+}
+
+Result<void> add_keys(const ConsulQuestion& q, ConsulAnswer& out) {
+    const std::string prefix = consul_kv::path_of(q.request.name);
+    std::size_t bytes = 0;
+    for (const state::VariableRow& row : q.snapshot.variables(consul_kv::kNamespace, prefix)) {
+        bytes += row.meta.path.size() + row.data.bytes.size();
+        if (bytes > protocol::kMaxConsulKeysBytes) {
+            return fail(
+                ErrorCode::ResourceExhausted,
+                "the keys that begin with \"{}\" have more than {} bytes: ask for a longer prefix",
+                q.request.name,
+                protocol::kMaxConsulKeysBytes
+            );
+        }
+        NL_TRY_VOID(add_key(q, row, out));
+    }
+    // Escaped paths have another order.
+    std::ranges::sort(out.keys, {}, &protocol::ConsulKey::key);
+    return {};
+}
+
+/// "host:port" and "[host]:port" in their parts.
+std::pair<std::string, std::int64_t> host_and_port(const std::string& address) {
+    const std::size_t colon = std::min(address.rfind(':'), address.size());
+    std::string host = address.substr(0, colon);
+    std::erase_if(host, [](char c) { return c == '[' || c == ']'; });
+    std::int64_t port = 0;
+    if (colon < address.size()) {
+        std::from_chars(address.data() + colon + 1, address.data() + address.size(), port);
+    }
+    return {host, port};
+}
+
+ConsulNode shown_node(const model::Node& node) {
+    const auto address = node.attributes.find("unique.network.ip-address");
+    ConsulNode out{
+        .id = node.id.str(),
+        .name = node.name,
+        .address = address != node.attributes.end() ? address->second
+                                                    : host_and_port(node.http_addr).first,
+        .datacenter = node.datacenter,
+        .meta = node.meta,
+        .alive = node.status == model::NodeStatus::Ready
+    };
+    out.meta["nomad_datacenter"] = node.datacenter;
+    out.meta["nomad_pool"] = node.node_pool;
+    out.meta["nomad_class"] = node.node_class;
+    return out;
+}
+
+void add_agent_instance(
+    const ConsulNode& node,
+    const std::string& service,
+    const std::string& tag,
+    const std::string& address,
+    ConsulAnswer& out
+) {
+    ConsulInstance one;
+    one.id = fmt::format("_{}-{}-{}", service, node.id, tag);
+    one.name = service;
+    one.node_id = node.id;
+    std::tie(one.address, one.port) = host_and_port(address);
+    if (!tag.empty()) {
+        one.tags = {tag};
+        one.meta = {{"external-source", "nomad"}};
+    }
+    one.weight_passing = one.weight_warning = 1;
+    out.instances.push_back(std::move(one));
+}
+
+void add_node_agent(const model::Node& node, ConsulAnswer& out) {
+    out.nodes.push_back(shown_node(node));
+    add_agent_instance(out.nodes.back(), kNodesService, "http", node.http_addr, out);
+}
+
+/// A server that is a node too is one machine, as it has one Consul agent.
+void add_server_agent(const state::ServerRow& server, const std::string& name, ConsulAnswer& out) {
+    auto node = std::ranges::find(out.nodes, name, &ConsulNode::name);
+    if (node == out.nodes.end()) {
+        node = out.nodes.insert(
+            node,
+            {.id = fmt::format("{}", server.server),
+             .name = name,
+             .address = host_and_port(server.rpc_address).first,
+             .datacenter = server.datacenter,
+             .alive = server.status == "alive"}
+        );
+    }
+    add_agent_instance(*node, kServersService, "http", server.http_address, out);
+    add_agent_instance(*node, kServersService, "rpc", server.rpc_address, out);
+    if (const auto serf = server.tags.find("serf_port"); serf != server.tags.end()) {
+        const std::string host = server.rpc_address.substr(0, server.rpc_address.rfind(':'));
+        add_agent_instance(*node, kServersService, "serf", host + ":" + serf->second, out);
+    }
+    add_agent_instance(*node, kConsulService, "", server.rpc_address, out);
+}
+
+/// The agents of this name ("": all) that the task may see, with the services that they are.
+ConsulAnswer seen_agents(const ConsulQuestion& q, const std::string& name) {
+    ConsulAnswer out;
+    const auto wanted = [&](const std::string& one) { return name.empty() || one == name; };
+    // Of several with one name its own comes first.
+    const model::Node* own = q.snapshot.node(q.alloc.node_id());
+    if (own != nullptr && wanted(own->name)) {
+        add_node_agent(*own, out);
+    }
+    if (!asker_sees(q, policy::ObjectKind::Node)) {
+        return out;
+    }
+    for (const model::Node& node : q.snapshot.nodes()) {
+        if (node.id != q.alloc.node_id() && wanted(node.name)) {
+            add_node_agent(node, out);
+        }
+    }
+    for (const state::ServerRow& server : q.snapshot.servers()) {
+        const std::string machine = server.name.substr(0, server.name.rfind("." + server.region));
+        if (server.status != "left" && wanted(machine)) {
+            add_server_agent(server, machine, out);
+        }
+    }
+    return out;
+}
+
+ConsulAnswer service_answer(const ConsulQuestion& q) {
+    const std::string& name = q.request.name;
+    ConsulAnswer out;
+    if (name == kServersService || name == kNodesService || name == kConsulService) {
+        out = seen_agents(q, "");
+        std::erase_if(out.instances, [&](const ConsulInstance& one) { return one.name != name; });
+    }
+    const bool sees_nodes = asker_sees(q, policy::ObjectKind::Node);
+    std::set<Uuid> told;
+    for (const std::string& ns : seen_namespaces(q)) {
+        for (const model::ServiceRegistration& row : q.snapshot.services_named(ns, name)) {
+            const model::Node* node = q.snapshot.node(row.node_id);
+            if (node == nullptr) {
+                continue;
+            }
+            out.instances.push_back(consul_instance_of(q.snapshot, row));
+            if (!told.insert(row.node_id).second) {
+                continue;
+            }
+            // Of a node that the task may not read, only what the instance says of it.
+            out.nodes.push_back(
+                sees_nodes || node->id == q.alloc.node_id()
+                    ? shown_node(*node)
+                    : ConsulNode{.id = row.node_id.str(), .name = row.node_id.str(), .address = row.address, .datacenter = row.datacenter, .alive = node->status == model::NodeStatus::Ready}
+            );
+        }
+    }
+    return out;
+}
+
+ConsulAnswer services_answer(const ConsulQuestion& q) {
+    std::map<std::string, std::set<std::string>> tags{{kNodesService, {"http"}}};
+    if (asker_sees(q, policy::ObjectKind::Node)) {
+        tags[kServersService] = {"http", "rpc", "serf"};
+        tags[kConsulService] = {};
+    }
+    for (const std::string& ns : seen_namespaces(q)) {
+        for (const model::ServiceRegistration& row : q.snapshot.services(ns)) {
+            if (q.request.name.empty() || row.datacenter == q.request.name) {
+                tags[row.service_name].insert(row.tags.begin(), row.tags.end());
+            }
+        }
+    }
+    ConsulAnswer out;
+    for (const auto& [name, all] : tags) {
+        out.services.push_back({name, {all.begin(), all.end()}});
+    }
+    return out;
+}
+
+ConsulAnswer node_answer(const ConsulQuestion& q) {
+    const model::Node* own = q.snapshot.node(q.alloc.node_id());
+    ConsulAnswer out =
+        seen_agents(q, q.request.name.empty() && own != nullptr ? own->name : q.request.name);
+    if (out.nodes.empty()) {
+        return out;
+    }
+    out.nodes.resize(1);
+    const std::string& id = out.nodes.front().id;
+    std::erase_if(out.instances, [&](const ConsulInstance& one) { return one.node_id != id; });
+    const std::vector<std::string> namespaces = seen_namespaces(q);
+    for (const auto& row : q.snapshot.services_of_node(Uuid::parse(id).value_or(Uuid{}))) {
+        if (std::ranges::count(namespaces, row.namespace_) > 0) {
+            out.instances.push_back(consul_instance_of(q.snapshot, row));
+        }
+    }
+    return out;
+}
+
+void note_key(const std::string& key, ConsulChanges& out) {
+    out.names.emplace(subject::kKey, key);
+    for (std::size_t size = 0; size <= key.size(); ++size) {
+        out.names.emplace(subject::kKeys, key.substr(0, size));
+    }
+}
+
+}  // namespace
+
+Result<Bytes> consul_answer(const ConsulQuestion& q) {
+    const std::string& about = q.request.namespace_;
+    ConsulAnswer out;
+    if (about == subject::kKey) {
+        const std::string path = consul_kv::path_of(q.request.name);
+        if (const state::VariableRow* row = q.snapshot.variable(consul_kv::kNamespace, path)) {
+            NL_TRY_VOID(add_key(q, *row, out));
+        }
+    } else if (about == subject::kKeys) {
+        NL_TRY_VOID(add_keys(q, out));
+    } else if (about == subject::kService) {
+        out = service_answer(q);
+    } else if (about == subject::kServices) {
+        out = services_answer(q);
+    } else if (about == subject::kNode) {
+        out = node_answer(q);
+    } else if (about == subject::kNodes) {
+        out.nodes = seen_agents(q, "").nodes;
+    } else if (about == subject::kDatacenters) {
+        std::set<std::string> names;
+        for (const model::Node& node : q.snapshot.nodes()) {
+            names.insert(node.datacenter);
+        }
+        out.datacenters.assign(names.begin(), names.end());
+    } else {
+        return fail(ErrorCode::InvalidArgument, "unknown subject of a watch: \"{}\"", about);
+    }
+    return encode(out);
+}
+
+ConsulChanges consul_changes(
+    const std::vector<state::Effects>& effects, const state::Snapshot& after
+) {
+    using state::TableId;
+    ConsulChanges out;
+    const auto note_instance = [&](const model::ServiceRegistration& row) {
+        out.names.emplace(subject::kService, row.service_name);
+        out.subjects.insert(subject::kNode);
+    };
+    for (const state::Effects& e : effects) {
+        for (const state::Change& change : e.changes) {
+            if (change.table == TableId::Variables && change.namespace_ == consul_kv::kNamespace) {
+                if (const auto key = consul_kv::key_of(change.key)) {
+                    note_key(*key, out);
+                }
+            } else if (change.table == TableId::Services) {
+                out.subjects.insert(subject::kServices);
+                if (const auto* row = after.service(change.namespace_, change.key)) {
+                    note_instance(*row);
+                } else {
+                    // Which name it had is not told.
+                    out.subjects.insert({subject::kService, subject::kNode});
+                }
+            } else if (change.table == TableId::Nodes || change.table == TableId::Servers) {
+                out.subjects.insert(
+                    {subject::kService, subject::kNode, subject::kNodes, subject::kDatacenters}
+                );
+            }
+        }
+        // An update in place, or a promotion, changes `meta` and leaves the catalogue as it is.
+        for (const state::AllocChange& change : e.allocs) {
+            if (change.for_node) {
+                for (const model::ServiceRegistration& row : after.services_of_alloc(change.id)) {
+                    note_instance(row);
+                }
+            }
+        }
+    }
+    return out;
+}
+
+}  // namespace nl::server

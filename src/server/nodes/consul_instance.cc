@@ -1,0 +1,187 @@
+#include "server/nodes/consul_instance.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <string>
+#include <utility>
+#include <vector>
+
+namespace nl::server {
+namespace {
+
+/// What the servers know of the variables of one task, or of its group.
+class KnownVariables {
+public:
+    KnownVariables(
+        const state::Snapshot& at, const state::AllocView& alloc, const model::Task* task
+    )
+        : at_(at), alloc_(alloc), task_(task) {}
+
+    std::string expand(const std::string& text) {
+        std::string out;
+        std::size_t done = 0;
+        for (std::size_t open = text.find("${"); open != std::string::npos;
+             open = text.find("${", done)) {
+            const std::size_t close = text.find('}', open);
+            if (close == std::string::npos) {
+                break;
+            }
+            if (values_.empty()) {
+                gather();
+            }
+            const auto known = values_.find(text.substr(open + 2, close - open - 2));
+            out += text.substr(done, open - done);
+            out += known == values_.end() ? text.substr(open, close + 1 - open) : known->second;
+            done = close + 1;
+        }
+        return out + text.substr(done);
+    }
+
+    StringMap expand(StringMap texts) {
+        for (auto& [key, value] : texts) {
+            value = expand(value);
+        }
+        return texts;
+    }
+
+private:
+    void add(const std::string& prefix, const StringMap& values) {
+        for (const auto& [key, value] : values) {
+            values_.insert_or_assign(prefix + key, value);
+        }
+    }
+
+    void add_port(const model::AllocatedPortMapping& port) {
+        const std::string outside = std::to_string(port.value);
+        const std::string inside = port.to > 0 ? std::to_string(port.to) : outside;
+        const std::string address =
+            (port.host_ip.contains(':') ? "[" + port.host_ip + "]" : port.host_ip) + ":" + outside;
+        std::string plain = port.label;
+        std::ranges::replace(plain, '-', '_');
+        for (const std::string& label : {port.label, plain}) {
+            values_["NOMAD_PORT_" + label] = values_["NOMAD_ALLOC_PORT_" + label] = inside;
+            values_["NOMAD_HOST_PORT_" + label] = outside;
+            values_["NOMAD_IP_" + label] = values_["NOMAD_HOST_IP_" + label] = port.host_ip;
+            values_["NOMAD_ADDR_" + label] = values_["NOMAD_HOST_ADDR_" + label] = address;
+        }
+    }
+
+    void gather() {
+        const model::Job& job = alloc_.job();
+        values_ = {
+            {"NOMAD_ALLOC_ID", alloc_.id().str()},
+            {"NOMAD_SHORT_ALLOC_ID", alloc_.id().str().substr(0, 8)},
+            {"NOMAD_ALLOC_NAME", alloc_.name()},
+            {"NOMAD_ALLOC_INDEX", std::to_string(alloc_.name_index())},
+            {"NOMAD_GROUP_NAME", alloc_.task_group()},
+            {"NOMAD_JOB_ID", job.id},
+            {"NOMAD_JOB_NAME", job.name},
+            {"NOMAD_JOB_PARENT_ID", job.parent_id},
+            {"NOMAD_NAMESPACE", job.namespace_},
+            {"NOMAD_REGION", job.region},
+            {"node.region", job.region}
+        };
+        add("NOMAD_META_", job.meta);
+        add("NOMAD_META_", alloc_.group().meta);
+        if (task_ != nullptr) {
+            add("NOMAD_META_", task_->meta);
+            values_["NOMAD_TASK_NAME"] = task_->name;
+        }
+        if (const auto* given = alloc_.own_resources(); given != nullptr && given->shared) {
+            for (const model::AllocatedPortMapping& port : given->shared->ports) {
+                add_port(port);
+            }
+        }
+        if (const model::Node* node = at_.node(alloc_.node_id())) {
+            add("attr.", node->attributes);
+            add("meta.", node->meta);
+            values_["NOMAD_DC"] = values_["node.datacenter"] = node->datacenter;
+            values_["node.unique.id"] = node->id.str();
+            values_["node.unique.name"] = node->name;
+            values_["node.class"] = node->node_class;
+            values_["node.pool"] = node->node_pool;
+        }
+    }
+
+    const state::Snapshot& at_;
+    const state::AllocView& alloc_;
+    const model::Task* task_;
+    /// Gathered at the first reference: most services have none.
+    StringMap values_;
+};
+
+/// Fills in `out` if one of the services of the task (null: of the group) is its own. An instance's
+/// id is made of its allocation, its owner, its name and its port's label.
+bool describe_by(
+    const state::Snapshot& at,
+    const state::AllocView& alloc,
+    const model::Task* task,
+    protocol::ConsulInstance& out
+) {
+    KnownVariables known(at, alloc, task);
+    const std::string begin = fmt::format(
+        "_nomad-task-{}-{}-{}-",
+        alloc.id().str(),
+        task != nullptr ? task->name : "group-" + alloc.task_group(),
+        out.name
+    );
+    if (!out.id.starts_with(begin)) {
+        return false;
+    }
+    const auto may_be = [&](const std::string& written, const std::string& made) {
+        const std::string text = known.expand(written);
+        const std::size_t unknown = text.find("${");
+        return unknown == std::string::npos ? text == made
+                                            : made.starts_with(text.substr(0, unknown));
+    };
+    for (const model::Service& service :
+         task != nullptr ? task->services : alloc.group().services) {
+        if (!may_be(service.name, out.name) ||
+            !may_be(service.port_label, out.id.substr(begin.size()))) {
+            continue;
+        }
+        const bool canary = alloc.canary() && !service.canary_meta.empty();
+        out.meta.merge(known.expand(canary ? service.canary_meta : service.meta));
+        out.tagged_addresses = known.expand(service.tagged_addresses);
+        out.enable_tag_override = service.enable_tag_override;
+        if (service.weights) {
+            out.weight_passing = service.weights->passing;
+            out.weight_warning = service.weights->warning;
+        }
+        for (const model::ServiceCheck& check : service.checks) {
+            out.checks.push_back({known.expand(check.name), check.type, check.notes});
+        }
+        return true;
+    }
+    return false;
+}
+
+}  // namespace
+
+protocol::ConsulInstance consul_instance_of(
+    const state::Snapshot& snapshot, const model::ServiceRegistration& row
+) {
+    protocol::ConsulInstance out{
+        .id = row.id,
+        .name = row.service_name,
+        .node_id = row.node_id.str(),
+        .address = row.address,
+        .port = row.port,
+        .tags = row.tags,
+        .unhealthy = row.unhealthy,
+        .meta = {{"external-source", "nomad"}}
+    };
+    out.weight_passing = out.weight_warning = 1;
+    const auto alloc = snapshot.alloc(row.alloc_id);
+    if (alloc && !describe_by(snapshot, *alloc, nullptr, out)) {
+        for (const model::Task& task : alloc->group().tasks) {
+            if (describe_by(snapshot, *alloc, &task, out)) {
+                break;
+            }
+        }
+    }
+    return out;
+}
+
+}  // namespace nl::server
