@@ -255,6 +255,7 @@ RUNS = {
     "docs/publishing.md": {"before": USUAL_PLACE + ALONE},
     "docs/logs.md": {"before": ALONE + COLLECTED, "filled_in": [("5a1c", "$ID")]},
     "docs/autoscaling.md": {"before": ALONE},
+    "docs/consul.md": {"before": ALONE},
     # The page has a file for the machine's resolver: /etc is a copy.
     "docs/dns.md": {"before": f"""cp -a /etc etc
 mkdir -p etc/systemd/resolved.conf.d etc/unbound/unbound.conf.d
@@ -312,6 +313,7 @@ WANTED = {
     "docs/autoscaling.md": [r"cpu +ok", r"\ng +1 +0 "],
     "docs/dns.md": [r"\nweb\.service\.nomad\.\s+0\s+IN\s+A\s+127\.0\.0\.1\n", r"\sIN\s+SRV\s+1 1 2\d{4} "],
     "docs/notifications.md": ["pager"],
+    "docs/consul.md": ["consul/kv/app/mode"],
     "docs/rebalancing.md": ["0 3 \\* \\* \\*"],
     "docs/access.md": [r"Policies +.*\bdev\b", r'"Roles"'],
     "docs/vault.md": ["The password is there"],
