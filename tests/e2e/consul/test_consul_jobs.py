@@ -112,15 +112,19 @@ def test_services_and_nodes_in_templates(user):
     user.renders("services", {
         '{{range service "web"}}{{.Name}} {{.Address}} {{.Tags}} {{.Node}} {{.Status}} {{.NodeMeta.rack}} {{.Weights.Passing}};{{end}}':
             "web 10.0.0.5 [a.b v2] node1 passing r1 5;" * 2,
-        '{{len (service "a.b.web@dc1~_agent")}} {{len (service "V2.web?ns=default@global|passing,warning")}} {{len (service "v1.web")}} {{len (service "no")}}': "2 2 0 0",
+        '{{len (service "a.b.web@dc1~_agent")}} {{len (service "V2.web?ns=default@global|passing,warning")}} {{len (service "v1.web")}} {{len (service "no")}}':
+            "2 2 0 0",
         '{{len (service "sick")}} {{range service "sick" "any"}}{{.Status}}{{range .Checks}},{{.Name}}={{.Status}}{{end}}{{end}}':
             "0 critical,Serf Health Status=passing,up=critical",
-        '{{range service "web"}}{{eq .ServiceMeta.port (print .Port)}} {{index .ServiceMeta "external-source"}} {{.ServiceTaggedAddresses.wan.Port}};{{end}}': "true nomad 80;" * 2,
+        '{{range service "web"}}{{eq .ServiceMeta.port (print .Port)}} {{index .ServiceMeta "external-source"}} {{.ServiceTaggedAddresses.wan.Port}};{{end}}':
+            "true nomad 80;" * 2,
         '{{range $k, $v := service "web" | byMeta "shard|int,zone"}}{{$k}}={{len $v}} {{end}}': "00000__no_zone_=1 00001__no_zone_=1 ",
         '{{range services}}{{if in (split "," "consul,nomad,sick,web") .Name}}{{.Name}}{{.Tags}}{{end}}{{end}}': "consul[]nomad[http rpc serf]sick[]web[a.b v2]",
         '{{range service "http.nomad"}}{{.Address}}:{{.Port}}{{end}}': user.agent.addresses()["http"],
-        '{{range nodes}}{{.Node}} {{.Datacenter}} {{eq .Address .TaggedAddresses.lan}}{{end}} {{datacenters}} {{datacenters true}}': "node1 global true [global] [global]",
-        '{{with node}}{{.Node.Node}}{{range .Services}}{{if eq .Service "web"}} {{.Address}}{{end}}{{end}}{{end}} {{if (node "no").Node}}x{{end}}': "node1 10.0.0.5 10.0.0.5 ",
+        '{{range nodes}}{{.Node}} {{.Datacenter}} {{eq .Address .TaggedAddresses.lan}}{{end}} {{datacenters}} {{datacenters true}}':
+            "node1 global true [global] [global]",
+        '{{with node}}{{.Node.Node}}{{range .Services}}{{if eq .Service "web"}} {{.Address}}{{end}}{{end}}{{end}} {{if (node "no").Node}}x{{end}}':
+            "node1 10.0.0.5 10.0.0.5 ",
     })
 
 
