@@ -1,6 +1,7 @@
 #include "api/routes.h"
 
 #include "api/access/access.h"
+#include "api/consul/consul.h"
 #include "api/handling/body.h"
 #include "api/regions/elsewhere.h"
 #include "api/route_list.h"
@@ -200,7 +201,7 @@ Found find_route(std::string_view method, std::string_view path) {
     Found found;
     const auto rows = kRows.find(noun_of(path));
     if (rows == kRows.end()) {
-        return found;
+        return path.starts_with(consul::kPathPrefix) ? consul::find_row(method, path) : found;
     }
     for (const Candidate& row : rows->second) {
         const Route* route = row.route;

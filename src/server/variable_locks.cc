@@ -1,5 +1,6 @@
 #include "server/variable_locks.h"
 
+#include "model/consul_kv.h"
 #include "state/commands/settings.h"
 
 namespace nl::server {
@@ -91,7 +92,10 @@ std::vector<state::Command> VariableLocks::tick(Instant now, WallTime wall) {
         }
         held.expired = true;
         state::commands::VariableApply release;
-        release.op = state::commands::VariableOp::LockRelease;
+        const bool deletes =
+            name.second.starts_with("consul/") && model::consul_kv::ends_with_lock(held.id);
+        release.op = deletes ? state::commands::VariableOp::Delete
+                             : state::commands::VariableOp::LockRelease;
         release.variable.meta.namespace_ = name.first;
         release.variable.meta.path = name.second;
         release.variable.meta.lock = model::VariableLock{held.id, {}, {}};

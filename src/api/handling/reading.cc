@@ -3,6 +3,7 @@
 #include "api/access/access.h"
 #include "api/answer_cache.h"
 #include "api/handling/json_text.h"
+#include "api/handling/tagged_read.h"
 #include "api/status.h"
 #include "crypto/hash.h"
 
@@ -56,6 +57,8 @@ struct Reading {
     Instant deadline;
     /// What it asks, where answers are shared.
     std::optional<Question> question;
+    /// The last header of what it finds is the answer's digest.
+    bool tagged;
 };
 
 /// Smaller answers are as quickly made as found.
@@ -104,12 +107,15 @@ Outcome look_again(
     const std::shared_ptr<const Reading>& reading,
     const Context& context,
     bool woken,
-    bool timed_out
+    bool timed_out,
+    const std::string& known_tag
 ) {
     NL_TRY(auto look, look_or_share(*reading, context, woken));
     look.index = std::max(look.index, replaced_at(context.state));
-    const bool waits = reading->options.min_index > Index(0) &&
-                       look.index <= reading->options.min_index && !timed_out &&
+    std::string tag = reading->tagged ? look.response.headers.back().value : std::string();
+    const bool is_known =
+        reading->tagged && woken ? tag == known_tag : look.index <= reading->options.min_index;
+    const bool waits = reading->options.min_index > Index(0) && is_known && !timed_out &&
                        context.now < reading->deadline;
     if (!waits) {
         add_read_headers(look, context, reading->envelope);
@@ -122,15 +128,19 @@ Outcome look_again(
         .deadline = reading->deadline,
         .only_reads = true
     };
-    parked.resume = [reading](const Context& later, WaitEnd end) {
+    parked.resume = [reading, tag = std::move(tag)](const Context& later, WaitEnd end) {
         const auto* waking = std::get_if<Woken>(&end);
-        return look_again(reading, later, true, waking != nullptr && waking->timed_out);
+        return look_again(reading, later, true, waking != nullptr && waking->timed_out, tag);
     };
     return parked;
 }
 
 Outcome begin_read(
-    const Request& request, const Context& context, Looking look, Envelope envelope
+    const Request& request,
+    const Context& context,
+    Looking look,
+    Envelope envelope,
+    bool tagged = false
 ) {
     NL_TRY(auto options, read_options(request));
     Rng rng = context.rng();
@@ -142,9 +152,10 @@ Outcome begin_read(
         .look = std::move(look),
         .envelope = envelope,
         .deadline = deadline,
-        .question = shared ? std::optional(question_of(request)) : std::nullopt
+        .question = shared ? std::optional(question_of(request)) : std::nullopt,
+        .tagged = tagged
     });
-    return look_again(reading, context, false, false);
+    return look_again(reading, context, false, false, "");
 }
 
 bool is_hex(char c) {
@@ -165,6 +176,20 @@ Outcome read(const Request& request, const PathValues& path, const Context& cont
             const Context& c, const ReadOptions& options
         ) { return look(c, {.ns = ns, .id = id, .options = options}); }
     );
+}
+
+Outcome read_until_different(const Request& request, const Context& context, Looking look) {
+    auto tagging = [look = std::move(look)](const Context& c, const ReadOptions& options) {
+        Result<Look> found = look(c, options);
+        if (found) {
+            Response& response = found->response;
+            const std::size_t digest = std::hash<std::string_view>()(response.content());
+            response.headers.push_back({"ETag", fmt::format("\"{}-{:x}\"", response.status, digest)}
+            );
+        }
+        return found;
+    };
+    return begin_read(request, context, std::move(tagging), Envelope::No, true);
 }
 
 Outcome read_envelope(const Request& request, const Context& context, Looking look) {

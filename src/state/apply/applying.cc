@@ -1,6 +1,7 @@
 #include "state/apply/applying.h"
 
 #include "state/containers/row_of.h"
+#include "state/service_watch.h"
 
 #include <fmt/format.h>
 
@@ -249,6 +250,7 @@ void Applying::remove_services_of_alloc(const Uuid& alloc) {
         change.key = row.id;
         change.job_id = row.job_id;
         change.node_id = row.node_id;
+        note_service_name(change, row.service_name);
         tables_.services.erase(heap_, slot);
     }
 }

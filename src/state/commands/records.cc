@@ -2,6 +2,7 @@
 
 #include "state/commands/apply_records.h"
 #include "state/queries/quota_storage.h"
+#include "state/service_watch.h"
 
 #include <algorithm>
 
@@ -205,6 +206,7 @@ Result<void> apply(Applying& a, const ServiceUpsert& command) {
         Change& change = a.effects().changes.back();
         change.job_id = row.job_id;
         change.node_id = row.node_id;
+        note_service_name(change, row.service_name);
     }
     return {};
 }
@@ -213,10 +215,12 @@ Result<void> apply(Applying& a, const ServiceDelete& command) {
     for (const NamespacedName& name : command.names) {
         const TextKey key{name.namespace_, name.name, {}};
         if (const auto* row = a.tables().services.find<ServiceById>(key)) {
+            const std::string service = row->service_name;
             remove<ServiceById>(a, TableId::Services, a.tables().services, key);
             Change& change = a.effects().changes.back();
             change.job_id = row->job_id;
             change.node_id = row->node_id;
+            note_service_name(change, service);
         }
     }
     return {};

@@ -1,0 +1,217 @@
+#include "api/consul/catalog_view.h"
+
+#include "api/access/access.h"
+#include "base/letters.h"
+#include "base/strings.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <charconv>
+#include <tuple>
+
+namespace nl::api::consul {
+namespace {
+
+constexpr std::string_view kServers = "nomad";
+constexpr std::string_view kClients = "nomad-client";
+constexpr std::string_view kConsulServers = "consul";
+
+bool sees_hosts(const Context& c) {
+    return may_see(c, {policy::ObjectKind::Node});
+}
+
+Host host_of_node(const model::Node& node) {
+    const auto address = node.attributes.find("unique.network.ip-address");
+    return {
+        .id = node.id,
+        .name = node.name,
+        .address = address != node.attributes.end() ? address->second
+                                                    : split_address(node.http_addr).first,
+        .alive = node.status != model::NodeStatus::Down &&
+                 node.status != model::NodeStatus::Disconnected,
+        .node = &node
+    };
+}
+
+/// Names and port labels may hold variables that only the node knows; such a one fits any.
+void find_block(const Context& c, Instance& instance) {
+    const auto alloc = c.state.alloc(instance.row.alloc_id);
+    if (!alloc) {
+        return;
+    }
+    const auto fit = [](std::string_view written, bool is_same) {
+        return is_same ? 2 : (written.contains("${") ? 1 : 0);
+    };
+    const std::string& id = instance.row.id;
+    const std::string& name = instance.row.service_name;
+    int best = 0;
+    const auto offer = [&](const std::vector<model::Service>& blocks,
+                           std::string_view owner,
+                           std::string_view task) {
+        const std::string start =
+            fmt::format("_nomad-task-{}-{}-{}-", alloc->id().str(), owner, name);
+        if (!id.starts_with(start)) {
+            return;
+        }
+        for (const model::Service& block : blocks) {
+            const int score = fit(block.name, block.name == name) *
+                              fit(block.port_label, block.port_label == id.substr(start.size()));
+            if (score > best) {
+                best = score;
+                instance.block = &block;
+                instance.task = task;
+            }
+        }
+    };
+    offer(alloc->group().services, "group-" + alloc->task_group(), "");
+    for (const model::Task& task : alloc->group().tasks) {
+        offer(task.services, task.name, task.name);
+    }
+}
+
+void add_registered(
+    const Context& c, const model::ServiceRegistration& row, std::vector<Instance>& out
+) {
+    const model::Node* node = c.state.node(row.node_id);
+    if (node != nullptr && may_see(c, {policy::ObjectKind::Service, row.namespace_})) {
+        out.push_back({.host = host_of_node(*node), .row = row});
+        find_block(c, out.back());
+    }
+}
+
+/// Those that Nomad's agents register in Consul, by which scrapers of metrics find them.
+void add_agent_services(const Host& host, std::vector<Instance>& out) {
+    const auto add =
+        [&](std::string_view name, std::string_view tag, std::pair<std::string, std::int64_t> at) {
+            if (at.second == 0) {
+                return;
+            }
+            model::ServiceRegistration row;
+            row.id = tag.empty() ? std::string(name)
+                                 : fmt::format("_{}-{}-{}", name, host.id.str(), tag);
+            row.service_name = name;
+            if (!tag.empty()) {
+                row.tags = {std::string(tag)};
+            }
+            std::tie(row.address, row.port) = std::move(at);
+            out.push_back({.host = host, .row = std::move(row)});
+        };
+    if (host.server != nullptr) {
+        const auto rpc = split_address(host.server->address);
+        add(kConsulServers, "", rpc);
+        add(kServers, "http", split_address(host.server->http_address));
+        add(kServers, "rpc", rpc);
+        add(kServers, "serf", {rpc.first, host.server->serf_port});
+    }
+    if (host.node != nullptr) {
+        add(kClients, "http", split_address(host.node->http_addr));
+    }
+}
+
+std::vector<Instance> in_order(std::vector<Instance> instances) {
+    std::ranges::sort(instances, {}, [](const Instance& one) {
+        return std::tie(one.host.name, one.row.id);
+    });
+    return instances;
+}
+
+}  // namespace
+
+std::string datacenter_name(const Context& c) {
+    return lower_case(c.agent->region);
+}
+
+std::pair<std::string, std::int64_t> split_address(std::string_view address) {
+    const std::size_t colon = address.rfind(':');
+    std::int64_t port = 0;
+    if (colon != std::string_view::npos) {
+        std::from_chars(address.data() + colon + 1, address.data() + address.size(), port);
+    }
+    return {std::string(strings::trim(address.substr(0, colon), "[]")), port};
+}
+
+bool is_agent_service(std::string_view name) {
+    return name == kServers || name == kClients || name == kConsulServers;
+}
+
+std::vector<Host> visible_hosts(const Context& c) {
+    if (!sees_hosts(c)) {
+        return {};
+    }
+    Map<Host> by_name;
+    for (const model::Node& node : c.state.nodes()) {
+        const auto [place, is_new] = by_name.try_emplace(node.name);
+        if (is_new || !place->second.alive) {
+            place->second = host_of_node(node);
+        }
+    }
+    for (const Peer& peer : c.cluster.peers) {
+        std::string_view name = peer.name;
+        if (name.ends_with("." + peer.region)) {
+            name.remove_suffix(peer.region.size() + 1);
+        }
+        const Host alone{
+            .id = Uuid::derived(Uuid(), crc32c(peer.name)),
+            .name = std::string(name),
+            .address = split_address(peer.address).first,
+            .alive = peer.alive
+        };
+        by_name.try_emplace(alone.name, alone).first->second.server = &peer;
+    }
+    std::vector<Host> out;
+    out.reserve(by_name.size());
+    for (auto& [name, host] : by_name) {
+        out.push_back(std::move(host));
+    }
+    return out;
+}
+
+std::vector<Instance> all_instances(const Context& c) {
+    std::vector<Instance> out;
+    for (const auto& row : c.state.services()) {
+        add_registered(c, row, out);
+    }
+    for (const Host& host : visible_hosts(c)) {
+        add_agent_services(host, out);
+    }
+    return in_order(std::move(out));
+}
+
+std::vector<Instance> instances_named(const Context& c, std::string_view name) {
+    std::vector<Instance> out;
+    if (is_agent_service(name)) {
+        for (const Host& host : visible_hosts(c)) {
+            add_agent_services(host, out);
+        }
+        std::erase_if(out, [&](const Instance& one) { return one.row.service_name != name; });
+    }
+    for (const model::Namespace& space : c.state.namespaces()) {
+        for (const auto& row : c.state.services_named(space.name, name)) {
+            add_registered(c, row, out);
+        }
+    }
+    if (out.empty()) {
+        // Capitals do not matter to Consul, and DNS does not keep them.
+        const auto lower = [](char letter) { return lower_case(letter); };
+        for (const auto& row : c.state.services()) {
+            if (std::ranges::equal(row.service_name, name, {}, lower, lower)) {
+                add_registered(c, row, out);
+            }
+        }
+    }
+    return in_order(std::move(out));
+}
+
+std::vector<Instance> instances_on(const Context& c, const Host& host) {
+    std::vector<Instance> out;
+    for (const auto& row : c.state.services_of_node(host.id)) {
+        add_registered(c, row, out);
+    }
+    if (sees_hosts(c)) {
+        add_agent_services(host, out);
+    }
+    return in_order(std::move(out));
+}
+
+}  // namespace nl::api::consul

@@ -1,0 +1,20 @@
+#pragma once
+// The files of Consul's routes, and what they share. Internal to api/consul.
+
+#include "api/routes.h"
+
+#include <span>
+#include <string_view>
+
+namespace nl::api::consul {
+
+std::span<const Route> catalog_rows();
+std::span<const Route> agent_rows();
+std::span<const Route> key_rows();
+std::span<const Route> session_rows();
+
+/// Parameters that tell a server which agent was asked: its name, and its node's id.
+inline constexpr std::string_view kAgentName = "agent_name";
+inline constexpr std::string_view kAgentNode = "agent_node";
+
+}  // namespace nl::api::consul

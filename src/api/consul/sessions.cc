@@ -1,0 +1,278 @@
+// Consul's routes /v1/session. A session is a variable that goes when its lock ends. It holds keys
+// by locks of the same TTL, which are renewed with it; the leader ends all of them by their time
+// (server/variable_locks.h).
+#include "api/access/acl.h"
+#include "api/consul/rows.h"
+#include "api/consul/stored.h"
+#include "api/handling/body.h"
+#include "api/handling/tagged_read.h"
+#include "api/status.h"
+#include "wire/value_json.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::api::consul {
+namespace {
+
+constexpr Duration kSessionTtlMin = seconds(10);
+constexpr Duration kSessionTtlMax = hours(24);
+/// Of a session without a TTL.
+constexpr Duration kSessionForever = hours(24 * 365 * 10);
+constexpr Duration kSessionDelayDefault = seconds(15);
+constexpr Duration kSessionDelayMax = seconds(60);
+constexpr std::size_t kSessionBodyMax = 4096;
+
+std::string session_path(std::string_view id) {
+    return std::string(kv::kSessionPrefix).append(id);
+}
+
+bool may_session(const Context& c, std::string_view id, policy::VariableCapability capability) {
+    return may_variable(c, kv::kNamespace, session_path(id), capability);
+}
+
+/// Null for one that has ended.
+const state::VariableRow* find_session(const Context& c, std::string_view id) {
+    const auto* row = c.state.variable(kv::kNamespace, session_path(id));
+    return !id.empty() && holder_of(row) == id ? row : nullptr;
+}
+
+std::vector<std::string> paths_held_by(const Context& c, std::string_view id) {
+    std::vector<std::string> out;
+    for (const auto& row : c.state.variables(kv::kNamespace, kv::kPathPrefix)) {
+        if (holder_of(&row) == id) {
+            out.push_back(row.meta.path);
+        }
+    }
+    return out;
+}
+
+Result<Value> session_value(const Context& c, const state::VariableRow& row) {
+    NL_TRY(StringMap items, stored_items(c, row));
+    return Value(Value::Map{
+        {"ID", std::string(holder_of(&row))},
+        {"Name", items["name"]},
+        {"Node", items["node"]},
+        {"LockDelay", parse_duration(items["lock_delay"]).value_or(Duration{}).ns},
+        {"Behavior", items["behavior"]},
+        {"TTL", items["ttl"]},
+        {"NodeChecks", Value::List()},
+        {"ServiceChecks", Value()},
+        {"CreateIndex", static_cast<std::int64_t>(row.meta.create_index.value)},
+        {"ModifyIndex", static_cast<std::int64_t>(row.meta.modify_index.value)},
+    });
+}
+
+/// A text such as "15s"; a number is seconds below 1000, else nanoseconds.
+Result<Duration> read_lock_delay(const Value& body) {
+    constexpr std::int64_t kSecondsBelow = 1000;
+    Duration delay = kSessionDelayDefault;
+    if (const std::string text = text_member(body, "LockDelay"); !text.empty()) {
+        NL_TRY(delay, parse_duration(text));
+    } else if (const auto number = int_member(body, "LockDelay")) {
+        delay = *number < kSecondsBelow ? seconds(std::max<std::int64_t>(*number, 0))
+                                        : Duration{*number};
+    }
+    return std::clamp(delay, Duration{}, kSessionDelayMax);
+}
+
+Outcome create_session(const Request& request, const PathValues&, const Context& c) {
+    const std::string id = secret_id(c, 1).str();
+    if (!may_session(c, id, policy::VariableCapability::Write)) {
+        return lacks_permission("session:write", session_path("*"));
+    }
+    if (request.body.size() > kSessionBodyMax) {
+        return coded_response(
+            413, fmt::format("a session is described in at most {} bytes", kSessionBodyMax)
+        );
+    }
+    NL_TRY(const Value body, optional_body(request));
+    NL_TRY(const Duration delay, read_lock_delay(body));
+    const auto given = [&](std::string_view name, std::string otherwise) {
+        std::string text = text_member(body, name);
+        return text.empty() ? std::move(otherwise) : std::move(text);
+    };
+    const StringMap items{
+        {"name", text_member(body, "Name")},
+        {"node", given("Node", text_param(request, kAgentName))},
+        {"ttl", text_member(body, "TTL")},
+        {"lock_delay", to_string(delay)},
+        {"behavior", given("Behavior", "release")},
+    };
+    if (const std::string& behavior = items.at("behavior");
+        behavior != "release" && behavior != "delete") {
+        return coded_response(
+            400, fmt::format("Invalid Behavior setting '{}': use release or delete", behavior)
+        );
+    }
+    const auto ttl = parse_duration(given("TTL", "0s"));
+    if (!ttl || (*ttl != Duration{} && (*ttl < kSessionTtlMin || *ttl > kSessionTtlMax))) {
+        return coded_response(
+            400,
+            fmt::format("Invalid Session TTL '{}', must be between 10s and 24h", items.at("ttl"))
+        );
+    }
+    auto command = variable_command(commands::VariableOp::LockAcquire, session_path(id), nullptr);
+    command.variable.meta.lock = model::VariableLock{
+        kv::lock_id_of(id, true), *ttl == Duration{} ? kSessionForever : *ttl, {}
+    };
+    return store_items(
+        c,
+        std::move(command),
+        items,
+        [id](const Context&, const Applied&) -> Outcome {
+            return json_response(fmt::format(R"({{"ID":"{}"}})", id));
+        },
+        [](const Context&, const Applied& applied) -> Outcome { return refusal_response(applied); }
+    );
+}
+
+Outcome destroy_session(const Request&, const PathValues& path, const Context& c) {
+    const std::string& id = path[0];
+    if (!may_session(c, id, policy::VariableCapability::Write)) {
+        return lacks_permission("session:write", session_path(id));
+    }
+    // The session first: from then on it takes no further keys.
+    const auto free_keys = [id](const Context& later, const Applied&) {
+        return remove_variables(later, {.paths = paths_held_by(later, id), .session = id});
+    };
+    const auto* row = find_session(c, id);
+    return row == nullptr ? free_keys(c, {})
+                          : propose(
+                                variable_command(commands::VariableOp::Delete, row->meta.path, row),
+                                c,
+                                free_keys
+                            );
+}
+
+Response session_not_found(std::string_view id) {
+    return coded_response(404, fmt::format("Session id '{}' not found", id));
+}
+
+/// From the last path, which is the session's own.
+Outcome renew_locks(
+    const Context& c, const std::string& id, const std::shared_ptr<std::vector<std::string>>& paths
+) {
+    while (!paths->empty()) {
+        const auto* row = c.state.variable(kv::kNamespace, paths->back());
+        paths->pop_back();
+        if (holder_of(row) != id) {
+            continue;
+        }
+        return ask_servers(
+            {RenewLock{row->meta.namespace_, row->meta.path, row->meta.lock->id}},
+            [id, paths, path = row->meta.path](
+                const Context& later, const ServerAnswered& answered
+            ) -> Outcome {
+                if (!answered.result && answered.result.error().code != ErrorCode::Conflict) {
+                    return std::unexpected(answered.result.error());
+                }
+                // A key that was released meanwhile is no failure; one whose time has run out is.
+                if (!answered.result &&
+                    holder_of(later.state.variable(kv::kNamespace, path)) == id) {
+                    return session_not_found(id);
+                }
+                return renew_locks(later, id, paths);
+            }
+        );
+    }
+    const auto* session = find_session(c, id);
+    if (session == nullptr) {
+        return session_not_found(id);
+    }
+    NL_TRY(const Value shown, session_value(c, *session));
+    return json_response("[" + wire::write_json(shown) + "]");
+}
+
+Outcome renew_session(const Request&, const PathValues& path, const Context& c) {
+    const std::string& id = path[0];
+    if (!may_session(c, id, policy::VariableCapability::Write)) {
+        return lacks_permission("session:write", session_path(id));
+    }
+    if (find_session(c, id) == nullptr) {
+        return session_not_found(id);
+    }
+    const auto paths = std::make_shared<std::vector<std::string>>(paths_held_by(c, id));
+    paths->push_back(session_path(id));
+    return renew_locks(c, id, paths);
+}
+
+/// `id` and `node`: "" for any.
+Outcome read_sessions(
+    const Request& request, const Context& context, const std::string& id, const std::string& node
+) {
+    return read_until_different(
+        request,
+        context,
+        [id, node](const Context& c, const ReadOptions&) -> Result<Look> {
+            Value::List out;
+            for (const auto& row : c.state.variables(kv::kNamespace, session_path(id))) {
+                const std::string_view own = holder_of(&row);
+                if (own.empty() || (!id.empty() && own != id) ||
+                    !may_variable(
+                        c, kv::kNamespace, row.meta.path, policy::VariableCapability::Read
+                    )) {
+                    continue;
+                }
+                NL_TRY(Value shown, session_value(c, row));
+                if (node.empty() || text_member(shown, "Node") == node) {
+                    out.push_back(std::move(shown));
+                }
+            }
+            return Look{
+                json_response(wire::write_json(std::move(out))),
+                waitable_index(c, TableId::Variables),
+                {state::watch_namespace(TableId::Variables, kv::kNamespace)},
+                {}
+            };
+        }
+    );
+}
+
+Outcome list_sessions(const Request& request, const PathValues&, const Context& c) {
+    return read_sessions(request, c, "", "");
+}
+Outcome session_info(const Request& request, const PathValues& path, const Context& c) {
+    return read_sessions(request, c, path[0], "");
+}
+Outcome node_sessions(const Request& request, const PathValues& path, const Context& c) {
+    return read_sessions(request, c, "", path[0]);
+}
+
+constexpr Route kSessionRows[] = {
+    {{kPut, "consul:/v1/session/create", Where::Leader, "seen", ""},
+     "Begin a session.",
+     create_session},
+    {{kPut, "consul:/v1/session/destroy/{id}", Where::Leader, "seen", ""},
+     "End it.",
+     destroy_session},
+    {{kPut, "consul:/v1/session/renew/{id}", Where::Leader, "seen", ""}, "Renew it.", renew_session
+    },
+    {{kGet, "consul:/v1/session/info/{id}", Where::Server, "seen", ""}, "A session.", session_info},
+    {{kGet, "consul:/v1/session/list", Where::Server, "seen", ""}, "All sessions.", list_sessions},
+    {{kGet, "consul:/v1/session/node/{name}", Where::Server, "seen", ""},
+     "Those of a node.",
+     node_sessions},
+};
+
+}  // namespace
+
+Result<model::VariableLock> session_lock(const Context& c, std::string_view session) {
+    const auto* row = find_session(c, session);
+    if (row == nullptr) {
+        return fail(ErrorCode::Internal, "invalid session \"{}\"", session);
+    }
+    NL_TRY(StringMap items, stored_items(c, *row));
+    return model::VariableLock{
+        kv::lock_id_of(session, items["behavior"] == "delete"),
+        row->meta.lock->ttl,
+        parse_duration(items["lock_delay"]).value_or(Duration{})
+    };
+}
+
+std::span<const Route> session_rows() {
+    return kSessionRows;
+}
+
+}  // namespace nl::api::consul
