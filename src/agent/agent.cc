@@ -160,6 +160,10 @@ Result<void> Agent::begin() {
     if (client_enabled_) {
         NL_TRY_VOID(begin_client());
     }
+    if (c.consul_api) {
+        consul_ = std::make_unique<ConsulListeners>(*pump_, audit_);
+        NL_TRY_VOID(consul_->open(c, options_.http_tls, {name_, host_name()}));
+    }
     begin_discovery();
     watch_certificates(options_.rpc_tls, options_.http_tls);
     metrics_due_ = {};
@@ -576,6 +580,11 @@ Result<void> Agent::write_addresses() const {
     if (!http_addresses_.empty()) {
         out["http"] = local_address(http_addresses_.front());
     }
+    if (consul_) {
+        for (const auto& [name, address] : consul_->addresses()) {
+            out[name] = local_address(address);
+        }
+    }
     if (server_) {
         out["rpc"] = server_->own().rpc_address();
     }
@@ -696,6 +705,9 @@ Result<void> Agent::reload_tls(
         // The files of the start name what is in use, whatever they are replaced by.
         NL_TRY_VOID(io::replace_certificates(*options_.rpc_tls, *rpc));
     }
+    if (http && consul_) {
+        NL_TRY_VOID(consul_->reload_tls(*http));
+    }
     if (http && http_) {
         NL_TRY_VOID(http_->reload_tls(*http));
     }
@@ -762,6 +774,7 @@ void Agent::stop(Duration grace) {
     if (server_) {
         server_->events().end();
     }
+    consul_.reset();
     if (http_) {
         http_->stop();
         http_.reset();

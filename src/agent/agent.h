@@ -5,6 +5,7 @@
 #include "agent/audit/audit_door.h"
 #include "agent/batch_queue/batch_queue_host.h"
 #include "agent/config/addresses/addresses.h"
+#include "agent/consul/consul_listeners.h"
 #include "agent/http/client_backend.h"
 #include "agent/http/http_listeners.h"
 #include "agent/membership/discovery.h"
@@ -138,6 +139,8 @@ private:
     std::unique_ptr<ClientHost> client_;
     std::unique_ptr<ApiPump> pump_;
     std::unique_ptr<HttpListeners> http_;
+    /// Null without `consul_api`.
+    std::unique_ptr<ConsulListeners> consul_;
     std::unique_ptr<Discovery> discovery_;
     std::unique_ptr<io::EventLoop> housekeeping_;
     /// Null in the authoritative region and on agents without a server. On the housekeeping thread.

@@ -6,6 +6,7 @@
 #include "agent/config/setting.h"
 #include "agent/config/ui_block.h"
 #include "agent/config/vault_config.h"
+#include "agent/consul/consul_api_settings.h"
 #include "agent/dns/dns_settings.h"
 #include "agent/log_forwarding/log_forwarding_settings.h"
 #include "agent/notifications/receiver_settings.h"
@@ -209,6 +210,7 @@ Result<void> check_config(const Config& config) {
     }
     NL_TRY_VOID(check_vaults(config));
     NL_TRY_VOID(audit_settings(config));
+    NL_TRY_VOID(consul_api_settings(config));
     NL_TRY_VOID(receiver_settings(config.notify));
     NL_TRY_VOID(autoscaler_settings(config.autoscaler));
     if (config.datacenter.value_or("").find('*') != std::string::npos) {

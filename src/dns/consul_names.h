@@ -1,0 +1,60 @@
+#pragma once
+// Names below `.consul`, answered as Consul does. Pure: read_consul_name says what has to be looked
+// up, and write_consul_answer makes the message from what was found.
+//     web.service.consul, v2.web.service.DC.consul, _web._tcp.service.consul    a service
+//     n1.node.consul                                                            a node
+//     0a000005.addr.consul                                                      an address
+
+#include "base/rng.h"
+#include "dns/message.h"
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace nl::dns {
+
+struct ConsulName {
+    enum class Kind : unsigned char {
+        Service,
+        Node,
+        /// `name` holds it as bytes.
+        Address,
+        /// Names stand below it, but it has no records itself.
+        Inner,
+        Unknown,
+        /// Not below `.consul`.
+        Elsewhere,
+    };
+    Kind kind{Kind::Unknown};
+    std::string name{};
+    /// "" for any, and for the agent's own.
+    std::string tag{};
+    std::string datacenter{};
+};
+
+/// `name`: as Query::name.
+ConsulName read_consul_name(std::string_view name);
+
+struct ConsulTarget {
+    /// In text; it may be a name.
+    std::string address;
+    std::uint16_t port{};
+    std::uint16_t weight{1};
+};
+
+/// Of at most `limit` bytes, in random order. Without targets the name does not exist, unless it is
+/// an inner one.
+Bytes write_consul_answer(
+    const Query& query,
+    const ConsulName& name,
+    std::vector<ConsulTarget> targets,
+    std::size_t limit,
+    Rng& rng
+);
+
+/// An answer without records.
+Bytes write_consul_refusal(const Query& query, Code code, const Explanation* why = nullptr);
+
+}  // namespace nl::dns
