@@ -1,6 +1,8 @@
 // operator import: copies what another cluster has to this one; transfer.cc does it.
 
+#include "base/check.h"
 #include "cli/context.h"
+#include "cli/operator/consul_import.h"
 #include "cli/operator/transfer.h"
 #include "cli/requests/connection.h"
 
@@ -55,7 +57,11 @@ Result<std::unique_ptr<Api>> open_source(const Context& context) {
             value = given;
         }
     };
-    connection.http.address = context.text("from");
+    const std::string consul = context.text("from-consul");
+    // CONSUL_HTTP_ADDR is usually written without a scheme.
+    connection.http.address = consul.empty()
+                                  ? context.text("from")
+                                  : (consul.contains("://") ? consul : "http://" + consul);
     setting("from-ca-cert", connection.http.ca_cert);
     setting("from-client-cert", connection.http.client_cert);
     setting("from-client-key", connection.http.client_key);
@@ -68,25 +74,51 @@ Result<std::unique_ptr<Api>> open_source(const Context& context) {
         .token = context.env().variable("NOMAD_FROM_TOKEN").value_or(""),
         .basic_auth = {}
     };
+    if (!consul.empty()) {
+        settings.token = context.env().variable("CONSUL_HTTP_TOKEN").value_or("");
+    }
     setting("from-token", settings.token);
     NL_TRY_OR(auto http, context.env().connect_http(connection.http), "Error initializing client");
     return std::make_unique<Api>(std::move(http), std::move(settings));
 }
 
-Result<int> run_import(Context& context) {
-    if (context.text("from").empty()) {
-        return context.usage_error("-from is needed: the address of the cluster to copy from");
+Result<std::vector<TransferPiece>> read_source(const Context& context, Api& to) {
+    if (const std::string file = context.text("from-consul-export"); !file.empty()) {
+        NL_TRY_OR(const auto json, context.env().read_file(file), "Error reading {}", file);
+        NL_TRY_OR(
+            auto keys,
+            read_exported_keys(json, to, context.on("overwrite")),
+            "Error importing {}",
+            file
+        );
+        return keys;
     }
-    NL_TRY(const auto to, context.api());
     NL_TRY(const auto from, open_source(context));
-    const bool apply = context.on("apply");
     const Transfer transfer{
         .from = *from,
-        .to = *to,
+        .to = to,
         .overwrite = context.on("overwrite"),
         .only = context.flags().list("only")
     };
-    NL_TRY_OR(auto pieces, read_pieces(transfer), "Error reading from {}", context.text("from"));
+    const auto read = context.text("from").empty() ? read_consul_pieces : read_pieces;
+    NL_TRY_OR(auto pieces, read(transfer), "Error reading from {}", from->settings().address);
+    return pieces;
+}
+
+Result<int> run_import(Context& context) {
+    const std::size_t sources =
+        context
+            .query({{"from", "from"}, {"from-consul", "consul"}, {"from-consul-export", "export"}})
+            .size();
+    if (sources != 1) {
+        return context.usage_error(
+            sources == 0 ? "-from is needed: the address of the cluster to copy from"
+                         : "Give one of -from, -from-consul and -from-consul-export"
+        );
+    }
+    NL_TRY(const auto to, context.api());
+    const bool apply = context.on("apply");
+    NL_TRY(auto pieces, read_source(context, *to));
     std::erase_if(pieces, [&](const TransferPiece& piece) {
         return !is_wanted(piece, context.flags().list("only"));
     });
@@ -97,7 +129,9 @@ Result<int> run_import(Context& context) {
         const bool writes =
             piece.step == TransferPiece::Step::Create || piece.step == TransferPiece::Step::Replace;
         if (apply && writes) {
-            if (const auto done = write_piece(*to, piece); !done) {
+            const auto done = piece.kind == kConsulKeyKind ? write_consul_key(*to, piece)
+                                                           : write_piece(*to, piece);
+            if (!done) {
                 piece.step = TransferPiece::Step::Refused;
                 piece.why = done.error().message;
             }
@@ -137,16 +171,29 @@ void add_operator_import_commands(Registry& registry) {
             "at a time.\n"
             "Batch jobs that have ended are not copied, stopped jobs only when -only names them. "
             "Nor are ACL tokens: make new ones.\n\n"
-            "To go back, swap the addresses."
+            "To go back, swap the addresses.\n\n"
+            "With -from-consul or -from-consul-export it copies Consul's keys instead, into "
+            "variables below consul/kv/."
         )
         .example("operator import -from http://10.0.0.5:4646")
         .example("operator import -from http://10.0.0.5:4646 -only job/default/web -apply")
+        .example("operator import -from-consul http://127.0.0.1:8500 -apply")
         .text_flag("from", "The address of the cluster to copy from.")
+        .text_flag(
+            "from-consul",
+            "The address of a Consul to copy keys from. Its token: -from-token, else "
+            "CONSUL_HTTP_TOKEN."
+        )
+        .text_flag(
+            "from-consul-export",
+            "A file of \"consul kv export\" to copy keys from; - is standard input."
+        )
         .bool_flag("apply", "Write, not only show.")
         .bool_flag("overwrite", "Replace objects that are here and differ.")
         .list_flag(
             "only",
-            "Only this: a kind (quota, namespace, node-pool, policy, role, variable, job) or one "
+            "Only this: a kind (quota, namespace, node-pool, policy, role, variable, job, key) or "
+            "one "
             "object of it, as in job/default/web."
         )
         .text_flag("from-token", "The ACL token's secret there; else NOMAD_FROM_TOKEN.")

@@ -1,0 +1,141 @@
+#include "cli/operator/consul_import.h"
+
+#include "base/strings.h"
+#include "model/consul_kv.h"
+
+#include <charconv>
+
+namespace nl::cli {
+namespace {
+
+namespace consul_kv = model::consul_kv;
+
+/// Flags have 64 bits without a sign, which no number of a Value holds: they are read as texts.
+std::string with_quoted_flags(std::string_view json) {
+    constexpr std::string_view kMember = "lags\":";
+    std::string out;
+    for (std::size_t at = json.find(kMember); at != std::string_view::npos;
+         at = json.find(kMember)) {
+        out += json.substr(0, at + kMember.size());
+        json = strings::trim_left(json.substr(at + kMember.size()));
+        const std::string_view digits = json.substr(0, json.find_first_not_of("0123456789"));
+        if (!digits.empty()) {
+            out.append("\"").append(digits).append("\"");
+            json.remove_prefix(digits.size());
+        }
+    }
+    return out.append(json);
+}
+
+Result<consul_kv::Entry> exported_entry(Doc key) {
+    consul_kv::Entry entry;
+    NL_TRY(entry.value, base64_decode(key["value"].text_or(key["Value"].text())));
+    const std::string flags = key["flags"].text_or(key["Flags"].text_or("0"));
+    if (std::from_chars(flags.data(), flags.data() + flags.size(), entry.flags).ec != std::errc()) {
+        return fail(ErrorCode::InvalidArgument, "its flags are no number from 0 to 2^64-1");
+    }
+    return entry;
+}
+
+/// Errors: why the key cannot be copied.
+Result<void> plan_key(Doc key, Api& to, bool overwrite, TransferPiece& piece) {
+    NL_TRY(const std::string path, consul_kv::checked_path_of(piece.name));
+    NL_TRY(const consul_kv::Entry entry, exported_entry(key));
+    NL_TRY(const StringMap items, consul_kv::items_of(entry));
+    piece.body = Value::Map{{"Path", path}, {"Items", Value::Map(items.begin(), items.end())}};
+    const auto here = to.get({"var", path}, {{"namespace", piece.namespace_}});
+    if (!here) {
+        return here.error().code == ErrorCode::NotFound ? Result<void>()
+                                                        : std::unexpected(here.error());
+    }
+    StringMap held;
+    for (const auto& [name, text] : Doc(*here)["Items"].map()) {
+        held[name] = Doc(text).text();
+    }
+    const consul_kv::Entry stands = consul_kv::entry_of(held);
+    const auto differs = overwrite ? TransferPiece::Step::Replace : TransferPiece::Step::Keep;
+    piece.step = stands.value == entry.value && stands.flags == entry.flags
+                     ? TransferPiece::Step::Same
+                     : differs;
+    piece.replaces = Doc(*here)["ModifyIndex"].integer();
+    return {};
+}
+
+}  // namespace
+
+Result<std::vector<TransferPiece>> read_exported_keys(
+    std::string_view json, Api& to, bool overwrite
+) {
+    const auto keys = parse_json(with_quoted_flags(json));
+    if (!keys || keys->as_list() == nullptr) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "this is no list of keys in JSON, as `consul kv export` writes it"
+        );
+    }
+    std::vector<TransferPiece> pieces;
+    for (const Doc key : *keys->as_list()) {
+        TransferPiece piece{
+            .kind = std::string(kConsulKeyKind),
+            .name = key["key"].text_or(key["Key"].text()),
+            .namespace_ = std::string(consul_kv::kNamespace)
+        };
+        if (const auto planned = plan_key(key, to, overwrite, piece); !planned) {
+            if (planned.error().code == ErrorCode::Unavailable) {
+                return std::unexpected(planned.error());
+            }
+            piece.step = TransferPiece::Step::Refused;
+            piece.why = planned.error().message;
+        }
+        pieces.push_back(std::move(piece));
+    }
+    return pieces;
+}
+
+Result<std::vector<TransferPiece>> read_consul_pieces(const Transfer& transfer) {
+    const auto ask = [&](const std::string& path, Query query) {
+        const std::string& token = transfer.from.settings().token;
+        const Headers headers = token.empty() ? Headers() : Headers{{"X-Consul-Token", token}};
+        return transfer.from.exchange("GET", path, std::move(query), "", headers);
+    };
+    NL_TRY(HttpReply keys, ask("/v1/kv/", {{"recurse", "true"}}));
+    // Consul without keys says so with an index; whatever else listens there does not.
+    if (keys.status == 404 && !keys.header("x-consul-index").empty()) {
+        keys = {.status = 200, .headers = keys.headers, .body = "[]"};
+    }
+    NL_TRY_VOID(expect_ok(keys));
+    NL_TRY(auto pieces, read_exported_keys(keys.body, transfer.to, transfer.overwrite));
+    if (keys.header("x-consul-results-filtered-by-acls") == "true") {
+        pieces.push_back(
+            {.kind = std::string(kConsulKeyKind),
+             .name = "(others)",
+             .step = TransferPiece::Step::Refused,
+             .why = "the token may not read all keys; give another with -from-token"}
+        );
+    }
+    // They are only named, so a Consul that does not tell them is no reason to stop.
+    const Value defaults =
+        parse_json(ask("/v1/config/service-defaults", {}).value_or(HttpReply()).body)
+            .value_or(Value());
+    for (const Doc entry : Doc(defaults).list()) {
+        pieces.push_back(
+            {.kind = "service-defaults",
+             .name = entry["Name"].text(),
+             .step = TransferPiece::Step::Leave,
+             .why = "they set up Consul's service mesh, which is not part of this program"}
+        );
+    }
+    return pieces;
+}
+
+Result<void> write_consul_key(Api& to, const TransferPiece& piece) {
+    const Query query{{"namespace", piece.namespace_}, {"cas", std::to_string(piece.replaces)}};
+    const auto written = to.put({"var", Doc(piece.body)["Path"].text()}, query, piece.body);
+    if (!written && written.error().code == ErrorCode::Conflict) {
+        // The answer holds the value that stands, which may be a secret.
+        return fail(ErrorCode::Conflict, "it is locked here, or was changed meanwhile");
+    }
+    return written ? Result<void>() : std::unexpected(written.error());
+}
+
+}  // namespace nl::cli
