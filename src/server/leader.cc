@@ -64,7 +64,13 @@ struct Leader::Duties {
           heartbeats(options.heartbeats, rng.fork()),
           reach(options.reconnect_grace, snapshot, now),
           applier(options.plans),
-          streams({options.servers, options.open_variable, options.may_see, options.sign_identity}),
+          streams(
+              {options.servers,
+               options.open_variable,
+               options.may_see,
+               options.sign_identity,
+               options.members}
+          ),
           deployments(options.deployments),
           steps(options.deployments.keep_versions),
           drainer(options.drains),

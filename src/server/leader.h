@@ -67,6 +67,7 @@ struct LeaderOptions {
     /// How a node's tasks read variables (server/nodes/node_streams.h).
     NodeStreams::OpenVariable open_variable;
     NodeStreams::MaySee may_see;
+    NodeStreams::Members members{};
     /// Who tasks are, in a signed token.
     NodeStreams::SignIdentity sign_identity;
 };

@@ -203,6 +203,10 @@ private:
         const Setting& setting, const Value& value, ValueMap& out, const std::string& path
     ) const {
         NL_TRY(const ValueMap map, as_block(value, path));
+        if (map.empty() && path == "consul") {
+            // That this block is there counts, even if it says nothing.
+            out.try_emplace("name", std::string("default"));
+        }
         // Under a name with capitals any key is accepted, and such configurations must go on
         // running.
         const auto known = path == lower_case(path) ? setting.known_keys() : TextList();

@@ -28,7 +28,7 @@ public:
         io::EventLoop& loop;
         KeyringHost& keyring;
         Consensus& consensus;
-        const Contexts& contexts;
+        Contexts& contexts;
         Scheduling& scheduling;
         KeyringCare& keyring_care;
         RegionLinks& regions;

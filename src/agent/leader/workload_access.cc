@@ -78,6 +78,22 @@ policy::Workload workload_of(const state::AllocView& alloc, const std::string& t
     };
 }
 
+std::vector<state::ServerRow> member_rows(const api::ClusterView& cluster) {
+    std::vector<state::ServerRow> out;
+    for (const api::Peer& peer : cluster.peers) {
+        out.push_back(
+            {.server = peer.id,
+             .name = peer.name,
+             .region = peer.region,
+             .datacenter = peer.datacenter,
+             .rpc_address = peer.address,
+             .http_address = peer.http_address,
+             .tags = {{"serf_port", std::to_string(peer.serf_port)}}}
+        );
+    }
+    return out;
+}
+
 }  // namespace
 
 Result<model::VariableDecrypted> open_variable(
@@ -98,9 +114,7 @@ Result<model::VariableDecrypted> open_variable(
     return out;
 }
 
-void add_workload_access(
-    server::LeaderOptions& options, KeyringHost& keyring, const Contexts& contexts
-) {
+void add_workload_access(server::LeaderOptions& options, KeyringHost& keyring, Contexts& contexts) {
     options.open_variable = [&keyring](const state::Snapshot& at, const state::VariableRow& row) {
         return open_variable(keyring, at, row);
     };
@@ -112,6 +126,7 @@ void add_workload_access(
                       ) {
         return api::task_may_see(contexts.for_access(at), workload_of(alloc, task), object);
     };
+    options.members = [&contexts] { return member_rows(contexts.make().cluster); };
     options.sign_identity = [&keyring, &contexts](
                                 const state::Snapshot& at,
                                 const state::AllocView& alloc,

@@ -13,9 +13,7 @@ Result<model::VariableDecrypted> open_variable(
     KeyringHost& keyring, const state::Snapshot& snapshot, const state::VariableRow& row
 );
 
-/// Sets open_variable, may_see and sign_identity. Both outlive whoever has these options.
-void add_workload_access(
-    server::LeaderOptions& options, KeyringHost& keyring, const Contexts& contexts
-);
+/// Sets open_variable, may_see, members and sign_identity. Both outlive whoever has these options.
+void add_workload_access(server::LeaderOptions& options, KeyringHost& keyring, Contexts& contexts);
 
 }  // namespace nl::agent

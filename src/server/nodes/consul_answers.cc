@@ -93,6 +93,10 @@ std::pair<std::string, std::int64_t> host_and_port(const std::string& address) {
     return {host, port};
 }
 
+bool is_alive(const model::Node& node) {
+    return node.status != model::NodeStatus::Down && node.status != model::NodeStatus::Disconnected;
+}
+
 ConsulNode shown_node(const model::Node& node) {
     const auto address = node.attributes.find("unique.network.ip-address");
     ConsulNode out{
@@ -102,7 +106,7 @@ ConsulNode shown_node(const model::Node& node) {
                                                     : host_and_port(node.http_addr).first,
         .datacenter = node.datacenter,
         .meta = node.meta,
-        .alive = node.status == model::NodeStatus::Ready
+        .alive = is_alive(node)
     };
     out.meta["nomad_datacenter"] = node.datacenter;
     out.meta["nomad_pool"] = node.node_pool;
@@ -145,7 +149,8 @@ void add_server_agent(const state::ServerRow& server, const std::string& name, C
              .name = name,
              .address = host_and_port(server.rpc_address).first,
              .datacenter = server.datacenter,
-             .alive = server.status == "alive"}
+             // Nothing in the state changes with a server's health, so no watch would follow it.
+             .alive = true}
         );
     }
     add_agent_instance(*node, kServersService, "http", server.http_address, out);
@@ -174,9 +179,10 @@ ConsulAnswer seen_agents(const ConsulQuestion& q, const std::string& name) {
             add_node_agent(node, out);
         }
     }
-    for (const state::ServerRow& server : q.snapshot.servers()) {
+    for (const auto& server :
+         q.options.members ? q.options.members() : std::vector<state::ServerRow>{}) {
         const std::string machine = server.name.substr(0, server.name.rfind("." + server.region));
-        if (server.status != "left" && wanted(machine)) {
+        if (wanted(machine)) {
             add_server_agent(server, machine, out);
         }
     }
@@ -206,7 +212,7 @@ ConsulAnswer service_answer(const ConsulQuestion& q) {
             out.nodes.push_back(
                 sees_nodes || node->id == q.alloc.node_id()
                     ? shown_node(*node)
-                    : ConsulNode{.id = row.node_id.str(), .name = row.node_id.str(), .address = row.address, .datacenter = row.datacenter, .alive = node->status == model::NodeStatus::Ready}
+                    : ConsulNode{.id = row.node_id.str(), .name = row.node_id.str(), .address = row.address, .datacenter = row.datacenter, .alive = is_alive(*node)}
             );
         }
     }
@@ -314,7 +320,7 @@ ConsulChanges consul_changes(
                     // Which name it had is not told.
                     out.subjects.insert({subject::kService, subject::kNode});
                 }
-            } else if (change.table == TableId::Nodes || change.table == TableId::Servers) {
+            } else if (change.table == TableId::Nodes) {
                 out.subjects.insert(
                     {subject::kService, subject::kNode, subject::kNodes, subject::kDatacenters}
                 );

@@ -113,11 +113,14 @@ public:
         const std::string& task,
         const model::WorkloadIdentity& identity
     )>;
+    /// The servers of this region as they are now. Null: none are known.
+    using Members = std::function<std::vector<state::ServerRow>()>;
     struct Options {
         std::vector<std::string> servers;
         OpenVariable open_variable;
         MaySee may_see;
         SignIdentity sign_identity{};
+        Members members{};
     };
 
     explicit NodeStreams(Options options)

@@ -82,9 +82,11 @@ def user():
         yield one
 
 
-def test_the_configuration_says_in_one_line_what_is_used(user):
-    done = user.agent.cli("config", "validate", user.agent.config_path)
-    for text in (done.stdout + done.stderr, user.agent.log()):
+def test_the_configuration_says_in_one_line_what_is_used(user, tmp_path):
+    empty = tmp_path / "agent.hcl"
+    empty.write_text(f'data_dir = "{tmp_path}"\nclient {{\n  enabled = true\n}}\nconsul {{}}\n')
+    said = [user.agent.cli("config", "validate", path) for path in (user.agent.config_path, str(empty))]
+    for text in (*(done.stdout + done.stderr for done in said), user.agent.log()):
         lines = [line for line in text.splitlines() if "Consul" in line]
         assert len(lines) == 1 and "built-in catalogue" in lines[0] and "consul/kv/" in lines[0]
 
