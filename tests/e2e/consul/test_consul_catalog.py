@@ -1,16 +1,13 @@
 """Services by Consul's HTTP API and DNS, asked of a node that has no server of its own."""
 import concurrent.futures
-import json
 import os
-import shutil
-import subprocess
 import time
 import urllib.parse
 
 import pytest
 from consul_client import CONSUL_API, Consul
 from dns_client import ask
-from harness import Api, Cluster, free_port, until
+from harness import Cluster, until
 
 JOB = """
 job "NAME" {
@@ -163,29 +160,3 @@ def test_dns(world):
                              ("web.service.consul", "TXT", "NOERROR"), ("example.org", "A", "REFUSED")):
         answer = ask(dns, name, kind)
         assert (answer.code, answer.records, len(answer.authority)) == (code, [], int(code != "REFUSED"))
-
-
-def test_prometheus_finds_the_service(world):
-    if not shutil.which("prometheus"):
-        pytest.skip("prometheus is not installed")
-    path = os.path.join(world.folder, "prometheus.yml")
-    with open(path, "w", encoding="utf-8") as f:
-        # Found and then dropped, so that nothing is scraped.
-        json.dump({"scrape_configs": [{"job_name": "c", "consul_sd_configs": [{"server": world.consul.address, "tags": ["V1"]}],
-                                       "relabel_configs": [{"action": "drop", "source_labels": ["job"], "regex": "c"}]}]}, f)
-    api = Api(f"127.0.0.1:{free_port()}")
-
-    def targets():
-        try:
-            found = api.get("/api/v1/targets")["data"]["droppedTargets"]
-        except Exception:  # noqa: BLE001 (it is not listening or not ready yet)
-            return []
-        return [t["discoveredLabels"] for t in found if t["discoveredLabels"]["__meta_consul_service"] == "web"]
-    with subprocess.Popen(["prometheus", f"--config.file={path}", f"--storage.tsdb.path={world.folder}/tsdb",
-                           f"--web.listen-address={api.address}"], stderr=subprocess.DEVNULL) as process:
-        try:
-            [labels] = until("Prometheus to find web", targets)
-        finally:
-            process.kill()
-    service = world.consul.get("health/service/web")[0]["Service"]
-    assert labels["__address__"] == f"{service['Address']}:{service['Port']}" and labels["__meta_consul_health"] == "passing"

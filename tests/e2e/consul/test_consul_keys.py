@@ -141,3 +141,22 @@ def test_tokens_and_import_from_a_running_one(agent, consul):
         assert ask(nobody.dns, "consul.service.consul").code == "NXDOMAIN"
         agent.cli("operator", "import", "-from-consul", manager.address, "-from-token", root, "-apply")
     assert [consul.get(f"kv/{key}")[0]["Flags"] for key in ("open/a", "closed/a")] == [LOCK_FLAGS, LOCK_FLAGS]
+
+
+def test_a_node_admits_and_records_with_acls(tmp_path):
+    acl = "acl {\n  enabled = true\n}\n"
+    log = os.path.join(tmp_path, "audit.log")
+    with Cluster() as cluster:
+        [server] = cluster.start_servers(1, agent=acl)
+        server.api().wait_leader()
+        root = server.api().put("/v1/acl/bootstrap")["SecretID"]
+        [node] = cluster.start_clients(1, acl + CONSUL_API + f'consul_api {{\n  dns_token = "{root}"\n}}\n'
+                                       f'audit {{\n  enabled = true\n  sink "file" {{\n    path = "{log}"\n  }}\n}}\n')
+        nobody = Consul(node)
+        assert nobody.call("GET", "agent/self").status == 403 and nobody.get(f"agent/self?token={root}")["Config"]["NodeName"] == "client1"
+        assert nobody.put(f"kv/a?token={root}", b"x") is True and nobody.call("GET", "kv/a").status == 403
+        assert ask(nobody.dns, "consul.service.consul").values() == ["127.0.0.1"]
+        assert root not in node.cli("operator", "api", "/v1/agent/self", token=root).stdout + node.log()
+    with open(log, encoding="utf-8") as f:
+        recorded = f.read()
+    assert "consul:/v1/kv/a" in recorded and root not in recorded
