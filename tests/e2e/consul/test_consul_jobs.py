@@ -216,3 +216,23 @@ def test_without_a_block_and_with_access_control_a_task_reads_keys_and_nothing_m
         admin.call("/v1/acl/policy/more", {"Name": "more", "Rules": rules, "JobACL": {"Namespace": "prod", "JobID": "ours"}})
         until("what the policy opens", lambda: "[theirs]" in admin.file(alloc, 1) and admin.file(alloc, 1).endswith(" 3"))
         admin.expect_event(denied, "Permission denied")
+
+
+def test_with_access_control_other_nodes_stay_hidden():
+    acl = "acl {\n  enabled = true\n}\n"
+    with Cluster() as cluster:
+        cluster.start_servers(1, agent=acl)
+        server = cluster.servers[0]
+        server.api().wait_leader()
+        admin = User(server, server.api().put("/v1/acl/bootstrap")["SecretID"])
+        cluster.start_clients(2, acl, '  meta {\n    rack = "r1"\n  }\n')
+        until("two nodes", lambda: [node["Status"] for node in json.loads(admin.call("/v1/nodes"))] == ["ready"] * 2)
+        here, there = json.loads(admin.call("/v1/nodes"))
+
+        def on(node):
+            return [{"LTarget": "${node.unique.id}", "Operand": "=", "RTarget": node["ID"]}]
+        admin.run(job("far", [{"Name": "far"}], constraints=on(there)))
+        admin.renders("near", {
+            '{{range service "far"}}{{.Node}} {{.NodeMeta}}{{end}}': f"{there['ID']} map[]",
+            '{{range nodes}}{{.Node}} {{.Meta.rack}}{{end}}{{if (node "' + there["Name"] + '").Node}} seen{{end}}': f"{here['Name']} r1",
+        }, constraints=on(here))
