@@ -55,7 +55,7 @@ class User:
             assert self.file(alloc, number) == text, self.task(alloc)["Events"]
 
     def task(self, alloc):
-        return (json.loads(self.call(f"/v1/allocation/{alloc}"))["TaskStates"] or {}).get("main", {"Events": []})
+        return (json.loads(self.call(f"/v1/allocation/{alloc}")).get("TaskStates") or {}).get("main", {"Events": []})
 
     def expect_event(self, alloc, text):
         until(f"an event with {text}", lambda: any(text in event["DisplayMessage"] for event in self.task(alloc)["Events"] or []))
