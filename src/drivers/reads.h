@@ -3,7 +3,7 @@
 // One thread for each open
 // call, which is simple, blocks where it must, and is bounded by the session's limit of calls; a
 // follower sleeps on inotify, so a line is sent when it is written. Never more bytes than were
-// granted. Frames and methods: protocol/node_session.h; JSON conventions 5.2.
+// granted. Frames and methods: protocol/node_session.h.
 
 #include "client/driver.h"
 #include "drivers/usage/host_stats.h"
