@@ -30,6 +30,7 @@ CapabilitySet shown_by(ObjectKind kind) {
         case ObjectKind::CsiPlugin:
         case ObjectKind::Variable:
         case ObjectKind::VariableItems:
+        case ObjectKind::ConsulKey:
         case ObjectKind::Node:
         case ObjectKind::NodePool:
         case ObjectKind::Namespace:
@@ -47,7 +48,12 @@ VariableCapability needed_for(ObjectKind kind) {
 }  // namespace
 
 bool may_see(const Acl& acl, const Workload* workload, const Object& object) {
-    if (object.kind == ObjectKind::Variable || object.kind == ObjectKind::VariableItems) {
+    if (object.kind == ObjectKind::ConsulKey && workload != nullptr) {
+        return acl.is_management() ||
+               !acl.allows_variable(object.namespace_, object.name, VariableCapability::Deny);
+    }
+    if (object.kind == ObjectKind::Variable || object.kind == ObjectKind::VariableItems ||
+        object.kind == ObjectKind::ConsulKey) {
         return acl.allows_variable(
             object.namespace_, object.name, needed_for(object.kind), workload
         );
@@ -66,6 +72,7 @@ bool may_see_some(const Acl& acl, const Workload* workload, ObjectKind kind, std
     switch (kind) {
         case ObjectKind::Variable:
         case ObjectKind::VariableItems:
+        case ObjectKind::ConsulKey:
             return workload != nullptr || acl.allows_some_variable(ns, needed_for(kind));
         case ObjectKind::CsiPlugin:
             return acl.allows_plugin(Level::List) || acl.allows("*", Capability::ReadJob);

@@ -27,6 +27,8 @@ enum class ObjectKind : unsigned char {
     /// The path and times of a variable.
     Variable,
     VariableItems,
+    /// A variable as a key of Consul's: a workload reads it unless a policy denies its path.
+    ConsulKey,
     Node,
     NodePool,
     Namespace,

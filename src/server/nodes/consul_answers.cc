@@ -24,8 +24,18 @@ constexpr const char* kServersService = "nomad";
 constexpr const char* kNodesService = "nomad-client";
 constexpr const char* kConsulService = "consul";
 
-bool asker_sees(const ConsulQuestion& q, policy::ObjectKind kind, std::string_view ns = {}) {
-    return !q.options.may_see || q.options.may_see(q.snapshot, q.alloc, q.request.task, {kind, ns});
+bool asker_sees(
+    const ConsulQuestion& q,
+    policy::ObjectKind kind,
+    std::string_view ns = {},
+    std::string_view name = {}
+) {
+    return !q.options.may_see ||
+           q.options.may_see(q.snapshot, q.alloc, q.request.task, {kind, ns, name});
+}
+
+bool asker_reads_key(const ConsulQuestion& q, std::string_view path) {
+    return asker_sees(q, policy::ObjectKind::ConsulKey, consul_kv::kNamespace, path);
 }
 
 /// The namespaces whose services the task may read.
@@ -65,6 +75,9 @@ Result<void> add_keys(const ConsulQuestion& q, ConsulAnswer& out) {
     const std::string prefix = consul_kv::path_of(q.request.name);
     std::size_t bytes = 0;
     for (const state::VariableRow& row : q.snapshot.variables(consul_kv::kNamespace, prefix)) {
+        if (!asker_reads_key(q, row.meta.path)) {
+            continue;
+        }
         bytes += row.meta.path.size() + row.data.bytes.size();
         if (bytes > protocol::kMaxConsulKeysBytes) {
             return fail(
@@ -272,6 +285,14 @@ Result<Bytes> consul_answer(const ConsulQuestion& q) {
     ConsulAnswer out;
     if (about == subject::kKey) {
         const std::string path = consul_kv::path_of(q.request.name);
+        if (!asker_reads_key(q, path)) {
+            return fail(
+                ErrorCode::PermissionDenied,
+                "Permission denied. A policy of task \"{}\" denies the variable \"{}\"",
+                q.request.task,
+                path
+            );
+        }
         if (const state::VariableRow* row = q.snapshot.variable(consul_kv::kNamespace, path)) {
             NL_TRY_VOID(add_key(q, *row, out));
         }

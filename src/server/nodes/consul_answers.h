@@ -1,7 +1,7 @@
 #pragma once
 // The servers' side of watches of the kind Consul (protocol/consul_watches.h). Every task reads
-// every key, as under Nomad with a Consul that has no rules. Services and nodes are shown by the
-// task's own rights, and its own node always.
+// every key, as under Nomad with a Consul that has no rules, unless a policy denies it. Services
+// and nodes are shown by the task's own rights, and its own node always.
 
 #include "server/nodes/node_streams.h"
 

@@ -218,6 +218,20 @@ def test_without_a_block_and_with_access_control_a_task_reads_keys_and_nothing_m
         admin.expect_event(denied, "Permission denied")
 
 
+def test_a_policy_that_denies_a_path_closes_its_keys():
+    with Cluster() as cluster:
+        agent = cluster.single("acl {\n  enabled = true\n}\n")
+        agent.api().wait_leader()
+        admin = User(agent, agent.api().put("/v1/acl/bootstrap")["SecretID"])
+        admin.call("/v1/var/consul/kv/open", {"Items": {"value": "v"}})
+        admin.call("/v1/var/consul/kv/closed/key", {"Items": {"value": "hidden"}})
+        rules = 'namespace "default" {\n  variables {\n    path "consul/kv/closed/*" {\n      capabilities = ["deny"]\n    }\n  }\n}\n'
+        for name in ("lists", "asks"):
+            admin.call(f"/v1/acl/policy/{name}", {"Name": name, "Rules": rules, "JobACL": {"Namespace": "default", "JobID": name}})
+        admin.renders("lists", {'{{range tree "/"}}{{.Path}}={{.Value}};{{end}}': "open=v;"})
+        admin.expect_event(admin.run(job("asks", templates=['{{key "closed/key"}}'])), "Permission denied")
+
+
 def test_with_access_control_other_nodes_stay_hidden():
     acl = "acl {\n  enabled = true\n}\n"
     with Cluster() as cluster:
