@@ -167,7 +167,8 @@ def test_31_a_link_planted_between_two_renderings(agent):
 @pytest.mark.parametrize("text", [
     '{{ env "VAULT_TOKEN" }}{{ env "AWS_SECRET_ACCESS_KEY" }}', '{{ sprig_env "PATH" }}', '{{ expandenv "$PATH" }}', '{{ sprig_expandenv "$PATH" }}',
     '{{ getHostByName "localhost" }}', '{{ plugin "id" }}', '{{ executeTemplate "x" }}', '{{ "x" | writeToFile "/tmp/nl-escaped" "" "" "0644" }}',
-    '{{ file "/etc/passwd" }}', '{{ file "../../../../../../../etc/passwd" }}', '{{ include "/etc/passwd" }}', '{{ key "x" }}', '{{ secret "x" }}'])
+    '{{ file "/etc/passwd" }}', '{{ file "../../../../../../../etc/passwd" }}', '{{ include "/etc/passwd" }}', '{{ secret "x" }}',
+    '{{ keyOrDefault "../../nomad/jobs/words" "" }}'])
 def test_32_templates_see_the_tasks_own_world(agent, text):
     request = job("words", "exec", sh("cat /local/x"), Templates=[{"EmbeddedTmpl": text, "DestPath": "local/x"}])
     try:
