@@ -94,15 +94,23 @@ Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::Tas
     if (in_tasks_network) {
         NL_TRY_VOID(task_networks_.enter(spec.id));
     }
-    NL_TRY(const std::string container, containers_.create(plan, spec.id, stop_));
+    // A task whose namespace it shares may be about to begin. Newer engines look for that one's
+    // container when this one is created, older ones when it is started.
+    const auto failed = [&](Error error) {
+        error.code = plan.partners.empty() ? error.code : ErrorCode::Unavailable;
+        return std::unexpected(std::move(error));
+    };
+    auto created = containers_.create(plan, spec.id, stop_);
+    if (!created) {
+        return failed(std::move(created.error()));
+    }
+    const std::string container = std::move(*created);
     auto begun = start_container(container);
     if (!begun) {
         if (!stop_.cancelled()) {
             containers_.remove(container);
         }
-        // One whose namespace it shares may be about to begin.
-        begun.error().code = plan.partners.empty() ? begun.error().code : ErrorCode::Unavailable;
-        return std::unexpected(std::move(begun.error()));
+        return failed(std::move(begun.error()));
     }
     auto task = std::make_shared<Task>();
     task->begun_on = policy.shared_cores;
