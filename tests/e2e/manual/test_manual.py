@@ -19,6 +19,11 @@ def read(path):
         return f.read()
 
 
+def own_tests(page):
+    """The tests that run a page's commands, where it needs more than one agent: the page names them, as `<!-- tested by PATH -->`."""
+    return re.findall(r"^<!-- tested by (\S+) -->$", read(page), re.M)
+
+
 def anchors(text):
     """As GitHub makes them of headings."""
     return {re.sub(r"[^\w\- ]", "", heading.lower()).replace(" ", "-") for heading in re.findall(r"^#+ (.*)$", text, re.M)}
@@ -334,8 +339,9 @@ def test_a_page_runs(page):
 def test_every_page_with_commands_is_run():
     pages = [*PAGES, f"{ROOT}/ui/README.md"]
     with_commands = {os.path.relpath(page, ROOT) for page in pages if any(kind == "commands" for kind, _ in steps(read(page)))}
-    assert with_commands == set(RUNS) | set(ELSEWHERE) | BY_HAND
-    assert all(os.path.exists(f"{ROOT}/{test}") for test in ELSEWHERE.values())
+    own = {os.path.relpath(page, ROOT): own_tests(page) for page in pages if own_tests(page)}
+    assert with_commands - set(own) == (set(RUNS) | set(ELSEWHERE) | BY_HAND) - set(own)
+    assert [test for test in [*ELSEWHERE.values(), *sum(own.values(), [])] if not os.path.exists(f"{ROOT}/{test}")] == []
 
 
 def test_programs_of_developers():

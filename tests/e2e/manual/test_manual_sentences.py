@@ -5,7 +5,7 @@ A row of TYPED is the command as it stands, and what is typed for it, where a re
 import os
 import re
 
-from manual.test_manual import ALONE, PAGES, README_JOB, ROOT, RUNS, commands, read
+from manual.test_manual import ALONE, PAGES, README_JOB, ROOT, RUNS, commands, own_tests, read
 from manual_pages import file_step, run_script, steps, told
 
 RULES = """cat > rules.hcl << 'END OF FILE'
@@ -139,7 +139,7 @@ def mentioned():
     """Commands with arguments or flags that stand between backticks, and the pages that have them."""
     known, found = commands(), {}
     for page in PAGES:
-        text = re.sub(r"^```.*?^```$|^ {4}[^\n]*$", "", read(page), flags=re.M | re.S) if "/adr/" not in page else ""
+        text = re.sub(r"^```.*?^```$|^ {4}[^\n]*$", "", read(page), flags=re.M | re.S) if "/adr/" not in page and not own_tests(page) else ""
         for code in re.findall(r"`([^`]+)`", text):
             words = code.split() or [""]
             path = words[1:] if words[0] in ("nomad", "nomad-lite") else words
