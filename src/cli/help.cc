@@ -93,27 +93,6 @@ std::string indented(std::string_view text, std::string_view by) {
     return out;
 }
 
-std::string wrapped(std::string_view text, std::size_t width) {
-    std::string out;
-    std::size_t column = 0;
-    std::size_t start = 0;
-    while (start < text.size()) {
-        const std::size_t end = std::min(text.find(' ', start), text.size());
-        const std::size_t length = end - start;
-        if (column > 0 && column + 1 + length > width) {
-            out += '\n';
-            column = 0;
-        } else if (column > 0) {
-            out += ' ';
-            ++column;
-        }
-        out += text.substr(start, length);
-        column += length;
-        start = end + 1;
-    }
-    return out;
-}
-
 /// Paragraphs are filled to the width; examples, which begin with a space, stay as one types them.
 std::string filled(std::string_view text) {
     std::string out;
@@ -182,6 +161,27 @@ std::string flag_help(const std::vector<FlagSpec>& flags) {
 }
 
 }  // namespace
+
+std::string wrapped(std::string_view text, std::size_t width) {
+    std::string out;
+    std::size_t column = 0;
+    std::size_t start = 0;
+    while (start < text.size()) {
+        const std::size_t end = std::min(text.find(' ', start), text.size());
+        const std::size_t length = end - start;
+        if (column > 0 && column + 1 + length > width) {
+            out += '\n';
+            column = 0;
+        } else if (column > 0) {
+            out += ' ';
+            ++column;
+        }
+        out += text.substr(start, length);
+        column += length;
+        start = end + 1;
+    }
+    return out;
+}
 
 std::string group_synopsis(std::string_view path) {
     for (const auto& [name, synopsis] : kGroups) {

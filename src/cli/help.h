@@ -11,6 +11,9 @@ namespace nl::cli {
 /// A text written for "nomad-lite", with the name the program was called by.
 std::string called_as(std::string text, std::string_view program);
 
+/// One paragraph, broken at spaces into lines of at most that width.
+std::string wrapped(std::string_view text, std::size_t width);
+
 /// What a command does, and then its examples.
 std::string description(const Command& command);
 /// The help page of one command, as `-help` prints it. `program` is the name it was called by.

@@ -56,6 +56,7 @@ Registry make_registry() {
     // job/
     NL_COMMANDS(add_fmt_commands);
     NL_COMMANDS(add_job_change_commands);
+    NL_COMMANDS(add_job_help_commands);
     NL_COMMANDS(add_job_import_compose_commands);
     NL_COMMANDS(add_job_init_commands);
     NL_COMMANDS(add_job_plan_commands);

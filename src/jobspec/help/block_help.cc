@@ -1,0 +1,264 @@
+#include "jobspec/help/block_help.h"
+
+#include "base/strings.h"
+#include "jobspec/canonicalize.h"
+#include "jobspec/driver_options.h"
+#include "jobspec/hcl/rules.h"
+#include "jobspec/help/block_words.h"
+#include "jobspec/jobspec.h"
+#include "wire/json.h"
+#include "wire/value_json.h"
+
+#include <algorithm>
+#include <deque>
+#include <map>
+#include <utility>
+
+namespace nl::jobspec {
+namespace {
+
+using HelpByName = std::map<std::string, BlockHelp, std::less<>>;
+/// The blocks from the job down to one, outermost first.
+using BlockPath = std::vector<const BlockRule*>;
+
+void read_words_line(std::string_view line, BlockHelp& block) {
+    if (line.starts_with("    ")) {
+        block.example += fmt::format("{}\n", line.substr(4));
+    } else if (line.starts_with("> ")) {
+        block.what = line.substr(2);
+    } else if (line.starts_with("! ")) {
+        block.wrong = line.substr(2);
+    } else if (const auto parts = strings::split(line, ": ", 2); parts.size() == 2) {
+        const auto key = strings::split(parts[0], " = ", 2);
+        block.keys.push_back(
+            {.name = std::string(key[0]),
+             .fallback = key.size() == 2 ? std::string(key[1]) : std::string(),
+             .meaning = std::string(parts[1])}
+        );
+    }
+}
+
+void read_words(std::string_view text, HelpByName& all) {
+    BlockHelp* block = nullptr;
+    for (const std::string_view line : strings::split(text, "\n")) {
+        if (line.starts_with("# ")) {
+            const auto head = strings::split(line.substr(2), " ", 2);
+            block = &all[std::string(head[0])];
+            block->name = head[0];
+            block->page = head.size() == 2 ? head[1] : "";
+        } else if (block != nullptr) {
+            read_words_line(line, *block);
+        }
+    }
+}
+
+const Value& member_or_null(const Value& object, std::string_view name) {
+    static const Value kNothing;
+    if (const Value::Map* map = object.as_map()) {
+        if (const auto found = map->find(name); found != map->end()) {
+            return found->second;
+        }
+    }
+    return kNothing;
+}
+
+/// What the servers store for an empty block at the end of the path, as JSON.
+Value stored_empty_block(const BlockPath& path, std::string_view job_type) {
+    std::string text = "job \"x\" {\n";
+    for (const BlockRule* rule : path) {
+        text += fmt::format("{}{} {{\n", rule->type, rule->labels.empty() ? "" : " \"x\"");
+        for (const ArgumentRule& argument : rule->inside->arguments) {
+            text += argument.required ? fmt::format("{} = \"1\"\n", argument.name) : "";
+        }
+    }
+    for (std::size_t i = 0; i <= path.size(); ++i) {
+        text += "}\n";
+    }
+    auto parsed = parse({.source = std::move(text)});
+    if (!parsed) {
+        return {};
+    }
+    parsed->job.type = std::string(job_type);
+    const Value job = wire::to_value(to_job(parsed->job));
+    const Value* at = &job;
+    for (const BlockRule* rule : path) {
+        at = &member_or_null(*at, rule->field->json_name);
+        if (const Value::List* list = at->as_list(); list != nullptr && !list->empty()) {
+            at = &list->front();
+        } else if (rule->field->shape->kind == Shape::Kind::Map) {
+            at = &member_or_null(*at, "x");
+        }
+    }
+    return *at;
+}
+
+std::string_view type_in_words(const Field& field) {
+    using enum Shape::Kind;
+    static constexpr std::pair<Shape::Kind, std::string_view> kWords[] = {
+        {Flag, "bool"},
+        {Whole, "number"},
+        {Time, "duration"},
+        {Text, "string"},
+        {Texts, "list"},
+        {Wholes, "list"},
+        {Dependencies, "list or map"},
+        {Free, "list or map"},
+        {TextMap, "map"},
+        {TextsMap, "map"},
+        {FreeMap, "block"},
+    };
+    const Shape::Kind kind =
+        field.shape->kind == Optional ? field.shape->item->kind : field.shape->kind;
+    const auto* found =
+        std::ranges::find_if(kWords, [&](const auto& row) { return row.first == kind; });
+    return found == std::end(kWords) ? "" : found->second;
+}
+
+/// As one writes it in a job file; "" for what is empty.
+std::string default_in_words(const Value& block, const Field& field) {
+    const Value& value = member_or_null(block, field.json_name);
+    const std::string_view type = type_in_words(field);
+    if (type == "bool" && value.is_null()) {
+        return "`false`";
+    }
+    if (const std::int64_t* ns = value.as_int(); type == "duration" && ns != nullptr && *ns != 0) {
+        const std::string time = strings::replace_all(to_string(nanoseconds(*ns)), "m0s", "m");
+        return fmt::format("`\"{}\"`", strings::replace_all(time, "h0m", "h"));
+    }
+    const std::string text = wire::write_json(value);
+    const bool is_empty = value.is_null() || text == "\"\"" || text == "[]" || text == "{}" ||
+                          (text == "0" && type == "duration");
+    return is_empty ? "" : fmt::format("`{}`", text);
+}
+
+void add_name_once(std::vector<std::string>& names, std::string_view name) {
+    if (std::ranges::find(names, name) == names.end()) {
+        names.emplace_back(name);
+    }
+}
+
+/// Keys keep the order of their words, which has the usual ones first. Words for a key that the
+/// block does not have are dropped, and a key without words is listed all the same.
+void describe_keys(const Rules& rules, const BlockPath& path, BlockHelp& block) {
+    const Value service = stored_empty_block(path, "service");
+    const Value batch = path.empty() ? service : stored_empty_block(path, "batch");
+    std::vector<std::string> known;
+    const auto describe = [&](std::string_view name, const Field* field, bool required) {
+        add_name_once(known, name);
+        auto key = std::ranges::find(block.keys, name, &KeyHelp::name);
+        if (key == block.keys.end()) {
+            key = block.keys.insert(key, KeyHelp{.name = std::string(name)});
+        }
+        key->type = field != nullptr ? type_in_words(*field) : "";
+        if (required) {
+            key->fallback = "required";
+        } else if (field != nullptr && key->fallback.empty()) {
+            const std::string usual = default_in_words(service, *field);
+            const std::string other = default_in_words(batch, *field);
+            key->fallback = usual == other ? usual
+                                           : fmt::format(
+                                                 "{}; batch: {}",
+                                                 usual.empty() ? "none" : usual,
+                                                 other.empty() ? "none" : other
+                                             );
+        }
+    };
+    for (const ArgumentRule& rule : rules.arguments) {
+        describe(rule.name, rule.field, rule.required);
+    }
+    for (const BlockRule& rule : rules.blocks) {
+        if (rule.inside == nullptr) {
+            describe(rule.type, rule.field, false);
+        }
+    }
+    std::erase_if(block.keys, [&](const KeyHelp& key) {
+        return std::ranges::find(known, key.name) == known.end();
+    });
+}
+
+/// Describes each block where it is met first. What the job and its groups both have is met in the
+/// group, since that is where servers store it.
+void describe_blocks(HelpByName& all) {
+    describe_keys(job_rules(), {}, all["job"]);
+    std::vector<std::string> described;
+    std::deque<BlockPath> waiting;
+    const auto look_into = [&](const Rules& rules, const BlockPath& path, std::string_view name) {
+        for (const BlockRule& rule : rules.blocks) {
+            if (rule.inside == nullptr) {
+                if (const auto own = all.find(rule.type); own != all.end()) {
+                    add_name_once(own->second.places, name);
+                }
+                continue;
+            }
+            add_name_once(all[std::string(name)].blocks, rule.type);
+            add_name_once(all[std::string(rule.type)].places, name);
+            // Consul's service mesh is read and not run: its blocks get no reference.
+            if (rule.field != nullptr && rule.type != "connect") {
+                waiting.push_back(path);
+                waiting.back().push_back(&rule);
+            }
+        }
+    };
+    look_into(job_rules(), {}, "job");
+    std::deque<BlockPath> of_the_job = std::exchange(waiting, {});
+    std::ranges::stable_partition(of_the_job, [](const BlockPath& path) {
+        return path.back()->type == "group";
+    });
+    for (BlockPath& first : of_the_job) {
+        for (waiting.push_back(std::move(first)); !waiting.empty(); waiting.pop_front()) {
+            const BlockPath path = waiting.front();
+            const BlockRule& rule = *path.back();
+            if (std::ranges::find(described, rule.type) == described.end()) {
+                described.emplace_back(rule.type);
+                describe_keys(*rule.inside, path, all[described.back()]);
+                look_into(*rule.inside, path, rule.type);
+            }
+        }
+    }
+}
+
+void add_driver_keys(
+    const std::vector<DriverOption>& options, const std::string& prefix, std::vector<KeyHelp>& to
+) {
+    // In the order of OptionKind.
+    static constexpr std::string_view kTypes[] = {
+        "", "string", "bool", "number", "number", "duration", "list", "map", "block", "blocks"
+    };
+    static_assert(std::size(kTypes) == static_cast<std::size_t>(OptionKind::Blocks) + 1);
+    for (const DriverOption& option : options) {
+        to.push_back(
+            {.name = prefix + option.name,
+             .type = std::string(kTypes[static_cast<std::size_t>(option.kind)]),
+             .fallback = option.required ? "required" : ""}
+        );
+        add_driver_keys(option.inside, prefix + option.name + ".", to);
+    }
+}
+
+}  // namespace
+
+std::vector<BlockHelp> block_help() {
+    HelpByName all;
+    read_words(words_of_jobs(), all);
+    read_words(words_of_tasks(), all);
+    describe_blocks(all);
+    std::vector<BlockHelp> out;
+    for (auto& [name, block] : all) {
+        block.name = name;
+        std::ranges::sort(block.blocks);
+        out.push_back(std::move(block));
+    }
+    for (const auto& [driver, options] : driver_options().by_driver) {
+        BlockHelp block{
+            .name = driver,
+            .what =
+                fmt::format("The options in `config` of a task with `driver = \"{}\"`.", driver),
+            .page = "drivers.md"
+        };
+        add_driver_keys(options, "", block.keys);
+        out.push_back(std::move(block));
+    }
+    return out;
+}
+
+}  // namespace nl::jobspec
