@@ -31,6 +31,80 @@ struct CSIVolumeCapability {
     NL_FIELDS(CSIVolumeCapability, (1, attachment_mode), (2, access_mode))
 };
 
+/// Numbers are stored.
+enum class CSIClaimState : unsigned char {
+    /// Taken; the controller has not confirmed that the volume is attached to the node.
+    Attaching = 0,
+    /// The node may mount it, and may have it mounted until it says otherwise or is lost.
+    Held = 1,
+    /// The node is done with it; the controller has not confirmed that it is detached.
+    Detaching = 2,
+};
+
+/// "This allocation uses the volume". It has all that releasing it takes, so that it outlives its
+/// allocation and its node.
+struct CSIClaim {
+    Uuid alloc_id{};
+    std::string job_id{};
+    Uuid node_id{};
+    std::string node_name{};
+    /// The node as the storage knows it.
+    std::string external_node_id{};
+    bool read_only{};
+    std::string access_mode{};
+    std::string attachment_mode{};
+    /// Its plugin has a controller that attaches and detaches.
+    bool attaches{};
+    CSIClaimState state{};
+    /// Tells it from an earlier claim of the same allocation.
+    Index create_index{};
+    WallTime since{};
+    StringMap publish_context{};
+    /// Why the last try of what its state waits for has failed; "" if none has.
+    std::string problem{};
+    /// Attaching was given up: the allocation fails.
+    bool refused{};
+    /// Somebody has asked not to wait for the node (`volume detach`).
+    bool forced{};
+
+    NL_FIELDS(
+        CSIClaim,
+        (1, alloc_id),
+        (2, job_id),
+        (3, node_id),
+        (4, node_name),
+        (5, external_node_id),
+        (6, read_only),
+        (7, access_mode),
+        (8, attachment_mode),
+        (9, attaches),
+        (10, state),
+        (11, create_index),
+        (12, since),
+        (13, publish_context),
+        (14, problem),
+        (15, refused),
+        (16, forced)
+    )
+};
+
+/// What the servers keep of a volume for themselves. No answer of the API has it.
+struct CSIVolumeKept {
+    /// Oldest first; one for an allocation at most.
+    std::vector<CSIClaim> claims{};
+    /// External ids of the nodes that it was last detached from, newest last.
+    std::vector<std::string> former_nodes{};
+    /// It is being deleted: nobody gets a claim before this time.
+    WallTime closed_until{};
+    /// Its secrets, encrypted with this root key as the items of a variable are.
+    std::string key_id{};
+    Blob secrets{};
+
+    NL_FIELDS(
+        CSIVolumeKept, (1, claims), (2, former_nodes), (3, closed_until), (4, key_id), (5, secrets)
+    )
+};
+
 struct CSIVolume {
     std::string id{};
     std::string name{};
@@ -66,6 +140,7 @@ struct CSIVolume {
     Index modify_index{};
     std::int64_t create_time{};
     std::int64_t modify_time{};
+    CSIVolumeKept kept{};
 
     NL_FIELDS(
         CSIVolume,
@@ -102,7 +177,8 @@ struct CSIVolume {
         (31, create_index),
         (32, modify_index),
         (33, create_time),
-        (34, modify_time)
+        (34, modify_time),
+        (35, kept)
     )
 };
 

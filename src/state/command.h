@@ -87,6 +87,9 @@ enum class CommandType : std::uint32_t {
     RegionJobNote = 141,
     RegionJobsReap = 142,
     RunOutputsAt = 146,
+    CsiVolumePut = 150,
+    CsiVolumeRemove = 151,
+    CsiClaimsChange = 152,
 };
 
 /// The type of the write as events name it, e.g. "JobRegistered"; "" if it causes none.

@@ -15,6 +15,7 @@
 //     5  jobs in many regions, rolling changes of templates, rebalancing and autoscaling: the
 //        commands from 130 on (command.h) and the fields that these add to older ones; steps of
 //        workflows that begin with the plan that places them (commands/plan_results.h)
+//     6  claims and encrypted secrets of CSI volumes (commands/csi.h)
 
 #include "state/snapshot.h"
 
@@ -24,7 +25,7 @@
 namespace nl::state {
 
 /// What this binary understands.
-inline constexpr std::uint64_t kFeatureLevel = 5;
+inline constexpr std::uint64_t kFeatureLevel = 6;
 /// From this one on writes are refused that go beyond a quota for storage.
 inline constexpr std::uint64_t kStorageQuotaLevel = 4;
 
@@ -47,6 +48,11 @@ inline bool workflows_have_runs(const Snapshot& snapshot) {
 /// The commands and fields of level 5 may be proposed.
 inline bool cluster_tends_itself(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 5;
+}
+
+/// The commands of commands/csi.h may be proposed.
+inline bool has_csi_claims(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 6;
 }
 
 }  // namespace nl::state

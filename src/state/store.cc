@@ -5,6 +5,7 @@
 #include "state/commands/alloc.h"
 #include "state/commands/apply_job.h"
 #include "state/commands/apply_records.h"
+#include "state/commands/csi.h"
 #include "state/commands/deployment.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"
@@ -182,6 +183,9 @@ using AllCommands = CommandList<
     commands::HostVolumeClaimDelete,
     commands::CsiVolumeUpsert,
     commands::CsiVolumeDelete,
+    commands::CsiVolumePut,
+    commands::CsiVolumeRemove,
+    commands::CsiClaimsChange,
     commands::CsiPluginUpsert,
     commands::CsiPluginDelete>;
 static_assert(AllCommands::have_own_numbers());

@@ -300,6 +300,9 @@ void JsonStruct::add_fields(const codec::StructType& type, JsonTypes& types) {
     const std::string_view noun = type.noun;
     fields_.reserve(type.fields.size());
     for (const codec::StructType::Field& member : type.fields) {
+        if (is_internal(noun, member.name)) {
+            continue;
+        }
         JsonField field;
         field.name = json_name(noun, member.name);
         append_json_string(field.key, field.name);

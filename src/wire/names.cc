@@ -207,6 +207,8 @@ constexpr auto kEmptyNotNull = std::to_array<Field>({
     {"UsageHistory", ""},
     {"PublishedPorts", ""},
     {"Explanation", ""},
+    {"CSIVolume", "read_allocs"},
+    {"CSIVolume", "write_allocs"},
 });
 
 template <std::size_t N>
@@ -264,6 +266,9 @@ bool omits_empty(std::string_view type, std::string_view field) {
 }
 bool is_addition(std::string_view type, std::string_view field) {
     return contains(kAddition, type, field);
+}
+bool is_internal(std::string_view type, std::string_view field) {
+    return type == "CSIVolume" && field == "kept";
 }
 bool only_as_written(std::string_view type, std::string_view field) {
     return contains(kOnlyAsWritten, type, field);

@@ -19,6 +19,8 @@ bool omits_empty(std::string_view type, std::string_view field);
 
 /// Fields that Nomad does not have: left out while empty, in a job as written too.
 bool is_addition(std::string_view type, std::string_view field);
+/// What servers keep for themselves: JSON has it neither when written nor when read.
+bool is_internal(std::string_view type, std::string_view field);
 
 /// Fields that exist only in a job as written, not in a job as scheduled.
 bool only_as_written(std::string_view type, std::string_view field);

@@ -4,6 +4,7 @@
 #include "state/apply/applying.h"
 #include "state/node_class.h"
 
+#include <set>
 #include <utility>
 
 namespace nl::state::commands {
@@ -57,6 +58,24 @@ void add_driver_events(Applying& a, Node& node, const Node& old) {
             event.details["driver"] = name;
             add_event(a, node, event);
         }
+    }
+}
+
+/// Plugins are no rows, but what nodes report of them: those who watch them are told here.
+void note_csi_plugins(Applying& a, const Node& node, const Node* old) {
+    std::set<std::string> changed;
+    for (const auto reports : {&Node::csi_controller_plugins, &Node::csi_node_plugins}) {
+        if (old != nullptr && old->*reports == node.*reports && old->status == node.status) {
+            continue;
+        }
+        for (const Node* one : {&node, old != nullptr ? old : &node}) {
+            for (const auto& [id, info] : one->*reports) {
+                changed.insert(id);
+            }
+        }
+    }
+    for (const std::string& id : changed) {
+        a.note(TableId::CsiPlugins, Change::Kind::Update).key = id;
     }
 }
 
@@ -130,6 +149,7 @@ Result<void> apply(Applying& a, const NodeRegister& command) {
     }
     // A node that says hello again with nothing new disturbs nobody.
     if (old == nullptr || node != *old) {
+        note_csi_plugins(a, node, old);
         a.put_node(std::move(node));
     }
     put_evals(a, command.evals);
@@ -168,6 +188,7 @@ Result<void> apply(Applying& a, const NodeStatusUpdate& command) {
         if (item.status == model::NodeStatus::Down) {
             a.remove_services_of_node(item.node_id);
         }
+        note_csi_plugins(a, node, old);
         a.put_node(std::move(node));
     }
     put_evals(a, command.evals);

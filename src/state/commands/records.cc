@@ -434,6 +434,13 @@ Result<void> apply(Applying& a, const RootKeyDelete& command) {
                 ErrorCode::FailedPrecondition, "root key \"{}\" is in use by variables", id
             );
         }
+        for (const model::CSIVolume& volume : a.tables().csi_volumes.all<CsiVolumeById>()) {
+            if (volume.kept.key_id == id && !command.force) {
+                return fail(
+                    ErrorCode::FailedPrecondition, "root key \"{}\" is in use by volumes", id
+                );
+            }
+        }
     }
     return remove_all<RootKeyById>(a, TableId::RootKeys, a.tables().root_keys, command.names);
 }
