@@ -46,6 +46,9 @@
     ROWS(notification_routes)     \
     ROWS(service_routes)          \
     ROWS(service_instance_routes) \
+    ROWS(backup_routes)           \
+    ROWS(backup_task_routes)      \
+    ROWS(backup_key_routes)       \
     ROWS(host_volume_routes)      \
     ROWS(volume_routes)           \
     ROWS(scaling_routes)          \

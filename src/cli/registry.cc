@@ -38,6 +38,11 @@ Registry make_registry() {
     NL_COMMANDS(add_alloc_status_commands);
     NL_COMMANDS(add_log_list_commands);
 
+    // backup/
+    NL_COMMANDS(add_backup_commands);
+    NL_COMMANDS(add_backup_key_commands);
+    NL_COMMANDS(add_backup_task_commands);
+
     // cluster/
     NL_COMMANDS(add_cluster_commands);
     NL_COMMANDS(add_cluster_rebalance_commands);

@@ -427,6 +427,11 @@ Result<std::shared_ptr<const Caller>> authenticate(
     return std::unexpected(permission_denied());
 }
 
+Uuid alloc_of_identity(const Request& request, const Context& context) {
+    const auto caller = workload_caller(token_of(request), context);
+    return caller ? (*caller)->alloc : Uuid{};
+}
+
 Result<Admission> admit(
     const Request& request, const Route& route, const PathValues& path, const Context& context
 ) {

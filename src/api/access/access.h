@@ -71,6 +71,9 @@ std::string_view token_of(const Request& request);
 /// Errors: PermissionDenied with Nomad's text for a token that is not valid.
 Result<std::shared_ptr<const Caller>> authenticate(std::string_view secret, const Context& context);
 
+/// The allocation whose workload identity the request carries, with ACLs and without; nil if none.
+Uuid alloc_of_identity(const Request& request, const Context& context);
+
 /// How a request may go on.
 struct Admission {
     std::shared_ptr<const Caller> caller;

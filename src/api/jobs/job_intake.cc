@@ -15,6 +15,7 @@
 #include "jobspec/validate/validate.h"
 #include "model/runs/outside_work.h"
 #include "model/runs/steps.h"
+#include "server/backups/backup_jobs.h"
 #include "server/updates/rollouts.h"
 #include "state/commands/job.h"
 #include "state/features.h"
@@ -383,6 +384,13 @@ Result<void> check_registration(
     if (is_published(job) && !state::cluster_tends_itself(context.state)) {
         problems.push_back(fmt::format(
             "job \"{}\" publishes a service, which not all servers of this cluster know yet", job.id
+        ));
+    }
+    if (server::is_backup_job(job)) {
+        // Its task would be given the keys of the store and of all backups.
+        problems.push_back(fmt::format(
+            "the driver \"{}\" is for the jobs that `volume backup` and `volume restore` make",
+            model::kBackupDriver
         ));
     }
     if (!problems.empty()) {

@@ -7,6 +7,7 @@
 #include "api/regions/region_jobs.h"
 #include "api/status.h"
 #include "model/answers/job_answers.h"
+#include "server/backups/backup_jobs.h"
 #include "state/commands/job.h"
 #include "wire/json.h"
 
@@ -229,6 +230,7 @@ Outcome force_launch(
     }
     model::Job child = child_of(*job, free_launch_id(*job, context), context);
     child.periodic.reset();
+    server::aim_backup(context.state, child);
     NL_TRY_VOID(admit_job(child, nullptr, overrides, context));
     commands::JobRegister command;
     command.enforce_index = true;

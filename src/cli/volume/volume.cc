@@ -1,4 +1,5 @@
 // Volumes, their claims, and CSI plugins.
+#include "cli/backup/backup.h"
 #include "cli/context.h"
 #include "cli/objects.h"
 #include "cli/output/tables.h"
@@ -191,6 +192,12 @@ Result<int> show_volume(Context& context) {
             );
         }
         show_volume_details(context, answer, std::string_view(kind) == "host");
+        if (!context.on("short")) {
+            show_volume_backups(context, *api, kind, answer);
+        }
+        return 0;
+    }
+    if (type != "csi" && show_static_volume_backups(context, *api, typed)) {
         return 0;
     }
     return failure("{}", join(troubles, "\n"));

@@ -1,4 +1,5 @@
 #include "cli/acl/policy_override.h"
+#include "cli/backup/backup.h"
 #include "cli/context.h"
 #include "cli/objects.h"
 #include "cli/text_file.h"
@@ -34,7 +35,12 @@ constexpr std::string_view kExample =
     "\n"
     "parameters {\n"
     "  mode = \"0750\"\n"
-    "}\n";
+    "}\n"
+    "\n"
+    "# backup {\n"
+    "#   schedule = \"0 3 * * *\"\n"
+    "#   keep     = 7\n"
+    "# }\n";
 
 constexpr std::string_view kJsonExample = R"({
   "name": "example",
@@ -82,6 +88,7 @@ Value::Map plain(
 ) {  // NOLINT(misc-no-recursion): bounded by the parser
     std::size_t made = 0;
     const std::vector<hcl::BlockShape> shapes{
+        {"backup", 0},
         {"capability", 0},
         {"constraint", 0},
         {"parameters", 0},
@@ -145,7 +152,8 @@ std::optional<Value> read_constraint(const Value::Map& map) {
     });
 }
 
-constexpr std::array<std::string_view, 14> kKnown{
+constexpr std::array<std::string_view, 15> kKnown{
+    "backup",
     "id",
     "namespace",
     "name",
@@ -162,8 +170,8 @@ constexpr std::array<std::string_view, 14> kKnown{
     "parameters"
 };
 
-/// The volume as the API takes it.
-Result<Value> read_volume(Context& context) {
+/// The volume as the API takes it. `backup` gets its schedule of backups, which goes by itself.
+Result<Value> read_volume(Context& context, Value& backup) {
     NL_TRY_OR(
         const std::string text, read_text(context, context.argument(0)), "Error reading input"
     );
@@ -179,6 +187,7 @@ Result<Value> read_volume(Context& context) {
     if (found.has_errors()) {
         return failure("Error decoding the volume definition: {}", hcl::all_errors(found, names));
     }
+    NL_TRY(backup, read_backup_block(given));
     const std::string type = field(given, "type");
     if (type != "host") {
         return failure(
@@ -286,7 +295,8 @@ Result<int> follow_volume(Context& context, Api& api, Doc volume) {
 }
 
 Result<int> make(Context& context, Api& api, const char* verb, const char* done) {
-    NL_TRY(const auto body, read_volume(context));
+    Value backup;
+    NL_TRY(const auto body, read_volume(context, backup));
     const bool create = std::string_view(verb) == "create";
     NL_TRY_OR(
         const Value answer,
@@ -306,6 +316,7 @@ Result<int> make(Context& context, Api& api, const char* verb, const char* done)
         volume["Name"].text(),
         volume["ID"].text()
     );
+    NL_TRY_VOID(schedule_new_volume(context, api, "host", volume, backup));
     if (!wait) {
         return 0;
     }

@@ -2,6 +2,8 @@
 
 #include "model/allocation/end_reason.h"
 #include "model/runs/steps.h"
+#include "server/backups/backup_jobs.h"
+#include "server/notifications/cluster_news.h"
 
 #include <fmt/format.h>
 
@@ -66,6 +68,35 @@ Notice of_rollout(const state::AllocView& alloc) {
         .index = {},
         .time = {}
     };
+}
+
+/// A backup that finds no place fails nowhere, and is missing all the same.
+void find_unplaced_backups(
+    const state::Effects& effects, const state::Snapshot& snapshot, std::vector<Notice>& out
+) {
+    for (const auto& eval : effects.evals) {
+        if (eval->failed_tg_allocs.empty() || eval->status != model::EvalStatus::Complete ||
+            !eval->job_id.starts_with(kBackupJobPrefix)) {
+            continue;
+        }
+        const auto job = snapshot.job(eval->namespace_, eval->job_id);
+        if (job != nullptr && is_unplaced_backup(snapshot, *job)) {
+            out.push_back(
+                {.kind = NoticeKind::JobFailed,
+                 .namespace_ = job->namespace_,
+                 .job_id = job->id,
+                 .object = eval->id.str(),
+                 .text = fmt::format(
+                     "{} cannot start, for it needs the volume's node to take work and to have "
+                     "restic: {}",
+                     quoted_job(job->namespace_, job->id),
+                     unplaced_text(*eval)
+                 ),
+                 .index = {},
+                 .time = {}}
+            );
+        }
+    }
 }
 
 Notice of_node(const model::Node& node) {
@@ -177,6 +208,7 @@ void NoticeFinder::find_in(
             out.push_back(of_alloc(*alloc));
         }
     }
+    find_unplaced_backups(effects, snapshot, out);
     for (const state::NodeChange& change : effects.nodes) {
         const model::Node* node = snapshot.node(change.id);
         const bool is_gone = change.after == model::NodeStatus::Down ||

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "policy/admission.h"
+#include "server/backups/backup_jobs.h"
 #include "server/nodes/node_evals.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"
@@ -22,7 +23,8 @@ constexpr Duration kProposeAgain = seconds(5);
 
 bool child_runs(const state::Snapshot& snapshot, const model::Job& job) {
     for (const state::JobRow& child : snapshot.jobs_of_parent(job.namespace_, job.id)) {
-        if (child.job->status != "dead" && !child.job->stop) {
+        if (child.job->status != "dead" && !child.job->stop &&
+            !is_unplaced_backup(snapshot, *child.job)) {
             return true;
         }
     }
@@ -77,7 +79,8 @@ std::vector<state::Command> launch_commands(
     bool skipped,
     Rng& rng
 ) {
-    std::vector<state::Command> commands;
+    auto [commands, ends] = prepare_backup_launch(snapshot, job, wall, rng);
+    skipped = skipped || ends;
     state::commands::PeriodicLaunchUpsert command{.launch = launch};
     if (!skipped && !(job.periodic->prohibit_overlap && child_runs(snapshot, job))) {
         auto child = std::make_shared<model::Job>(periodic_child(job, launch.launch));
@@ -85,6 +88,7 @@ std::vector<state::Command> launch_commands(
             child->id = child->name = std::move(*id);
         }
         child->submit_time = wall.unix_ns;
+        aim_backup(snapshot, *child);
         if (auto refused = refused_launch(snapshot, job, *child, wall, rng)) {
             commands.push_back(std::move(*refused));
         } else {

@@ -1,0 +1,71 @@
+// The route that hands out the key of backups and takes that of another cluster.
+#include "api/backups/backup_records.h"
+#include "api/handling/body.h"
+#include "api/routes.h"
+#include "api/status.h"
+#include "base/bytes.h"
+#include "crypto/hash.h"
+#include "wire/json.h"
+
+#include <algorithm>
+
+namespace nl::api {
+namespace {
+
+/// A job tries each on a repository, which takes restic half a second.
+constexpr std::size_t kBackupKeysMax = 16;
+
+/// A write even without keys in its body: it makes the first key, and notes that it was fetched.
+Outcome exchange_backup_keys(const Request& request, const PathValues&, const Context& context) {
+    NL_TRY(const Value body, optional_body(request));
+    NL_TRY(const BackupKeys known, backup_keys(context));
+    const std::vector<std::string> given = text_list_member(body, "Import");
+    std::size_t count = known.keys.size();
+    for (const std::string& key : given) {
+        const auto bytes = hex_decode(key);
+        if (!bytes || bytes->size() != crypto::kSha256Bytes) {
+            return text_response(
+                400, "a key of backups is a line of 64 hexadecimal digits, and this is none"
+            );
+        }
+        count += std::ranges::count(known.keys, key) == 0 ? 1U : 0U;
+    }
+    if (count > kBackupKeysMax) {
+        return text_response(
+            400, fmt::format("a cluster holds at most {} keys of backups", kBackupKeysMax)
+        );
+    }
+    return change_backup_keys(
+        context,
+        [given](BackupKeys& all) {
+            // Whoever imports a key has that one, but not those that were here before.
+            all.saved = all.saved || given.empty() || all.keys.empty();
+            for (const std::string& key : given) {
+                if (std::ranges::count(all.keys, key) == 0) {
+                    all.keys.push_back(key);
+                }
+            }
+        },
+        [imports = !given.empty()](const Context& c) -> Outcome {
+            NL_TRY(BackupKeys all, backup_keys(c));
+            if (imports) {
+                all.keys.clear();
+            }
+            return json_response(wire::to_json(all));
+        }
+    );
+}
+
+constexpr Route kBackupKeyRoutes[] = {
+    {{kPut, "/v1/operator/store/key", Where::Leader, "management", ""},
+     "Hands out the keys of backups, or imports those of another cluster.",
+     exchange_backup_keys},
+};
+
+}  // namespace
+
+std::span<const Route> backup_key_routes() {
+    return kBackupKeyRoutes;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,427 @@
+// Routes for the task of a backup job, which proves itself with its workload identity: what it
+// needs for its order, the programs before and after a backup, and how it has ended.
+#include "api/access/access.h"
+#include "api/backups/backup_records.h"
+#include "api/backups/backup_status.h"
+#include "api/handling/params.h"
+#include "api/routes.h"
+#include "api/status.h"
+#include "base/strings.h"
+#include "jobspec/driver_options.h"
+#include "model/csi_use.h"
+#include "server/backups/backup_jobs.h"
+#include "wire/json.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::api {
+namespace {
+
+/// Beside the namespaces of outputs, whose names have no underscore.
+constexpr std::string_view kBackupFolder = "_backups";
+constexpr std::size_t kRecordedBackupsMax = 200;
+constexpr std::size_t kRecordedSeriesMax = 200;
+constexpr std::size_t kBackupErrorBytesMax = 1024;
+constexpr Duration kBackupCommandTimeout = hours(1);
+/// So often the task hears that its program still runs.
+constexpr Duration kBackupCommandBeat = seconds(1);
+
+struct BackupTask {
+    state::AllocView alloc;
+    model::BackupOrder order;
+};
+
+Result<BackupTask> asking_backup_task(const Request& request, const Context& context) {
+    const auto alloc = context.state.alloc(alloc_of_identity(request, context));
+    auto order = alloc ? server::backup_order(alloc->job()) : std::nullopt;
+    if (!order) {
+        return fail(
+            ErrorCode::PermissionDenied,
+            "{}. This needs the workload identity of a backup job",
+            kPermissionDenied
+        );
+    }
+    return BackupTask{*alloc, std::move(*order)};
+}
+
+Result<server::BackupVolume> volume_of_task(const BackupTask& task, const Context& context) {
+    auto volume = server::ordered_volume(context.state, task.alloc.namespace_(), task.order);
+    if (!volume) {
+        const std::string& schedule = task.alloc.job().parent_id;
+        return fail(
+            ErrorCode::InvalidArgument,
+            "volume \"{}\" is gone{}",
+            task.order.name,
+            schedule.empty() ? "" : fmt::format("; `job stop {}` ends its schedule", schedule)
+        );
+    }
+    return std::move(*volume);
+}
+
+// ---- the permit
+
+bool orders_exclude(const model::BackupOrder& a, const model::BackupOrder& b) {
+    return a.action != model::kListBackups && b.action != model::kListBackups &&
+           ((a.from_type == b.from_type && a.from_name == b.from_name) ||
+            (a.type == b.type && a.name == b.name && a.node_id == b.node_id));
+}
+
+/// Jobs take turns in the order of their allocations: restic does not wait for locks, and of two
+/// that make a repository at once one overwrites the other's key.
+std::string earlier_backup_job(const BackupTask& task, const Context& context) {
+    const std::string& ns = task.alloc.namespace_();
+    for (const state::JobRow& row : context.state.jobs(ns, server::kBackupJobPrefix)) {
+        for (const state::AllocView other : context.state.allocs_of_job(ns, row.job->id)) {
+            if (other.client_terminal() ||
+                std::pair(other.create_index(), other.id()) >=
+                    std::pair(task.alloc.create_index(), task.alloc.id())) {
+                continue;
+            }
+            const auto order = server::backup_order(other.job());
+            if (order && orders_exclude(*order, task.order)) {
+                return other.job_id();
+            }
+        }
+    }
+    return "";
+}
+
+Result<void> permit_store(
+    const BackupTask& task,
+    const model::Node& node,
+    const Context& context,
+    model::BackupPermit& out
+) {
+    NL_TRY(const OutputStoreConfig store, backup_store(context));
+    NL_TRY(BackupKeys all, backup_keys(context));
+    if (all.keys.empty()) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "the key of backups was deleted: import it with `operator store key -import FILE`"
+        );
+    }
+    out.keys = std::move(all.keys);
+    const std::string name = fmt::format(
+        "{}/{}",
+        kBackupFolder,
+        backup_repository_name(task.alloc.namespace_(), task.order.from_type, task.order.from_name)
+    );
+    if (store.kind == "volume") {
+        const auto folder = node.host_volumes.find(store.volume);
+        if (folder == node.host_volumes.end()) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "node \"{}\" lacks the host volume \"{}\", which is the store",
+                node.name,
+                store.volume
+            );
+        }
+        out.store_path = folder->second.path;
+        out.repository = fmt::format("{}/{}", out.store_path, name);
+        return {};
+    }
+    out.repository = fmt::format(
+        "s3:{}/{}/{}{}",
+        store.endpoint.empty() ? fmt::format("s3.{}.amazonaws.com", store.region) : store.endpoint,
+        store.bucket,
+        store.prefix.empty() ? "" : store.prefix + "/",
+        name
+    );
+    out.environment = {
+        {"AWS_ACCESS_KEY_ID", store.access_key_id},
+        {"AWS_SECRET_ACCESS_KEY", store.secret_access_key},
+        {"AWS_DEFAULT_REGION", store.region},
+    };
+    return {};
+}
+
+Result<std::vector<std::string>> backup_volume_paths(
+    const BackupTask& task,
+    const server::BackupVolume& volume,
+    const model::Node& node,
+    const Context& context
+) {
+    if (volume.type == "host") {
+        const auto at = node.host_volumes.find(volume.name);
+        if (at == node.host_volumes.end() ||
+            (!volume.is_static && at->second.id != volume.series)) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "node \"{}\" does not offer the volume \"{}\" now",
+                node.name,
+                volume.name
+            );
+        }
+        if (at->second.read_only && task.order.action == model::kRestoreBackup) {
+            return fail(ErrorCode::InvalidArgument, "volume \"{}\" is read-only", volume.name);
+        }
+        return std::vector{at->second.path};
+    }
+    if (!task.alloc.group().volumes.empty()) {
+        return {};
+    }
+    const model::CSIVolume& csi = *context.state.csi_volume(volume.namespace_, volume.name);
+    for (const state::AllocView& user : server::volume_users(context.state, volume)) {
+        if (user.node_id() == node.id && !user.server_terminal() &&
+            user.client_status() == model::AllocClientStatus::Running) {
+            const model::CSIClaim& claim = *model::claim_of(csi, user.id());
+            const std::string published = model::csi_publish_path(
+                user.id(),
+                csi.id,
+                model::csi_usage(claim.read_only, claim.attachment_mode, claim.access_mode)
+            );
+            return std::vector{
+                model::csi_plugin_folder("node", csi.plugin_id) + "/" + published,
+                model::csi_plugin_folder("monolith", csi.plugin_id) + "/" + published
+            };
+        }
+    }
+    return fail(
+        ErrorCode::InvalidArgument,
+        "volume \"{}\" is not mounted on node \"{}\" any more",
+        volume.name,
+        node.name
+    );
+}
+
+/// The running tasks that the plan's programs may run in, best first.
+std::vector<std::pair<state::AllocView, std::string>> backup_command_tasks(
+    const BackupTask& task, const server::BackupVolume& volume, const Context& context
+) {
+    std::vector<std::pair<state::AllocView, std::string>> out;
+    const std::string& named = task.order.plan.task;
+    for (const state::AllocView& user : server::volume_users(context.state, volume)) {
+        if (user.namespace_() != volume.namespace_) {
+            continue;
+        }
+        const std::string label = server::volume_label(user, volume);
+        const auto states = user.task_states();
+        for (const model::Task& one : user.group().tasks) {
+            const auto state = states.find(one.name);
+            const auto mount =
+                std::ranges::find(one.volume_mounts, label, &model::VolumeMount::volume);
+            const bool mounts = mount != one.volume_mounts.end();
+            if (state == states.end() || state->second.state != "running" ||
+                (named.empty() ? !mounts : one.name != named)) {
+                continue;
+            }
+            const bool writes =
+                mounts && !mount->read_only && !user.group().volumes.at(label).read_only;
+            out.emplace(writes && !one.lifecycle ? out.begin() : out.end(), user, one.name);
+        }
+    }
+    return out;
+}
+
+Result<void> permit_volume(
+    const BackupTask& task,
+    const model::Node& node,
+    const Context& context,
+    model::BackupPermit& out
+) {
+    NL_TRY(const server::BackupVolume volume, volume_of_task(task, context));
+    out.series = volume.series;
+    out.node = volume.type == "csi" ? volume.type : node.name;
+    if (task.order.action == model::kRestoreBackup) {
+        for (const state::AllocView other :
+             context.state.allocs_of_job(volume.namespace_, task.alloc.job_id())) {
+            if (other.id() != task.alloc.id()) {
+                // As when a lost node is back, long after somebody asked.
+                return fail(
+                    ErrorCode::InvalidArgument, "a restore is not tried again: start a new one"
+                );
+            }
+        }
+        NL_TRY_VOID(check_volume_unused(context, volume));
+    }
+    NL_TRY(out.paths, backup_volume_paths(task, volume, node, context));
+    const model::BackupPlan& plan = task.order.plan;
+    if ((plan.before.empty() && plan.after.empty()) ||
+        server::volume_users(context.state, volume).empty()) {
+        return {};
+    }
+    const auto tasks = backup_command_tasks(task, volume, context);
+    if (tasks.empty()) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "volume \"{}\" is in use, but no task {} runs in this namespace, in which `before` and "
+            "`after` could run",
+            volume.name,
+            plan.task.empty() ? "that mounts it" : fmt::format("\"{}\"", plan.task)
+        );
+    }
+    out.command_alloc = tasks.front().first.id().str();
+    out.command_task = tasks.front().second;
+    return {};
+}
+
+Outcome give_backup_permit(const Request& request, const PathValues&, const Context& context) {
+    NL_TRY(const BackupTask task, asking_backup_task(request, context));
+    const model::Node* node = context.state.node(task.alloc.node_id());
+    if (node == nullptr) {
+        return text_response(400, "the node of this task is gone");
+    }
+    model::BackupPermit out;
+    out.order = task.order;
+    out.waits_for = earlier_backup_job(task, context);
+    if (out.waits_for.empty()) {
+        NL_TRY_VOID(permit_store(task, *node, context, out));
+        if (task.order.action == model::kBackUp || task.order.action == model::kRestoreBackup) {
+            NL_TRY_VOID(permit_volume(task, *node, context, out));
+        }
+    }
+    return json_response(wire::to_json(out));
+}
+
+// ---- programs before and after
+
+/// Empty lines while the program runs, then "ok" or why it has failed. What it writes stays here
+/// but for the end of its errors: it may be a whole database.
+class BackupCommandStream final : public StreamMachine {
+public:
+    BackupCommandStream(Instant now, Duration timeout)
+        : deadline_(now + timeout), beat_(now), timeout_(timeout) {}
+
+    StreamStep on(const StreamInput& input, const Context& context) override {
+        if (const auto* item = std::get_if<Item>(&input)) {
+            if (const auto output = decode<protocol::ExecOutput>(item->bytes)) {
+                errors_ += output->stderr_data;
+                errors_.erase(
+                    0, errors_.size() - std::min(errors_.size(), kBackupErrorBytesMax / 2)
+                );
+                code_ = output->exited ? std::optional(output->exit_code) : code_;
+            }
+        }
+        StreamStep step;
+        if (const auto* ended = std::get_if<SourceEnded>(&input)) {
+            step.end = true;
+            step.bytes = verdict(ended->result);
+        } else if (context.now >= deadline_) {
+            step.end = true;
+            step.bytes = fmt::format("it did not end within {}", to_string(timeout_));
+        } else if (context.now >= beat_) {
+            step.bytes = "\n";
+            beat_ = context.now + kBackupCommandBeat;
+        }
+        step.wake = beat_;
+        return step;
+    }
+
+private:
+    std::string verdict(const Result<void>& result) const {
+        if (!code_) {
+            return result ? "it ended without an exit code" : result.error().message;
+        }
+        const std::string_view said = strings::trim(errors_);
+        return *code_ == 0
+                   ? "ok"
+                   : fmt::format("exit code {}{}{}", *code_, said.empty() ? "" : ": ", said);
+    }
+
+    Instant deadline_;
+    Instant beat_;
+    Duration timeout_;
+    std::string errors_;
+    std::optional<std::int64_t> code_;
+};
+
+Outcome run_backup_command(const Request& request, const PathValues&, const Context& context) {
+    NL_TRY(const BackupTask task, asking_backup_task(request, context));
+    NL_TRY(const server::BackupVolume volume, volume_of_task(task, context));
+    const model::BackupPlan& plan = task.order.plan;
+    const auto& command = text_param(request, "which") == "before" ? plan.before : plan.after;
+    const std::string name = text_param(request, "task");
+    for (const auto& [user, one] : backup_command_tasks(task, volume, context)) {
+        if (command.empty() || one != name || user.id().str() != text_param(request, "alloc")) {
+            continue;
+        }
+        const auto driver = std::ranges::find(user.group().tasks, name, &model::Task::name)->driver;
+        if (jobspec::isolation_of(driver) == jobspec::DriverIsolation::None &&
+            !task.order.node_exec) {
+            return denied(policy::bit(policy::Capability::AllocNodeExec), volume.namespace_);
+        }
+        NodeSource source;
+        source.node = user.node_id();
+        source.request.method = protocol::CallMethod::Exec;
+        source.request.alloc_id = user.id();
+        source.request.task = name;
+        source.request.command = command;
+        Stream stream;
+        stream.headers = {{"Content-Type", "text/plain; charset=utf-8"}};
+        stream.source = std::move(source);
+        stream.machine = std::make_unique<BackupCommandStream>(
+            context.now, plan.timeout == Duration{} ? kBackupCommandTimeout : plan.timeout
+        );
+        return stream;
+    }
+    return text_response(404, fmt::format("task \"{}\" does not run any more", name));
+}
+
+// ---- the end
+
+void note_backup_report(
+    BackupRecord& record, const std::string& action, const model::BackupReport& report, WallTime now
+) {
+    if (report.listed) {
+        const std::size_t count = std::min(report.backups.size(), kRecordedBackupsMax);
+        record.backups.assign(
+            report.backups.end() - static_cast<std::ptrdiff_t>(count), report.backups.end()
+        );
+    }
+    const std::string error = report.error.substr(0, kBackupErrorBytesMax);
+    if (action == model::kVerifyBackups) {
+        record.verify_error = error;
+        record.verify_time = error.empty() ? now.unix_ns : record.verify_time;
+    }
+    if (action != model::kBackUp || report.series.empty()) {
+        return;
+    }
+    BackupSeries& series = record.series[report.series];
+    if (!report.backup_id.empty()) {
+        series = {now.unix_ns, report.backup_id, report.size_bytes, report.added_bytes, 0, ""};
+    }
+    series.tried_time = now.unix_ns;
+    series.error = error;
+    if (record.series.size() > kRecordedSeriesMax) {
+        record.series.erase(std::ranges::min_element(record.series, {}, [](const auto& entry) {
+            return entry.second.tried_time;
+        }));
+    }
+}
+
+Outcome take_backup_report(const Request& request, const PathValues&, const Context& context) {
+    NL_TRY(const BackupTask task, asking_backup_task(request, context));
+    NL_TRY(auto report, wire::from_json<model::BackupReport>(request.body));
+    if (const auto volume = volume_of_task(task, context); volume && report.series.empty()) {
+        report.series = volume->series;  // It has failed before it had its permit.
+    }
+    return change_backup_record(
+        context,
+        backup_repository_name(task.alloc.namespace_(), task.order.from_type, task.order.from_name),
+        [action = task.order.action, report, now = context.wall](BackupRecord& record) {
+            note_backup_report(record, action, report, now);
+        },
+        [](const Context&) -> Outcome { return json_response("{}"); }
+    );
+}
+
+constexpr Route kBackupTaskRoutes[] = {
+    {{kGet, "/v1/volume/backup-task/permit", Where::Leader, "own-ns", ""},
+     "What the task of a backup job needs.",
+     give_backup_permit},
+    {{kGet, "/v1/volume/backup-task/command", Where::Server, "own-ns", "which alloc task"},
+     "Runs the program before or after a backup, for its task.",
+     run_backup_command},
+    {{kPut, "/v1/volume/backup-task/report", Where::Leader, "own-ns", ""},
+     "Takes the result of a backup job's task.",
+     take_backup_report},
+};
+
+}  // namespace
+
+std::span<const Route> backup_task_routes() {
+    return kBackupTaskRoutes;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,431 @@
+// Routes with which users back up, verify, list and restore volumes. Ours, beside Nomad's. Each
+// checks what can be known in advance, and registers a job (server/backups/backup_jobs.h).
+#include "api/access/access.h"
+#include "api/access/sentinel_admission.h"
+#include "api/backups/backup_records.h"
+#include "api/backups/backup_status.h"
+#include "api/handling/body.h"
+#include "api/handling/params.h"
+#include "api/jobs/job_handlers.h"
+#include "api/status.h"
+#include "model/csi.h"
+#include "server/backups/backup_jobs.h"
+#include "server/runs/periodic.h"
+#include "state/commands/job.h"
+#include "wire/json.h"
+#include "wire/value_json.h"
+
+#include <algorithm>
+
+namespace nl::api {
+namespace {
+
+using policy::Capability;
+using server::BackupVolume;
+
+constexpr std::size_t kVolumesNamedMax = 8;
+constexpr std::size_t kBackupCommandBytesMax = 16U << 10;
+/// Escaped, it still has to be the name of a folder.
+constexpr std::size_t kBackupNameBytesMax = 200;
+
+// ---- which volume, and who may
+
+Result<void> check_volume_type(const std::string& type) {
+    if (!type.empty() && type != "host" && type != "csi") {
+        return fail(
+            ErrorCode::InvalidArgument, "the type of a volume is host or csi, not \"{}\"", type
+        );
+    }
+    return {};
+}
+
+Result<BackupVolume> asked_volume(
+    const Request& request, const std::string& name, const Context& context
+) {
+    const std::string ns = namespace_of(request);
+    const std::string type = text_param(request, "type");
+    const std::string node = text_param(request, "node_id");
+    NL_TRY_VOID(check_volume_type(type));
+    auto found = server::find_backup_volumes(context.state, ns, name, type, node);
+    if (found.empty() || context.state.namespace_(ns) == nullptr) {
+        return fail(
+            ErrorCode::NotFound,
+            "there is no volume \"{}\" in namespace \"{}\"{}",
+            name,
+            ns,
+            node.empty() ? "" : fmt::format(" on node \"{}\"", node)
+        );
+    }
+    if (found.size() == 1) {
+        return std::move(found.front());
+    }
+    std::vector<std::string> choices;
+    for (const BackupVolume& one : found) {
+        if (choices.size() < kVolumesNamedMax) {
+            choices.push_back(
+                one.type == "csi" ? "-type csi" : "-node " + one.node_id.substr(0, 8)
+            );
+        }
+    }
+    return fail(
+        ErrorCode::InvalidArgument,
+        "{} volumes are called \"{}\": choose one with {}",
+        found.size(),
+        name,
+        fmt::join(choices, " or ")
+    );
+}
+
+/// What a job of the caller's own would need to do the same.
+Result<void> check_mount_right(
+    const Context& context,
+    const std::string& ns,
+    const std::string& type,
+    const std::string& name,
+    bool writes
+) {
+    const policy::CapabilitySet mounts = policy::bit(Capability::CsiMountVolume);
+    if (type == "csi" && !may(context, ns, mounts)) {
+        return std::unexpected(missing_capability(mounts, ns));
+    }
+    const auto mount =
+        writes ? policy::HostVolumeMount::ReadWrite : policy::HostVolumeMount::ReadOnly;
+    if (type == "host" && !caller_of(context).acl->allows_host_volume(name, mount)) {
+        return fail(
+            ErrorCode::PermissionDenied,
+            "{}. This needs a policy with host_volume \"{}\" {{ policy = \"{}\" }}",
+            kPermissionDenied,
+            name,
+            writes ? "write" : "read"
+        );
+    }
+    return {};
+}
+
+model::BackupOrder order_for(std::string_view action, const BackupVolume& volume) {
+    model::BackupOrder out;
+    out.action = action;
+    out.type = out.from_type = volume.type;
+    out.name = out.from_name = volume.name;
+    out.node_id = volume.node_id;
+    out.is_static = volume.is_static;
+    return out;
+}
+
+// ---- where it runs
+
+Result<void> check_backup_node(const model::Node& node, const OutputStoreConfig& store) {
+    const auto driver = node.drivers.find(model::kBackupDriver);
+    std::string problem;
+    if (node.status != model::NodeStatus::Ready) {
+        problem = fmt::format("is {}", model::to_string(node.status));
+    } else if (node.scheduling_eligibility != model::NodeEligibility::Eligible) {
+        problem = "takes no new work, and backups are jobs: see `node eligibility`";
+    } else if (driver == node.drivers.end()) {
+        problem = fmt::format(
+            "has no driver \"{}\": its agent is too old, or denies it", model::kBackupDriver
+        );
+    } else if (!driver->second.healthy) {
+        problem = "cannot make or read backups: " + driver->second.health_description;
+    } else if (store.kind == "volume" && !node.host_volumes.contains(store.volume)) {
+        problem = fmt::format("lacks the host volume \"{}\", which is the store", store.volume);
+    } else {
+        return {};
+    }
+    return fail(ErrorCode::InvalidArgument, "node \"{}\" {}", node.name, problem);
+}
+
+/// A node that can read the store.
+Result<std::string> any_backup_node(const Context& context, const OutputStoreConfig& store) {
+    std::string why = "there are no nodes";
+    for (const model::Node& node : context.state.nodes()) {
+        const auto fit = check_backup_node(node, store);
+        if (fit) {
+            return node.id.str();
+        }
+        why = fit.error().message;
+    }
+    return fail(ErrorCode::InvalidArgument, "no node can read backups: {}", why);
+}
+
+/// Whether a job could reach the volume and the store now.
+Result<void> check_backup_place(const Context& context, const BackupVolume& volume) {
+    NL_TRY(const OutputStoreConfig store, backup_store(context));
+    auto id = Uuid::parse(volume.node_id);
+    if (const auto* csi = id ? nullptr : context.state.csi_volume(volume.namespace_, volume.name)) {
+        if (std::ranges::none_of(csi->requested_capabilities, [](const auto& one) {
+                return one.attachment_mode == "file-system";
+            })) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "volume \"{}\" is a block device, and backups are made of file systems",
+                volume.name
+            );
+        }
+        const auto users = server::volume_users(context.state, volume);
+        if (users.empty()) {
+            NL_TRY_VOID(any_backup_node(context, store));
+            return {};
+        }
+        id = users.front().node_id();
+    }
+    const model::Node* node = id ? context.state.node(*id) : nullptr;
+    if (node == nullptr) {
+        return fail(ErrorCode::InvalidArgument, "the node of volume \"{}\" is gone", volume.name);
+    }
+    return check_backup_node(*node, store);
+}
+
+// ---- jobs
+
+Outcome register_backup_job(
+    const std::string& ns, const std::string& id, const model::BackupOrder& order, const Context& c
+) {
+    model::Job job = server::backup_job(c.state, ns, id, order);
+    job.region = c.agent->region;
+    job.priority = c.agent->limits.job_priority_default;
+    job.submit_time = c.wall.unix_ns;
+    job.nomad_token_id = submitter(c);
+    const auto old = c.state.job(ns, id);
+    if (old != nullptr && !server::is_backup_job(*old)) {
+        return text_response(409, fmt::format("another job has the id \"{}\": purge it first", id));
+    }
+    NL_TRY_VOID(admit_job(job, old.get(), false, c));
+    commands::JobRegister command;
+    command.keep_versions = c.agent->job_tracked_versions;
+    ValueMap answer{{"JobID", id}, {"EvalID", ""}};
+    if (!job.periodic) {
+        command.eval = new_eval(job, "job-register", c);
+        answer["EvalID"] = command.eval->id.str();
+    }
+    command.job = std::make_shared<const model::Job>(std::move(job));
+    return propose(
+        command,
+        c,
+        [json = wire::write_json(Value(std::move(answer)))](
+            const Context&, const Applied& applied
+        ) -> Outcome { return write_response(json, applied.index); }
+    );
+}
+
+/// `id` is "" for a job that runs once.
+Outcome start_backup_job(
+    const std::string& ns, std::string id, const model::BackupOrder& order, const Context& context
+) {
+    if (registration_is_closed(context)) {
+        return text_response(403, std::string(kRegistrationDisabled));
+    }
+    if (server::backup_name_part(order.from_name).size() > kBackupNameBytesMax) {
+        return text_response(
+            400, fmt::format("backups take names of at most {} letters", kBackupNameBytesMax)
+        );
+    }
+    if (id.empty()) {
+        id = fmt::format(
+            "{}{}-{}",
+            server::backup_job_prefix(order.type, order.name),
+            order.action,
+            new_id(context, 1).str().substr(0, 8)
+        );
+    }
+    NL_TRY(const BackupKeys known, backup_keys(context));
+    const auto then = [ns, id, order](const Context& c) {
+        return register_backup_job(ns, id, order, c);
+    };
+    if (!known.keys.empty()) {
+        return then(context);
+    }
+    if (order.action != model::kBackUp) {
+        return text_response(
+            400,
+            "this cluster has made no backup and has no key: import that of the cluster that made "
+            "them with `operator store key -import FILE`"
+        );
+    }
+    return change_backup_keys(context, [](BackupKeys&) {}, then);
+}
+
+/// Takes the plan of a request's body into the order.
+Result<void> take_backup_plan(
+    const Request& request, const Context& context, model::BackupOrder& order
+) {
+    NL_TRY(const Value body, optional_body(request));
+    NL_TRY(order.plan, wire::from_value<model::BackupPlan>(body));
+    const model::BackupPlan& plan = order.plan;
+    if (plan.keep < 0 || plan.timeout < Duration{} || plan.timeout > hours(24)) {
+        return fail(
+            ErrorCode::InvalidArgument, "keep must be 0 or more, and timeout between 0 and 24h"
+        );
+    }
+    if (wire::to_json(plan).size() > kBackupCommandBytesMax) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "before and after may have {} bytes together",
+            kBackupCommandBytesMax
+        );
+    }
+    const std::string ns = namespace_of(request);
+    const policy::CapabilitySet exec = policy::bit(Capability::AllocExec);
+    if ((!plan.before.empty() || !plan.after.empty()) && !may(context, ns, exec)) {
+        return std::unexpected(missing_capability(exec, ns));
+    }
+    order.node_exec = may(context, ns, Capability::AllocNodeExec);
+    return {};
+}
+
+// ---- handlers
+
+Outcome get_backup_status(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(const BackupVolume volume, asked_volume(request, path[0], context));
+    const policy::CapabilitySet needed =
+        policy::bit(Capability::SubmitJob) |
+        policy::bit(volume.type == "csi" ? Capability::CsiReadVolume : Capability::HostVolumeRead);
+    if (!may(context, volume.namespace_, needed)) {
+        return denied(needed, volume.namespace_);
+    }
+    NL_TRY(const auto status, backup_status(context, volume));
+    return json_response(wire::to_json(status));
+}
+
+Outcome back_up_volume(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(const BackupVolume volume, asked_volume(request, path[0], context));
+    NL_TRY_VOID(check_mount_right(context, volume.namespace_, volume.type, volume.name, false));
+    model::BackupOrder order = order_for(model::kBackUp, volume);
+    NL_TRY_VOID(take_backup_plan(request, context, order));
+    const auto schedule = backup_schedule(context, volume);
+    const auto scheduled = schedule != nullptr ? server::backup_order(*schedule) : std::nullopt;
+    if (scheduled && order.plan.before.empty() && order.plan.after.empty()) {
+        // Without the schedule's programs it would be another kind of backup than the nightly ones.
+        const std::int64_t keep = order.plan.keep;
+        order.plan = scheduled->plan;
+        order.plan.keep = keep;
+        order.node_exec = scheduled->node_exec;
+    }
+    order.plan.schedule.clear();
+    NL_TRY_VOID(check_backup_place(context, volume));
+    return start_backup_job(volume.namespace_, "", order, context);
+}
+
+Outcome schedule_backups(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(const BackupVolume volume, asked_volume(request, path[0], context));
+    NL_TRY_VOID(check_mount_right(context, volume.namespace_, volume.type, volume.name, false));
+    model::BackupOrder order = order_for(model::kBackUp, volume);
+    NL_TRY_VOID(take_backup_plan(request, context, order));
+    model::PeriodicConfig periodic;
+    periodic.spec = order.plan.schedule;
+    periodic.time_zone = order.plan.time_zone;
+    const auto launches = server::Launches::of(periodic, context.agent->zones.get());
+    if (!launches || !launches->next(context.wall)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "invalid schedule \"{}\": {}",
+            periodic.spec,
+            launches ? "it names no time to come" : launches.error().message
+        );
+    }
+    NL_TRY_VOID(check_backup_place(context, volume));
+    return start_backup_job(volume.namespace_, server::backup_schedule_id(volume), order, context);
+}
+
+Outcome unschedule_backups(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(const BackupVolume volume, asked_volume(request, path[0], context));
+    const auto job = backup_schedule(context, volume);
+    if (job == nullptr) {
+        return write_empty(context.state.index());
+    }
+    commands::JobDeregister command;
+    command.namespace_ = job->namespace_;
+    command.job_id = job->id;
+    command.purge = true;
+    return propose(command, context, answer_index);
+}
+
+/// Verifications and lists need the store alone: the volume may be gone, or another cluster's.
+Outcome read_backup_store(
+    std::string_view action, const Request& request, const std::string& name, const Context& context
+) {
+    const std::string ns = namespace_of(request);
+    const std::string type = text_param(request, "type");
+    NL_TRY_VOID(check_volume_type(type));
+    if (context.state.namespace_(ns) == nullptr) {
+        return text_response(404, fmt::format("namespace \"{}\" not found", ns));
+    }
+    const auto found = server::find_backup_volumes(context.state, ns, name, type, "");
+    model::BackupOrder order = order_for(
+        action,
+        found.empty() ? BackupVolume{ns, type.empty() ? "host" : type, name, "", false, ""}
+                      : found.front()
+    );
+    NL_TRY_VOID(check_mount_right(context, ns, order.type, order.name, false));
+    NL_TRY(const OutputStoreConfig store, backup_store(context));
+    NL_TRY(order.node_id, any_backup_node(context, store));
+    return start_backup_job(ns, "", order, context);
+}
+
+Outcome verify_backups(const Request& request, const PathValues& path, const Context& context) {
+    return read_backup_store(model::kVerifyBackups, request, path[0], context);
+}
+
+Outcome list_backups(const Request& request, const PathValues& path, const Context& context) {
+    return read_backup_store(model::kListBackups, request, path[0], context);
+}
+
+Outcome restore_volume(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(const BackupVolume volume, asked_volume(request, path[0], context));
+    NL_TRY(const Value body, optional_body(request));
+    const std::string& ns = volume.namespace_;
+    model::BackupOrder order = order_for(model::kRestoreBackup, volume);
+    if (std::string name = text_member(body, "From"); !name.empty()) {
+        order.from_name = std::move(name);
+    }
+    if (std::string type = text_member(body, "FromType"); !type.empty()) {
+        NL_TRY_VOID(check_volume_type(type));
+        order.from_type = std::move(type);
+    }
+    order.backup_id = text_member(body, "BackupID");
+    order.replace = bool_member(body, "Replace");
+    if (order.backup_id.size() > kBackupNameBytesMax) {
+        return text_response(400, "the id of a backup has 8 hexadecimal digits");
+    }
+    NL_TRY_VOID(check_mount_right(context, ns, volume.type, volume.name, true));
+    NL_TRY_VOID(check_mount_right(context, ns, order.from_type, order.from_name, false));
+    NL_TRY_VOID(check_volume_unused(context, volume));
+    NL_TRY_VOID(check_backup_place(context, volume));
+    return start_backup_job(ns, "", order, context);
+}
+
+constexpr Route kBackupRoutes[] = {
+    {{kPut, "/v1/volume/backup/{name}/schedule", Where::Leader, "ns:submit-job", "type node_id"},
+     "Back a volume up on a schedule.",
+     schedule_backups},
+    {{kDelete, "/v1/volume/backup/{name}/schedule", Where::Leader, "ns:submit-job", "type node_id"},
+     "End the schedule of a volume's backups.",
+     unschedule_backups},
+    {{kPut, "/v1/volume/backup/{name}/verify", Where::Leader, "ns:submit-job", "type"},
+     "Start a job that reads a volume's backups whole.",
+     verify_backups},
+    {{kPut, "/v1/volume/backup/{name}/list", Where::Leader, "ns:submit-job", "type"},
+     "Start a job that lists a volume's backups as the store has them.",
+     list_backups},
+    {{kGet,
+      "/v1/volume/backup/{name}",
+      Where::Server,
+      "ns:host-volume-read|ns:csi-read-volume|ns:submit-job",
+      "type node_id"},
+     "When a volume was backed up and verified, and its schedule.",
+     get_backup_status},
+    {{kPut, "/v1/volume/backup/{name}", Where::Leader, "ns:submit-job", "type node_id"},
+     "Start a job that backs a volume up.",
+     back_up_volume},
+    {{kPut, "/v1/volume/restore/{name}", Where::Leader, "ns:submit-job", "type node_id"},
+     "Start a job that restores a backup into a volume.",
+     restore_volume},
+};
+
+}  // namespace
+
+std::span<const Route> backup_routes() {
+    return kBackupRoutes;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,383 @@
+// volume backup and volume restore.
+#include "cli/backup/backup.h"
+
+#include "cli/runs/job_result.h"
+#include "expr/cron.h"
+#include "model/volume_backup.h"
+
+#include <algorithm>
+#include <array>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::int64_t kBackupsKeptDefault = 7;
+constexpr std::array<std::string_view, 7> kBackupBlockKeys{
+    "schedule", "time_zone", "keep", "before", "after", "task", "timeout"
+};
+
+/// A text is for the task's shell; a list is a program and its arguments.
+Value backup_command(Doc given) {
+    if (given.value().as_list() != nullptr) {
+        return Value::List(given.list());
+    }
+    return given.text().empty() ? Value() : Value::List{"/bin/sh", "-c", given.text()};
+}
+
+/// `given` has the keys of the block `backup`.
+Result<Value> backup_plan(const Value& given) {
+    const Doc block(given);
+    const bool repeats = !block["schedule"].is_null();
+    Value::Map out{
+        {"Schedule", block["schedule"].text()},
+        {"TimeZone", block["time_zone"].text()},
+        {"Keep", repeats ? kBackupsKeptDefault : 0},
+        {"Before", backup_command(block["before"])},
+        {"After", backup_command(block["after"])},
+        {"Task", block["task"].text()},
+    };
+    if (repeats) {
+        NL_TRY_VOID_OR(expr::Cron::parse(block["schedule"].text()), "invalid schedule");
+    }
+    if (const Doc keep = block["keep"]; !keep.is_null()) {
+        const bool is_number = keep.value().as_int() != nullptr;
+        const std::int64_t count =
+            is_number ? keep.integer() : parse_integer(keep.text()).value_or(-1);
+        if (count < 0) {
+            return failure("keep is a number of backups, or 0 for all");
+        }
+        out["Keep"] = count;
+    }
+    if (!block["timeout"].is_null()) {
+        NL_TRY_OR(
+            const Duration timeout, parse_duration(block["timeout"].text()), "invalid timeout"
+        );
+        out["Timeout"] = timeout.ns;
+    }
+    return Value(std::move(out));
+}
+
+Query backup_query(const Context& context) {
+    return context.query({{"type", "type"}, {"node", "node_id"}});
+}
+
+Query backup_query(const char* type, Doc volume) {
+    Query out{{"type", type}};
+    if (const std::string ns = volume["Namespace"].text(); !ns.empty()) {
+        out.emplace_back("namespace", ns);
+    }
+    return out;
+}
+
+void warn_of_unsaved_key(const Context& context, Doc status) {
+    if (!status["KeySaved"].flag()) {
+        context.ui().warn(fmt::format(
+            "Only this cluster has the key of its backups, and without it nobody can read them. "
+            "Keep "
+            "a copy elsewhere:\n    {} operator store key > backup.key",
+            context.program()
+        ));
+    }
+}
+
+Result<void> set_backup_schedule(
+    Context& context, Api& api, const std::string& name, const Query& query, const Value& plan
+) {
+    NL_TRY_VOID(api.put({"volume", "backup", name, "schedule"}, query, plan));
+    NL_TRY(const Value answer, api.get({"volume", "backup", name}, query));
+    const Doc status(answer);
+    context.line(
+        "Scheduled backups of \"{}\"; the next is at {}",
+        status["Name"].text(),
+        context.time(status["NextBackupTime"])
+    );
+    warn_of_unsaved_key(context, status);
+    return {};
+}
+
+/// False if there is nothing to show.
+bool show_backup_status(const Context& context, Doc status, const Pairs& head = {}) {
+    if (status["LastBackupTime"].integer() == 0 && status["Schedule"].text().empty() &&
+        status["Problem"].text().empty() && status["RunningJobID"].text().empty()) {
+        return false;
+    }
+    const auto when = [&](const char* key) {
+        const Doc time = status[key];
+        return time.integer() == 0 ? std::string("never")
+                                   : fmt::format("{} ({})", context.time(time), context.ago(time));
+    };
+    Pairs pairs{{"Last Backup", when("LastBackupTime")}, {"Last Verified", when("LastVerifyTime")}};
+    if (status["LastBackupTime"].integer() != 0) {
+        pairs.emplace_back("Backup ID", status["LastBackupID"].text());
+        pairs.emplace_back(
+            "Size", binary_size(static_cast<std::uint64_t>(status["SizeBytes"].integer()))
+        );
+    }
+    if (!status["Schedule"].text().empty()) {
+        pairs.emplace_back(
+            "Schedule", fmt::format("{} ({})", status["Schedule"].text(), status["TimeZone"].text())
+        );
+        pairs.emplace_back("Next Backup", when("NextBackupTime"));
+        pairs.emplace_back(
+            "Keep", status["Keep"].integer() == 0 ? "all" : status["Keep"].integer_text()
+        );
+    }
+    if (const std::string job = status["RunningJobID"].text(); !job.empty()) {
+        pairs.emplace_back("Running", job);
+    }
+    if (const std::string problem = status["Problem"].text(); !problem.empty()) {
+        pairs.emplace_back("Problem", context.ui().red(problem));
+    }
+    if (!head.empty()) {
+        context.ui().line(key_values(head));
+    }
+    context.ui().section("Backups");
+    context.ui().line(key_values(pairs));
+    warn_of_unsaved_key(context, status);
+    return true;
+}
+
+/// Waits for the job that the servers have made, and shows what its task said.
+Result<int> follow_backup_job(Context& context, Api& api, Doc started) {
+    const std::string job = started["JobID"].text();
+    if (context.on("detach")) {
+        context.line("Started job {}", job);
+        return 0;
+    }
+    if (context.env().err_is_terminal) {
+        context.error("Waiting for job {}, which goes on if this command is interrupted", job);
+    }
+    return wait_for_result(context, api, job, started["EvalID"].text());
+}
+
+Value backup_flags(const Context& context) {
+    Value::Map given;
+    context.set_given(
+        given,
+        {{"schedule", "schedule"},
+         {"time-zone", "time_zone"},
+         {"keep", "keep"},
+         {"before", "before"},
+         {"after", "after"},
+         {"task", "task"},
+         {"timeout", "timeout"}}
+    );
+    return given;
+}
+
+Result<int> run_volume_backup(Context& context, Api& api) {
+    const std::string name = context.argument(0);
+    const Value given = backup_flags(context);
+    if (context.on("verify") || context.on("list")) {
+        if ((context.on("verify") && context.on("list")) || !Doc(given).map().empty()) {
+            return context.usage_error("-verify and -list go with no flag that describes a backup");
+        }
+        const char* action = context.on("list") ? "list" : "verify";
+        NL_TRY_OR(
+            const Value started,
+            api.put({"volume", "backup", name, action}, context.query({{"type", "type"}})),
+            "Error reading backups"
+        );
+        return follow_backup_job(context, api, started);
+    }
+    const Query query = backup_query(context);
+    if (context.text("schedule") == "off") {
+        NL_TRY_VOID_OR(
+            api.remove({"volume", "backup", name, "schedule"}, query), "Error ending the schedule"
+        );
+        context.line("\"{}\" is not backed up on a schedule; its backups stay in the store", name);
+        return 0;
+    }
+    NL_TRY_OR(const Value plan, backup_plan(given), "Error");
+    if (context.flags().given("schedule")) {
+        NL_TRY_VOID_OR(
+            set_backup_schedule(context, api, name, query, plan), "Error scheduling backups"
+        );
+        return 0;
+    }
+    NL_TRY_OR(
+        const Value started, api.put({"volume", "backup", name}, query, plan), "Error backing up"
+    );
+    NL_TRY(const int code, follow_backup_job(context, api, started));
+    if (const auto status = api.get({"volume", "backup", name}, query); status && code == 0) {
+        warn_of_unsaved_key(context, *status);
+    }
+    return code;
+}
+
+/// Returns its id.
+Result<std::string> create_restore_volume(Context& context, Api& api) {
+    Value::List constraints{Value(Value::Map{
+        {"LTarget", fmt::format("${{attr.driver.{}}}", model::kBackupDriver)}, {"Operand", "is_set"}
+    })};
+    Value::Map volume{{"Name", context.argument(0)}, {"PluginID", "mkdir"}};
+    const auto existing = api.get({"volume", "backup", context.argument(0)}, backup_query(context));
+    if (existing || existing.error().code != ErrorCode::NotFound) {
+        return failure(
+            "{}", existing ? "it exists already: leave out -create" : existing.error().message
+        );
+    }
+    if (const std::string typed = context.text("node"); !typed.empty()) {
+        NL_TRY(const Value nodes, api.get({"nodes"}));
+        const auto node = std::ranges::find_if(Doc(nodes).list(), [&](const Value& one) {
+            return Doc(one)["Name"].text() == typed || Doc(one)["ID"].text().starts_with(typed);
+        });
+        if (node == Doc(nodes).list().end()) {
+            return failure("there is no node \"{}\"", typed);
+        }
+        volume["NodeID"] = Doc(*node)["ID"].text();
+    }
+    volume["Constraints"] = std::move(constraints);
+    NL_TRY(
+        const Value answer,
+        api.put({"volume", "host", "create"}, {}, Value::Map{{"Volume", std::move(volume)}})
+    );
+    const std::string id = Doc(answer)["Volume"]["ID"].text();
+    context.line("Created host volume {} with ID {}", context.argument(0), id);
+    return id;
+}
+
+Result<int> run_volume_restore(Context& context, Api& api) {
+    std::string name = context.argument(0);
+    if (context.on("create") && context.text("type") == "csi") {
+        return context.usage_error("-create makes host volumes; `volume create` makes any other");
+    }
+    if (context.on("create")) {
+        NL_TRY_OR(name, create_restore_volume(context, api), "Error creating volume \"{}\"", name);
+    }
+    Value::Map body{{"Replace", context.on("replace")}};
+    context.set_given(body, {{"from", "From"}, {"from-type", "FromType"}, {"backup", "BackupID"}});
+    const auto started = api.put({"volume", "restore", name}, backup_query(context), body);
+    if (!started) {
+        return failure(
+            "Error restoring: {}{}",
+            started.error().message,
+            started.error().code == ErrorCode::NotFound ? "\n-create makes a new host volume" : ""
+        );
+    }
+    return follow_backup_job(context, api, *started);
+}
+
+std::vector<FlagSpec> backup_volume_flags() {
+    return {
+        text_flag("type", "host or csi, where both have a volume of this name."),
+        text_flag("node", "The name or id of the node, where several have a volume of this name."),
+        bool_flag("detach", "Do not wait until the job has ended."),
+    };
+}
+
+}  // namespace
+
+Result<Value> read_backup_block(const Value::Map& specification) {
+    const auto at = specification.find("backup");
+    if (at == specification.end()) {
+        return Value();
+    }
+    const Doc all(at->second);
+    const Doc block = all.list().size() == 1 ? all.at(0) : all;
+    for (const auto& [key, value] : block.map()) {
+        if (std::ranges::find(kBackupBlockKeys, key) == kBackupBlockKeys.end()) {
+            return failure(
+                "Error in the block backup: it has no \"{}\", only {}",
+                key,
+                fmt::join(kBackupBlockKeys, ", ")
+            );
+        }
+    }
+    if (block["schedule"].is_null()) {
+        return failure("Error: a volume has one block backup, and that needs a schedule");
+    }
+    NL_TRY_OR(Value plan, backup_plan(block.value()), "Error in the block backup");
+    return plan;
+}
+
+Result<void> schedule_new_volume(
+    Context& context, Api& api, const char* type, Doc volume, const Value& plan
+) {
+    if (plan.is_null()) {
+        return {};
+    }
+    const std::string id = volume["ID"].text();
+    const auto set = set_backup_schedule(context, api, id, backup_query(type, volume), plan);
+    if (!set) {
+        return failure(
+            "Error: the volume is there, but its backups are not scheduled: {}\nWhen that is "
+            "mended, "
+            "run this command again{}",
+            set.error().message,
+            std::string_view(type) == "host" ? " with -id " + id : ""
+        );
+    }
+    return {};
+}
+
+void show_volume_backups(const Context& context, Api& api, const char* type, Doc volume) {
+    const std::string id = volume["ID"].text();
+    if (const auto status = api.get({"volume", "backup", id}, backup_query(type, volume))) {
+        show_backup_status(context, *status);
+    }
+}
+
+bool show_static_volume_backups(const Context& context, Api& api, const std::string& name) {
+    const auto nodes = context.wants_object() ? Result<Value>() : api.get({"nodes"});
+    bool shown = false;
+    const Value none;
+    for (const Value& item : Doc(nodes ? *nodes : none).list()) {
+        const Doc node(item);
+        if (node["HostVolumes"][name].is_null()) {
+            continue;
+        }
+        const auto status =
+            api.get({"volume", "backup", name}, {{"type", "host"}, {"node_id", node["ID"].text()}});
+        const Pairs head{
+            {"Name", name}, {"Node ID", node["ID"].text()}, {"Node Name", node["Name"].text()}
+        };
+        if (status && show_backup_status(context, *status, head)) {
+            context.line("");
+            shown = true;
+        }
+    }
+    return shown;
+}
+
+void add_backup_commands(Registry& registry) {
+    registry
+        .add("volume backup", "Back up a volume, or list or verify its backups", run_volume_backup)
+        .argument("name")
+        .help(
+            "Backs up a host or CSI volume to the cluster's store (`operator store apply`), "
+            "encrypted and with only what has changed. The volume's node needs restic. Without "
+            "-before and -after it runs the commands of the volume's schedule. `volume status` "
+            "tells when a volume was last backed up and verified."
+        )
+        .example("volume backup db")
+        .example("volume backup -schedule \"0 3 * * *\" -keep 14 db")
+        .example("volume backup -verify db")
+        .bool_flag("list", "List the backups in the store, also of a volume that is gone.")
+        .bool_flag("verify", "Read all backups of the volume whole, and check them.")
+        .text_flag("schedule", "Not now, but at the times of this cron expression; off ends that.")
+        .text_flag("time-zone", "Of the schedule; UTC unless given.")
+        .text_flag("keep", "Remove all but so many of the newest; 0 keeps all. 7 for a schedule.")
+        .text_flag("before", "A shell command to run first, in a task that uses the volume.")
+        .text_flag("after", "One to run afterwards, also if anything has failed.")
+        .text_flag("task", "The task for those commands; one that mounts the volume unless given.")
+        .text_flag("timeout", "Of each of those commands; 1h unless given.")
+        .flags(backup_volume_flags());
+
+    registry.add("volume restore", "Restore a backup into a volume", run_volume_restore)
+        .argument("name")
+        .help(
+            "Restores the newest backup into a volume that no job uses. For the backups of another "
+            "cluster, set the same store and import its key with `operator store key -import`."
+        )
+        .example("volume restore -replace db")
+        .example("volume restore -create -from db -backup 4f1c09aa db-copy")
+        .text_flag("backup", "The id of the backup, as `volume backup -list` shows it.")
+        .text_flag("from", "The volume whose backup it is; this one unless given.")
+        .text_flag("from-type", "host or csi: the type of that volume, if it is another.")
+        .bool_flag("create", "Make the volume first, as a dynamic host volume.")
+        .bool_flag("replace", "Remove what the volume holds, once the backup has been read.")
+        .flags(backup_volume_flags());
+}
+
+}  // namespace nl::cli

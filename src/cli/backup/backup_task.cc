@@ -1,0 +1,374 @@
+// The task of a backup job (model/volume_backup.h). The driver starts this hidden command on the
+// volume's node, with the task's own socket as the API's address and its identity as the token.
+#include "base/strings.h"
+#include "cli/backup/restic.h"
+#include "cli/backup/volume_folder.h"
+#include "cli/context.h"
+#include "wire/json.h"
+
+#include <sys/resource.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <csignal>
+#include <thread>
+#include <utility>
+
+namespace nl::cli {
+namespace {
+
+constexpr Duration kBackupAskAgain = seconds(1);
+/// How long servers are waited for, as during an election or while the agent restarts.
+constexpr Duration kBackupServersWithin = minutes(10);
+constexpr Duration kBackupTurnWithin = hours(24);
+/// How often a task asks whether the volume is still its to read or write.
+constexpr Duration kBackupWatchEvery = seconds(2);
+constexpr std::size_t kBackupVerdictBytesMax = 4096;
+constexpr std::size_t kReportedBackupsMax = 200;
+
+volatile std::sig_atomic_t backup_task_stopped = 0;
+
+void catch_backup_stop() {
+    struct sigaction action{};
+    action.sa_handler = [](int) { backup_task_stopped = 1; };
+    action.sa_flags = SA_RESTART;
+    ::sigaction(SIGINT, &action, nullptr);
+    ::sigaction(SIGTERM, &action, nullptr);
+}
+
+/// For this process and restic. The disk's class is the last of "best effort", since in "idle" a
+/// busy node would never be backed up, and a frozen database never thawed.
+void yield_to_other_tasks() {
+    constexpr int kLeastPriority = 19;
+    constexpr int kIoWhoProcess = 1;
+    constexpr int kIoBestEffortLast = (2 << 13) | 7;
+    ::setpriority(PRIO_PROCESS, 0, kLeastPriority);
+    ::syscall(SYS_ioprio_set, kIoWhoProcess, 0, kIoBestEffortLast);
+}
+
+class BackupTaskRun {
+public:
+    BackupTaskRun(Context& context, Api& api) : context_(context), api_(api) {}
+
+    /// Carries out the order and tells the servers.
+    Result<void> run() {
+        Result<void> done = work();
+        report_.error = done ? "" : done.error().message;
+        const auto told = ask("PUT", "report", wire::to_json(report_), kBackupServersWithin);
+        if (done && !told) {
+            return failure_of(told.error(), "it has succeeded, but no server could be told");
+        }
+        return done;
+    }
+
+private:
+    WallTime now() const { return context_.env().now(); }
+
+    /// Errors: Unavailable if no server has answered; any other is their refusal.
+    Result<std::string> ask(
+        const char* method, const char* what, const std::string& body, Duration patience
+    ) {
+        constexpr int kFirstServerError = 500;
+        for (const WallTime until = now() + patience;; context_.env().sleep(kBackupAskAgain)) {
+            auto reply = api_.exchange(method, {"volume", "backup-task", what}, {}, body);
+            if (reply && reply->status == 200) {
+                return std::move(reply->body);
+            }
+            if (reply && reply->status < kFirstServerError && reply->status != 429) {
+                return fail(ErrorCode::InvalidArgument, "{}", reply->body);
+            }
+            if (now() >= until || backup_task_stopped != 0) {
+                return fail(
+                    ErrorCode::Unavailable, "{}", reply ? reply->body : reply.error().message
+                );
+            }
+        }
+    }
+
+    Result<model::BackupPermit> ask_permit(Duration patience) {
+        NL_TRY(const std::string json, ask("GET", "permit", "", patience));
+        return wire::from_json<model::BackupPermit>(json);
+    }
+
+    Result<void> await_turn() {
+        std::string told;
+        for (const WallTime until = now() + kBackupTurnWithin;;) {
+            NL_TRY(permit_, ask_permit(kBackupServersWithin));
+            if (permit_.waits_for.empty()) {
+                return {};
+            }
+            if (now() >= until || backup_task_stopped != 0) {
+                return failure("it waited in vain for the job \"{}\" to end", permit_.waits_for);
+            }
+            if (std::exchange(told, permit_.waits_for) != permit_.waits_for) {
+                context_.error("Waiting for the job \"{}\" to end", told);
+            }
+            context_.env().sleep(kBackupAskAgain);
+        }
+    }
+
+    /// A volume that its holder has mounted must be let go when that ends, and one that is being
+    /// restored when a job takes it.
+    Result<void> goes_on() {
+        if (backup_task_stopped != 0) {
+            return fail(ErrorCode::Cancelled, "its job was stopped");
+        }
+        if (!watches_ || now() < watched_ + kBackupWatchEvery) {
+            return {};
+        }
+        watched_ = now();
+        const auto permit = ask_permit(Duration{});
+        if (!permit && permit.error().code != ErrorCode::Unavailable) {
+            return std::unexpected(permit.error());
+        }
+        if (permit && permit->paths != permit_.paths) {
+            return failure("the allocation that had mounted the volume has ended");
+        }
+        return {};
+    }
+
+    Restic make_restic() {
+        StringMap environment = context_.env().variables_with_prefix("");
+        std::erase_if(environment, [](const auto& one) { return one.first.starts_with("NOMAD_"); });
+        environment.insert(permit_.environment.begin(), permit_.environment.end());
+        if (permit_.order.action != model::kRestoreBackup) {
+            // Priorities count within a control group only, and engines have their own.
+            const unsigned half = std::max(std::thread::hardware_concurrency() / 2, 1U);
+            environment["GOMAXPROCS"] = fmt::format("{}", half);
+        }
+        return Restic(
+            {.program = context_.text("restic"),
+             .cache = context_.text("cache"),
+             .repository = permit_.repository,
+             .environment = std::move(environment),
+             .keys = permit_.keys,
+             .goes_on = [this] { return goes_on(); }}
+        );
+    }
+
+    Result<VolumeFolder> volume() const {
+        std::string path = context_.text("mount");
+        for (const std::string& one : permit_.paths) {
+            path = one.starts_with('/') ? one : fmt::format("{}/{}", context_.text("state"), one);
+            if (context_.env().file_exists(path)) {
+                break;
+            }
+        }
+        return look_at_volume(path, permit_.store_path);
+    }
+
+    Result<void> work() {
+        NL_TRY_VOID(await_turn());
+        report_.series = permit_.series;
+        const std::string& action = permit_.order.action;
+        Restic restic = make_restic();
+        if (action == model::kBackUp) {
+            return back_up(restic);
+        }
+        NL_TRY(const auto all, restic.open(false));
+        note_list(all);
+        if (action == model::kRestoreBackup) {
+            return restore(restic, all);
+        }
+        if (action == model::kListBackups) {
+            print_list(all);
+            return {};
+        }
+        if (all.empty()) {
+            return failure("the store holds no backup of this volume");
+        }
+        NL_TRY_VOID(restic.verify());
+        context_.line(
+            "Verified the backups of \"{}\": {} read whole, without errors",
+            permit_.order.name,
+            all.size()
+        );
+        return {};
+    }
+
+    void note_list(const std::vector<ResticSnapshot>& all) {
+        report_.listed = true;
+        report_.backups.clear();
+        for (std::size_t i = all.size() - std::min(all.size(), kReportedBackupsMax); i < all.size();
+             ++i) {
+            report_.backups.push_back(all[i].backup);
+        }
+    }
+
+    void print_list(const std::vector<ResticSnapshot>& all) const {
+        std::vector<Row> rows{{"ID", "Time", "Node"}};
+        for (const ResticSnapshot& one : all) {
+            rows.push_back(
+                {one.backup.id, context_.time(WallTime{one.backup.time}), one.backup.node}
+            );
+        }
+        context_.line("{}", table(rows));
+    }
+
+    /// Errors: Unavailable if no server has told how the program ended.
+    Result<void> run_command_once(const char* which, bool stoppable) {
+        std::string verdict;
+        const auto streamed = api_.stream(
+            {"volume", "backup-task", "command"},
+            {{"which", which}, {"alloc", permit_.command_alloc}, {"task", permit_.command_task}},
+            [&](std::string_view bytes) {
+                verdict += verdict.empty() ? strings::trim_left(bytes) : bytes;
+                return verdict.size() < kBackupVerdictBytesMax &&
+                       !(stoppable && backup_task_stopped != 0);
+            }
+        );
+        if (verdict == "ok") {
+            return {};
+        }
+        const ErrorCode code = streamed ? ErrorCode::Unavailable : streamed.error().code;
+        const bool refused = code == ErrorCode::NotFound || code == ErrorCode::PermissionDenied;
+        const bool ran = verdict.starts_with("exit code") || verdict.starts_with("it did not end");
+        return fail(
+            refused || ran ? ErrorCode::Aborted : ErrorCode::Unavailable,
+            "the command `{}` in task \"{}\" failed: {}",
+            which,
+            permit_.command_task,
+            !streamed         ? streamed.error().message
+            : verdict.empty() ? "it was interrupted"
+                              : verdict
+        );
+    }
+
+    /// It thaws what `before` has frozen, so it is tried until a server has run it.
+    Result<void> run_after() {
+        if (permit_.command_alloc.empty() || permit_.order.plan.after.empty()) {
+            return {};
+        }
+        for (const WallTime until = now() + kBackupServersWithin;;) {
+            Result<void> done = run_command_once("after", false);
+            if (done || done.error().code != ErrorCode::Unavailable || now() >= until) {
+                return done;
+            }
+            context_.env().sleep(kBackupAskAgain);
+        }
+    }
+
+    Result<Restic::Made> snapshot(Restic& restic, const std::vector<ResticSnapshot>& all) {
+        if (!permit_.command_alloc.empty() && !permit_.order.plan.before.empty()) {
+            NL_TRY_VOID(run_command_once("before", true));
+        }
+        NL_TRY(const VolumeFolder folder, volume());
+        if (folder.empty) {
+            return failure("the volume is empty: there is nothing to back up");
+        }
+        std::string parent;
+        for (const ResticSnapshot& one : all) {
+            parent = one.backup.series == permit_.series ? one.backup.id : parent;
+        }
+        watches_ = permit_.order.type == "csi" && !permit_.paths.empty();
+        auto made = restic.back_up(
+            folder.path, {{"", 0, permit_.node, permit_.series}, folder.root}, parent
+        );
+        watches_ = false;
+        return made;
+    }
+
+    Result<void> back_up(Restic& restic) {
+        // What can fail early does so before anything is frozen.
+        NL_TRY_VOID(volume());
+        NL_TRY(auto all, restic.open(true));
+        auto made = snapshot(restic, all);
+        const Result<void> thawed = run_after();
+        if (!made) {
+            made.error().message += thawed ? "" : "; " + thawed.error().message;
+            return std::unexpected(made.error());
+        }
+        report_.backup_id = made->id;
+        report_.size_bytes = made->size_bytes;
+        report_.added_bytes = made->added_bytes;
+        context_.line(
+            "Backed up \"{}\" as {}: {}, of which {} were new",
+            permit_.order.name,
+            made->id,
+            binary_size(static_cast<std::uint64_t>(made->size_bytes)),
+            binary_size(static_cast<std::uint64_t>(made->added_bytes))
+        );
+        NL_TRY_VOID(thawed);
+        NL_TRY(all, restic.snapshots(false));
+        note_list(all);
+        auto expired = expired_snapshots(all, permit_.series, permit_.order.plan.keep);
+        std::erase(expired, made->id);  // This node's clock may be behind that of the last one.
+        if (expired.empty()) {
+            return {};
+        }
+        NL_TRY_VOID_OR(restic.forget(expired), "the backup was made, but older ones stay");
+        std::erase_if(all, [&](const ResticSnapshot& one) {
+            return std::ranges::count(expired, one.backup.id) > 0;
+        });
+        note_list(all);
+        context_.line("Removed older backups: {}", join(expired, ", "));
+        return {};
+    }
+
+    Result<void> restore(Restic& restic, const std::vector<ResticSnapshot>& all) {
+        const model::BackupOrder& order = permit_.order;
+        NL_TRY(const ResticSnapshot chosen, choose_snapshot(all, order.backup_id, permit_.series));
+        NL_TRY(const VolumeFolder folder, volume());
+        if (!folder.empty && !order.replace) {
+            return failure(
+                "volume \"{}\" is not empty: -replace removes what it holds once the backup is "
+                "read",
+                order.name
+            );
+        }
+        watches_ = true;
+        const auto fill = [&](const std::string& into) -> Result<void> {
+            NL_TRY_VOID(restic.restore(chosen.backup.id, into));
+            NL_TRY_VOID(ask_permit(kBackupServersWithin));  // Still nobody uses the volume.
+            return {};
+        };
+        NL_TRY_VOID(replace_volume_content(folder, chosen.root, fill));
+        context_.line(
+            "Restored backup {} of {} into \"{}\"",
+            chosen.backup.id,
+            context_.time(WallTime{chosen.backup.time}),
+            order.name
+        );
+        return {};
+    }
+
+    Context& context_;
+    Api& api_;
+    model::BackupPermit permit_;
+    model::BackupReport report_;
+    bool watches_{false};
+    WallTime watched_;
+};
+
+Result<int> run_backup_task(Context& context, Api& api) {
+    if (context.text("restic").empty()) {
+        return failure("This is the task of backup jobs; `volume backup` starts one");
+    }
+    catch_backup_stop();
+    yield_to_other_tasks();
+    const Result<void> done = BackupTaskRun(context, api).run();
+    if (done) {
+        return 0;
+    }
+    // The driver makes it the reason in the task's last event; the log is for when that fails.
+    if (!context.env().write_file(context.text("failure"), done.error().message)) {
+        context.error("The reason could not be left for the driver");
+    }
+    return failure_of(done.error(), "Error");
+}
+
+}  // namespace
+
+void add_backup_task_commands(Registry& registry) {
+    registry.add(model::kBackupTaskCommand, "Be the task of a backup job", run_backup_task)
+        .hidden()
+        .help("What nodes run for `volume backup` and `volume restore`. Not for people.")
+        .text_flag("restic", "The program.")
+        .text_flag("cache", "The folder of its cache.")
+        .text_flag("state", "The client's state folder.")
+        .text_flag("mount", "Where the volume is, if the task has claimed it.")
+        .text_flag("failure", "The file that takes the reason of a failure.");
+}
+
+}  // namespace nl::cli

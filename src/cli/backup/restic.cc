@@ -1,0 +1,385 @@
+#include "cli/backup/restic.h"
+
+#include "base/strings.h"
+#include "cli/backup/volume_folder.h"
+#include "cli/output/format.h"
+#include "cli/requests/json.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <spawn.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <array>
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+#include <set>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::size_t kResticOutputMax = 32U << 20;
+constexpr std::size_t kResticErrorShownMax = 600;
+constexpr int kResticLookMs = 500;
+/// An interrupted restic has so many looks to give up its lock.
+constexpr int kResticGraceLooks = 20;
+constexpr int kResticLockTries = 12;
+constexpr int kResticLockPauseLooks = 10;
+/// Of `restic backup`: the snapshot was made, but some files could not be read.
+constexpr int kResticIncomplete = 3;
+constexpr std::size_t kSnapshotIdChars = 8;
+constexpr std::string_view kSeriesTag = "series=";
+constexpr std::string_view kRootTag = "root=";
+
+std::vector<char*> c_texts(std::vector<std::string>& words) {
+    std::vector<char*> out;
+    out.reserve(words.size() + 1);
+    for (std::string& word : words) {
+        out.push_back(word.data());
+    }
+    out.push_back(nullptr);
+    return out;
+}
+
+struct ResticProcess {
+    pid_t pid{-1};
+    /// Its standard output and error; -1 after their ends.
+    std::array<pollfd, 2> pipes{};
+};
+
+Result<ResticProcess> spawn_restic(
+    std::vector<std::string> argv, std::vector<std::string> env, const std::string& folder
+) {
+    std::array<int, 2> out{-1, -1};
+    std::array<int, 2> err{-1, -1};
+    if (::pipe2(out.data(), O_CLOEXEC) != 0 || ::pipe2(err.data(), O_CLOEXEC) != 0) {
+        return fail(ErrorCode::Unavailable, "no pipe for restic: {}", std::strerror(errno));
+    }
+    posix_spawn_file_actions_t actions;
+    ::posix_spawn_file_actions_init(&actions);
+    ::posix_spawn_file_actions_adddup2(&actions, out[1], STDOUT_FILENO);
+    ::posix_spawn_file_actions_adddup2(&actions, err[1], STDERR_FILENO);
+    if (!folder.empty()) {
+        ::posix_spawn_file_actions_addchdir_np(&actions, folder.c_str());
+    }
+    ResticProcess process{-1, {{{out[0], POLLIN, 0}, {err[0], POLLIN, 0}}}};
+    const int error = ::posix_spawn(
+        &process.pid, argv[0].c_str(), &actions, nullptr, c_texts(argv).data(), c_texts(env).data()
+    );
+    ::posix_spawn_file_actions_destroy(&actions);
+    ::close(out[1]);
+    ::close(err[1]);
+    if (error != 0) {
+        ::close(out[0]);
+        ::close(err[0]);
+        return fail(ErrorCode::Unavailable, "{} cannot be run: {}", argv[0], std::strerror(error));
+    }
+    return process;
+}
+
+void take_restic_output(pollfd& pipe, std::string& into) {
+    if (pipe.fd < 0 || pipe.revents == 0) {
+        return;
+    }
+    std::array<char, 16384> bytes{};
+    const ssize_t count = ::read(pipe.fd, bytes.data(), bytes.size());
+    if (count > 0 && into.size() < kResticOutputMax) {
+        into.append(bytes.data(), static_cast<std::size_t>(count));
+    } else if (count == 0 || (count < 0 && errno != EINTR)) {
+        ::close(pipe.fd);
+        pipe.fd = -1;
+    }
+}
+
+/// The end of what restic said, in one line.
+std::string restic_words(std::string_view errors) {
+    const std::string_view said = strings::trim(errors);
+    const std::size_t cut = said.size() - std::min(said.size(), kResticErrorShownMax);
+    const std::string_view end = said.substr(cut == 0 ? 0 : strings::character_start(said, cut));
+    return (cut == 0 ? "" : "...") + strings::replace_all(end, "\n", " ");
+}
+
+std::unexpected<Error> restic_failure(std::string_view verb, int code, std::string_view errors) {
+    return fail(
+        ErrorCode::Unavailable,
+        "restic {} failed: {}",
+        verb,
+        errors.empty() ? fmt::format("exit code {}", code) : restic_words(errors)
+    );
+}
+
+/// Only where the store has said so: a repository made over one that could not be reached for a
+/// moment would replace its key.
+bool says_no_repository(const std::string& errors) {
+    return errors.contains("unable to open config file") &&
+           (errors.contains("no such file or directory") || errors.contains("does not exist"));
+}
+
+/// The first file of which `restic backup --json` complains although it is still there; "" if all
+/// were only removed while it ran, as databases do with their logs.
+std::string unreadable_file(std::string_view errors, const std::string& folder) {
+    for (const std::string_view line : strings::split(errors, "\n")) {
+        const Value said = parse_json(line).value_or(Value());
+        const std::string item = Doc(said)["item"].text();
+        const Doc error = Doc(said)["error"];
+        if (item.empty() || error["Err"].integer() == ENOENT ||
+            error["message"].text().contains("no such file or directory")) {
+            continue;
+        }
+        struct stat info{};
+        const std::string path = item.starts_with('/') ? item : fmt::format("{}/{}", folder, item);
+        if (::lstat(path.c_str(), &info) == 0 || errno != ENOENT) {
+            return item;
+        }
+    }
+    return "";
+}
+
+}  // namespace
+
+Result<std::vector<ResticSnapshot>> read_restic_snapshots(std::string_view json) {
+    NL_TRY(const Value list, parse_json(json));
+    std::vector<ResticSnapshot> out;
+    for (const Value& item : Doc(list).list()) {
+        const Doc given(item);
+        ResticSnapshot& one = out.emplace_back();
+        one.backup.id = given["id"].text().substr(0, kSnapshotIdChars);
+        one.backup.time = read_time(given["time"]).unix_ns;
+        one.backup.node = given["hostname"].text();
+        for (const std::string& tag : texts(given["tags"].list())) {
+            if (tag.starts_with(kSeriesTag)) {
+                one.backup.series = tag.substr(kSeriesTag.size());
+            } else if (tag.starts_with(kRootTag)) {
+                one.root = tag.substr(kRootTag.size());
+            }
+        }
+    }
+    std::ranges::stable_sort(out, {}, [](const ResticSnapshot& one) { return one.backup.time; });
+    return out;
+}
+
+std::vector<std::string> expired_snapshots(
+    const std::vector<ResticSnapshot>& all, const std::string& series, std::int64_t keep
+) {
+    std::vector<std::string> own;
+    for (const ResticSnapshot& one : all) {
+        if (keep > 0 && one.backup.series == series) {
+            own.push_back(one.backup.id);
+        }
+    }
+    own.resize(own.size() - std::min(own.size(), static_cast<std::size_t>(keep)));
+    return own;
+}
+
+Result<ResticSnapshot> choose_snapshot(
+    const std::vector<ResticSnapshot>& all, const std::string& id, const std::string& series
+) {
+    std::vector<const ResticSnapshot*> fitting;
+    std::set<std::string> nodes;
+    for (const ResticSnapshot& one : all) {
+        nodes.insert(one.backup.node);
+        if (id.empty() ? one.backup.series == series
+                       : one.backup.id.starts_with(id.substr(0, kSnapshotIdChars))) {
+            fitting.push_back(&one);
+        }
+    }
+    if (!id.empty() && fitting.size() != 1) {
+        return fail(
+            ErrorCode::NotFound,
+            "{} backups have an id that begins with \"{}\": `volume backup -list` shows them all",
+            fitting.empty() ? "no" : "several",
+            id
+        );
+    }
+    if (!fitting.empty()) {
+        return *fitting.back();
+    }
+    if (all.empty()) {
+        return fail(ErrorCode::NotFound, "the store holds no backup of this volume");
+    }
+    if (nodes.size() > 1) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "there are backups of several nodes ({}): choose one with -backup, from those that "
+            "`volume backup -list` shows",
+            fmt::join(nodes, ", ")
+        );
+    }
+    return all.back();
+}
+
+Result<Restic::Ended> Restic::run_once(
+    const std::vector<std::string>& words, const std::string& folder
+) {
+    std::vector<std::string> argv{options_.program};
+    argv.insert(argv.end(), words.begin(), words.end());
+    std::vector<std::string> env{
+        "RESTIC_REPOSITORY=" + options_.repository,
+        "RESTIC_PASSWORD=" + options_.keys.at(key_),
+        "RESTIC_CACHE_DIR=" + options_.cache,
+    };
+    for (const auto& [name, value] : options_.environment) {
+        env.push_back(fmt::format("{}={}", name, value));
+    }
+    NL_TRY_VOID(options_.goes_on());
+    NL_TRY(ResticProcess process, spawn_restic(std::move(argv), std::move(env), folder));
+    Ended out;
+    Result<void> wanted;
+    int grace = kResticGraceLooks;
+    while (process.pipes[0].fd >= 0 || process.pipes[1].fd >= 0) {
+        const int ready = ::poll(process.pipes.data(), process.pipes.size(), kResticLookMs);
+        if (ready > 0) {
+            take_restic_output(process.pipes[0], out.out);
+            take_restic_output(process.pipes[1], out.errors);
+        }
+        if (wanted) {
+            wanted = options_.goes_on();
+            if (!wanted) {
+                ::kill(process.pid, SIGINT);
+            }
+        } else if (ready == 0 && --grace == 0) {
+            ::kill(process.pid, SIGKILL);
+        }
+    }
+    int status = 0;
+    while (::waitpid(process.pid, &status, 0) < 0 && errno == EINTR) {
+    }
+    NL_TRY_VOID(wanted);
+    if (WIFSIGNALED(status)) {
+        return fail(
+            ErrorCode::Unavailable,
+            "restic {} was ended by signal {}{}",
+            words.front(),
+            WTERMSIG(status),
+            WTERMSIG(status) == SIGKILL ? ", as when the node has no memory left" : ""
+        );
+    }
+    out.code = WEXITSTATUS(status);
+    return out;
+}
+
+Result<Restic::Ended> Restic::run(
+    const std::vector<std::string>& words, const std::string& folder
+) {
+    for (int tries = 1;; ++tries) {
+        NL_TRY(Ended ended, run_once(words, folder));
+        if (ended.code == 0 || !ended.errors.contains("already locked") ||
+            tries == kResticLockTries) {
+            return ended;
+        }
+        // It removes only the locks of processes that are gone.
+        NL_TRY_VOID(run_once({"unlock"}, ""));
+        for (int look = 0; tries > 1 && look < kResticLockPauseLooks; ++look) {
+            ::poll(nullptr, 0, kResticLookMs);
+            NL_TRY_VOID(options_.goes_on());
+        }
+    }
+}
+
+Result<std::string> Restic::output_of(const std::vector<std::string>& words) {
+    NL_TRY(Ended ended, run(words));
+    if (ended.code != 0) {
+        return restic_failure(words.front(), ended.code, ended.errors);
+    }
+    return std::move(ended.out);
+}
+
+Result<std::vector<ResticSnapshot>> Restic::snapshots(bool locks) {
+    NL_TRY(
+        const Ended ended, run({"snapshots", "--json", locks ? "--cleanup-cache" : "--no-lock"})
+    );
+    if (ended.code == 0) {
+        return read_restic_snapshots(ended.out);
+    }
+    if (ended.errors.contains("wrong password")) {
+        return fail(
+            ErrorCode::PermissionDenied,
+            "the backups in {} were made with another key: import that of the cluster that made "
+            "them with `operator store key -import FILE`",
+            options_.repository
+        );
+    }
+    if (says_no_repository(ended.errors)) {
+        return fail(ErrorCode::NotFound, "there are no backups in {}", options_.repository);
+    }
+    return restic_failure("snapshots", ended.code, ended.errors);
+}
+
+Result<std::vector<ResticSnapshot>> Restic::open(bool writes) {
+    auto found = snapshots(writes);
+    while (!found && found.error().code == ErrorCode::PermissionDenied &&
+           key_ + 1 < options_.keys.size()) {
+        ++key_;
+        found = snapshots(writes);
+    }
+    if (!found && found.error().code == ErrorCode::NotFound && writes) {
+        NL_TRY_VOID(output_of({"init"}));
+        return {};
+    }
+    return found;
+}
+
+Result<Restic::Made> Restic::back_up(
+    const std::string& folder, const ResticSnapshot& labels, const std::string& parent
+) {
+    // "." puts the files at the snapshot's top, wherever the volume is mounted.
+    NL_TRY(
+        const Ended ended,
+        run({"backup",
+             "--json",
+             "--quiet",
+             "--host=" + labels.backup.node,
+             fmt::format(
+                 "--tag={}{},{}{}", kSeriesTag, labels.backup.series, kRootTag, labels.root
+             ),
+             fmt::format("--exclude={}", kRestoreFolder),
+             parent.empty() ? "--force" : "--parent=" + parent,
+             "."},
+            folder)
+    );
+    const Value summary =
+        parse_json(strings::split(strings::trim(ended.out), "\n").back()).value_or(Value());
+    Made made{
+        Doc(summary)["snapshot_id"].text().substr(0, kSnapshotIdChars),
+        Doc(summary)["total_bytes_processed"].integer(),
+        Doc(summary)["data_added"].integer()
+    };
+    if (made.id.empty() || (ended.code != 0 && ended.code != kResticIncomplete)) {
+        return restic_failure("backup", ended.code, ended.errors);
+    }
+    if (const std::string file = unreadable_file(ended.errors, folder); !file.empty()) {
+        // Nobody may restore it in the belief that it is whole.
+        const auto gone = output_of({"forget", made.id});
+        return fail(
+            ErrorCode::Unavailable,
+            "restic could not read {}{}",
+            file,
+            gone ? "" : fmt::format("; the backup {} is not whole", made.id)
+        );
+    }
+    return made;
+}
+
+Result<void> Restic::forget(const std::vector<std::string>& ids) {
+    std::vector<std::string> words{"forget", "--quiet", "--prune"};
+    words.insert(words.end(), ids.begin(), ids.end());
+    NL_TRY_VOID(output_of(words));
+    return {};
+}
+
+Result<void> Restic::verify() {
+    NL_TRY_VOID(output_of({"check", "--quiet", "--read-data"}));
+    return {};
+}
+
+Result<void> Restic::restore(const std::string& id, const std::string& folder) {
+    // Without a lock it works with a store that may only be read.
+    NL_TRY_VOID(output_of({"restore", "--quiet", "--no-lock", "--target=" + folder, id}));
+    return {};
+}
+
+}  // namespace nl::cli
