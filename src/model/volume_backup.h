@@ -93,7 +93,7 @@ struct BackupOrder {
 /// What the task needs for its order. Secret: it goes to that task alone.
 struct BackupPermit {
     BackupOrder order{};
-    /// A job that works on the same backups or volume and comes first. Nothing else is set then.
+    /// A job that has the same backups or volume and must end first. Nothing else counts then.
     std::string waits_for{};
     /// As restic names it.
     std::string repository{};

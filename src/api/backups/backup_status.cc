@@ -78,19 +78,22 @@ std::shared_ptr<const model::Job> backup_schedule(
 }
 
 Result<void> check_volume_unused(const Context& context, const server::BackupVolume& volume) {
-    const auto users = server::volume_users(context.state, volume);
-    if (users.empty()) {
-        return {};
+    for (const state::AllocView& user : server::volume_users(context.state, volume)) {
+        if (!user.server_terminal()) {
+            return fail(
+                ErrorCode::Conflict,
+                "volume \"{}\" is in use by job \"{}\": stop that first, or restore into another "
+                "volume",
+                volume.name,
+                volume_user_name(user, volume)
+            );
+        }
     }
-    const state::AllocView& user = users.front();
-    return fail(
-        ErrorCode::Conflict,
-        "volume \"{}\" is in use by {}: {}, or restore into another volume",
-        volume.name,
-        user.namespace_() == volume.namespace_ ? fmt::format("job \"{}\"", user.job_id())
-                                               : "a job of another namespace",
-        user.server_terminal() ? "wait until its tasks have ended" : "stop that first"
-    );
+    return {};
+}
+
+std::string volume_user_name(const state::AllocView& user, const server::BackupVolume& volume) {
+    return user.namespace_() == volume.namespace_ ? user.job_id() : "(of another namespace)";
 }
 
 Result<model::VolumeBackupStatus> backup_status(

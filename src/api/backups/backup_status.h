@@ -14,8 +14,10 @@ std::shared_ptr<const model::Job> backup_schedule(
     const Context& context, const server::BackupVolume& volume
 );
 
-/// Whether something may be restored into the volume now. Errors: Conflict, naming who uses it.
+/// Whether all that use the volume are ending anyway. Errors: Conflict, naming one that is not.
 Result<void> check_volume_unused(const Context& context, const server::BackupVolume& volume);
+/// The job of an allocation, as those may know it who see the volume.
+std::string volume_user_name(const state::AllocView& user, const server::BackupVolume& volume);
 
 /// Errors: Unavailable (this server cannot decrypt its records).
 Result<model::VolumeBackupStatus> backup_status(

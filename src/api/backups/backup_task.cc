@@ -234,6 +234,11 @@ Result<void> permit_volume(
             }
         }
         NL_TRY_VOID(check_volume_unused(context, volume));
+        // Whoever stops a job and restores its volume means both.
+        if (const auto ending = server::volume_users(context.state, volume); !ending.empty()) {
+            out.waits_for = volume_user_name(ending.front(), volume);
+            return {};
+        }
     }
     NL_TRY(out.paths, backup_volume_paths(task, volume, node, context));
     const model::BackupPlan& plan = task.order.plan;

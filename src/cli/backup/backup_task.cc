@@ -118,12 +118,14 @@ private:
             return {};
         }
         watched_ = now();
-        const auto permit = ask_permit(Duration{});
-        if (!permit && permit.error().code != ErrorCode::Unavailable) {
-            return std::unexpected(permit.error());
-        }
-        if (permit && permit->paths != permit_.paths) {
-            return failure("the allocation that had mounted the volume has ended");
+        const Result<void> still = check_permit(Duration{});
+        return !still && still.error().code == ErrorCode::Unavailable ? Result<void>() : still;
+    }
+
+    Result<void> check_permit(Duration patience) {
+        NL_TRY(const model::BackupPermit permit, ask_permit(patience));
+        if (!permit.waits_for.empty() || permit.paths != permit_.paths) {
+            return failure("the volume has changed hands meanwhile");
         }
         return {};
     }
@@ -320,8 +322,7 @@ private:
         watches_ = true;
         const auto fill = [&](const std::string& into) -> Result<void> {
             NL_TRY_VOID(restic.restore(chosen.backup.id, into));
-            NL_TRY_VOID(ask_permit(kBackupServersWithin));  // Still nobody uses the volume.
-            return {};
+            return check_permit(kBackupServersWithin);
         };
         NL_TRY_VOID(replace_volume_content(folder, chosen.root, fill));
         context_.line(

@@ -137,7 +137,8 @@ model::Job backup_job(
     const model::CSIVolume* claimed = nullptr;
     if (const auto volume = node.empty() ? ordered_volume(snapshot, ns, order) : std::nullopt) {
         // One that is in use is read where it is mounted: a second claim might have to wait.
-        const auto users = volume_users(snapshot, *volume);
+        auto users = volume_users(snapshot, *volume);
+        std::erase_if(users, [](const state::AllocView& one) { return one.server_terminal(); });
         const auto runs = std::ranges::find(
             users, model::AllocClientStatus::Running, &state::AllocView::client_status
         );

@@ -1,0 +1,64 @@
+// Which snapshots go and which one is restored, and that a restore which fails loses nothing.
+#include "cli/backup/restic.h"
+
+#include "cli/backup/volume_folder.h"
+#include "io/files.h"
+#include "io/testing/temp_dir.h"
+
+#include <gtest/gtest.h>
+
+namespace nl::cli {
+namespace {
+
+using SnapshotIds = std::vector<std::string>;
+
+/// Out of order, and with one that somebody made with restic alone.
+std::vector<ResticSnapshot> some_snapshots() {
+    return read_restic_snapshots(R"([
+        {"id": "bbbb0002ff", "time": "2026-03-02T04:00:00.5+01:00", "hostname": "n1",
+         "tags": ["series=one", "root=70:70:700"]},
+        {"id": "aaaa0001ff", "time": "2026-03-01T03:00:00Z", "hostname": "n1", "tags": ["series=one"]},
+        {"id": "bbbb0003ff", "time": "2026-03-02T03:30:00Z", "hostname": "n1", "tags": ["series=two"]},
+        {"id": "cccc0000ff", "time": "2026-02-01T03:00:00Z", "hostname": "n1"}])")
+        .value();
+}
+
+TEST(BackupSnapshots, OnlyTheOldestOfTheOwnSeriesExpire) {
+    const auto all = some_snapshots();
+    EXPECT_EQ(expired_snapshots(all, "one", 1), SnapshotIds{"aaaa0001"});
+    EXPECT_EQ(expired_snapshots(all, "one", 2), SnapshotIds{});
+    EXPECT_EQ(expired_snapshots(all, "one", 0), SnapshotIds{});
+    EXPECT_EQ(expired_snapshots(all, "three", 1), SnapshotIds{});
+}
+
+TEST(BackupSnapshots, ARestoreTakesItsOwnNewestAndNeverGuessesBetweenNodes) {
+    auto all = some_snapshots();
+    EXPECT_EQ(choose_snapshot(all, "", "one").value().root, "70:70:700");
+    EXPECT_EQ(choose_snapshot(all, "", "new").value().backup.id, "bbbb0003");
+    EXPECT_EQ(choose_snapshot(all, "aa", "two").value().backup.id, "aaaa0001");
+    EXPECT_FALSE(choose_snapshot(all, "bbbb", "one"));
+    EXPECT_FALSE(choose_snapshot(all, "dddd", "one"));
+    EXPECT_FALSE(choose_snapshot({}, "", "one"));
+    all.back().backup.node = "n2";
+    EXPECT_FALSE(choose_snapshot(all, "", "new"));
+    EXPECT_EQ(choose_snapshot(all, "", "one").value().backup.id, "bbbb0002");
+}
+
+TEST(BackupFolder, ARestoreThatFailsLeavesWhatWasThere) {
+    const io::TempDir temp;
+    ASSERT_TRUE(io::write_file_atomic(temp.path() + "/old", "1"));
+    const VolumeFolder volume = look_at_volume(temp.path(), "").value();
+    Result<void> outcome = fail(ErrorCode::Unavailable, "the store is away");
+    const auto fill = [&](const std::string& folder) {
+        EXPECT_TRUE(io::write_file_atomic(folder + "/new", "2"));
+        return outcome;
+    };
+    EXPECT_FALSE(replace_volume_content(volume, "", fill));
+    EXPECT_EQ(io::list_directory(volume.path).value(), SnapshotIds{"old"});
+    outcome = {};
+    EXPECT_TRUE(replace_volume_content(volume, "", fill));
+    EXPECT_EQ(io::list_directory(volume.path).value(), SnapshotIds{"new"});
+}
+
+}  // namespace
+}  // namespace nl::cli
