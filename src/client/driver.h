@@ -243,6 +243,8 @@ struct RecoverFailed {
 /// `destroy`.
 struct Exited {
     ExitResult result;
+    /// Of its output, where it did not succeed; added by the agent.
+    std::string last_error{};
 };
 /// The end of stop, signal and destroy.
 struct CallDone {

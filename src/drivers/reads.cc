@@ -345,7 +345,12 @@ Result<void> Reads::run(Call& call) {
     }
     switch (r.method) {
         case protocol::CallMethod::UsageHistory:
-            options_.usage_history(r.command, [&](const model::AllocUsage& usage) {
+            options_.usage_history(r.command, [&](model::AllocUsage usage) {
+                for (auto* list : {&usage.times, &usage.cpu_mhz, &usage.memory_bytes}) {
+                    if (r.limit > 0 && std::ssize(*list) > r.limit) {
+                        list->erase(list->begin(), list->end() - r.limit);
+                    }
+                }
                 return send(call, encode(usage));
             });
             return {};

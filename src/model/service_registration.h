@@ -72,6 +72,8 @@ struct CheckQueryResult {
     std::string task{};
     std::string service{};
     std::string check{};
+    /// Ours, when asked for: the statuses of the last probes, oldest first.
+    std::vector<std::string> history{};
 
     NL_FIELDS(
         CheckQueryResult,
@@ -84,7 +86,8 @@ struct CheckQueryResult {
         (7, group),
         (8, task),
         (9, service),
-        (10, check)
+        (10, check),
+        (11, history)
     )
 };
 

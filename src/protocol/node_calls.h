@@ -51,7 +51,7 @@ enum class CallMethod : unsigned char {
     VolumeRegister = 41,
     VolumeDelete = 42,
     // What the allocations have used whose ids `command` lists, or all: a model::AllocUsage for
-    // each that runs, of which the node fills in its id and the measurements.
+    // each that runs, of which the node fills in its id and the measurements, the last `limit`.
     UsageHistory = 43,
     // Logs that the node keeps of allocations that are gone: a KeptLogs for each. `path` begins
     // their ids; or `set` has the keys namespace and job.

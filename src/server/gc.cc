@@ -1,6 +1,7 @@
 #include "server/gc.h"
 
 #include "model/runs/steps.h"
+#include "server/verdicts/verdicts.h"
 #include "state/commands/deployment.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"
@@ -256,6 +257,17 @@ private:
         return full;
     }
 
+    /// A failed release stays for a day with its allocations: its job's verdict tells of it.
+    bool is_in_verdict(const Uuid& deployment) const {
+        const model::Deployment* d = force_ ? nullptr : snapshot_.deployment(deployment);
+        if (d == nullptr || d->status != model::DeploymentStatus::Failed ||
+            is_old(d->modify_time, wall_, kRollbackShown)) {
+            return false;
+        }
+        const auto job = snapshot_.job(d->namespace_, d->job_id);
+        return !is_dead(job) && failed_release(snapshot_, *job, wall_) == d;
+    }
+
     void collect_evals() {
         state::commands::EvalDelete evals;
         for (const model::Evaluation& eval : snapshot_.evals()) {
@@ -282,6 +294,7 @@ private:
             std::vector<Uuid> spent;
             for (const state::AllocView alloc : snapshot_.allocs_of_eval(eval.id)) {
                 if (is_spent(alloc, job) && !retention_.keeps(alloc) &&
+                    !is_in_verdict(alloc.deployment_id()) &&
                     (at_once || is_old(alloc.modify_time(), wall_, age))) {
                     spent.push_back(alloc.id());
                 } else {
@@ -356,7 +369,7 @@ private:
             if (is_full(deployments.deployments.size())) {
                 break;
             }
-            if (model::is_active(d.status) ||
+            if (model::is_active(d.status) || is_in_verdict(d.id) ||
                 (!force_ && !is_old(d.modify_time, wall_, options_.deployment_threshold))) {
                 continue;
             }

@@ -56,6 +56,16 @@ void unpack_type(std::string& type) {
     }
 }
 
+bool is_eventful(const Map<model::TaskState>& tasks) {
+    return std::ranges::any_of(tasks, [](const auto& entry) {
+        const model::TaskState& task = entry.second;
+        // Every task is received and set up.
+        constexpr std::size_t kUsualEvents = 2;
+        return task.failed || task.restarts > 0 || task.trouble || !task.paused.empty() ||
+               (task.state == "pending" && task.events.size() > kUsualEvents);
+    });
+}
+
 }  // namespace
 
 PackedStates::PackedStates(const Map<model::TaskState>& tasks) {
@@ -68,24 +78,24 @@ PackedStates::PackedStates(const Map<model::TaskState>& tasks) {
             pack_type(event.type);
         }
     }
-    hold(encode(packed));
+    hold(encode(packed), is_eventful(tasks));
 }
 
 Result<PackedStates> PackedStates::from_bytes(BytesView bytes) {
     PackedStates states;
     if (!bytes.empty()) {
         NL_TRY(const TaskStates checked, decode<TaskStates>(bytes));
-        static_cast<void>(checked);
-        states.hold(bytes);
+        states.hold(bytes, is_eventful(checked.tasks));
     }
     return states;
 }
 
-void PackedStates::hold(BytesView bytes) {
-    NL_ASSERT(bytes.size() <= std::numeric_limits<std::uint32_t>::max());
+void PackedStates::hold(BytesView bytes, bool eventful) {
+    constexpr std::uint32_t kSizeMax = std::numeric_limits<std::int32_t>::max();
+    NL_ASSERT(bytes.size() <= kSizeMax);
     NL_ASSERT(data_ == nullptr);
     data_ = new (::operator new(sizeof(Head) + bytes.size()))
-        Head{1, static_cast<std::uint32_t>(bytes.size())};
+        Head{1, static_cast<std::uint32_t>(bytes.size()) & kSizeMax, eventful};
     std::memcpy(data_ + 1, bytes.data(), bytes.size());
 }
 

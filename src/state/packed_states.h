@@ -31,15 +31,19 @@ public:
     explicit operator bool() const { return data_ != nullptr; }
     BytesView bytes() const;
     Map<model::TaskState> tasks() const;
+    /// Without unpacking: no task has failed, was restarted or paused, has a failing check or waits
+    /// for something before its start.
+    bool is_uneventful() const { return data_ == nullptr || data_->eventful == 0; }
 
 private:
-    void hold(BytesView bytes);
+    void hold(BytesView bytes, bool eventful);
 
     /// Followed by the content. The count is no atomic, for the reason state/containers/ref.h
     /// gives.
     struct Head {
         std::uint32_t count;
-        std::uint32_t size;
+        std::uint32_t size : 31;
+        std::uint32_t eventful : 1;
     };
     Head* data_{nullptr};
 };

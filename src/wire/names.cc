@@ -132,9 +132,17 @@ constexpr auto kAddition = std::to_array<Field>({
     {"ServiceRegistration", "unhealthy"},
     {"Service", "publish"},
     {"JobStatusesJob", "counts"},
+    {"JobStatusesJob", "verdict"},
     {"NodeListStub", "usage"},
+    {"NodeListStub", "verdict"},
+    {"CheckQueryResult", "history"},
     {"Allocation", "rollout"},
     {"AllocListStub", "rollout"},
+});
+
+constexpr auto kInternal = std::to_array<Field>({
+    {"CSIVolume", "kept"},
+    {"TaskState", "trouble"},
 });
 
 constexpr auto kOnlyAsWritten = std::to_array<Field>({
@@ -209,6 +217,9 @@ constexpr auto kEmptyNotNull = std::to_array<Field>({
     {"Explanation", ""},
     {"CSIVolume", "read_allocs"},
     {"CSIVolume", "write_allocs"},
+    {"Overview", ""},
+    {"RunStrip", ""},
+    {"ClusterUsage", ""},
 });
 
 template <std::size_t N>
@@ -268,7 +279,7 @@ bool is_addition(std::string_view type, std::string_view field) {
     return contains(kAddition, type, field);
 }
 bool is_internal(std::string_view type, std::string_view field) {
-    return type == "CSIVolume" && field == "kept";
+    return contains(kInternal, type, field);
 }
 bool only_as_written(std::string_view type, std::string_view field) {
     return contains(kOnlyAsWritten, type, field);

@@ -7,6 +7,7 @@
 #include "model/allocation/evaluation.h"
 #include "model/answers/answers.h"
 #include "model/answers/client_stats.h"
+#include "model/answers/cluster_overview.h"
 #include "model/answers/job_answers.h"
 #include "model/answers/job_diff.h"
 #include "model/answers/node_answers.h"
@@ -65,6 +66,8 @@ const JsonSchemas& schemas() {
         PublishedPorts,
         JobRestart,
         Explanation,
+        Overview,
+        ClusterUsage,
         ScalingPolicy,
         ScalingPolicyListStub,
         Node,

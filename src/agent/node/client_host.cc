@@ -7,6 +7,7 @@
 #include "agent/node/parts/node_facts.h"
 #include "agent/node/self_drain.h"
 #include "drivers/files/blob_store.h"
+#include "drivers/logs/last_error.h"
 #include "io/files.h"
 #include "io/log.h"
 
@@ -106,8 +107,11 @@ Result<void> ClientHostImpl::open() {
                              ) { facts->set_vault_attributes(std::move(found)); }
         }
     );
-    checks_ = std::make_unique<drivers::CheckProber>([loop = &loop_](client::CheckDone done) {
-        loop->feed(std::move(done));
+    checks_ = std::make_unique<drivers::CheckProber>([this](client::CheckDone done) {
+        if (!done.success) {
+            done.last_error = drivers::last_error_of_alloc(setup_.alloc_dir, done.alloc);
+        }
+        loop_.feed(std::move(done));
     });
     setup_.rebooted = was_rebooted(setup_.state_dir);
     NL_TRY_VOID(facts_.open(publisher_.get()));

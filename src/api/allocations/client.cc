@@ -445,24 +445,34 @@ Outcome alloc_stats(const Request& request, const PathValues& path, const Contex
 }
 
 /// The last answers of its services' checks, by their ids.
-Outcome alloc_checks(const Request&, const PathValues& path, const Context& context) {
+Outcome alloc_checks(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(const bool history, flag(request, "history"));
     NL_TRY(auto call, alloc_call(protocol::CallMethod::Checks, path[0], context));
-    return ask_node(std::move(call), [](const Context&, const NodeAnswered& answered) -> Outcome {
-        if (!answered.items) {
-            return error_response(answered.items.error());
+    return ask_node(
+        std::move(call),
+        [history](const Context&, const NodeAnswered& answered) -> Outcome {
+            if (!answered.items) {
+                return error_response(answered.items.error());
+            }
+            if (answered.items->empty()) {
+                return json_response("null");
+            }
+            std::string out = "{";
+            for (const Bytes& item : *answered.items) {
+                NL_TRY(auto result, decode<model::CheckQueryResult>(item));
+                if (!history) {
+                    result.history.clear();
+                }
+                out += fmt::format(
+                    "{}{}:{}",
+                    out.size() > 1 ? "," : "",
+                    json_quote(result.id),
+                    wire::to_json(result)
+                );
+            }
+            return json_response(out + "}");
         }
-        if (answered.items->empty()) {
-            return json_response("null");
-        }
-        std::string out = "{";
-        for (const Bytes& item : *answered.items) {
-            NL_TRY(auto result, decode<model::CheckQueryResult>(item));
-            out += fmt::format(
-                "{}{}:{}", out.size() > 1 ? "," : "", json_quote(result.id), wire::to_json(result)
-            );
-        }
-        return json_response(out + "}");
-    });
+    );
 }
 
 // ---- lifecycle
@@ -592,10 +602,10 @@ constexpr Route kClientRoutes[] = {
      "What an allocation uses.",
      alloc_stats,
      {.answer = "AllocResourceUsage", .timer = "client_allocations.stats"}},
-    {{kGet, "/v1/client/allocation/{alloc}/checks", Where::Server, "alloc:read-job", ""},
+    {{kGet, "/v1/client/allocation/{alloc}/checks", Where::Server, "alloc:read-job", "history"},
      "The checks of an allocation's services.",
      alloc_checks},
-    {{kGet, "/v1/allocation/{alloc}/checks", Where::Server, "alloc:read-job", ""},
+    {{kGet, "/v1/allocation/{alloc}/checks", Where::Server, "alloc:read-job", "history"},
      "The checks of an allocation's services.",
      alloc_checks},
     {{kGet, "/v1/client/allocation/{alloc}/snapshot", Where::Server, "alloc:read-fs", ""},

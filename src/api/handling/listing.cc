@@ -189,7 +189,10 @@ model::NodeListStub node_stub(const model::Node& node, NodeStubOptions options) 
 }
 
 Result<Look> list_nodes(
-    std::vector<const model::Node*> nodes, const ReadOptions& options, NodeStubOptions stubs
+    const Context&,
+    std::vector<const model::Node*> nodes,
+    const ReadOptions& options,
+    NodeStubOptions stubs
 ) {
     sort_by(nodes, false, [](const model::Node* node) { return node->id; });
     return list_page(

@@ -140,7 +140,10 @@ struct NodeStubOptions {
 };
 model::NodeListStub node_stub(const model::Node& node, NodeStubOptions options);
 Result<Look> list_nodes(
-    std::vector<const model::Node*> nodes, const ReadOptions& options, NodeStubOptions stubs
+    const Context& context,
+    std::vector<const model::Node*> nodes,
+    const ReadOptions& options,
+    NodeStubOptions stubs
 );
 
 struct AllocStubOptions {

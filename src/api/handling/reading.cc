@@ -91,7 +91,8 @@ Result<Look> look_or_share(const Reading& reading, const Context& context, bool 
         return reading.look(context, reading.options);
     }
     const Index state = context.state.index();
-    if (const auto found = context.answers->find(*reading.question, state)) {
+    const auto found = context.answers->find(*reading.question, state);
+    if (found && (found->good_until.is_zero() || context.wall < found->good_until)) {
         return *found;
     }
     NL_TRY(Look look, reading.look(context, reading.options));

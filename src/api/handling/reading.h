@@ -29,6 +29,8 @@ struct Look {
     /// What to watch for the result to change.
     std::vector<state::WatchKey> keys;
     std::string next_token;
+    /// From then on the same state may give another result; zero: never.
+    WallTime good_until{};
 };
 /// A text answer of an error's own status ends the request at once, blocking or not.
 using Looking = std::function<Result<Look>(const Context&, const ReadOptions&)>;

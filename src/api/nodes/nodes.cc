@@ -139,7 +139,7 @@ Outcome list_nodes_route(const Request& request, const PathValues&, const Contex
                                         : c.state.nodes_with_prefix(options.prefix)) {
                 rows.push_back(&node);
             }
-            NL_TRY(Look look, list_nodes(std::move(rows), options, stubs));
+            NL_TRY(Look look, list_nodes(c, std::move(rows), options, stubs));
             look.index = c.state.table_index(TableId::Nodes);
             look.keys = {state::watch_table(TableId::Nodes)};
             return look;

@@ -1,9 +1,8 @@
 #include "api/runs/run_info.h"
 
 #include "jobspec/step_graph.h"
-#include "server/runs/dispatcher.h"
+#include "server/runs/run_waits.h"
 #include "state/queries/job_allocs.h"
-#include "state/queries/outside_work.h"
 #include "state/queries/run_values.h"
 
 #include <fmt/format.h>
@@ -44,47 +43,6 @@ std::string waits_for(
         out += fmt::format(" and {} others", open.size() - shown);
     }
     return out;
-}
-
-/// Which other job or service is waited for; "" for none.
-std::string open_outside(
-    const Context& context, const model::Run& run, const std::vector<model::Dependency>& after
-) {
-    for (const model::Dependency& dependency : after) {
-        if (auto why = state::open_reason(context.state, run.namespace_, dependency);
-            !why.empty()) {
-            return why;
-        }
-    }
-    return "";
-}
-
-/// What the whole run waits for inside its job; "" for nothing.
-std::string open_turn(const Context& context, const model::Run& run) {
-    for (const model::Run& other : context.state.runs_of_job(run.namespace_, run.job_id)) {
-        if (other.state != model::RunState::Running || other.job_version >= run.job_version ||
-            other.job_create_index != run.job_create_index) {
-            continue;
-        }
-        std::vector<std::string_view> steps;
-        for (const model::RunStep& step : context.state.run_steps(other.id)) {
-            if (model::is_running(step.state)) {
-                steps.push_back(step.name);
-            }
-        }
-        const std::size_t shown = std::min(steps.size(), kNamesShown);
-        return fmt::format(
-            "waits for version {} to end{}{}{}",
-            other.job_version,
-            shown == 0 ? "" : ", which still runs ",
-            fmt::join(steps.begin(), steps.begin() + static_cast<std::ptrdiff_t>(shown), ", "),
-            steps.size() > shown ? fmt::format(" and {} others", steps.size() - shown) : ""
-        );
-    }
-    const auto job = context.state.job(run.namespace_, run.job_id);
-    return job != nullptr && server::waits_for_turn(context.state, *job)
-               ? "waits for its turn: as many launches run as may run at once"
-               : "";
 }
 
 /// What the answer lists of an allocation.
@@ -261,8 +219,9 @@ model::RunInfo run_info(const Context& context, const model::Run& run, const mod
     }
     const bool has_begun =
         std::ranges::any_of(states, [](StepState state) { return state != StepState::Waiting; });
-    const std::string job_waits = has_begun ? "" : open_outside(context, run, job->after);
-    const std::string turn = has_begun ? "" : open_turn(context, run);
+    const std::string job_waits =
+        has_begun ? "" : server::open_outside(context.state, run, job->after);
+    const std::string turn = has_begun ? "" : server::open_turn(context.state, run);
     for (std::uint32_t i = 0; i < steps.size(); ++i) {
         out.steps[i].after = job->task_groups[i].after;
         if (states[i] != StepState::Waiting) {
@@ -271,7 +230,7 @@ model::RunInfo run_info(const Context& context, const model::Run& run, const mod
         std::string& why = out.steps[i].why;
         why = waits_for(graph, i, states);
         why = why.empty() ? job_waits : why;
-        why = why.empty() ? open_outside(context, run, graph[i].outside) : why;
+        why = why.empty() ? server::open_outside(context.state, run, graph[i].outside) : why;
         why = why.empty() && run.paused ? "the run is paused" : why;
         why = why.empty() ? turn : why;
     }

@@ -228,6 +228,11 @@ void AllocRunner::on_files(RunnerContext& c, const env::FileDone& done) {
 
 void AllocRunner::on_check(RunnerContext& c, const CheckDone& done) {
     const auto restart = services_.checks().done(done, c.now.instant, c.now.wall);
+    if (const auto found = services_.checks().finding(done, c.now.instant); found && !stopping_) {
+        if (TaskRunner* owner = found->task.empty() ? tasks_.front().get() : find(found->task)) {
+            owner->on_check(c, *found, done.last_error);
+        }
+    }
     if (restart && !stopping_) {
         for (const auto& runner : tasks_) {
             if ((restart->task.empty() || runner->task().name == restart->task) &&

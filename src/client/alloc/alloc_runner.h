@@ -90,7 +90,7 @@ public:
     /// Instances a driver may hold or be told to start next, as TaskId::str().
     void add_instances(std::set<std::string>& to) const;
     std::vector<model::CheckQueryResult> check_results() const {
-        return services_.checks().results();
+        return services_.checks().results(true);
     }
     /// How long it may run without hearing from a server; nullopt for ever.
     std::optional<Duration> stop_after_disconnect() const;

@@ -7,6 +7,12 @@
 namespace nl::client {
 namespace {
 
+constexpr std::size_t kProbesKept = 30;
+/// How long a check that has never passed may fail before that is trouble: one that gets an answer,
+/// and one that finds nobody listening yet.
+constexpr Duration kAnsweredGrace = seconds(3);
+constexpr Duration kUnansweredGrace = seconds(30);
+
 /// What a check said, for a sentence: pages of HTML and the like are cut short.
 std::string in_short(const std::string& output) {
     constexpr std::size_t kLongest = 200;
@@ -52,6 +58,7 @@ void CheckRunner::set(const std::string& owner, std::vector<CheckSpec> checks, I
             continue;
         }
         State state;
+        state.began = now;
         if (at != checks_.end()) {
             // The same check, asked in another way: its last answer stands until the next one.
             state = std::move(at->second);
@@ -116,6 +123,11 @@ std::optional<CheckRunner::Restart> CheckRunner::done(
     state.status_code = done.status_code;
     state.output = done.output;
     state.at = wall;
+    state.passed += state.status == "success" ? 1U : 0U;
+    if (state.history.size() == kProbesKept) {
+        state.history.erase(state.history.begin());
+    }
+    state.history.push_back(done.success);
     if (done.success || state.status == "success" ||
         (state.warns && state.spec.restart_ignores_warnings)) {
         state.failures = 0;
@@ -131,6 +143,32 @@ std::optional<CheckRunner::Restart> CheckRunner::done(
     return Restart{
         state.spec.restart_task, fmt::format("healthcheck: check \"{}\" unhealthy", state.spec.name)
     };
+}
+
+std::optional<CheckFinding> CheckRunner::finding(const CheckDone& done, Instant now) const {
+    const auto at = checks_.find(done.check_id);
+    if (at == checks_.end() || at->second.probe != done.probe) {
+        return std::nullopt;
+    }
+    const State& state = at->second;
+    CheckFinding out{.service = state.spec.service, .check = state.spec.name, .task = state.owner};
+    out.passes = state.status == "success";
+    out.passed_before = state.passed > (out.passes ? 1U : 0U);
+    const Duration grace = done.status_code != 0 ? kAnsweredGrace : kUnansweredGrace;
+    out.fails = !out.passes && !done.success && (out.passed_before || now >= state.began + grace);
+    if (out.fails) {
+        constexpr std::string_view kOwnWords = "nomad: ";
+        const bool is_own = done.output.starts_with(kOwnWords);
+        out.output = in_short(done.output.substr(is_own ? kOwnWords.size() : 0));
+        // Of an error page its status says more than its markup.
+        if (state.spec.type == "http" && done.status_code != 0) {
+            const bool is_text = !is_own && !out.output.empty() && !out.output.starts_with('<');
+            out.output = fmt::format(
+                "HTTP {}{}{}", done.status_code, is_text ? " " : "", is_text ? out.output : ""
+            );
+        }
+    }
+    return out;
 }
 
 void CheckRunner::task_restarted(const std::string& task, Instant now) {
@@ -178,7 +216,7 @@ bool CheckRunner::passes(const std::string& service_id) const {
     });
 }
 
-std::vector<model::CheckQueryResult> CheckRunner::results() const {
+std::vector<model::CheckQueryResult> CheckRunner::results(bool with_history) const {
     std::vector<model::CheckQueryResult> out;
     for (const auto& [id, state] : checks_) {
         model::CheckQueryResult result;
@@ -193,6 +231,9 @@ std::vector<model::CheckQueryResult> CheckRunner::results() const {
         result.task = state.spec.task;
         result.service = state.spec.service;
         result.check = state.spec.name;
+        for (std::size_t i = 0; with_history && i < state.history.size(); ++i) {
+            result.history.emplace_back(state.history[i] ? "success" : "failure");
+        }
         out.push_back(std::move(result));
     }
     return out;

@@ -5,6 +5,7 @@
 
 #include "base/time.h"
 #include "client/services/service_instances.h"
+#include "client/task/task_trouble.h"
 #include "model/service_registration.h"
 
 #include <cstdint>
@@ -30,6 +31,8 @@ struct CheckDone {
     bool success{};
     std::int64_t status_code{};
     std::string output;
+    /// Of the allocation's tasks, where it did not succeed; added by the agent.
+    std::string last_error{};
 };
 
 class CheckRunner {
@@ -47,6 +50,9 @@ public:
         std::string reason;
     };
     std::optional<Restart> done(const CheckDone& done, Instant now, WallTime wall);
+    /// What the check is to be taken for once done() has had that answer; nothing if it had no use
+    /// for it.
+    std::optional<CheckFinding> finding(const CheckDone& done, Instant now) const;
     /// A task was started again: its grace begins anew.
     void task_restarted(const std::string& task, Instant now);
     Instant deadline() const;
@@ -57,7 +63,7 @@ public:
     std::string first_failing() const;
     /// Every check of that instance succeeds now.
     bool passes(const std::string& service_id) const;
-    std::vector<model::CheckQueryResult> results() const;
+    std::vector<model::CheckQueryResult> results(bool with_history = false) const;
 
 private:
     struct State {
@@ -77,6 +83,11 @@ private:
         bool probed{};
         /// The last result was a warning.
         bool warns{};
+        Instant began;
+        /// Probes after which its status was success.
+        std::uint64_t passed{};
+        /// Whether each of the last probes succeeded, oldest first.
+        std::vector<bool> history;
 
         bool holds_up_update() const {
             return !spec.readiness && status != "success" &&

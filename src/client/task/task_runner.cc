@@ -266,7 +266,7 @@ void TaskRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
         }
         lose_instance(c, lost->error.message);
     } else if (const auto* exited = std::get_if<Exited>(&event.what)) {
-        on_exit(c, exited->result);
+        on_exit(c, *exited);
     } else if (const auto* message = std::get_if<DriverMessage>(&event.what)) {
         add_event(c, events::driver_message(message->message));
     } else if (const auto* done = std::get_if<CallDone>(&event.what)) {
@@ -346,7 +346,8 @@ void TaskRunner::network_failed(RunnerContext& c, const std::string& why) {
     }
 }
 
-void TaskRunner::on_exit(RunnerContext& c, const ExitResult& result) {
+void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
+    const ExitResult& result = exited.result;
     switch (phase_) {
         case Phase::Starting:
         case Phase::Running:
@@ -386,10 +387,10 @@ void TaskRunner::on_exit(RunnerContext& c, const ExitResult& result) {
     if (std::exchange(restart_wanted_, false) && !kill_wanted_) {
         switch (restart_kind_) {
             case RestartKind::Failure:
-                decide(c, restarts_.after_failure(c.now.wall, c.rng));
+                decide(c, restarts_.after_failure(c.now.wall, c.rng), exited.last_error);
                 return;
             case RestartKind::Wanted:
-                decide(c, {RestartVerdict::Restart, {}, ""});
+                follow(c, {RestartVerdict::Restart, {}, ""});
                 return;
             case RestartKind::Pause:
                 state_.state = "pending";
@@ -402,14 +403,24 @@ void TaskRunner::on_exit(RunnerContext& c, const ExitResult& result) {
         }
     }
     if (stopping || kill_wanted_) {
+        if (kill_fails_) {
+            note_failure(state_, exited.last_error, c.now.wall);
+        }
         add_event(c, events::killed());
         die(c, kill_fails_);
         return;
     }
-    decide(c, restarts_.after_exit(result, c.now.wall, c.rng));
+    decide(c, restarts_.after_exit(result, c.now.wall, c.rng), exited.last_error);
 }
 
-void TaskRunner::decide(RunnerContext& c, const RestartDecision& decision) {
+void TaskRunner::decide(RunnerContext& c, const RestartDecision& decision, std::string last_error) {
+    if (!kill_wanted_ && decision.verdict != RestartVerdict::Complete) {
+        note_failure(state_, std::move(last_error), c.now.wall);
+    }
+    follow(c, decision);
+}
+
+void TaskRunner::follow(RunnerContext& c, const RestartDecision& decision) {
     if (kill_wanted_) {
         die(c, false);
         return;

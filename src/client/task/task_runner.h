@@ -14,6 +14,7 @@
 #include "client/runner_context.h"
 #include "client/task/restart_tracker.h"
 #include "client/task/task_env.h"
+#include "client/task/task_trouble.h"
 #include "model/allocation/allocation.h"
 #include "model/job/restart_modes.h"
 #include "protocol/node_watches.h"
@@ -97,6 +98,11 @@ public:
 
     /// Something for its list of events, from outside.
     void say(RunnerContext& c, model::TaskEvent event) override { add_event(c, std::move(event)); }
+
+    /// Of a check of its own or of its group.
+    void on_check(RunnerContext& c, const CheckFinding& found, const std::string& last_error) {
+        changed_ = note_check(state_, found, last_error, c.now.wall) || changed_;
+    }
 
     /// The allocation's namespace, as it is now. `made`: another than before, which a running task
     /// moves to.
@@ -196,13 +202,15 @@ private:
     bool run_hook(RunnerContext& c, TaskHook& hook, const TaskPaths& paths, TaskEnv& env);
     void start(RunnerContext& c);
     void hook_failed(RunnerContext& c, std::string_view hook, const HookError& error);
-    void on_exit(RunnerContext& c, const ExitResult& result);
+    void on_exit(RunnerContext& c, const Exited& exited);
     /// Nobody ended it: it went with the machine, or with what held it. It begins anew if the
     /// servers want it still.
     void lose_instance(RunnerContext& c, std::string why);
     /// What was in the task's directory before is gone (env::MakeTaskDir's answer).
     void note_lost_files(std::string_view made);
-    void decide(RunnerContext& c, const RestartDecision& decision);
+    /// After an attempt that ended by itself or did not begin.
+    void decide(RunnerContext& c, const RestartDecision& decision, std::string last_error = {});
+    void follow(RunnerContext& c, const RestartDecision& decision);
     TaskEnv make_env(const RunnerContext& c, const HookEnv& hooks) const;
     /// Whether its schedule wants it to rest; tells changes, and sets when to look again. Errors:
     /// InvalidArgument.

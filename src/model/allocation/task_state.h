@@ -68,6 +68,53 @@ struct TaskEvent {
     )
 };
 
+/// What has failed counts as well again once it has worked for so long. A task that fails again and
+/// again has to outlast its earlier attempts, up to kCalmMax.
+inline constexpr Duration kCalmTime = minutes(1);
+inline constexpr Duration kCalmMax = minutes(10);
+
+/// A check that fails, or did a short while ago.
+struct CheckTrouble {
+    std::string service{};
+    std::string check{};
+    /// What it answered at `at`, and the last error line of the allocation's tasks by then.
+    std::string output{};
+    std::string last_error{};
+    WallTime at{};
+    WallTime since{};
+    /// Zero while it fails.
+    WallTime ended{};
+
+    NL_FIELDS(
+        CheckTrouble,
+        (1, service),
+        (2, check),
+        (3, output),
+        (4, last_error),
+        (5, at),
+        (6, since),
+        (7, ended)
+    )
+};
+
+/// What verdicts need beyond a task's events. No command decides anything by it, so servers that do
+/// not know it may pass it over. Never in JSON: it quotes output, which takes the right to read
+/// logs.
+struct TaskTrouble {
+    /// Attempts that failed in a row, the first and the last of them, and how long that one ran.
+    std::int64_t failures{};
+    WallTime since{};
+    WallTime at{};
+    Duration lasted{};
+    std::string last_error{};
+    /// With its own those of the group, if it is the first task.
+    std::vector<CheckTrouble> checks{};
+
+    NL_FIELDS(
+        TaskTrouble, (1, failures), (2, since), (3, at), (4, lasted), (5, last_error), (6, checks)
+    )
+};
+
 struct TaskState {
     std::string state{};
     bool failed{};
@@ -77,6 +124,7 @@ struct TaskState {
     WallTime finished_at{};
     std::vector<TaskEvent> events{};
     std::string paused{};
+    Box<TaskTrouble> trouble{};
 
     NL_FIELDS(
         TaskState,
@@ -87,7 +135,8 @@ struct TaskState {
         (5, started_at),
         (6, finished_at),
         (7, events),
-        (8, paused)
+        (8, paused),
+        (9, trouble)
     )
 };
 

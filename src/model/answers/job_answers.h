@@ -139,6 +139,7 @@ struct JobStatusesJob {
     std::string status{};
     /// Ours, when asked for: then `allocs` and `child_statuses` are empty.
     Box<JobCounts> counts{};
+    Box<Verdict> verdict{};
 
     NL_FIELDS(
         JobStatusesJob,
@@ -160,7 +161,8 @@ struct JobStatusesJob {
         (16, stop),
         (17, is_pack),
         (18, status),
-        (19, counts)
+        (19, counts),
+        (20, verdict)
     )
 };
 

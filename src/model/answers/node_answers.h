@@ -37,6 +37,7 @@ struct NodeListStub {
     Index modify_index{};
     /// Ours, when asked for.
     Box<NodeUsage> usage{};
+    Box<Verdict> verdict{};
 
     NL_FIELDS(
         NodeListStub,
@@ -59,7 +60,8 @@ struct NodeListStub {
         (17, last_drain),
         (18, create_index),
         (19, modify_index),
-        (20, usage)
+        (20, usage),
+        (21, verdict)
     )
 };
 

@@ -5,6 +5,7 @@
 // behaviour.
 
 #include "base/codec.h"
+#include "model/answers/verdict.h"
 #include "model/enums.h"
 #include "model/job/job_records.h"
 
@@ -99,6 +100,7 @@ struct JobRun {
     std::int64_t failed_allocs{};
     /// The allocation to look at: of a failed run the one that failed last, else the newest.
     Uuid alloc_id{};
+    Verdict verdict{};
 
     NL_FIELDS(
         JobRun,
@@ -119,7 +121,8 @@ struct JobRun {
         (15, allocs),
         (16, failed_allocs),
         (17, alloc_id),
-        (18, reason)
+        (18, reason),
+        (19, verdict)
     )
 };
 

@@ -1,6 +1,7 @@
 #include "agent/node/parts/node_drivers.h"
 
 #include "agent/config/client_options.h"
+#include "drivers/logs/last_error.h"
 
 #include <utility>
 
@@ -43,7 +44,14 @@ Result<void> NodeDrivers::open() {
     for (const auto& [name, plugin] : setup_->options.plugins) {
         wanted.plugins.emplace(name, plugin.config);
     }
-    const auto sink = [this](client::DriverEvent event) { loop_->feed(std::move(event)); };
+    const auto sink = [this](client::DriverEvent event) {
+        auto* exited = std::get_if<client::Exited>(&event.what);
+        if (exited != nullptr && !exited->result.succeeded()) {
+            exited->last_error =
+                drivers::last_error_of_task(setup_->alloc_dir, event.id.alloc, event.id.task);
+        }
+        loop_->feed(std::move(event));
+    };
     NL_TRY(registry_, drivers::Registry::open(std::move(wanted), sink));
     return {};
 }

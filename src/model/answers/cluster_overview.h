@@ -1,0 +1,112 @@
+#pragma once
+// What is wrong in a cluster, what ran in it, and who uses what. Ours, beside Nomad's nouns. Times
+// are nanoseconds since the Unix epoch, 0 for none. Plain values, no behaviour.
+
+#include "base/codec.h"
+#include "model/answers/overview.h"
+#include "model/answers/verdict.h"
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace nl::model {
+
+/// Something with its verdict.
+struct Subject {
+    /// job, node or service.
+    std::string kind{};
+    std::string namespace_{};
+    std::string id{};
+    std::string name{};
+    Verdict verdict{};
+
+    NL_FIELDS(Subject, (1, kind), (2, namespace_), (3, id), (4, name), (5, verdict))
+};
+
+struct StripRun {
+    std::string id{};
+    std::string word{};
+    std::string tone{};
+    std::int64_t submit_time{};
+    std::int64_t start_time{};
+    std::int64_t end_time{};
+    std::string reason{};
+
+    NL_FIELDS(
+        StripRun,
+        (1, id),
+        (2, word),
+        (3, tone),
+        (4, submit_time),
+        (5, start_time),
+        (6, end_time),
+        (7, reason)
+    )
+};
+
+/// The runs of one job in a span of time.
+struct RunStrip {
+    std::string namespace_{};
+    std::string id{};
+    std::string name{};
+    std::int64_t total{};
+    std::int64_t failed{};
+    /// The newest, oldest first.
+    std::vector<StripRun> runs{};
+
+    NL_FIELDS(RunStrip, (1, namespace_), (2, id), (3, name), (4, total), (5, failed), (6, runs))
+};
+
+struct Overview {
+    /// The worst first.
+    std::vector<Subject> problems{};
+    std::int64_t problems_total{};
+    /// How many have each verdict.
+    Map<std::int64_t> jobs{};
+    Map<std::int64_t> nodes{};
+    std::vector<RunStrip> runs{};
+    /// When it may change although nothing happens.
+    std::int64_t until{};
+
+    NL_FIELDS(
+        Overview, (1, problems), (2, problems_total), (3, jobs), (4, nodes), (5, runs), (6, until)
+    )
+};
+
+/// What the running allocations of a job or on a node use.
+struct Use {
+    std::string namespace_{};
+    std::string id{};
+    std::string name{};
+    std::int64_t allocs{};
+    ResourceTotals used{};
+    ResourceTotals reserved{};
+    /// What a node has to give.
+    ResourceTotals total{};
+    /// False: a node did not answer, and `used` lacks its part.
+    bool measured{};
+
+    NL_FIELDS(
+        Use,
+        (1, namespace_),
+        (2, id),
+        (3, name),
+        (4, allocs),
+        (5, used),
+        (6, reserved),
+        (7, total),
+        (8, measured)
+    )
+};
+
+struct ClusterUsage {
+    std::vector<Use> jobs{};
+    std::vector<Use> nodes{};
+    /// Nodes that did not answer, and why.
+    StringMap failures{};
+
+    NL_FIELDS(ClusterUsage, (1, jobs), (2, nodes), (3, failures))
+};
+
+}  // namespace nl::model

@@ -1,0 +1,319 @@
+#include "server/verdicts/alloc_evidence.h"
+
+#include "model/allocation/task_event_words.h"
+#include "server/verdicts/cures.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::server::verdicts {
+namespace {
+
+using model::AllocClientStatus;
+using model::TaskState;
+using state::AllocView;
+
+/// Allocations that took each other's place which are followed back to the first failure.
+constexpr int kPredecessorsMax = 16;
+
+bool has_failures(const TaskState& task) {
+    return task.trouble && task.trouble->failures > 0;
+}
+
+/// How the last attempt that failed came to its end; later events may be those of a new one.
+std::string end_of_attempt(const TaskState& task) {
+    TaskState then;
+    for (const model::TaskEvent& event : task.events) {
+        const bool is_later = has_failures(task) && event.time > task.trouble->at.unix_ns;
+        // That it was not healthy in time is a consequence.
+        if (!is_later && event.type != "Alloc Unhealthy") {
+            then.events.push_back(event);
+        }
+    }
+    const auto last = [&](std::string_view type) {
+        return std::find_if(then.events.rbegin(), then.events.rend(), [&](const auto& event) {
+            return event.type == type;
+        });
+    };
+    std::string reason = model::failure_reason(then);
+    if (!reason.empty() && !reason.starts_with("Exit Code: ")) {
+        const bool is_download = last("Failed Artifact Download") != then.events.rend();
+        return is_download && !reason.contains("artifact") ? "artifact: " + reason : reason;
+    }
+    const auto end = last("Terminated");
+    if (end == then.events.rend()) {
+        return model::failure_reason(task);
+    }
+    if (!end->message.empty()) {
+        return end->message;
+    }
+    return end->signal != 0 ? fmt::format("ended by signal {}", end->signal)
+                            : fmt::format("exit code {}", end->exit_code);
+}
+
+Evidence about_task(const AllocView& alloc, const std::string& task, std::string what) {
+    Evidence out{.what = std::move(what), .alloc = alloc.id(), .task = task};
+    out.since = WallTime{alloc.create_time()};
+    return out;
+}
+
+/// Where there are several.
+void name_task(const AllocView& alloc, Evidence& evidence) {
+    if (alloc.group().tasks.size() > 1) {
+        evidence.what = fmt::format("task \"{}\": {}", evidence.task, evidence.what);
+    }
+}
+
+Evidence task_failure(const AllocView& alloc, const std::string& name, const TaskState& task) {
+    Evidence out = about_task(alloc, name, end_of_attempt(task));
+    out.what = out.what.empty() ? std::string(alloc.client_description()) : out.what;
+    out.since = has_failures(task) ? task.trouble->since : WallTime{alloc.modify_time()};
+    out.last_error = has_failures(task) ? task.trouble->last_error : "";
+    out.cure = cure_of_failure(out);
+    name_task(alloc, out);
+    return out;
+}
+
+Evidence check_failure(
+    const AllocView& alloc, const std::string& task, const model::CheckTrouble& check
+) {
+    Evidence out = about_task(alloc, task, check.output);
+    out.since = check.since;
+    out.last_error = check.last_error;
+    out.cure = cure_of_check(out);
+    // The name that a check gets if it has none says nothing.
+    const bool is_named = !check.check.empty() && !check.check.starts_with("service: ");
+    out.what = fmt::format(
+        "{} of service \"{}\" fails{}{}",
+        is_named ? fmt::format("check \"{}\"", check.check) : "a check",
+        check.service,
+        check.output.empty() ? "" : ": ",
+        check.output
+    );
+    return out;
+}
+
+/// The node's clock may be ahead of the servers'.
+WallTime no_later_than_told(const AllocView& alloc, WallTime at) {
+    return std::min(at, WallTime{alloc.modify_time()});
+}
+
+/// One that fails every few minutes has to outlast its earlier attempt.
+Duration calm_after(const TaskState& task) {
+    const bool repeats = has_failures(task) && task.trouble->failures > 1;
+    return repeats ? std::clamp(task.trouble->lasted * 2, model::kCalmTime, model::kCalmMax)
+                   : model::kCalmTime;
+}
+
+/// The failed allocation of the same version in whose place it was put.
+std::optional<AllocView> failed_before(const state::Snapshot& state, const AllocView& alloc) {
+    const state::AllocDetails& details = alloc.details();
+    auto before =
+        details.reschedule_tracker ? state.alloc(details.previous_allocation) : std::nullopt;
+    const bool counts = before && before->client_status() == AllocClientStatus::Failed &&
+                        before->job().version == alloc.job().version;
+    return counts ? before : std::nullopt;
+}
+
+/// Failures that began soon after the allocation did go on from those of the one before it.
+WallTime first_failure(const state::Snapshot& state, AllocView alloc, WallTime since) {
+    for (int i = 0; i < kPredecessorsMax; ++i) {
+        const auto before = failed_before(state, alloc);
+        if (!before || since > WallTime{alloc.create_time()} + model::kCalmMax) {
+            break;
+        }
+        alloc = *before;
+        since = WallTime{alloc.modify_time()};
+        for (const auto& [name, task] : alloc.task_states()) {
+            since = has_failures(task) ? std::min(since, task.trouble->since) : since;
+        }
+    }
+    return since;
+}
+
+/// Until when its failure counts: nothing if it does not, zero while it is not running again.
+std::optional<WallTime> fails_until(const AllocView& alloc, const TaskState& task, WallTime now) {
+    if (task.failed) {
+        return WallTime{};
+    }
+    if (!has_failures(task)) {
+        // Older nodes keep no record.
+        const bool waits = task.state == "pending" && !task.events.empty() &&
+                           task.events.back().type == "Restarting" &&
+                           task.events.back().start_delay > 0;
+        return waits ? std::optional(WallTime{}) : std::nullopt;
+    }
+    if (task.state == "dead" || task.paused.ends_with("_pause")) {
+        return std::nullopt;
+    }
+    if (task.started_at <= task.trouble->at) {
+        return WallTime{};
+    }
+    // A later restart that somebody asked for does not bring an old failure back.
+    const bool is_next_attempt =
+        std::ranges::count_if(task.events, [&](const auto& event) {
+            return event.type == "Started" && event.time > task.trouble->at.unix_ns;
+        }) <= 1;
+    const WallTime from = is_next_attempt ? task.started_at : task.trouble->at;
+    const WallTime until = no_later_than_told(alloc, from) + calm_after(task);
+    return now < until ? std::optional(until) : std::nullopt;
+}
+
+std::optional<TasksSeen> task_wait(
+    const AllocView& alloc, const std::string& name, const TaskState& task
+) {
+    TasksSeen out;
+    if (task.paused.ends_with("_pause")) {
+        const bool is_asked = task.paused == "force_pause";
+        out = {Tasks::Paused, about_task(alloc, name, is_asked ? "on request" : "by its schedule")};
+    } else if (task.state != "pending" || task.events.empty()) {
+        return std::nullopt;
+    } else if (const model::TaskEvent& last = task.events.back(); last.type == "Waiting") {
+        out = {Tasks::Waiting, about_task(alloc, name, last.message)};
+    } else if (last.type == "Secrets" || last.type == "Vault" ||
+               (last.type == "Template" && last.message.starts_with("Missing: "))) {
+        constexpr std::string_view kMissing = "Missing: ";
+        const std::string what = last.type == "Template"
+                                     ? "a template lacks " + last.message.substr(kMissing.size())
+                                     : fmt::format("{}: {}", last.type, last.message);
+        out = {Tasks::Blocked, about_task(alloc, name, what)};
+        out.evidence.cure = cure_of_wait(out.evidence);
+    } else if (last.type == "Driver" && last.driver_message.contains("; trying again")) {
+        out = {Tasks::Blocked, about_task(alloc, name, last.driver_message)};
+        out.evidence.cure = cure_of_failure(out.evidence);
+    } else {
+        return std::nullopt;
+    }
+    name_task(alloc, out.evidence);
+    return out;
+}
+
+/// While it has not shown that it does better than the one whose place it took.
+std::optional<TasksSeen> inherited_failure(
+    const state::Snapshot& state, const AllocView& alloc, WallTime now
+) {
+    const bool runs = alloc.client_status() == AllocClientStatus::Running;
+    if (runs && now >= WallTime{alloc.modify_time()} + model::kCalmMax) {
+        return std::nullopt;
+    }
+    const auto before = failed_before(state, alloc);
+    if (!before) {
+        return std::nullopt;
+    }
+    WallTime until;
+    if (runs) {
+        Duration calm = model::kCalmTime;
+        for (const auto& [name, task] : before->task_states()) {
+            calm = std::max(calm, calm_after(task));
+        }
+        for (const auto& [name, task] : alloc.task_states()) {
+            // Of one that was restarted since, only the allocation's age is known.
+            const WallTime began =
+                task.restarts > 0 ? WallTime{alloc.create_time()} : task.started_at;
+            until = std::max(until, no_later_than_told(alloc, began) + calm);
+        }
+        if (now >= until) {
+            return std::nullopt;
+        }
+    }
+    TasksSeen out{Tasks::Failing, failure_of(state, *before)};
+    out.evidence.until = until;
+    return out;
+}
+
+}  // namespace
+
+std::optional<TasksSeen> tasks_of(
+    const state::Snapshot& state, const AllocView& alloc, WallTime now
+) {
+    std::optional<TasksSeen> worst;
+    if (!alloc.row().task_states.is_uneventful()) {
+        for (const auto& [name, task] : alloc.task_states()) {
+            if (const auto until = fails_until(alloc, task, now)) {
+                TasksSeen out{Tasks::Failing, task_failure(alloc, name, task)};
+                out.evidence.since = first_failure(state, alloc, out.evidence.since);
+                out.evidence.until = *until;
+                return out;
+            }
+            auto waits = task_wait(alloc, name, task);
+            if (waits && (!worst || waits->state > worst->state)) {
+                worst = std::move(waits);
+            }
+        }
+    }
+    if (worst || !alloc.details().reschedule_tracker) {
+        return worst;
+    }
+    return inherited_failure(state, alloc, now);
+}
+
+Evidence failure_of(const state::Snapshot& state, const AllocView& alloc) {
+    const Map<TaskState> tasks = alloc.task_states();
+    // Those that a failed task takes with it have no failures of their own.
+    const auto blame = [](const auto& entry) {
+        return (entry.second.failed ? 2 : 0) + (has_failures(entry.second) ? 1 : 0);
+    };
+    if (const auto task = std::ranges::max_element(tasks, {}, blame);
+        task != tasks.end() && blame(*task) > 0) {
+        Evidence out = task_failure(alloc, task->first, task->second);
+        out.since = first_failure(state, alloc, out.since);
+        return out;
+    }
+    for (const auto& [name, task] : tasks) {
+        if (task.trouble && !task.trouble->checks.empty()) {
+            return check_failure(alloc, name, task.trouble->checks.back());
+        }
+    }
+    Evidence out{.what = model::failure_reason(tasks), .alloc = alloc.id()};
+    if (alloc.client_status() == AllocClientStatus::Lost) {
+        out.what = fmt::format("node \"{}\" was lost while it ran", alloc.node_name());
+        out.cure = {"node-lost", "Bring the node back, or allow the group to reschedule.", "alloc"};
+    } else {
+        if (out.what.empty() && alloc.client_status() == AllocClientStatus::Failed) {
+            out.what = alloc.client_description();
+        }
+        out.cure = cure_of_failure(out);
+    }
+    out.since = WallTime{alloc.modify_time()};
+    return out;
+}
+
+WallTime pending_until(const AllocView& alloc) {
+    return WallTime{alloc.modify_time()} + model::kCalmTime;
+}
+
+std::optional<Evidence> failing_check_of(
+    const AllocView& alloc, std::string_view service, bool is_out, WallTime now
+) {
+    std::optional<Evidence> recovering;
+    for (const auto& [name, task] :
+         alloc.row().task_states.is_uneventful() ? Map<TaskState>() : alloc.task_states()) {
+        for (std::size_t i = 0; task.trouble && i < task.trouble->checks.size(); ++i) {
+            const model::CheckTrouble& check = task.trouble->checks[i];
+            if (!service.empty() && check.service != service) {
+                continue;
+            }
+            if (check.ended.is_zero() && is_out) {
+                return check_failure(alloc, name, check);
+            }
+            // Without an end and not in the catalogue: that is on its way, or the check is gone.
+            const WallTime until = check.ended.is_zero()
+                                       ? pending_until(alloc)
+                                       : no_later_than_told(alloc, check.ended) + model::kCalmTime;
+            if (now < until) {
+                recovering = check_failure(alloc, name, check);
+                recovering->until = until;
+            }
+        }
+    }
+    if (recovering || !is_out || now < pending_until(alloc)) {
+        return recovering;
+    }
+    Evidence out = about_task(alloc, alloc.group().tasks.front().name, "a check does not pass");
+    out.since = WallTime{alloc.modify_time()};
+    out.cure = {"", "See its answer: \"nomad-lite alloc checks{namespace} {alloc}\".", "alloc"};
+    return out;
+}
+
+}  // namespace nl::server::verdicts

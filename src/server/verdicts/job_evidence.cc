@@ -1,0 +1,515 @@
+#include "server/verdicts/job_evidence.h"
+
+#include "base/check.h"
+#include "model/runs/steps.h"
+#include "server/runs/dispatcher.h"
+#include "server/runs/run_waits.h"
+#include "server/verdicts/alloc_evidence.h"
+#include "server/verdicts/cures.h"
+#include "server/verdicts/no_room.h"
+#include "server/verdicts/verdicts.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <set>
+#include <vector>
+
+namespace nl::server::verdicts {
+namespace {
+
+using model::AllocClientStatus;
+using model::DeploymentStatus;
+using state::AllocView;
+
+/// Runs of one job that go on and are looked at, the oldest: thousands may wait behind them.
+constexpr std::size_t kLiveRunsMax = 8;
+
+bool is_newer(const AllocView& alloc, const std::optional<AllocView>& than) {
+    return !than || std::pair(than->create_index(), than->modify_index()) <
+                        std::pair(alloc.create_index(), alloc.modify_index());
+}
+
+/// One look at a job that has allocations of its own.
+class JobLook {
+public:
+    JobLook(const state::Snapshot& state, const model::Job& job, WallTime now, JobSeen& seen)
+        : state_(state), job_(job), now_(now), seen_(seen), is_workflow_(model::is_workflow(job)) {
+        for (const model::TaskGroup& group : job.task_groups) {
+            wanted_ += group.count;
+        }
+    }
+
+    void look(bool is_current) {
+        const bool is_over = !is_current || job_.status == "dead";
+        seen_.states.life = wanted_ == 0 && !is_workflow_ ? Life::Off
+                            : is_over                     ? Life::Over
+                                                          : Life::Live;
+        if (is_current && (job_.type == "service" || job_.type == "system")) {
+            deployment_ = state_.latest_deployment(job_.namespace_, job_.id);
+            if (deployment_ != nullptr && (deployment_->job_version != job_.version ||
+                                           deployment_->job_create_index != job_.create_index)) {
+                deployment_ = nullptr;
+            }
+        }
+        for (const AllocView alloc : state_.allocs_of_job(job_.namespace_, job_.id)) {
+            if (alloc.job().create_index == job_.create_index &&
+                (is_current || alloc.job().version == job_.version)) {
+                count(alloc);
+            }
+        }
+        look_at_run(is_over);
+        if (is_current) {
+            look_at_tasks();
+            look_at_checks();
+            look_at_room();
+            look_at_release();
+        }
+    }
+
+private:
+    bool is_per_node() const { return job_.type == "system" || job_.type == "sysbatch"; }
+    bool is_deploying() const {
+        return deployment_ != nullptr && model::is_active(deployment_->status);
+    }
+    bool is_on_trial(const AllocView& alloc) const { return alloc.canary() && is_deploying(); }
+
+    void count(const AllocView& alloc) {
+        const bool is_this_version = alloc.job().version == job_.version;
+        const AllocClientStatus status = alloc.client_status();
+        if (is_this_version && is_newer(alloc, newest_)) {
+            newest_ = alloc;
+        }
+        if (alloc.client_terminal()) {
+            ended_ = std::max(ended_, WallTime{alloc.modify_time()});
+            const bool is_replaced = !alloc.details().next_allocation.is_nil();
+            if (status == AllocClientStatus::Complete) {
+                done_ += is_this_version && !alloc.server_terminal() ? 1 : 0;
+            } else if (!is_replaced && (is_this_version || !alloc.server_terminal())) {
+                given_up_.push_back(alloc);
+            }
+            return;
+        }
+        if (alloc.server_terminal()) {
+            return;
+        }
+        if (status == AllocClientStatus::Unknown) {
+            away_.push_back(alloc);
+            return;
+        }
+        live_.push_back(alloc);
+        older_live_ += is_this_version ? 0 : 1;
+        seen_.job.since = std::max(seen_.job.since, WallTime{alloc.modify_time()});
+    }
+
+    // ---- tasks
+
+    void note(Tasks state, const AllocView& alloc, Evidence evidence) {
+        if (state == Tasks::Failing && is_on_trial(alloc)) {
+            state = Tasks::CanaryFailing;
+            evidence.version = job_.version;
+            evidence.deployment = deployment_->id;
+        }
+        seen_.until = earlier(seen_.until, evidence.until);
+        if (state > seen_.states.tasks) {
+            seen_.states.tasks = state;
+            alike_ = 0;
+        }
+        // The one that began first, so that the reason stays the same.
+        if (state == seen_.states.tasks && (alike_++ == 0 || evidence.since < seen_.tasks.since)) {
+            seen_.tasks = std::move(evidence);
+        }
+    }
+
+    /// Whether its place is still empty.
+    bool is_missed(const AllocView& failed, const std::set<Uuid>& served_nodes) const {
+        if (failed.client_status() != AllocClientStatus::Failed || failed.server_terminal()) {
+            return false;
+        }
+        if (is_workflow_ && model::runs_to_end(failed.job(), failed.group())) {
+            // A step may fail and the run go on.
+            return failed.job().version == job_.version &&
+                   !failed.details().followup_eval_id.is_nil();
+        }
+        if (is_per_node()) {
+            const model::Node* node = state_.node(failed.node_id());
+            return failed.job().version == job_.version && node != nullptr &&
+                   node->status == model::NodeStatus::Ready &&
+                   !served_nodes.contains(failed.node_id());
+        }
+        return (is_on_trial(failed) && failed.job().version == job_.version) ||
+               std::ssize(live_) + done_ < wanted_;
+    }
+
+    void look_at_tasks() {
+        bool runs = false;
+        bool starts = false;
+        for (const AllocView& alloc : live_) {
+            (alloc.client_status() == AllocClientStatus::Running ? runs : starts) = true;
+            if (auto found = tasks_of(state_, alloc, now_)) {
+                note(found->state, alloc, std::move(found->evidence));
+            }
+        }
+        std::set<Uuid> served_nodes;
+        for (std::size_t i = 0; is_per_node() && !given_up_.empty() && i < live_.size(); ++i) {
+            served_nodes.insert(live_[i].node_id());
+        }
+        std::int64_t missed = 0;
+        for (const AllocView& alloc : given_up_) {
+            if (is_missed(alloc, served_nodes)) {
+                ++missed;
+                note(Tasks::Failing, alloc, failure_of(state_, alloc));
+            }
+        }
+        for (const AllocView& alloc : away_) {
+            if (is_per_node() || alloc.details().next_allocation.is_nil()) {
+                Evidence away{.what = fmt::format("node \"{}\" is away", alloc.node_name())};
+                away.since = WallTime{alloc.modify_time()};
+                away.alloc = alloc.id();
+                note(Tasks::Away, alloc, std::move(away));
+            }
+        }
+        const bool serves = seen_.states.kind == Kind::Service;
+        if (seen_.states.tasks == Tasks::None && (runs || starts)) {
+            seen_.states.tasks = starts && (serves || !runs) ? Tasks::Starting : Tasks::Running;
+        }
+        if (alike_ > 0) {
+            const std::int64_t all = std::ssize(live_) + std::ssize(away_) + missed;
+            seen_.tasks.share = share_of(alike_, is_per_node() ? all : wanted_, "allocation");
+        }
+    }
+
+    // ---- checks
+
+    std::optional<Evidence> check_trouble(const AllocView& alloc, bool is_out) {
+        auto found = failing_check_of(alloc, "", is_out, now_);
+        if (!found && is_deploying() && alloc.deployment_id() == deployment_->id &&
+            !alloc.healthy().value_or(true)) {
+            found = failure_of(state_, alloc);
+            found->what = found->what.empty() ? "it was declared unhealthy" : found->what;
+        }
+        if (!found && is_out) {
+            seen_.states.checks = Checks::Pending;
+            seen_.until = earlier(seen_.until, pending_until(alloc));
+        }
+        return found;
+    }
+
+    void look_at_checks() {
+        std::set<Uuid> out;
+        for (const auto& instance : state_.services_of_job(job_.namespace_, job_.id)) {
+            if (instance.unhealthy) {
+                out.insert(instance.alloc_id);
+            }
+        }
+        std::map<std::string_view, std::int64_t> failing_of_group;
+        std::int64_t failing = 0;
+        bool only_canaries = true;
+        for (const AllocView& alloc : live_) {
+            auto found = check_trouble(alloc, out.contains(alloc.id()));
+            if (!found) {
+                continue;
+            }
+            ++failing_of_group[alloc.task_group()];
+            only_canaries = only_canaries && is_on_trial(alloc);
+            seen_.until = earlier(seen_.until, found->until);
+            if (failing++ == 0 || found->since < seen_.checks.since) {
+                seen_.checks = std::move(*found);
+            }
+        }
+        if (failing == 0) {
+            return;
+        }
+        for (const AllocView& alloc : live_) {
+            const auto group = failing_of_group.find(alloc.task_group());
+            if (group != failing_of_group.end() &&
+                alloc.client_status() == AllocClientStatus::Running) {
+                --group->second;
+            }
+        }
+        const bool has_dead_group = std::ranges::any_of(failing_of_group, [](const auto& group) {
+            return group.second >= 0;
+        });
+        seen_.states.checks = only_canaries    ? Checks::CanaryFails
+                              : has_dead_group ? Checks::AllFail
+                                               : Checks::SomeFail;
+        seen_.checks.share = share_of(failing, std::ssize(live_), "allocation");
+        if (only_canaries) {
+            seen_.checks.version = job_.version;
+            seen_.checks.deployment = deployment_->id;
+        }
+    }
+
+    // ---- room
+
+    void look_at_room() {
+        seen_.room.since = std::max(WallTime{job_.submit_time}, ended_);
+        if (own_run_ != nullptr && own_run_->state == model::RunState::Running) {
+            seen_.room.what = why_run_waits(state_, *own_run_, job_);
+        } else if (!job_.parent_id.empty() && live_.empty() && waits_for_turn(state_, job_)) {
+            seen_.room.what = kWaitsForTurn;
+        }
+        if (!seen_.room.what.empty()) {
+            seen_.states.room = Room::Turn;
+            return;
+        }
+        const bool has_none = is_per_node() && live_.empty() && given_up_.empty() && done_ == 0;
+        seen_.room.what = why_no_room(state_, job_, has_none);
+        if (!seen_.room.what.empty()) {
+            seen_.states.room = Room::Lacking;
+            seen_.room.cure = cure_of_no_room(seen_.room);
+        }
+    }
+
+    // ---- release
+
+    void blame_deployment(const model::Deployment& failed) {
+        Evidence& out = seen_.release;
+        for (const AllocView alloc : state_.allocs_of_deployment(failed.id)) {
+            const bool has_failed = alloc.client_status() == AllocClientStatus::Failed;
+            if (has_failed || !alloc.healthy().value_or(false)) {
+                out = failure_of(state_, alloc);
+            }
+            if (!out.what.empty()) {
+                break;
+            }
+        }
+        if (out.what.empty()) {
+            out = {
+                .what = failed.status_description.substr(0, failed.status_description.find(" - "))
+            };
+        }
+        out.since = WallTime{failed.modify_time};
+        out.version = failed.job_version;
+    }
+
+    void look_at_deployment() {
+        std::int64_t healthy = 0;
+        std::int64_t total = 0;
+        bool needs_operator = false;
+        bool canaries_are_healthy = true;
+        for (const auto& [name, group] : deployment_->task_groups) {
+            healthy += group.healthy_allocs;
+            total += group.desired_total;
+            if (group.desired_canaries > 0 && !group.promoted) {
+                needs_operator = needs_operator || !group.auto_promote;
+                canaries_are_healthy &= group.healthy_allocs >= group.desired_canaries;
+            }
+        }
+        seen_.states.release = deployment_->status == DeploymentStatus::Paused ? Release::Paused
+                               : needs_operator && canaries_are_healthy ? Release::AwaitsPromotion
+                               : job_.version == 0                      ? Release::First
+                                                                        : Release::Rolling;
+        seen_.release.what = fmt::format("{} of {} healthy", healthy, total);
+        seen_.release.since = WallTime{deployment_->create_time};
+        seen_.release.version = job_.version;
+    }
+
+    void look_at_release() {
+        for (const AllocView& alloc : live_) {
+            if (const auto& files = alloc.details().rollout; files && model::has_failed(*files)) {
+                seen_.states.release = Release::BadFiles;
+                seen_.release = failure_of(state_, alloc);
+                seen_.release.what = files->why;
+                seen_.release.since = files->taken;
+                return;
+            }
+        }
+        const bool may_have_failed = job_.version > 0 && seen_.states.kind == Kind::Service;
+        const auto* failed = may_have_failed ? failed_release(state_, job_, now_) : nullptr;
+        if (failed != nullptr && (failed->job_version != job_.version || older_live_ > 0)) {
+            const bool went_back = failed->job_version != job_.version;
+            seen_.states.release = went_back ? Release::RolledBack : Release::Failed;
+            blame_deployment(*failed);
+            if (went_back) {
+                seen_.until = earlier(seen_.until, seen_.release.since + kRollbackShown);
+            }
+        } else if (is_deploying()) {
+            look_at_deployment();
+        } else if (deployment_ != nullptr) {
+            seen_.job.since = std::max(seen_.job.since, WallTime{deployment_->modify_time});
+        }
+    }
+
+    // ---- run
+
+    /// The newest that failed or was lost, and whose place nothing took.
+    std::optional<AllocView> culprit() const {
+        std::optional<AllocView> out;
+        for (const AllocView& alloc : given_up_) {
+            if (alloc.job().version == job_.version && is_newer(alloc, out)) {
+                out = alloc;
+            }
+        }
+        return out;
+    }
+
+    void look_at_workflow(const model::Run& run) {
+        using enum model::RunState;
+        if (const auto failed = run.state == Failed ? culprit() : std::nullopt) {
+            seen_.run = failure_of(state_, *failed);
+        }
+        seen_.states.run = run.state == Succeeded ? Run::Succeeded
+                           : run.state == Failed  ? Run::Failed
+                           : run.state == Stopped ? Run::Stopped
+                           : run.paused           ? Run::Paused
+                                                  : Run::Going;
+        seen_.run.what = run.why.empty() ? seen_.run.what : run.why;
+        seen_.run.since = run.ended.is_zero() ? run.began : run.ended;
+        if (run.state == Failed && seen_.run.cure.help.empty()) {
+            seen_.run.cure = cure_of_failure(seen_.run);
+        }
+        if (seen_.states.kind == Kind::Batch) {
+            // Between two steps the job itself may have nothing that runs.
+            seen_.states.life = run.state == Running ? Life::Live : Life::Over;
+        }
+    }
+
+    void look_at_run(bool is_over) {
+        own_run_ = is_workflow_ ? state_.run_of_version(job_) : nullptr;
+        if (own_run_ != nullptr) {
+            look_at_workflow(*own_run_);
+            return;
+        }
+        if (!is_over) {
+            return;
+        }
+        const auto failed = culprit();
+        const bool ended_well = newest_ && !newest_->server_terminal() &&
+                                newest_->client_status() == AllocClientStatus::Complete;
+        if (seen_.states.kind == Kind::Service) {
+            seen_.states.run = ended_well && !failed ? Run::Succeeded : Run::None;
+        } else if (failed) {
+            seen_.states.run = Run::Failed;
+            seen_.run = failure_of(state_, *failed);
+        } else {
+            seen_.states.run = ended_well || !newest_ ? Run::Succeeded : Run::Stopped;
+        }
+        seen_.run.since = std::max(WallTime{job_.submit_time}, ended_);
+    }
+
+    const state::Snapshot& state_;
+    const model::Job& job_;
+    WallTime now_;
+    JobSeen& seen_;
+    bool is_workflow_;
+    std::int64_t wanted_ = 0;
+    /// Of the job's version; null if it has none.
+    const model::Deployment* deployment_ = nullptr;
+    const model::Run* own_run_ = nullptr;
+    /// Allocations that start or run, that are out of reach, and that failed or were lost and were
+    /// not replaced.
+    std::vector<AllocView> live_;
+    std::vector<AllocView> away_;
+    std::vector<AllocView> given_up_;
+    std::optional<AllocView> newest_;
+    std::int64_t older_live_ = 0;
+    std::int64_t done_ = 0;
+    /// Allocations whose tasks are in the worst state.
+    std::int64_t alike_ = 0;
+    /// When the last one ended.
+    WallTime ended_;
+};
+
+/// Takes over a child's problem; false if it has none.
+bool blame_child(
+    const state::Snapshot& state, const model::Job& child, WallTime now, JobSeen& parent
+) {
+    const JobSeen seen = look_at_job(state, child, now, true);
+    const Ruling* ruling = ruling_for(seen.states);
+    NL_ASSERT(ruling != nullptr);
+    parent.until = earlier(parent.until, seen.until);
+    if (ruling->help.empty()) {
+        return false;
+    }
+    parent.run = seen.from(ruling->source);
+    const model::Verdict verdict = verdict_of(*ruling, parent.run, {child.namespace_, child.id});
+    parent.run.what = verdict.reason;
+    parent.run.run_id = child.id;
+    if (parent.run.cure.help.empty()) {
+        parent.run.cure.help = ruling->help;
+    }
+    parent.states.run = verdict.word == "failed"    ? Run::Failed
+                        : verdict.word == "waiting" ? Run::Blocked
+                                                    : Run::Failing;
+    return true;
+}
+
+/// A failure counts until a later run has ended well, not only until the next one begins.
+void look_at_children(
+    const state::Snapshot& state, const model::Job& job, WallTime now, JobSeen& seen
+) {
+    const model::Job* last_ended = nullptr;
+    std::vector<const model::Job*> live;
+    for (const state::JobRow& row : state.jobs_of_parent(job.namespace_, job.id)) {
+        const model::Job& child = *row.job;
+        if (child.stop) {
+            continue;
+        }
+        if (child.status != "dead") {
+            live.push_back(&child);
+        } else if (last_ended == nullptr || last_ended->create_index < child.create_index) {
+            last_ended = &child;
+        }
+    }
+    if (last_ended != nullptr && blame_child(state, *last_ended, now, seen)) {
+        return;
+    }
+    const auto end = live.begin() + std::min<std::ptrdiff_t>(std::ssize(live), kLiveRunsMax);
+    std::ranges::partial_sort(live, end, {}, &model::Job::create_index);
+    for (auto child = live.begin(); child != end; ++child) {
+        if (blame_child(state, **child, now, seen)) {
+            return;
+        }
+    }
+}
+
+Kind kind_of(const model::Job& job) {
+    if (job.parameterized_job && !job.dispatched) {
+        return Kind::Parameterized;
+    }
+    if (job.periodic) {
+        return Kind::Periodic;
+    }
+    return job.type == "batch" || job.type == "sysbatch" ? Kind::Batch : Kind::Service;
+}
+
+}  // namespace
+
+const Evidence& JobSeen::from(Source source) const {
+    switch (source) {
+        case Source::Tasks:
+            return tasks;
+        case Source::Checks:
+            return checks;
+        case Source::Room:
+            return room;
+        case Source::Release:
+            return release;
+        case Source::Run:
+            return run;
+        case Source::Job:
+            break;
+    }
+    return job;
+}
+
+JobSeen look_at_job(
+    const state::Snapshot& state, const model::Job& job, WallTime now, bool is_current
+) {
+    JobSeen seen;
+    seen.states.kind = kind_of(job);
+    seen.job.since = WallTime{job.submit_time};
+    if (job.stop) {
+        seen.states.life = Life::Stopped;
+    } else if (seen.states.kind == Kind::Periodic || seen.states.kind == Kind::Parameterized) {
+        seen.states.life = job.periodic && !job.periodic->enabled ? Life::Off : Life::Live;
+        look_at_children(state, job, now, seen);
+    } else {
+        JobLook(state, job, now, seen).look(is_current);
+    }
+    return seen;
+}
+
+}  // namespace nl::server::verdicts

@@ -1,0 +1,232 @@
+#include "server/verdicts/verdict_table.h"
+
+#include <algorithm>
+#include <array>
+#include <initializer_list>
+#include <iterator>
+
+namespace nl::server::verdicts {
+namespace {
+
+constexpr auto kWords = std::to_array<Word>({
+    {"down", "bad"},         {"failing", "bad"},
+    {"unhealthy", "bad"},    {"failed", "bad"},
+    {"disconnected", "bad"}, {"degraded", "wait"},
+    {"waiting", "wait"},     {"rolled back", "wait"},
+    {"outdated", "wait"},    {"needs promotion", "wait"},
+    {"draining", "busy"},    {"ineligible", "wait"},
+    {"paused", "wait"},      {"updating", "busy"},
+    {"starting", "busy"},    {"running", "good"},
+    {"healthy", "good"},     {"scheduled", "good"},
+    {"ready", "good"},       {"finished", "off"},
+    {"stopped", "off"},
+});
+
+/// Some of the values of a state; all of them where a row does not name it.
+template <class State>
+class AnyOf {
+public:
+    constexpr AnyOf() = default;
+    constexpr AnyOf(std::initializer_list<State> states) : bits_(0) {
+        for (const State state : states) {
+            bits_ |= 1U << static_cast<unsigned>(state);
+        }
+    }
+    constexpr bool has(State state) const {
+        return (bits_ >> static_cast<unsigned>(state) & 1U) != 0;
+    }
+
+private:
+    std::uint32_t bits_ = UINT32_MAX;
+};
+
+struct JobPattern {
+    AnyOf<Kind> kind{};
+    AnyOf<Life> life{};
+    AnyOf<Tasks> tasks{};
+    AnyOf<Checks> checks{};
+    AnyOf<Room> room{};
+    AnyOf<Release> release{};
+    AnyOf<Run> run{};
+};
+struct JobRule {
+    JobPattern when;
+    Ruling then;
+};
+
+constexpr AnyOf<Kind> kLaunchers{Kind::Periodic, Kind::Parameterized};
+
+// clang-format off
+constexpr JobRule kJobRules[] = {
+    {{.life = {Life::Stopped}},
+     {"stopped", "stopped"}},
+
+    // Jobs that launch others are as their runs are.
+    {{.kind = kLaunchers, .run = {Run::Failed}},
+     {"last-run-failed", "failed", "its last run failed: {what}", "{cure} The next run that succeeds clears this.", Source::Run}},
+    {{.kind = kLaunchers, .run = {Run::Failing}},
+     {"run-failing", "failing", "in a run, {what}", "{cure}", Source::Run}},
+    {{.kind = kLaunchers, .run = {Run::Blocked}},
+     {"run-waits", "waiting", "a run waits: {what}", "{cure}", Source::Run}},
+    {{.kind = kLaunchers, .life = {Life::Off}},
+     {"schedule-off", "paused", "its schedule is switched off"}},
+    {{.kind = {Kind::Periodic}},
+     {"scheduled", "scheduled"}},
+    {{.kind = {Kind::Parameterized}},
+     {"dispatchable", "ready", "waits for dispatch"}},
+
+    // What is over.
+    {{.life = {Life::Off}},
+     {"count-zero", "stopped", "its count is 0"}},
+    {{.run = {Run::Failed}},
+     {"run-failed", "failed", "{what}", "{cure} Then run the job again.", Source::Run}},
+    {{.life = {Life::Over}, .run = {Run::Succeeded}},
+     {"finished", "finished", "", "", Source::Run}},
+    {{.life = {Life::Over}, .run = {Run::Stopped}},
+     {"run-stopped", "stopped", "it was stopped before its end", "", Source::Run}},
+
+    // What does harm now.
+    {{.tasks = {Tasks::Failing}},
+     {"task-fails", "failing", "{share} failed: {what}", "{cure}", Source::Tasks}},
+    {{.checks = {Checks::AllFail}},
+     {"check-fails", "unhealthy", "{what}", "{cure}", Source::Checks}},
+    {{.tasks = {Tasks::CanaryFailing}},
+     {"canary-fails", "failing", "the canary of version {version} failed: {what}", "{cure} Run a corrected version, or give this one up: nomad-lite deployment fail{namespace} {deployment}", Source::Tasks}},
+    {{.checks = {Checks::CanaryFails}},
+     {"canary-check-fails", "unhealthy", "the canary of version {version} is not healthy: {what}", "{cure} Run a corrected version, or give this one up: nomad-lite deployment fail{namespace} {deployment}", Source::Checks}},
+    {{.release = {Release::BadFiles}},
+     {"changed-files", "failing", "not healthy with its changed files: {what}", "Put the changed variable or secret right. Until then the other allocations keep their old files.", Source::Release, "variables"}},
+    {{.checks = {Checks::SomeFail}},
+     {"some-checks-fail", "degraded", "in {share}, {what}", "{cure}", Source::Checks}},
+    {{.tasks = {Tasks::Away}},
+     {"node-away", "degraded", "{share} cannot be reached: {what}", "Bring the node back, or stop the allocation to have it replaced now.", Source::Tasks, "alloc"}},
+
+    // What keeps it from being as it was asked for.
+    {{.tasks = {Tasks::Blocked}},
+     {"task-blocked", "waiting", "{what}", "{cure}", Source::Tasks}},
+    {{.room = {Room::Lacking}},
+     {"no-room", "waiting", "{what}", "{cure} More: nomad-lite job explain{namespace} {job}", Source::Room, "explain"}},
+    {{.release = {Release::RolledBack}},
+     {"rolled-back", "rolled back", "version {version} was rolled back: {what}", "{cure} Then run a corrected version.", Source::Release, "versions"}},
+    {{.release = {Release::Failed}},
+     {"update-failed", "outdated", "the update to version {version} failed, an older one runs: {what}", "{cure} Then run a corrected version, or revert.", Source::Release, "versions"}},
+    {{.release = {Release::AwaitsPromotion}},
+     {"needs-promotion", "needs promotion", "the canaries of version {version} are healthy", "Promote them: nomad-lite job promote{namespace} {job}", Source::Release, "promote"}},
+    {{.life = {Life::Over}},
+     {"nothing-runs", "failing", "none of its allocations runs, and none is placed again", "Run the job again, or have it placed: nomad-lite job eval -force-reschedule{namespace} {job}", Source::Job, "explain"}},
+
+    // What is on its way, or well.
+    {{.run = {Run::Paused}},
+     {"run-paused", "paused", "its run is paused"}},
+    {{.release = {Release::Paused}},
+     {"update-paused", "paused", "the update to version {version} is paused", "", Source::Release}},
+    {{.room = {Room::Turn}},
+     {"waits-for-turn", "waiting", "{what}", "", Source::Room}},
+    {{.tasks = {Tasks::Waiting}},
+     {"task-waits", "waiting", "{what}", "", Source::Tasks}},
+    {{.tasks = {Tasks::Paused}},
+     {"task-paused", "paused", "{what}", "", Source::Tasks}},
+    {{.release = {Release::Rolling}},
+     {"updating", "updating", "version {version}: {what}", "", Source::Release}},
+    {{.release = {Release::First}},
+     {"first-deployment", "starting", "{what}", "", Source::Release}},
+    {{.kind = {Kind::Batch}, .run = {Run::Going}},
+     {"running", "running", "", "", Source::Run}},
+    {{.tasks = {Tasks::None, Tasks::Starting}},
+     {"starting", "starting"}},
+    {{.kind = {Kind::Batch}, .tasks = {Tasks::Running}},
+     {"running", "running"}},
+    {{.kind = {Kind::Service}, .tasks = {Tasks::Running}, .checks = {Checks::Pending}},
+     {"checks-pending", "starting", "its checks have not passed yet"}},
+    {{.kind = {Kind::Service}, .tasks = {Tasks::Running}, .checks = {Checks::Passing}},
+     {"healthy", "healthy"}},
+};
+
+struct NodeRule {
+    AnyOf<Contact> contact;
+    AnyOf<Intake> intake;
+    AnyOf<Drivers> drivers;
+    Ruling then;
+};
+
+constexpr NodeRule kNodeRules[] = {
+    {{Contact::Down}, {}, {},
+     {"node-down", "down", "it has stopped sending heartbeats", "Look whether the machine is on, its agent runs and it reaches the servers. Its allocations are placed elsewhere if there is room."}},
+    {{Contact::Disconnected}, {}, {},
+     {"node-disconnected", "disconnected", "it has stopped sending heartbeats, and its allocations are waited for", "Look whether the machine is on, its agent runs and it reaches the servers."}},
+    {{}, {Intake::Draining}, {},
+     {"node-draining", "draining", "its allocations are moving away", "Wait, or end the drain: nomad-lite node drain -disable {node}"}},
+    {{Contact::Initializing}, {}, {},
+     {"node-starting", "starting"}},
+    {{}, {}, {Drivers::Broken},
+     {"driver-broken", "unhealthy", "{what}", "Repair what the driver needs on that machine. Until then the node gets no tasks of this driver."}},
+    {{}, {Intake::Drained}, {},
+     {"node-drained", "ineligible", "it was drained and gets no allocations", "When it is to work again: nomad-lite node eligibility -enable {node}"}},
+    {{}, {Intake::Ineligible}, {},
+     {"node-ineligible", "ineligible", "it gets no new allocations", "When it is to work again: nomad-lite node eligibility -enable {node}"}},
+    {{Contact::Ready}, {Intake::Eligible}, {Drivers::Working},
+     {"node-ready", "ready"}},
+};
+
+struct ServiceRule {
+    AnyOf<Checks> checks;
+    Ruling then;
+};
+
+constexpr ServiceRule kServiceRules[] = {
+    {{Checks::AllFail},
+     {"check-fails", "unhealthy", "{what}", "{cure}"}},
+    {{Checks::SomeFail, Checks::CanaryFails},
+     {"some-checks-fail", "degraded", "in {share}, {what}", "{cure}"}},
+    {{Checks::Pending},
+     {"checks-pending", "starting", "its checks have not passed yet"}},
+    {{Checks::Passing},
+     {"healthy", "healthy"}},
+};
+// clang-format on
+
+}  // namespace
+
+std::span<const Word> words() {
+    return kWords;
+}
+
+bool is_word(std::string_view text) {
+    return std::ranges::find(kWords, text, &Word::text) != kWords.end();
+}
+
+const Ruling* ruling_for(const JobStates& s) {
+    for (const auto& [when, then] : kJobRules) {
+        if (when.kind.has(s.kind) && when.life.has(s.life) && when.tasks.has(s.tasks) &&
+            when.checks.has(s.checks) && when.room.has(s.room) && when.release.has(s.release) &&
+            when.run.has(s.run)) {
+            return &then;
+        }
+    }
+    return nullptr;
+}
+
+const Ruling* ruling_for(const NodeStates& s) {
+    for (const NodeRule& rule : kNodeRules) {
+        if (rule.contact.has(s.contact) && rule.intake.has(s.intake) &&
+            rule.drivers.has(s.drivers)) {
+            return &rule.then;
+        }
+    }
+    return nullptr;
+}
+
+const Ruling* ruling_for(Checks checks) {
+    for (const ServiceRule& rule : kServiceRules) {
+        if (rule.checks.has(checks)) {
+            return &rule.then;
+        }
+    }
+    return nullptr;
+}
+
+std::size_t count_of_rulings() {
+    return std::size(kJobRules) + std::size(kNodeRules) + std::size(kServiceRules);
+}
+
+}  // namespace nl::server::verdicts

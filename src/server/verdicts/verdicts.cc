@@ -1,0 +1,155 @@
+#include "server/verdicts/verdicts.h"
+
+#include "base/check.h"
+#include "server/verdicts/alloc_evidence.h"
+#include "server/verdicts/job_evidence.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::server {
+namespace {
+
+model::Verdict judged_job(const verdicts::JobSeen& seen, const model::Job& job) {
+    const verdicts::Ruling* ruling = verdicts::ruling_for(seen.states);
+    NL_ASSERT(ruling != nullptr);
+    model::Verdict out = verdict_of(*ruling, seen.from(ruling->source), {job.namespace_, job.id});
+    out.until = seen.until.unix_ns;
+    return out;
+}
+
+verdicts::Contact contact_of(model::NodeStatus status) {
+    switch (status) {
+        case model::NodeStatus::Initializing:
+            return verdicts::Contact::Initializing;
+        case model::NodeStatus::Down:
+            return verdicts::Contact::Down;
+        case model::NodeStatus::Disconnected:
+            return verdicts::Contact::Disconnected;
+        case model::NodeStatus::Ready:
+            break;
+    }
+    return verdicts::Contact::Ready;
+}
+
+}  // namespace
+
+model::Verdict job_verdict(const state::Snapshot& state, const model::Job& job, WallTime now) {
+    return judged_job(verdicts::look_at_job(state, job, now, true), job);
+}
+
+model::Verdict past_run_verdict(const state::Snapshot& state, const model::Job& job, WallTime now) {
+    return judged_job(verdicts::look_at_job(state, job, now, false), job);
+}
+
+model::Verdict failure_verdict(const state::Snapshot& state, const state::AllocView& alloc) {
+    const verdicts::Ruling* ruling = verdicts::ruling_for(verdicts::JobStates{
+        .kind = verdicts::Kind::Batch, .life = verdicts::Life::Over, .run = verdicts::Run::Failed
+    });
+    NL_ASSERT(ruling != nullptr);
+    // Whether it has to be run again is not known here.
+    verdicts::Ruling alone = *ruling;
+    alone.help = "{cure}";
+    return verdict_of(
+        alone, verdicts::failure_of(state, alloc), {alloc.namespace_(), alloc.job_id()}
+    );
+}
+
+model::Verdict node_verdict(const model::Node& node) {
+    using verdicts::Intake;
+    verdicts::NodeStates states{.contact = contact_of(node.status)};
+    verdicts::Evidence evidence;
+    evidence.since = WallTime{seconds(node.status_updated_at).ns};
+    WallTime changed;
+    for (const auto& [name, driver] : node.drivers) {
+        if (driver.detected && !driver.healthy) {
+            states.drivers = verdicts::Drivers::Broken;
+            evidence.what =
+                fmt::format("driver {} does not work: {}", name, driver.health_description);
+            changed = driver.update_time;
+        }
+    }
+    if (node.drain_strategy) {
+        states.intake = Intake::Draining;
+        changed = node.drain_strategy->started_at;
+    } else if (node.scheduling_eligibility == model::NodeEligibility::Ineligible) {
+        const bool is_drained = node.last_drain && node.last_drain->status == "complete";
+        states.intake = is_drained ? Intake::Drained : Intake::Ineligible;
+        changed =
+            changed.is_zero() && !node.events.empty() ? node.events.back().timestamp : changed;
+    }
+    if (states.contact == verdicts::Contact::Ready && !changed.is_zero()) {
+        evidence.since = changed;
+    }
+    const verdicts::Ruling* ruling = verdicts::ruling_for(states);
+    NL_ASSERT(ruling != nullptr);
+    return verdict_of(*ruling, evidence, {"", node.id.str()});
+}
+
+model::Verdict service_verdict(
+    const state::Snapshot& state,
+    std::span<const model::ServiceRegistration* const> instances,
+    WallTime now
+) {
+    using verdicts::Checks;
+    NL_ASSERT(!instances.empty());
+    verdicts::Evidence worst;
+    WallTime changed;
+    WallTime until;
+    std::int64_t failing = 0;
+    std::int64_t passing = 0;
+    for (const model::ServiceRegistration* one : instances) {
+        const auto alloc = state.alloc(one->alloc_id);
+        auto found =
+            alloc ? verdicts::failing_check_of(*alloc, one->service_name, one->unhealthy, now)
+                  : std::nullopt;
+        if (found) {
+            until = verdicts::earlier(until, found->until);
+            if (failing++ == 0 || found->since < worst.since) {
+                worst = std::move(*found);
+            }
+            continue;
+        }
+        passing += one->unhealthy ? 0 : 1;
+        if (alloc) {
+            changed = std::max(changed, WallTime{alloc->modify_time()});
+            until =
+                one->unhealthy ? verdicts::earlier(until, verdicts::pending_until(*alloc)) : until;
+        }
+    }
+    const Checks checks = failing > 0 ? (passing > 0 ? Checks::SomeFail : Checks::AllFail)
+                                      : (passing > 0 ? Checks::Passing : Checks::Pending);
+    worst.share = verdicts::share_of(failing, std::ssize(instances), "instance");
+    worst.since = failing > 0 ? worst.since : changed;
+    worst.until = until;
+    const verdicts::Ruling* ruling = verdicts::ruling_for(checks);
+    NL_ASSERT(ruling != nullptr);
+    return verdict_of(*ruling, worst, {instances[0]->namespace_, instances[0]->job_id});
+}
+
+const model::Deployment* failed_release(
+    const state::Snapshot& state, const model::Job& job, WallTime now
+) {
+    const model::Deployment* newest = nullptr;
+    const model::Deployment* rolled_back = nullptr;
+    for (const model::Deployment& one : state.deployments_of_job(job.namespace_, job.id)) {
+        if (one.job_create_index != job.create_index) {
+            continue;
+        }
+        if (one.job_version == job.version &&
+            (newest == nullptr || newest->create_index < one.create_index)) {
+            newest = &one;
+        }
+        // Nomad's words are all that a deployment keeps of its rollback (updates/rollback.cc).
+        if (one.job_version + 1 == job.version && one.status == model::DeploymentStatus::Failed &&
+            one.status_description.contains(" - rolling back to job version ") &&
+            now < WallTime{one.modify_time} + kRollbackShown) {
+            rolled_back = &one;
+        }
+    }
+    const bool has_failed = newest != nullptr && newest->status == model::DeploymentStatus::Failed;
+    return has_failed ? newest : rolled_back;
+}
+
+}  // namespace nl::server

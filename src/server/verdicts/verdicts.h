@@ -1,0 +1,42 @@
+#pragma once
+// One verdict for each job, run, node and service (docs/verdicts.md): what answers, commands,
+// filters, notifications and metrics say of how something is doing comes from here. Made from the
+// state and the time alone, so that all servers agree and nothing is stored or written for it.
+// `last_error` quotes a task's output: callers hide it from those who may not read logs. Pure.
+
+#include "base/time.h"
+#include "model/answers/verdict.h"
+#include "state/snapshot.h"
+
+#include <span>
+
+namespace nl::server {
+
+/// How long a job says that it was rolled back, unless it gets a new version.
+inline constexpr Duration kRollbackShown = hours(24);
+
+/// Of a job as it is registered now. A run of a periodic or parameterized job is a job.
+model::Verdict job_verdict(const state::Snapshot& state, const model::Job& job, WallTime now);
+/// Of the run that an earlier version of a batch job was.
+model::Verdict past_run_verdict(const state::Snapshot& state, const model::Job& job, WallTime now);
+
+model::Verdict node_verdict(const model::Node& node);
+
+/// Of the instances of one service, of which there is at least one.
+model::Verdict service_verdict(
+    const state::Snapshot& state,
+    std::span<const model::ServiceRegistration* const> instances,
+    WallTime now
+);
+
+/// What became of an allocation that has failed or was given up: the reason, last error line
+/// and help that its job's verdict has for it.
+model::Verdict failure_verdict(const state::Snapshot& state, const state::AllocView& alloc);
+
+/// The deployment of the job's version if it failed, or the one that it was rolled back from within
+/// kRollbackShown; else null.
+const model::Deployment* failed_release(
+    const state::Snapshot& state, const model::Job& job, WallTime now
+);
+
+}  // namespace nl::server
