@@ -4,7 +4,7 @@ job "array" {
   group "work" {
     count = 20
     task "work" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "echo piece $NOMAD_ALLOC_INDEX"]

@@ -6,7 +6,7 @@ job "count" {
     count = 5
 
     task "work" {
-      driver = "raw_exec"
+      driver = "exec"
 
       config {
         command = "/bin/sh"

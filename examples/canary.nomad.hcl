@@ -12,7 +12,7 @@ job "canary" {
   group "web" {
     count = 2
     task "serve" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "exec sleep 3600"]

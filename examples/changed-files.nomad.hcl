@@ -32,7 +32,7 @@ job "greeter" {
     }
 
     task "server" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "exec /usr/bin/python3 -m http.server --bind $NOMAD_IP_http --directory $NOMAD_TASK_DIR/$PAGE $NOMAD_PORT_http"]

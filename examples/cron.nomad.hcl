@@ -13,7 +13,7 @@ job "nightly" {
   }
   group "report" {
     task "report" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "date; df -h"]

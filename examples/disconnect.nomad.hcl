@@ -9,7 +9,7 @@ job "disconnect" {
       reconcile  = "longest_running"
     }
     task "serve" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "exec sleep 3600"]

@@ -10,7 +10,7 @@ job "dispatch" {
   }
   group "greet" {
     task "greet" {
-      driver = "raw_exec"
+      driver = "exec"
       dispatch_payload {
         file = "payload.txt"
       }

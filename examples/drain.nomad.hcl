@@ -10,7 +10,7 @@ job "drain" {
       healthy_deadline = "1m"
     }
     task "serve" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "exec sleep 3600"]

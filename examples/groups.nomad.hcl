@@ -19,7 +19,7 @@ job "groups" {
       mode     = "fail"
     }
     task "serve" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "exec sleep 3600"]
@@ -37,7 +37,7 @@ job "groups" {
       mode     = "fail"
     }
     task "work" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "exec sleep 3600"]

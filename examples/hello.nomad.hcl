@@ -1,4 +1,5 @@
-# The smallest useful job: one task that runs once, says something, and ends.
+# The smallest useful job: one task that runs once, says something, and ends. `./run` runs it, on an agent that has raw_exec
+# switched on and so needs neither root nor runc. On an installed machine write "exec", as the other examples do.
 job "hello" {
   type = "batch"
 

@@ -10,7 +10,7 @@ job "per-node" {
   }
   group "agent" {
     task "run" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "exec sleep 3600"]

@@ -3,7 +3,7 @@ job "preview" {
   ttl = "2h"
   group "web" {
     task "serve" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "exec sleep 36000"]

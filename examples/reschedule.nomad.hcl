@@ -13,7 +13,7 @@ job "reschedule" {
       unlimited      = true
     }
     task "fail" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "exit 1"]

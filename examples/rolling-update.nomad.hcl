@@ -24,7 +24,7 @@ job "rolling" {
     }
 
     task "serve" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "exec sleep 3600"]

@@ -20,7 +20,7 @@ job "scaling" {
       }
     }
     task "serve" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "exec sleep 3600"]

@@ -18,7 +18,7 @@ job "web" {
     }
 
     task "server" {
-      driver = "raw_exec"
+      driver = "exec"
 
       config {
         command = "/usr/bin/python3"

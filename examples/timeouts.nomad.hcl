@@ -13,7 +13,7 @@ job "timeouts" {
       unlimited = false
     }
     task "stuck" {
-      driver           = "raw_exec"
+      driver           = "exec"
       max_run_duration = "2s"
       config {
         command = "/bin/sh"

@@ -30,7 +30,7 @@ job "shop" {
     }
 
     task "server" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/usr/bin/python3"
         args    = ["-m", "http.server", "--bind", "${NOMAD_IP_http}", "${NOMAD_PORT_http}"]

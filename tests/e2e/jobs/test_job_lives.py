@@ -24,8 +24,9 @@ def agent():
 
 
 def example(api, name):
+    """Under raw_exec, since tasks share files with these tests. tests/e2e/manual runs the examples as they stand."""
     with open(os.path.join(EXAMPLES, name + ".nomad.hcl"), encoding="utf-8") as f:
-        return api.put("/v1/jobs/parse", {"JobHCL": f.read(), "Canonicalize": True})
+        return api.put("/v1/jobs/parse", {"JobHCL": f.read().replace('"exec"', '"raw_exec"'), "Canonicalize": True})
 
 
 def register(api, job, **more):
