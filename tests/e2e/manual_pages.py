@@ -15,7 +15,7 @@ from harness import BINARY, stop_leftovers
 LONGEST_S = "200"
 # What the lines of a shell begin with; other text in an indented block is configuration, or what a command prints.
 COMMANDS = re.compile(
-    r"((nomad-lite|nomad|export|cat|cd|curl|until|id=|sudo|bash|bao|journalctl|cmake|ctest|dig|fuzz|git|npm|openssl|python|sim|\w+_bench)\b"
+    r"((nomad-lite|nomad|export|cat|cd|cp|mkdir|curl|until|id=|sudo|bash|bao|journalctl|cmake|ctest|dig|fuzz|git|npm|openssl|python|sim|\w+_bench)\b"
     r"|[A-Z_]+=\S* |(tools|tests|ui|bench|build)/)"
 )
 AGENT = """bind_addr = "127.0.0.1"
@@ -42,6 +42,39 @@ mkdir data
 ln -s "$PWD/data" /var/lib/nomad-lite
 """
 
+# A machine as `nomad-lite install` leaves it, below the test's folder, with an address of a private network. /etc and /var/lib are this shell's own, so that the paths
+# of the manual lead there. systemd does not run in tests: `systemctl` keeps its words for the one unit. The only setting that is added keeps the node from asking a cloud.
+MACHINE = """export NOMAD_LITE_ROOT=$PWD/root
+mkdir -p root/etc/nomad.d root/var/lib/nomad-lite
+cp -a /etc etc
+rm -rf etc/nomad.d
+ln -s "$PWD/root/etc/nomad.d" etc/nomad.d
+mount --bind etc /etc
+mount -t tmpfs none /var/lib
+ln -s "$PWD/root/var/lib/nomad-lite" /var/lib/nomad-lite
+ip link add eth0 type veth peer name eth0-peer
+ip address add 10.0.0.5/24 dev eth0
+ip link set eth0 up
+ip link set eth0-peer up
+ip route add default dev eth0
+echo 'client { options = { "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean" } }' > /etc/nomad.d/test.hcl
+systemctl() {
+  case "$*" in
+    "start nomad-lite") ;;
+    "restart nomad-lite") kill $agent && wait $agent || true ;;
+    *) return 1 ;;
+  esac
+  nomad-lite agent -config "$NOMAD_LITE_ROOT/etc/nomad.d" >> "$HOME/agent.log" 2>&1 &
+  agent=$!
+  until nomad-lite node status -self 2> /dev/null | grep -q '^Status *= ready'; do kill -0 $agent; sleep 0.1; done
+}
+sudo() {
+  "$@"
+  if [ "$2" = install ]; then systemctl start nomad-lite; fi
+}
+"""
+INSTALLED = MACHINE + "sudo nomad-lite install > install.log\n"
+
 
 def file_step(text):
     """The name in the first line, and the text that goes into the file."""
@@ -55,7 +88,7 @@ def steps(text):
         language, fenced, indented = block.groups()
         if language == "sh":
             yield "commands", fenced
-        elif language == "hcl":
+        elif language in ("hcl", "python"):
             yield "file", fenced
         elif indented:
             plain = re.sub(r"^ {4}", "", indented, flags=re.M)

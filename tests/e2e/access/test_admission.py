@@ -143,8 +143,8 @@ def test_the_manual(tmp_path):
         blocks = [re.sub(r"^    ", "", block, flags=re.M) for block in re.findall(r"\n\n?((?:    .*\n|\n(?=    ))+)", f.read())]
     source, command, answer = blocks[0], blocks[1].split(), next(b for b in blocks if "error(s) occurred" in b)
     (tmp_path / "drivers.sentinel").write_text(source)
-    with open(f"{ROOT}/README.md", encoding="utf-8") as f:
-        web = re.sub(r"^    ", "", re.search(r"<<'END'\n(.*?)    END\n", f.read(), re.S).group(1), flags=re.M)
+    with open(f"{ROOT}/docs/first-day.md", encoding="utf-8") as f:
+        web = re.search(r"```hcl\n(.*?)```", f.read(), re.S).group(1)
     (tmp_path / "web.nomad.hcl").write_text(web)
 
     def run():

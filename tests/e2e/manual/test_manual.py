@@ -9,7 +9,7 @@ import sys
 
 import pytest
 from harness import BINARY, E2E, ROOT
-from manual_pages import AGENT, USUAL_PLACE, run_page, steps
+from manual_pages import AGENT, INSTALLED, MACHINE, run_page, run_script, steps
 
 PAGES = sorted([*glob.glob(f"{ROOT}/*.md"), *glob.glob(f"{ROOT}/docs/**/*.md", recursive=True)])
 
@@ -17,6 +17,10 @@ PAGES = sorted([*glob.glob(f"{ROOT}/*.md"), *glob.glob(f"{ROOT}/docs/**/*.md", r
 def read(path):
     with open(path, encoding="utf-8") as f:
         return f.read()
+
+
+def is_generated(page):
+    return "<!-- made by tools/manual -->" in read(page)
 
 
 def own_tests(page):
@@ -75,7 +79,7 @@ def test_commands():
     groups = {" ".join(name.split()[:n]) for name in known for n in range(1, 4)}
     wrong, seen = [], 0
     for page in PAGES:
-        if page.endswith("benchmarks.md"):
+        if page.endswith(("benchmarks.md", "messages.md")):
             continue
         for words in shown_commands(read(page)):
             path = next((" ".join(words[:n]) for n in range(4, 0, -1) if " ".join(words[:n]) in known), None)
@@ -103,7 +107,7 @@ def test_every_command_is_listed():
 
 def test_figures_of_the_readme():
     """They are those of the page that has their commands, rounded."""
-    page, readme = read(f"{ROOT}/docs/benchmarks.md"), read(f"{ROOT}/README.md")
+    page, readme = read(f"{ROOT}/docs/benchmarks.md") + read(f"{ROOT}/docs/benchmarks-scheduling.md"), read(f"{ROOT}/README.md")
     beside_etcd = [float(ratio) for ratio in re.findall(r"\| ([\d.]+) × etcd, ", page)]
     of_nomad = [float(ratio) for ratio in re.findall(r"0\.\d+", re.search(r"\(([^()]*) times\s+etcd in the same run\)", page)[1])]
     beside_nomad = [ours / theirs for ours, theirs in zip(beside_etcd, of_nomad, strict=True)]
@@ -119,25 +123,6 @@ def test_figures_of_the_readme():
         assert figure in readme
 
 
-CONFIGURATION = f"""cat > agent.hcl << 'END OF FILE'
-{AGENT}END OF FILE
-"""
-# systemd does not run in tests. This keeps its words for the one unit, with the page's own configuration beside that of the agent.
-SYSTEMD = CONFIGURATION + """sudo() { "$@"; }
-systemctl() {
-  case "$*" in
-    "enable --now nomad-lite") ;;
-    "restart nomad-lite") kill $agent && wait $agent || true ;;
-    *) return 1 ;;
-  esac
-  nomad-lite agent -config agent.hcl $(ls audit.hcl vault.hcl publish.hcl autoscaler.hcl 2> /dev/null | sed 's/^/-config /') -data-dir "$PWD/data" >> agent.log 2>&1 &
-  agent=$!
-  until nomad-lite operator api /v1/status/leader 2> /dev/null | grep -q :; do sleep 0.1; done
-}
-"""
-ALONE = SYSTEMD + """systemctl enable --now nomad-lite
-until nomad-lite node status -self > /dev/null 2>&1; do sleep 0.1; done
-"""
 PROVIDER = f"""{sys.executable} {E2E}/manual_provider.py > provider.log 2>&1 &
 until [ -f provider.env ]; do kill -0 $! && sleep 0.1; done
 . ./provider.env
@@ -174,102 +159,79 @@ for name in web backup; do
 done
 until nomad-lite job status backup | grep -q '^Status *= dead'; do sleep 0.1; done
 """
+
+
+def file_of(page, name):
+    """The command that writes a file as a page shows it."""
+    text = next(text for kind, text in steps(read(f"{ROOT}/docs/{page}")) if kind == "file" and text.startswith(f"# {name}\n"))
+    return f"cat > {name} << 'END OF FILE'\n{text}END OF FILE\n"
+
+
+def running(name, job):
+    """The commands that write a job file with this inside of its job, and run it."""
+    return f"cat > {name}.nomad.hcl << 'END OF FILE'\njob \"{name}\" {{\n{job}\n}}\nEND OF FILE\nnomad-lite job run {name}.nomad.hcl > /dev/null\n"
+
+
+WEB_FILE = file_of("first-day.md", "web.nomad.hcl")
+WEB = WEB_FILE + "nomad-lite job run web.nomad.hcl > /dev/null\n"
+CHECKOUT = f"ln -s {os.path.abspath(ROOT)}/examples examples\n"
+POLICY = file_of("access.md", "dev.hcl") + "nomad-lite acl policy apply dev dev.hcl\n"
 # What a task has in its environment; the shell of the page takes its place.
-TASK = """cat > task.nomad.hcl << 'END OF FILE'
-job "task" {
-  group "g" {
-    task "t" {
-      driver = "raw_exec"
-      config {
-        command = "/bin/sleep"
-        args    = ["1000"]
-      }
-      identity {
-        env = true
-      }
-    }
-  }
-}
-END OF FILE
-nomad-lite job run task.nomad.hcl > /dev/null
-export $(nomad-lite alloc exec -job task env | tr -d '\\r' | grep -E '^NOMAD_(SECRETS_DIR|TOKEN)=')
+TASK = running("task", 'update {\n min_healthy_time = "0s"\n}\ntask "t" {\n run = "exec sleep 1000"\n service {\n name = "task"\n}\n identity {\n env = true\n}\n}') + """\
+NOMAD_SECRETS_DIR=$(echo root/var/lib/nomad-lite/alloc/*/t/secrets)
+NOMAD_TOKEN=$(nomad-lite alloc exec -job task printenv NOMAD_TOKEN | tr -d '\\r')
 """
 # A job whose allocation has been collected; the page shows the beginning of an id.
-COLLECTED = """cat > nightly-report.nomad.hcl << 'END OF FILE'
-job "nightly-report" {
-  type = "batch"
-  group "g" {
-    task "t" {
-      driver = "raw_exec"
-      config {
-        command = "/bin/echo"
-        args    = ["the report is written"]
-      }
-    }
-  }
-}
-END OF FILE
-nomad-lite job run nightly-report.nomad.hcl > /dev/null
+COLLECTED = running("nightly-report", 'type = "batch"\ntask "t" {\n run = "echo the report is written"\n}') + """\
 until nomad-lite job status nightly-report | grep -q '^Status *= dead'; do sleep 0.1; done
 ID=$(nomad-lite job allocs -t '{{range .}}{{.ID}}{{end}}' nightly-report)
 nomad-lite system gc
 until ! nomad-lite job status nightly-report > /dev/null 2>&1; do sleep 0.1; done
 """
 # What a backfill of the page catches up with.
-DAILY = """cat > report.nomad.hcl << 'END OF FILE'
-job "report" {
-  type = "batch"
-  periodic {
-    cron = "0 3 * * *"
-  }
-  group "g" {
-    task "t" {
-      driver = "raw_exec"
-      config {
-        command = "/bin/true"
-      }
-    }
-  }
-}
-END OF FILE
-nomad-lite job run report.nomad.hcl > /dev/null
-"""
-RECEIVER = """notify "pager" {
-  type    = "command"
-  command = ["/bin/cat"]
-}
-"""
-# The job of the README, as a file.
-README_JOB = "cat > web.nomad.hcl << 'END OF FILE'\n" + re.sub(
-    r"^    ", "", re.search(r"<<'END'\n(.*?)    END\n", read(f"{ROOT}/README.md"), re.S)[1], flags=re.M) + "END OF FILE\n"
-# Page -> how it is run; see run_page.
+DAILY = running("report", 'type = "batch"\nperiodic {\n crons = ["0 3 * * *"]\n}\ntask "t" {\n run = "true"\n}')
+
+
+def installed_with(settings):
+    """An installed machine, with what a page asks its reader to add to the configuration."""
+    return INSTALLED.replace("sudo nomad-lite install", f"cat > /etc/nomad.d/more.hcl << 'END OF FILE'\n{settings}\nEND OF FILE\nsudo nomad-lite install")
+
+
+# Page -> how it is run; see run_page. Unless it says otherwise, a page begins where `nomad-lite install` ends.
 RUNS = {
-    "README.md": {"before": SYSTEMD, "elsewhere": ("tools/package", "sudo apt")},  # tests/package/check_package.py does these
-    "docs/first-day.md": {},
-    "docs/operating.md": {"before": ALONE, "sentences": ("nomad-lite operator debug -duration 2s -interval 1s",)},
-    "docs/nodes.md": {"before": ALONE + TASK},
-    "docs/cli.md": {
-        "before": "touch ~/.bashrc\n",
-        "sentences": ("nomad-lite job run -help", "nomad-lite -help", "nomad-lite job -help", "nomad-lite -autocomplete-install", "nomad-lite completion bash"),
+    "README.md": {
+        "before": MACHINE + f"ln -s {BINARY} nomad-lite-linux-amd64\n",
+        "after": 'curl --fail "$(nomad-lite deploy 2> /dev/null)"\n',
     },
-    "docs/jobs.md": {"before": f"ln -s {os.path.abspath(ROOT)}/examples examples\n" + ALONE},
-    "docs/workflows.md": {"before": ALONE + DAILY},
-    "docs/outputs.md": {"before": "mount -t tmpfs none /srv\n" + ALONE.replace("client {\n", 'client {\n  host_volume "shared" {\n    path = "/srv"\n  }\n')},
-    "docs/admission-policies.md": {"before": ALONE + README_JOB},
-    "docs/audit.md": {"before": USUAL_PLACE + ALONE},
-    "docs/publishing.md": {"before": USUAL_PLACE + ALONE},
-    "docs/logs.md": {"before": ALONE + COLLECTED, "filled_in": [("5a1c", "$ID")]},
-    "docs/autoscaling.md": {"before": ALONE},
-    "docs/consul.md": {"before": ALONE},
-    # The page has a file for the machine's resolver: /etc is a copy.
-    "docs/dns.md": {"before": f"""cp -a /etc etc
-mkdir -p etc/systemd/resolved.conf.d etc/unbound/unbound.conf.d
-mount --bind etc /etc
-{ALONE}{README_JOB.replace('"exec"', '"raw_exec"')}nomad-lite job run -detach web.nomad.hcl
-until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 127; do sleep 0.1; done
+    "docs/first-day.md": {},
+    "docs/web-app.md": {},
+    "docs/nightly.md": {},
+    "docs/from-cron.md": {},
+    "docs/volumes.md": {},
+    "docs/variables.md": {},
+    "docs/troubleshooting.md": {"before": INSTALLED + WEB},
+    "docs/operating.md": {"sentences": ("nomad-lite operator debug -duration 2s -interval 1s",)},
+    "docs/nodes.md": {"before": INSTALLED + TASK},
+    "docs/drivers.md": {"after": f"nomad-lite job run {os.path.abspath(ROOT)}/examples/hello.nomad.hcl\nuntil nomad-lite alloc logs -job hello | grep Hello; do sleep 0.1; done"},
+    "docs/cli.md": {
+        "before": INSTALLED + "touch ~/.bashrc\n",
+        "sentences": ("nomad-lite job run -help", "nomad-lite -autocomplete-install", "nomad-lite completion bash"),
+    },
+    "docs/updates.md": {"before": CHECKOUT + INSTALLED},
+    "docs/workflows.md": {"before": INSTALLED + DAILY},
+    "docs/outputs.md": {"before": "mount -t tmpfs none /srv\n" + installed_with('client {\n host_volume "shared" {\n path = "/srv"\n}\n}')},
+    "docs/admission-policies.md": {"before": INSTALLED + WEB_FILE},
+    "docs/audit.md": {},
+    "docs/publishing.md": {},
+    "docs/logs.md": {"before": INSTALLED + COLLECTED, "filled_in": [("5a1c", "$ID")]},
+    "docs/autoscaling.md": {},
+    "docs/consul.md": {},
+    "docs/dns.md": {"before": INSTALLED + WEB + """mkdir -p /etc/systemd/resolved.conf.d /etc/unbound/unbound.conf.d
+until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 10.0; do sleep 0.1; done
 """},
-    "docs/rebalancing.md": {"before": ALONE},
-    "docs/notifications.md": {"before": ALONE.replace("END OF FILE\nsudo", RECEIVER + "END OF FILE\nsudo")},
+    "docs/rebalancing.md": {},
+    "docs/notifications.md": {"before": installed_with('notify "pager" {\n type = "command"\n command = ["/bin/cat"]\n}')},
+    # Two clusters that are configured as those of Nomad's users are.
     "docs/coming-from-nomad.md": {
         "before": OLD_AND_NEW,
         "sentences": ("nomad job stop -address=http://old:4646 web",),
@@ -277,17 +239,18 @@ until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 127; do sleep 0.1; 
         "after": "nomad-lite job stop -purge web > /dev/null\n"
                  "nomad-lite operator import -from http://old:4646 -only job/default/web -apply | grep '^job .*created'\n",
     },
-    "docs/access.md": {
-        "before": ALONE.replace("END OF FILE\nsudo", "acl {\n  enabled = true\n}\nEND OF FILE\nsudo").replace("node status -self", "operator api /v1/status/leader")
-        + PROVIDER,
+    "docs/access.md": {},
+    "docs/quotas.md": {},
+    "docs/logins.md": {
+        "before": INSTALLED + POLICY + PROVIDER,
         "filled_in": [("https://id.example.com", "$VAULT_ADDR/v1/identity/oidc/provider/nomad"), ('ID": "nomad', r'ID\": \"$CLIENT_ID'),
                       ('Secret": "...', r'Secret\": \"$CLIENT_SECRET'),
                       ("https://gitlab.example.com/oauth/discovery/keys", "$VAULT_ADDR/v1/identity/oidc/.well-known/keys"),
                       ("https://gitlab.example.com", "$VAULT_ADDR/v1/identity/oidc")],
     },
     "docs/vault.md": {
-        "before": PROVIDER + ALONE,
-        "filled_in": [("http://nomad.example.com:4646", "http://127.0.0.1:4646"), ("https://vault.example.com:8200", "$VAULT_ADDR")],
+        "before": PROVIDER + INSTALLED,
+        "filled_in": [("nomad.example.com", "127.0.0.1"), ("https://vault.example.com:8200", "$VAULT_ADDR")],
     },
 }
 # Pages whose commands need more than that, and the test that has it.
@@ -303,24 +266,31 @@ ELSEWHERE = {
 BY_HAND = {"docs/testing.md"}
 # What the commands print, among other things.
 WANTED = {
-    "README.md": ["Deployment completed successfully"],
-    "docs/first-day.md": ["ended with 1", "The first failure was of task", r"The newest run, nightly/periodic-\d+: complete", r"\nbackup done\n", r"\nhello you\n",
-                          r"Secret ID", r"\[reader\]"],
+    "README.md": [r"A static site \(index.html\). Wrote site.nomad.hcl: it is yours", r"site, version 0: 1 of 1 healthy after", r"\nhttp://10.0.0.5:\d+/\n", r"Hello\n$"],
+    "docs/first-day.md": ["ended with 1", "The first failure was of task", r"https://\S+/ui/"],
+    "docs/web-app.md": [r"(?s)visits: 1\n.*visits: 2\n"],
+    "docs/nightly.md": ["exporting users", "exporting orders", r"report +all tables are exported"],
+    "docs/from-cron.md": [r"\nworking on mail\n"],
+    "docs/volumes.md": [r"(?s)\n1 lines\n.*\n2 lines\n"],
+    "docs/variables.md": [r"password += swordfish"],
+    "docs/drivers.md": ["Hello from hello"],
     "docs/cli.md": ["hello"],
-    "docs/nodes.md": ['"ID":"task"'],
-    "docs/jobs.md": ["Deployment completed successfully", r"ID += greeter"],
-    "docs/workflows.md": [r"report +all tables are loaded"],
+    "docs/nodes.md": ['"ServiceName":"task"'],
+    "docs/updates.md": ["Deployment completed successfully", r"ID += greeter"],
+    "docs/workflows.md": [r"report +42 rows are loaded"],
     "docs/outputs.md": [r"fit/local/model +8 B", r"written to results"],
     "docs/admission-policies.md": ["PASS - drivers.sentinel", 'Successfully wrote "drivers"'],
-    "docs/publishing.md": ["Hello", "Bonjour"],
+    "docs/publishing.md": [r"(?s)\nHello\n.*Hello\n"],
     "docs/audit.md": [r"\d+ lines in 1 files? are as they were written", r"Head: \d+:"],
     "docs/logs.md": [r"(?s)the report is written.*the report is written"],
-    "docs/autoscaling.md": [r"cpu +ok", r"\ng +1 +0 "],
-    "docs/dns.md": [r"\nweb\.service\.nomad\.\s+0\s+IN\s+A\s+127\.0\.0\.1\n", r"\sIN\s+SRV\s+1 1 2\d{4} "],
+    "docs/autoscaling.md": [r"queue +ok", r"\ng +1 +0 "],
+    "docs/dns.md": [r"\nweb\.service\.nomad\.\s+0\s+IN\s+A\s+10\.0\.0\.5\n", r"\sIN\s+SRV\s+1 1 2\d{4} "],
     "docs/notifications.md": ["pager"],
     "docs/consul.md": ["consul/kv/app/mode"],
     "docs/rebalancing.md": ["0 3 \\* \\* \\*"],
-    "docs/access.md": [r"Policies +.*\bdev\b", r'"Roles"'],
+    "docs/access.md": [r"Policies +.*\bdev\b"],
+    "docs/logins.md": [r"Policies +.*\bdev\b", r'"Roles"'],
+    "docs/quotas.md": ["default-quota"],
     "docs/vault.md": ["The password is there"],
     # What the page shows that the command prints.
     "docs/coming-from-nomad.md": [r"\s+".join(map(re.escape, line.split())) for line in
@@ -328,17 +298,36 @@ WANTED = {
 }
 
 
-@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("unshare"), reason="a network namespace needs root and unshare")
+needs_namespaces = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("unshare"), reason="a network namespace needs root and unshare")
+
+
+@needs_namespaces
 @pytest.mark.parametrize("page", RUNS)
 def test_a_page_runs(page):
-    said = run_page(f"{ROOT}/{page}", **RUNS[page])
+    said = run_page(f"{ROOT}/{page}", **{"before": INSTALLED, **RUNS[page]})
     for wanted in WANTED.get(page, []):
         assert re.search(wanted, said), f"{wanted}\n{said}"
 
 
+@needs_namespaces
+def test_the_examples_start_on_an_installed_machine():
+    """What they go on to show is held by tests/e2e/jobs. hello is for `./run`, and is run with the page that switches its driver on."""
+    names = [os.path.basename(path) for path in sorted(glob.glob(f"{ROOT}/examples/*.nomad.hcl")) if not path.endswith("/hello.nomad.hcl")]
+    lines = [CHECKOUT, INSTALLED, "nomad-lite var put nomad/jobs/greeter page=hello"]
+    for name in names:
+        text = read(f"{ROOT}/examples/{name}")
+        job = re.search(r'^job "(.*)"', text, re.M)[1]
+        lines += [f"nomad-lite job run -detach examples/{name}",
+                  f"nomad-lite job periodic force -detach {job}" * ("periodic {" in text),
+                  f"nomad-lite job dispatch -detach -meta who=you {job}" * ("parameterized {" in text),
+                  f"""until nomad-lite job allocs -json {job} | grep -q '"Type": "Started"'; do sleep 0.1; done""",
+                  f"nomad-lite job stop -detach -purge {job}; echo started {name}"]
+    assert re.findall(r"^started (.*)$", run_script(lines), re.M) == names and len(names) > 15
+
+
 def test_every_page_with_commands_is_run():
     pages = [*PAGES, f"{ROOT}/ui/README.md"]
-    with_commands = {os.path.relpath(page, ROOT) for page in pages if any(kind == "commands" for kind, _ in steps(read(page)))}
+    with_commands = {os.path.relpath(page, ROOT) for page in pages if not is_generated(page) and any(kind == "commands" for kind, _ in steps(read(page)))}
     own = {os.path.relpath(page, ROOT): own_tests(page) for page in pages if own_tests(page)}
     assert with_commands - set(own) == (set(RUNS) | set(ELSEWHERE) | BY_HAND) - set(own)
     assert [test for test in [*ELSEWHERE.values(), *sum(own.values(), [])] if not os.path.exists(f"{ROOT}/{test}")] == []
@@ -349,7 +338,7 @@ def test_programs_of_developers():
     sources = "".join(read(path) for path in glob.glob(f"{ROOT}/bench/*.cc") + glob.glob(f"{ROOT}/bench/*.py") + glob.glob(f"{ROOT}/src/sim/**/*.cc", recursive=True))
     seen, wrong = 0, []
     for page in PAGES:
-        text = read(page)
+        text = "" if is_generated(page) else read(page)
         for path in re.findall(r"(?<![\w/.])((?:tools|tests|bench|examples|src|ui)/[\w./-]*\w)", text):
             if not glob.glob(f"{ROOT}/{path}*"):
                 wrong.append(f"{os.path.relpath(page, ROOT)}: {path}")

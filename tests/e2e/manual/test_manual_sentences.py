@@ -5,8 +5,8 @@ A row of TYPED is the command as it stands, and what is typed for it, where a re
 import os
 import re
 
-from manual.test_manual import ALONE, PAGES, README_JOB, ROOT, RUNS, commands, own_tests, read
-from manual_pages import file_step, run_script, steps, told
+from manual.test_manual import CHECKOUT, PAGES, ROOT, RUNS, WEB_FILE, commands, file_of, is_generated, needs_namespaces, own_tests, read
+from manual_pages import INSTALLED, run_script, told
 
 RULES = """cat > rules.hcl << 'END OF FILE'
 namespace "default" {
@@ -19,7 +19,7 @@ SHOP = """cat > shop.nomad.hcl << 'END OF FILE'
 job "shop" {
   group "shop" {
     task "web" {
-      driver = "raw_exec"
+      driver = "exec"
       config {
         command = "/bin/sh"
         args    = ["-c", "echo open; exec sleep 1000"]
@@ -29,20 +29,11 @@ job "shop" {
 }
 END OF FILE
 """
-WORKFLOW = "cat > etl.nomad.hcl << 'END OF FILE'\n" + next(
-    file_step(text)[1] for kind, text in steps(read(f"{ROOT}/docs/workflows.md")) if kind == "file") + "END OF FILE\n"
-BEFORE = ALONE.replace("END OF FILE\nsudo", "acl {\n  enabled = true\n}\nEND OF FILE\nsudo").replace("node status -self", "operator api /v1/status/leader") + f"""
-export NOMAD_TOKEN=$(until nomad-lite acl bootstrap -t '{{{{.SecretID}}}}' 2> /dev/null; do sleep 0.1; done)
-until nomad-lite node status -self > /dev/null 2>&1; do sleep 0.1; done
-refused() {{ if "$@"; then return 1; fi; }}
-allocation() {{ nomad-lite job allocs -t '{{{{range .}}}}{{{{if eq .ClientStatus "running"}}}}{{{{.ID}}}} {{{{end}}}}{{{{end}}}}' $1 | cut -d ' ' -f 1; }}
-ln -s {os.path.abspath(ROOT)}/examples examples
-cp -a /etc etc
-mkdir -p etc/nomad.d
-cp {os.path.abspath(ROOT)}/packaging/nomad.hcl etc/nomad.d
-mount --bind etc /etc
+BEFORE = CHECKOUT + INSTALLED + """
+refused() { if "$@"; then return 1; fi; }
+allocation() { nomad-lite job allocs -t '{{range .}}{{if eq .ClientStatus "running"}}{{.ID}} {{end}}{{end}}' $1 | cut -d ' ' -f 1; }
 nomad-lite namespace apply dev
-""" + README_JOB.replace('"exec"', '"raw_exec"').replace("count ", 'update {\n      min_healthy_time = "0s"\n    }\n    count ', 1) + RULES + SHOP + WORKFLOW
+""" + WEB_FILE + RULES + SHOP + file_of("workflows.md", "etl.nomad.hcl")
 TYPED = [
     ("nomad-lite config validate /etc/nomad.d", ""),
     ("job run -output", "job run -output web.nomad.hcl > web.json"),
@@ -81,9 +72,6 @@ TYPED = [
     ("alloc logs -f", "wait $follower"),
     ("job graph etl.nomad.hcl", ""),
     ("job run -resume", "job run -resume etl.nomad.hcl"),
-    # It has no token: whoever asks without one may run jobs then.
-    ("curl -X PUT --data @examples/many-jobs.json localhost:4646/v1/jobs/batch",
-     "acl policy apply anonymous rules.hcl && curl -X PUT --data @examples/many-jobs.json localhost:4646/v1/jobs/batch | grep '\"EvalID\": *\"[0-9a-f]'"),
     ("operator snapshot save FILE", "operator snapshot save backup.snap"),
     ("operator snapshot redact FILE", "operator snapshot redact backup.snap"),
     ("operator root keyring rotate -now", ""),
@@ -105,15 +93,15 @@ TYPED = [
     ("node drain -enable", "node drain -enable -self"),
     ("node eligibility -enable", "node eligibility -enable -self"),
     # Files of an agent that is stopped.
-    ("operator raft info DIR", "kill $agent && wait $agent; nomad-lite operator raft info data"),
-    ("operator raft logs DIR", "operator raft logs data > logs.json"),
-    ("operator raft state DIR", "operator raft state data > state.json"),
-    ("operator client-state DIR", "operator client-state data"),
+    ("operator raft info DIR", "kill $agent && wait $agent; nomad-lite operator raft info /var/lib/nomad-lite"),
+    ("operator raft logs DIR", "operator raft logs /var/lib/nomad-lite > logs.json"),
+    ("operator raft state DIR", "operator raft state /var/lib/nomad-lite > state.json"),
+    ("operator client-state DIR", "operator client-state /var/lib/nomad-lite"),
 ]
 # The page whose blocks have the same command, or the test that has what it needs.
 ELSEWHERE = {
-    "agent -config": "docs/first-day.md",
-    "job dispatch -wait": "docs/first-day.md",
+    "agent -config": "tests/e2e/access/test_security.py",
+    "job dispatch -wait": "docs/volumes.md",
     "operator notify test [RECEIVER]": "docs/notifications.md",
     "scaling policy status POLICY": "docs/autoscaling.md",
     "operator audit verify PATH": "docs/audit.md",
@@ -139,7 +127,7 @@ def mentioned():
     """Commands with arguments or flags that stand between backticks, and the pages that have them."""
     known, found = commands(), {}
     for page in PAGES:
-        text = re.sub(r"^```.*?^```$|^ {4}[^\n]*$", "", read(page), flags=re.M | re.S) if "/adr/" not in page and not own_tests(page) else ""
+        text = re.sub(r"^```.*?^```$|^ {4}[^\n]*$", "", read(page), flags=re.M | re.S) if "/adr/" not in page and not own_tests(page) and not is_generated(page) else ""
         for code in re.findall(r"`([^`]+)`", text):
             words = code.split() or [""]
             path = words[1:] if words[0] in ("nomad", "nomad-lite") else words
@@ -155,11 +143,12 @@ def test_each_is_run_somewhere():
     assert [place for place in ELSEWHERE.values() if place not in RUNS and not os.path.exists(f"{ROOT}/{place}")] == []
 
 
+@needs_namespaces
 def test_they_run():
     lines = []
     for command, typed in TYPED:
         line = typed or command
         lines.append(line if line.startswith(("nomad", "refused", "wait", "kill")) else f"nomad-lite {line}")
     said = run_script([BEFORE, *told(lines)])
-    for wanted in ("Configuration is valid!", r"\nopen\n", "all tables are loaded"):
+    for wanted in ("Configuration is valid!", r"\nopen\n", "42 rows are loaded"):
         assert re.search(wanted, said), f"{wanted}\n{said}"
