@@ -8,6 +8,7 @@
 #include "agent/config/server_settings.h"
 #include "agent/config/value_options.h"
 #include "agent/host_data.h"
+#include "agent/managed_tls/managed_tls.h"
 #include "agent/metrics/metric_rules.h"
 #include "agent/metrics/telemetry.h"
 #include "agent/requests/region_request.h"
@@ -133,6 +134,7 @@ Result<void> Agent::begin() {
         addresses_.bind = host_of(options_.batch_queue->listen);
     } else {
         NL_TRY_VOID(find_addresses());
+        NL_TRY_VOID(open_managed_tls());
     }
     housekeeping_ = std::make_unique<io::EventLoop>(io::EventLoop::Options{.name = "agent"});
     NL_TRY(sinks_, MetricsSink::open(c.telemetry));
@@ -173,7 +175,36 @@ Result<void> Agent::begin() {
     if (replication_) {
         replication_->start();
     }
+    NL_TRY_VOID(start_managed_tls());
     return write_addresses();
+}
+
+Result<void> Agent::open_managed_tls() {
+    if (options_.config.managed_tls) {
+        NL_TRY(managed_tls_, ManagedTls::open(options_.config, addresses_));
+        std::ranges::copy(managed_tls_->servers(), std::back_inserter(join_));
+        tls_expiry_.expect_renewals();
+    }
+    return {};
+}
+
+Result<void> Agent::start_managed_tls() {
+    if (!managed_tls_) {
+        return {};
+    }
+    return managed_tls_->start(
+        {.pump = pump_.get(),
+         .http_listens = http_addresses_.front(),
+         .http_advertised = http_advertised_,
+         .on_renewed = [this] { return reload_tls(options_.rpc_tls, options_.http_tls); },
+         .on_servers = [this](std::vector<std::string> all
+                       ) { client_->set_servers(std::move(all)); },
+         .is_connected = [this] { return !client_->connected_to().empty(); }}
+    );
+}
+
+bool Agent::has_moved() const {
+    return managed_tls_ && managed_tls_->has_moved();
 }
 
 Result<void> Agent::prepare_directories() {
@@ -614,6 +645,7 @@ std::shared_ptr<const api::AgentView> Agent::make_view() const {
          .addresses = addresses_},
         client_.get()
     );
+    view->authority = managed_tls_ ? managed_tls_->authority() : nullptr;
     view->zones = zones_;
     view->started = started_;
     view->host = host_data_;
@@ -753,6 +785,9 @@ void Agent::finish_stops(const std::function<bool()>& hurried) {
 }
 
 void Agent::stop(Duration grace) {
+    if (managed_tls_) {
+        managed_tls_->stop();
+    }
     discovery_.reset();
     if (housekeeping_) {
         housekeeping_->stop();

@@ -24,6 +24,8 @@
 
 namespace nl::agent {
 
+class ManagedTls;
+
 class Agent {
 public:
     struct Options {
@@ -75,6 +77,9 @@ public:
     /// acl.replication_token.
     void reload_replication(const Config& config);
 
+    /// The machine's address has changed, and the agent has to start again (`managed_tls` only).
+    bool has_moved() const;
+
     const std::vector<std::string>& http_addresses() const { return http_addresses_; }
     std::string rpc_address() const;
     const Addresses& addresses() const { return addresses_; }
@@ -87,6 +92,8 @@ private:
     Result<void> begin();
     Result<void> prepare_directories();
     Result<void> find_addresses();
+    Result<void> open_managed_tls();
+    Result<void> start_managed_tls();
     Result<void> begin_server();
     Result<ServerOptions> server_options();
     /// Where the server listens, and whom it joins.
@@ -142,6 +149,8 @@ private:
     /// Null without `consul_api`.
     std::unique_ptr<ConsulListeners> consul_;
     std::unique_ptr<Discovery> discovery_;
+    /// Null without `managed_tls`.
+    std::unique_ptr<ManagedTls> managed_tls_;
     std::unique_ptr<io::EventLoop> housekeeping_;
     /// Null in the authoritative region and on agents without a server. On the housekeeping thread.
     std::shared_ptr<AccessReplication> replication_;

@@ -4,17 +4,22 @@
 #include "agent/config/config_file.h"
 #include "agent/config/unused_settings.h"
 #include "agent/log_file.h"
+#include "agent/managed_tls/managed_settings.h"
 #include "agent/membership/peer_roles.h"
 #include "agent/service_manager.h"
+#include "io/files.h"
 #include "io/log.h"
+#include "supervisor/launch.h"
 
 #include <pthread.h>
 #include <signal.h>
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
+#include <cstring>
 
 namespace nl::agent {
 namespace {
@@ -70,6 +75,34 @@ bool leaves(const Config& config, int number) {
         .value_or(false);
 }
 
+/// The same program with the same arguments takes this process over, so that whoever started it
+/// sees no end. Returns only if that fails.
+int start_again() {
+    Bytes line = io::read_file("/proc/self/cmdline").value_or("");
+    std::vector<char*> words;
+    for (std::size_t at = 0; at < line.size(); at += std::strlen(&line[at]) + 1) {
+        words.push_back(&line[at]);
+    }
+    words.push_back(nullptr);
+    std::fflush(nullptr);
+    // By its path while it has one: the process is named after it.
+    char* path = ::realpath("/proc/self/exe", nullptr);
+    ::execv(path != nullptr ? path : "/proc/self/exe", words.data());
+    const std::string why = std::strerror(errno);
+    std::free(path);
+    return say({ErrorCode::Unavailable, "the agent cannot start again: " + why});
+}
+
+/// A server goes on without its node where the kernel is too old for one.
+void leave_out_unfit_node(Config& config) {
+    const auto is_on = [](const auto& part) { return part && part->enabled.value_or(false); };
+    const auto fit = supervisor::check_kernel();
+    if (!fit && is_on(config.server) && is_on(config.client)) {
+        io::log_warn("agent", "{}: this agent is a server only", fit.error().message);
+        config.client->enabled = false;
+    }
+}
+
 /// Runs until a signal asks to stop.
 int wait_and_leave(Agent& agent, const Config& config, const std::function<void()>& reload) {
     tell_service_manager(ServiceState::Ready);
@@ -78,6 +111,10 @@ int wait_and_leave(Agent& agent, const Config& config, const std::function<void(
         int number = 0;
         if (sigwait(&set, &number) != 0) {
             continue;
+        }
+        if (number == SIGHUP && agent.has_moved()) {
+            agent.stop(kLeaveGrace);
+            return start_again();
         }
         if (number == SIGHUP) {
             tell_service_manager(ServiceState::Reloading);
@@ -266,6 +303,7 @@ int run_agent(const AgentArgs& args) {
     if (const auto checked = check_config(config); !checked) {
         return say(checked.error());
     }
+    config = with_managed_tls(std::move(config));
     const auto tls = rpc_tls(config);
     if (!tls) {
         return say(tls.error());
@@ -277,6 +315,7 @@ int run_agent(const AgentArgs& args) {
     pthread_sigmask(SIG_BLOCK, &set, nullptr);
     signal(SIGPIPE, SIG_IGN);
     meet_service_manager();
+    leave_out_unfit_node(config);
 
     Agent::Options options;
     options.config = config;
@@ -298,7 +337,8 @@ int run_agent(const AgentArgs& args) {
             io::log_error("agent", "the configuration was not reloaded: {}", read.error().message);
             return;
         }
-        const Config fresh = merge(merge(args.dev ? dev_config() : Config{}, *read), args.flags);
+        const Config fresh =
+            with_managed_tls(merge(merge(args.dev ? dev_config() : Config{}, *read), args.flags));
         const std::string level = fresh.log_level.value_or("INFO");
         if (const auto parsed = io::parse_log_level(level)) {
             io::log_set_level(*parsed);

@@ -38,6 +38,7 @@
     ROWS(global_object_routes)    \
     ROWS(variable_routes)         \
     ROWS(keyring_routes)          \
+    ROWS(invitation_routes)       \
     ROWS(client_routes)           \
     ROWS(agent_routes)            \
     ROWS(search_routes)           \

@@ -29,11 +29,11 @@ struct Freeing {
 };
 using Key = std::unique_ptr<EVP_PKEY, Freeing<EVP_PKEY_free>>;
 using Certificate = std::unique_ptr<X509, Freeing<X509_free>>;
+using Digest = std::unique_ptr<EVP_MD_CTX, Freeing<EVP_MD_CTX_free>>;
 using Bio = std::unique_ptr<BIO, Freeing<BIO_free_all>>;
 
 constexpr long kDaySeconds = 24 * 3'600;
-/// Clocks of two machines may differ by this much.
-constexpr long kBackdateSeconds = 60;
+constexpr long kBackdateSeconds = kCertificateBackdate.ms() / 1'000;
 constexpr std::size_t kSerialBytes = 16;
 constexpr std::int64_t kDaysMax = 36'500;
 
@@ -41,6 +41,7 @@ Error problem(const std::string& what) {
     const unsigned long code = ERR_get_error();
     std::array<char, 256> text{};
     ERR_error_string_n(code, text.data(), text.size());
+    ERR_clear_error();
     return {
         ErrorCode::InvalidArgument, code == 0 ? what : fmt::format("{}: {}", what, text.data())
     };
@@ -128,18 +129,50 @@ std::string whole_name(const X509_NAME* name) {
     });
 }
 
+std::string private_text(EVP_PKEY* key) {
+    return memory_text([&](BIO* bio) {
+        PEM_write_bio_PrivateKey(bio, key, nullptr, nullptr, 0, nullptr, nullptr);
+    });
+}
+
 PemPair written(X509* certificate, EVP_PKEY* key) {
     return {
         memory_text([&](BIO* bio) { PEM_write_bio_X509(bio, certificate); }),
-        memory_text([&](BIO* bio) {
-            PEM_write_bio_PrivateKey(bio, key, nullptr, nullptr, 0, nullptr, nullptr);
-        })
+        key == nullptr ? "" : private_text(key)
     };
+}
+
+/// OpenSSL would ask at the terminal for the password of a text that says it is encrypted.
+int no_password(char*, int, int, void*) {
+    return -1;
+}
+
+Key parse_private_key(const std::string& text) {
+    const Bio bio(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+    return Key(PEM_read_bio_PrivateKey(bio.get(), nullptr, no_password, nullptr));
+}
+
+Result<Key> key_to_certify(const LeafRequest& request) {
+    if (!request.public_key) {
+        return Key(EVP_EC_gen("P-256"));
+    }
+    const std::string& text = *request.public_key;
+    const Bio bio(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
+    Key out(PEM_read_bio_PUBKEY(bio.get(), nullptr, no_password, nullptr));
+    if (!out || EVP_PKEY_is_a(out.get(), "EC") != 1 || EVP_PKEY_get_bits(out.get()) != 256) {
+        ERR_clear_error();
+        return fail(ErrorCode::InvalidArgument, "this is no public key of P-256 in PEM form");
+    }
+    return out;
+}
+
+const unsigned char* unsigned_bytes(BytesView bytes) {
+    return reinterpret_cast<const unsigned char*>(bytes.data());
 }
 
 Result<Certificate> parse_certificate(const std::string& text) {
     const Bio bio(BIO_new_mem_buf(text.data(), static_cast<int>(text.size())));
-    Certificate out(PEM_read_bio_X509(bio.get(), nullptr, nullptr, nullptr));
+    Certificate out(PEM_read_bio_X509(bio.get(), nullptr, no_password, nullptr));
     if (!out) {
         return std::unexpected(problem("this is no certificate in PEM form"));
     }
@@ -218,8 +251,11 @@ Result<PemPair> make_leaf(const LeafRequest& request, const PemPair& authority) 
     if (!ca_key || X509_check_private_key(ca.get(), ca_key.get()) != 1) {
         return std::unexpected(problem("the authority's key does not belong to its certificate"));
     }
-    const Key key(EVP_EC_gen("P-256"));
+    NL_TRY(const Key key, key_to_certify(request));
     NL_TRY(const Certificate leaf, begin(key.get(), request.name, request.days));
+    if (request.lifetime) {
+        X509_gmtime_adj(X509_getm_notAfter(leaf.get()), request.lifetime->ms() / 1'000);
+    }
     X509_set_issuer_name(leaf.get(), X509_get_subject_name(ca.get()));
     NL_TRY_VOID(extend(leaf.get(), ca.get(), NID_basic_constraints, "critical,CA:FALSE"));
     NL_TRY_VOID(
@@ -244,7 +280,73 @@ Result<PemPair> make_leaf(const LeafRequest& request, const PemPair& authority) 
     if (X509_sign(leaf.get(), ca_key.get(), EVP_sha256()) == 0) {
         return std::unexpected(problem("the certificate cannot be signed"));
     }
-    return written(leaf.get(), key.get());
+    return written(leaf.get(), request.public_key ? nullptr : key.get());
+}
+
+KeyPair make_key_pair() {
+    const Key key(EVP_EC_gen("P-256"));
+    return {private_text(key.get()), memory_text([&](BIO* bio) {
+                PEM_write_bio_PUBKEY(bio, key.get());
+            })};
+}
+
+Result<Bytes> sign_text(const std::string& private_key, BytesView text) {
+    const Key key = parse_private_key(private_key);
+    const Digest digest(EVP_MD_CTX_new());
+    std::size_t size = key ? static_cast<std::size_t>(EVP_PKEY_get_size(key.get())) : 0;
+    Bytes out(size, '\0');
+    auto* into = reinterpret_cast<unsigned char*>(out.data());
+    if (!key || EVP_DigestSignInit(digest.get(), nullptr, EVP_sha256(), nullptr, key.get()) != 1 ||
+        EVP_DigestSign(digest.get(), into, &size, unsigned_bytes(text), text.size()) != 1) {
+        return std::unexpected(problem("this is no private key that can sign"));
+    }
+    out.resize(size);
+    return out;
+}
+
+Result<void> check_signed(
+    const std::string& authority,
+    const std::string& certificate,
+    BytesView text,
+    BytesView signature
+) {
+    NL_TRY(const Certificate ca, parse_certificate(authority));
+    NL_TRY(const Certificate leaf, parse_certificate(certificate));
+    const Digest digest(EVP_MD_CTX_new());
+    const bool is_ours = X509_verify(leaf.get(), X509_get0_pubkey(ca.get())) == 1;
+    const bool is_signed =
+        is_ours &&
+        EVP_DigestVerifyInit(
+            digest.get(), nullptr, EVP_sha256(), nullptr, X509_get0_pubkey(leaf.get())
+        ) == 1 &&
+        EVP_DigestVerify(
+            digest.get(),
+            unsigned_bytes(signature),
+            signature.size(),
+            unsigned_bytes(text),
+            text.size()
+        ) == 1;
+    // Left there, they would be taken for those of this thread's next TLS connection.
+    ERR_clear_error();
+    if (!is_signed) {
+        return fail(
+            ErrorCode::PermissionDenied,
+            "{}",
+            is_ours ? "the signature is not that of the certificate's key"
+                    : "the certificate is of another authority"
+        );
+    }
+    return {};
+}
+
+Result<PinnedCertificate> pin_certificate(const std::string& text) {
+    NL_TRY(const Certificate found, parse_certificate(text));
+    std::array<char, EVP_MAX_MD_SIZE> digest{};
+    unsigned size = 0;
+    X509_digest(found.get(), EVP_sha256(), reinterpret_cast<unsigned char*>(digest.data()), &size);
+    return PinnedCertificate{
+        written(found.get(), nullptr).certificate, "sha256:" + hex_encode({digest.data(), size})
+    };
 }
 
 Result<CertificateInfo> read_certificate(const std::string& text) {

@@ -2,15 +2,20 @@
 // Certificates for a cluster of one's own: an authority, and what it signs for servers, clients and
 // command lines. Keys are ECDSA P-256. Wraps libcrypto; values are PEM text. Source: RFC 5280.
 
+#include "base/bytes.h"
 #include "base/error.h"
 #include "base/time.h"
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <utility>
 #include <vector>
 
 namespace nl::io {
+
+/// Certificates begin this long before they are made: clocks of two machines may differ.
+inline constexpr Duration kCertificateBackdate = seconds(60);
 
 struct CertificateName {
     std::string common_name;
@@ -34,6 +39,10 @@ struct LeafRequest {
     std::vector<std::string> ip_addresses;
     bool for_server{true};
     bool for_client{true};
+    /// In the place of `days`.
+    std::optional<Duration> lifetime{};
+    /// The key of somebody who keeps its private half: then none is made, and none is answered.
+    std::optional<std::string> public_key{};
 };
 
 struct PemPair {
@@ -45,6 +54,32 @@ struct PemPair {
 Result<PemPair> make_authority(const AuthorityRequest& request);
 /// Errors: InvalidArgument (also: `authority` is no pair that belongs together).
 Result<PemPair> make_leaf(const LeafRequest& request, const PemPair& authority);
+
+struct KeyPair {
+    std::string private_key;
+    std::string public_key;
+};
+KeyPair make_key_pair();
+
+/// With SHA-256. Errors: InvalidArgument.
+Result<Bytes> sign_text(const std::string& private_key, BytesView text);
+/// Whether `authority` made `certificate`, whenever that was, and its key signed `text`. Errors:
+/// InvalidArgument, PermissionDenied.
+Result<void> check_signed(
+    const std::string& authority,
+    const std::string& certificate,
+    BytesView text,
+    BytesView signature
+);
+
+struct PinnedCertificate {
+    std::string pem;
+    /// "sha256:" and its fingerprint in lower-case digits.
+    std::string pin;
+};
+/// The first certificate of a text, without anything else that the text holds. Errors:
+/// InvalidArgument.
+Result<PinnedCertificate> pin_certificate(const std::string& text);
 
 struct CertificateInfo {
     std::string serial;

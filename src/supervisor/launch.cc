@@ -70,6 +70,8 @@ Result<bool> write_program(const std::string& path, std::string_view content) {
     return !there.empty();
 }
 
+}  // namespace
+
 Result<void> check_kernel() {
     utsname name{};
     int major = 0;
@@ -86,8 +88,6 @@ Result<void> check_kernel() {
     }
     return {};
 }
-
-}  // namespace
 
 Result<bool> write_programs(const std::string& directory) {
     NL_TRY_VOID(check_kernel());

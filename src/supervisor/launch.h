@@ -12,6 +12,9 @@ namespace nl::supervisor {
 /// How long a guardian that was just started may take until its supervisor answers.
 inline constexpr int kStartDeadlineMs = 5000;
 
+/// Errors: FailedPrecondition: this kernel is too old for a node.
+Result<void> check_kernel();
+
 /// True if a program on disk was replaced: the running supervisor is an older one.
 Result<bool> write_programs(const std::string& directory);
 

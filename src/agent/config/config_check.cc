@@ -9,6 +9,7 @@
 #include "agent/consul/consul_api_settings.h"
 #include "agent/dns/dns_settings.h"
 #include "agent/log_forwarding/log_forwarding_settings.h"
+#include "agent/managed_tls/managed_settings.h"
 #include "agent/notifications/receiver_settings.h"
 #include "agent/publishing/publish_settings.h"
 
@@ -208,6 +209,7 @@ Result<void> check_config(const Config& config) {
     if (server) {
         NL_TRY_VOID(check_server(*config.server));
     }
+    NL_TRY_VOID(check_managed_tls(config));
     NL_TRY_VOID(check_vaults(config));
     NL_TRY_VOID(audit_settings(config));
     NL_TRY_VOID(consul_api_settings(config));
@@ -239,7 +241,8 @@ Result<void> check_config(const Config& config) {
         }
     }
     NL_TRY_VOID(ui_settings(config.ui));
-    if (config.tls && (config.tls->http.value_or(false) || config.tls->rpc.value_or(false)) &&
+    if (config.tls && !config.managed_tls &&
+        (config.tls->http.value_or(false) || config.tls->rpc.value_or(false)) &&
         (!config.tls->cert_file || !config.tls->key_file)) {
         return fail(
             ErrorCode::InvalidArgument,

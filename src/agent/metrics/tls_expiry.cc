@@ -29,7 +29,8 @@ void TlsExpiry::watch(
         // A file may hold several, one after another: the first that ends counts.
         for (std::size_t at = pem->find(kBegin); at != pem->npos; at = pem->find(kBegin, at + 1)) {
             if (const auto info = io::read_certificate(pem->substr(at))) {
-                watched_.push_back({file, info->common_name, info->not_after, is_authority});
+                const Duration life = info->not_after - info->not_before - io::kCertificateBackdate;
+                watched_.push_back({file, info->common_name, info->not_after, is_authority, life});
             }
         }
     };
@@ -71,17 +72,20 @@ std::vector<std::string> TlsExpiry::warnings(WallTime now) {
 std::vector<std::string> TlsExpiry::problems(WallTime now) const {
     std::vector<std::string> out;
     for (const Watched& one : watched_) {
-        if (now + kWarnBefore < one.ends) {
+        const bool is_renewed = is_renewed_ && !one.is_authority;
+        if (now + (is_renewed ? one.lifetime / 3 : kWarnBefore) < one.ends) {
             continue;
         }
         const bool has_ended = one.ends <= now;
         out.push_back(fmt::format(
-            "the {} \"{}\" in {} {} {}; put a newer one there and send SIGHUP",
+            "the {} \"{}\" in {} {} {}; {}",
             one.is_authority ? "certificate authority" : "certificate",
             one.name,
             one.file,
             has_ended ? "has expired on" : "expires on",
-            to_rfc3339(one.ends)
+            to_rfc3339(one.ends),
+            is_renewed ? "the log says why it is not renewed"
+                       : "put a newer one there and send SIGHUP"
         ));
     }
     return out;

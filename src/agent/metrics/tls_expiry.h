@@ -22,6 +22,9 @@ public:
         const std::vector<std::string>& certificates, const std::vector<std::string>& authorities
     );
 
+    /// The certificates are renewed by the agent: one is a problem when that is long overdue.
+    void expect_renewals() { is_renewed_ = true; }
+
     /// Nomad's gauges: the seconds until the first one of each kind ends, negative afterwards.
     void add_gauges(api::Metrics& to, WallTime now) const;
     /// One sentence for each that has ended or soon will.
@@ -35,9 +38,11 @@ private:
         std::string name;
         WallTime ends;
         bool is_authority{false};
+        Duration lifetime;
     };
     std::vector<Watched> watched_;
     WallTime warned_;
+    bool is_renewed_{false};
 };
 
 }  // namespace nl::agent

@@ -84,6 +84,10 @@ Outcome bootstrap(const Request& request, const PathValues&, const Context& cont
     token.hash = token_hash(token);
     const Index done = context.state.cluster_meta().acl_bootstrap_index;
     if (done == Index(0)) {
+        // Such a server faces the network from its first moment: no stranger may come before it.
+        if (context.agent->authority && !request.peer.empty()) {
+            return coded_response(400, "with managed_tls the server makes the first token itself");
+        }
         return propose_bootstrap(std::move(token), Index(0), context);
     }
     return ask_servers(

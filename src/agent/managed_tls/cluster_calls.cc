@@ -1,0 +1,201 @@
+#include "agent/managed_tls/cluster_calls.h"
+
+#include "agent/membership/peer_roles.h"
+#include "api/cluster/invitation_token.h"
+#include "api/handling/body.h"
+#include "io/certificates.h"
+#include "io/files.h"
+#include "io/http/client.h"
+#include "wire/value_json.h"
+
+#include <fcntl.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <sstream>
+
+namespace nl::agent {
+namespace {
+
+constexpr Duration kClusterConnectTimeout = seconds(3);
+constexpr Duration kClusterAnswerTimeout = seconds(5);
+/// A write waits for a leader.
+constexpr Duration kJoinAnswerTimeout = seconds(40);
+constexpr std::size_t kClusterAnswerBytesMax = 256U << 10;
+constexpr std::size_t kRefusalCharsMax = 300;
+constexpr const char* kAuthorityRoute = "/v1/cluster/authority";
+
+/// Of what a stranger may have sent, for a terminal or the log.
+std::string printable_refusal(std::string text) {
+    text.resize(std::min(text.size(), kRefusalCharsMax));
+    std::ranges::replace_if(text, [](char c) { return c < ' ' || c > '~'; }, ' ');
+    return text;
+}
+
+/// A GET where `body` is null. Without an authority's file anybody may answer.
+Result<Value> call_cluster(
+    const TrustedServer& server,
+    const char* route,
+    const Value& body = {},
+    Duration timeout = kClusterAnswerTimeout
+) {
+    io::http::ClientOptions options;
+    options.address = "https://" + server.address;
+    options.tls.ca_file = server.authority_file;
+    options.tls.skip_verify = server.authority_file.empty();
+    options.tls.server_name = server.region.empty() ? "" : server_name(server.region);
+    options.connect_timeout = kClusterConnectTimeout;
+    options.body_bytes_max = kClusterAnswerBytesMax;
+    NL_TRY(const auto client, io::http::HttpClient::open(std::move(options)));
+    io::http::ClientRequest request;
+    request.target = route;
+    request.timeout = timeout;
+    if (!body.is_null()) {
+        request.method = "PUT";
+        request.body = wire::write_json(body);
+    }
+    NL_TRY(const request::Response answer, client->send(request));
+    if (answer.status != 200) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "{} refuses: {}",
+            server.address,
+            printable_refusal(answer.body)
+        );
+    }
+    return wire::parse_json(answer.body);
+}
+
+/// The authority at the invitation's address, if it has the pin. Nothing else is believed yet but
+/// the region, which only chooses the name that the server has to prove.
+Result<ClusterFacts> pinned_authority(const JoinRequest& request) {
+    NL_TRY(ClusterFacts told, ask_cluster_facts({request.address, "", ""}));
+    const auto pinned = io::pin_certificate(told.authority);
+    if (!pinned || pinned->pin != request.pin) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "the invitation is for another cluster: the authority of {} does not have its pin",
+            request.address
+        );
+    }
+    // Without whatever followed it.
+    told.authority = pinned->pem;
+    return told;
+}
+
+Result<void> redeem(const TrustedServer& server, const JoinRequest& join, const ClusterFiles& to) {
+    NL_TRY(const api::Invitation invitation, api::read_invitation(join.token));
+    const io::KeyPair keys = io::make_key_pair();
+    const Value::Map body{
+        {"Token", join.token}, {"Name", join.name}, {"PublicKey", keys.public_key}
+    };
+    NL_TRY(const Value answer, call_cluster(server, "/v1/cluster/join", body, kJoinAnswerTimeout));
+    if (!invitation.server) {
+        return io::write_file_atomic(
+            to.identity(), keys.private_key + api::text_member(answer, "Certificate")
+        );
+    }
+    NL_TRY_VOID(write_admin_token(to, api::text_member(answer, "SecretID")));
+    return io::write_file_atomic(to.authority_key(), api::text_member(answer, "AuthorityKey"));
+}
+
+}  // namespace
+
+std::vector<KnownServer> read_known_servers(const ClusterFiles& files) {
+    std::istringstream words(io::read_file(files.servers()).value_or(""));
+    std::vector<KnownServer> out;
+    for (KnownServer one; words >> one.rpc >> one.http;) {
+        out.push_back({one.rpc == "-" ? "" : one.rpc, one.http});
+    }
+    return out;
+}
+
+Result<void> write_known_servers(const ClusterFiles& files, const std::vector<KnownServer>& all) {
+    std::string text;
+    for (const KnownServer& one : all) {
+        text += fmt::format("{} {}\n", one.rpc.empty() ? "-" : one.rpc, one.http);
+    }
+    return io::write_file_atomic(files.servers(), text, 0644);
+}
+
+Result<ClusterFacts> ask_cluster_facts(const TrustedServer& server) {
+    NL_TRY(const Value answer, call_cluster(server, kAuthorityRoute));
+    ClusterFacts out{
+        .authority = api::text_member(answer, "Certificate"),
+        .region = api::text_member(answer, "Region"),
+        .certificate_ttl = {api::int_member(answer, "CertificateTTL").value_or(0)},
+        .servers = {},
+        .ask_again_after = {api::int_member(answer, "AskAgainAfter").value_or(0)}
+    };
+    if (!is_certifiable(out.region)) {
+        return fail(ErrorCode::FailedPrecondition, "{} is no server of a cluster", server.address);
+    }
+    if (const Value* list = api::member(answer, "Servers"); list != nullptr && list->as_list()) {
+        for (const Value& one : *list->as_list()) {
+            KnownServer known{
+                api::text_member(one, "Address"), api::text_member(one, "HTTPAddress")
+            };
+            if (!known.rpc.empty() && !known.http.empty()) {
+                out.servers.push_back(std::move(known));
+            }
+        }
+    }
+    return out;
+}
+
+Result<void> renew_node_certificate(
+    const TrustedServer& server, const ClusterFiles& files, const NodeIdentity& node
+) {
+    NL_TRY(const Bytes identity, io::read_file(files.identity()));
+    // The file holds the key too, which stays here.
+    NL_TRY(const io::PinnedCertificate present, io::pin_certificate(identity));
+    const io::KeyPair keys = io::make_key_pair();
+    NL_TRY(const Bytes signature, io::sign_text(identity, keys.public_key));
+    const Value::Map body{
+        {"Certificate", present.pem},
+        {"PublicKey", keys.public_key},
+        {"Signature", base64_encode(signature)},
+        {"NodeID", node.id.str()},
+        {"SecretID", node.secret.str()}
+    };
+    NL_TRY(const Value answer, call_cluster(server, "/v1/cluster/certificate", body));
+    NL_TRY(const auto next, io::pin_certificate(api::text_member(answer, "Certificate")));
+    return io::write_file_atomic(files.identity(), keys.private_key + next.pem);
+}
+
+Result<ClusterFacts> join_cluster(const JoinRequest& request, const ClusterFiles& files) {
+    NL_TRY(const ClusterFacts pinned, pinned_authority(request));
+    // Under its own name only once the machine is let in.
+    const TrustedServer server{request.address, files.authority() + ".invited", pinned.region};
+    NL_TRY_VOID(io::write_file_atomic(server.authority_file, pinned.authority, 0644));
+    const auto facts = ask_cluster_facts(server);
+    const auto let_in = facts ? redeem(server, request, files) : std::unexpected(facts.error());
+    static_cast<void>(io::remove_file(server.authority_file));
+    NL_TRY_VOID(let_in);
+    std::vector<KnownServer> known = facts->servers;
+    known.push_back({"", request.address});
+    NL_TRY_VOID(write_known_servers(files, known));
+    NL_TRY_VOID(io::write_file_atomic(files.authority(), pinned.authority, 0644));
+    return facts;
+}
+
+Result<void> write_admin_token(const ClusterFiles& files, const std::string& secret) {
+    const std::string path = files.token();
+    const std::string line = secret + "\n";
+    const int file =
+        ::open(path.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600);
+    const bool written = file >= 0 && ::write(file, line.data(), line.size()) == std::ssize(line) &&
+                         ::fsync(file) == 0;
+    const int error = errno;
+    if (file >= 0) {
+        ::close(file);
+    }
+    if (!written) {
+        return fail(ErrorCode::Unavailable, "cannot write {}: {}", path, std::strerror(error));
+    }
+    return io::sync_directory(files.directory);
+}
+
+}  // namespace nl::agent

@@ -1,0 +1,313 @@
+#include "agent/managed_tls/managed_tls.h"
+
+#include "agent/managed_tls/own_address.h"
+#include "agent/requests/single_answer.h"
+#include "io/certificates.h"
+#include "io/clock.h"
+#include "io/entropy.h"
+#include "io/files.h"
+#include "io/log.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <chrono>
+#include <csignal>
+#include <future>
+#include <thread>
+
+namespace nl::agent {
+namespace {
+
+constexpr Duration kManagedTick = seconds(1);
+constexpr Duration kLookAtAddressesEvery = seconds(3);
+/// After a renewal, also one that failed. It bounds what a clock that is ahead asks of the servers.
+constexpr Duration kRenewalPause = seconds(3);
+/// How often a node without a server asks where they are, and the bounds of what servers may wish.
+constexpr Duration kAskForServersMin = seconds(3);
+constexpr Duration kAskForServersMax = minutes(10);
+constexpr Duration kFirstTokenWithin = seconds(30);
+constexpr Duration kFirstTokenPoll = milliseconds(10);
+
+bool runs_server(const Config& config) {
+    return config.server && config.server->enabled.value_or(false);
+}
+
+std::unexpected<Error> not_invited(const std::string& missing, bool server) {
+    return fail(
+        ErrorCode::FailedPrecondition,
+        "managed_tls: {} is missing, so this machine is no {} of a cluster: run the line that "
+        "`nomad-lite cluster invite{}` prints on one of its servers",
+        missing,
+        server ? "server" : "node",
+        server ? " -server" : ""
+    );
+}
+
+std::vector<std::string> server_certificate_names(
+    const Config& config, const HostInterfaces& host, const std::string& advertised
+) {
+    std::vector<std::string> out = reachable_addresses(host);
+    char own[256] = {};
+    ::gethostname(own, sizeof(own) - 1);
+    out.insert(out.end(), {own, advertised});
+    if (const auto now = resolve_addresses(config, host)) {
+        out.push_back(host_of(now->advertise_http));
+        out.push_back(host_of(local_address(now->http.front())));
+    }
+    out.insert(out.end(), config.managed_tls->names.begin(), config.managed_tls->names.end());
+    std::erase_if(out, [](const std::string& name) { return !is_certifiable(name); });
+    std::ranges::sort(out);
+    out.erase(std::ranges::unique(out).begin(), out.end());
+    return out;
+}
+
+}  // namespace
+
+ManagedTls::ManagedTls(const Config& config, const Addresses& own)
+    : config_(config),
+      files_(cluster_files(config)),
+      advertised_(host_of(own.advertise_rpc)),
+      servers_(read_known_servers(files_)) {}
+
+ManagedTls::~ManagedTls() {
+    stop();
+}
+
+Result<std::unique_ptr<ManagedTls>> ManagedTls::open(const Config& config, const Addresses& own) {
+    auto out = std::make_unique<ManagedTls>(config, own);
+    if (runs_server(config)) {
+        NL_TRY_VOID(out->open_authority());
+        out->names_ = server_certificate_names(config, read_interfaces(), out->advertised_);
+        NL_TRY_VOID(out->certify_server());
+    } else if (!io::exists(out->files_.authority())) {
+        return not_invited(out->files_.authority(), false);
+    }
+    NL_TRY_VOID(out->plan_renewal());
+    return out;
+}
+
+Result<void> ManagedTls::open_authority() {
+    if (!io::exists(files_.authority()) && config_.server->bootstrap_expect == 1 &&
+        servers_.empty()) {
+        NL_TRY_VOID(io::make_directories(files_.directory, 0755));
+        NL_TRY_VOID(OwnAuthority::found(files_));
+        has_founded_ = true;
+        io::log_info("agent", "made the cluster's certificate authority, {}", files_.authority());
+    }
+    for (const std::string& file : {files_.authority(), files_.authority_key()}) {
+        if (!io::exists(file)) {
+            return not_invited(file, true);
+        }
+    }
+    NL_TRY(
+        authority_,
+        OwnAuthority::open(
+            files_,
+            config_.region.value_or("global"),
+            config_.managed_tls->certificate_ttl.value_or(kCertificateTtl)
+        )
+    );
+    return {};
+}
+
+std::vector<std::string> ManagedTls::servers() const {
+    std::vector<std::string> out;
+    for (const KnownServer& one : servers_) {
+        if (!one.rpc.empty()) {
+            out.push_back(one.rpc);
+        }
+    }
+    return out;
+}
+
+Result<void> ManagedTls::start(Hooks hooks) {
+    hooks_ = std::move(hooks);
+    const Instant end = io::now() + kFirstTokenWithin;
+    while (has_founded_ && !make_first_token() && io::now() < end) {
+        std::this_thread::sleep_for(std::chrono::nanoseconds(kFirstTokenPoll.ns));
+    }
+    const std::string own = local_address(hooks_.http_listens);
+    NL_TRY_VOID(io::write_file_atomic(
+        files_.address(),
+        fmt::format(
+            "{}{}\nhttps://{}\n",
+            own.starts_with("unix://") ? "" : "https://",
+            own,
+            hooks_.http_advertised
+        ),
+        0644
+    ));
+    loop_.start();
+    loop_.must_post([this] { tick(); });
+    return {};
+}
+
+void ManagedTls::stop() {
+    // Not the file of another agent, for whose sake this one could not start.
+    if (!stopped_.exchange(true) && hooks_.pump != nullptr) {
+        loop_.stop();
+        static_cast<void>(io::remove_file(files_.address()));
+    }
+}
+
+void ManagedTls::tick() {
+    if (io::now() >= look_at_) {
+        look_at_ = io::now() + kLookAtAddressesEvery;
+        look_at_addresses();
+    }
+    if ((io::wall_now() >= renew_at_ || names_ != certified_) && io::now() >= retry_at_) {
+        const auto renewed = renew();
+        retry_at_ = io::now() + kRenewalPause;
+        const std::string problem = renewed ? "" : renewed.error().message;
+        if (renewed) {
+            io::log_info("agent", "certificate renewed; the next is due {}", to_rfc3339(renew_at_));
+        } else if (problem != problem_ && !stopped_) {
+            io::log_warn("agent", "the certificate is not renewed yet: {}", problem);
+        }
+        problem_ = problem;
+    }
+    if (authority_) {
+        make_first_token();
+    } else if (io::now() >= (hooks_.is_connected() ? ask_at_ : ask_unconnected_at_)) {
+        ask_for_servers();
+    }
+    static_cast<void>(loop_.run_at(io::now() + kManagedTick, [this] { tick(); }));
+}
+
+Result<void> ManagedTls::renew() {
+    if (authority_) {
+        NL_TRY_VOID(certify_server());
+    } else {
+        NL_TRY(
+            const NodeIdentity node,
+            node_identity(config_.client->state_dir.value_or(*config_.data_dir + "/client"))
+        );
+        NL_TRY_VOID(ask_any([&](const TrustedServer& server) {
+            return renew_node_certificate(server, files_, node);
+        }));
+    }
+    NL_TRY_VOID(hooks_.on_renewed());
+    return plan_renewal();
+}
+
+Result<void> ManagedTls::certify_server() {
+    NL_TRY(const std::string identity, authority_->make_server_identity(names_));
+    NL_TRY_VOID(io::write_file_atomic(files_.identity(), identity));
+    certified_ = names_;
+    return {};
+}
+
+Result<void> ManagedTls::plan_renewal() {
+    NL_TRY(const Bytes identity, io::read_file(files_.identity()));
+    NL_TRY(const io::CertificateInfo info, io::read_certificate(identity));
+    const WallTime made = info.not_before + io::kCertificateBackdate;
+    lifetime_ = info.not_after - made;
+    renew_at_ = made + lifetime_ / 3;
+    return {};
+}
+
+bool ManagedTls::make_first_token() {
+    ApiBackend& backend = hooks_.pump->backend();
+    if (!backend.leader().self) {
+        return false;
+    }
+    if (const state::Snapshot state = backend.context().state;
+        !state || state.cluster_meta().acl_bootstrap_index != Index(0)) {
+        return static_cast<bool>(state);
+    }
+    // On disk first: a token that is valid and known to nobody would lock the owner out.
+    const std::string kept = io::read_file(files_.token()).value_or("");
+    std::string secret = kept.substr(0, kept.find('\n'));
+    if (!Uuid::parse(secret)) {
+        secret = io::random_uuid().str();
+        if (const auto written = write_admin_token(files_, secret); !written) {
+            io::log_error("agent", "there is no first token: {}", written.error().message);
+            return false;
+        }
+    }
+    api::Request request;
+    request.method = "PUT";
+    request.path = request.raw_path = "/v1/acl/bootstrap";
+    request.body = fmt::format("{{\"BootstrapSecret\":\"{}\"}}", secret);
+    const auto status = std::make_shared<std::promise<std::int64_t>>();
+    auto answer = status->get_future();
+    hooks_.pump->serve(
+        std::move(request), std::make_shared<SingleAnswer>([status](const api::Response& response) {
+            status->set_value(response.status);
+        })
+    );
+    const auto waited = answer.wait_for(std::chrono::nanoseconds(kFirstTokenWithin.ns));
+    if (waited != std::future_status::ready || answer.get() != 200) {
+        return false;
+    }
+    io::log_info("agent", "made the first management token, {}", files_.token());
+    return true;
+}
+
+void ManagedTls::look_at_addresses() {
+    const HostInterfaces host = read_interfaces();
+    if (authority_) {
+        names_ = server_certificate_names(config_, host, advertised_);
+    }
+    const auto resolved = resolve_addresses(config_, host);
+    const std::string now = resolved ? host_of(resolved->advertise_rpc) : advertised_;
+    const bool seems_moved = agent::has_moved(host, advertised_, now);
+    // Twice in a row: interfaces that come up get their addresses one after the other.
+    if (std::exchange(seemed_moved_, seems_moved) && seems_moved && !moved_.exchange(true)) {
+        io::log_warn(
+            "agent",
+            "this machine's address has changed from {} to {}: the agent starts again, tasks run "
+            "on",
+            advertised_,
+            now
+        );
+        ::kill(::getpid(), SIGHUP);
+    }
+}
+
+void ManagedTls::ask_for_servers() {
+    ClusterFacts facts;
+    const auto asked = ask_any([&](const TrustedServer& server) -> Result<void> {
+        NL_TRY(facts, ask_cluster_facts(server));
+        return {};
+    });
+    // The next time another: one that is cut off from the rest tells of yesterday's servers.
+    ++next_server_;
+    ask_unconnected_at_ = io::now() + kAskForServersMin;
+    ask_at_ = io::now() + std::clamp(facts.ask_again_after, kAskForServersMin, kAskForServersMax);
+    if (!asked || facts.servers.empty()) {
+        return;
+    }
+    // Certificates are to live much shorter from now on.
+    if (facts.certificate_ttl * 2 < lifetime_) {
+        renew_at_ = {};
+    }
+    std::ranges::copy_if(servers_, std::back_inserter(facts.servers), [](const KnownServer& one) {
+        return one.rpc.empty();
+    });
+    if (facts.servers != servers_) {
+        servers_ = std::move(facts.servers);
+        hooks_.on_servers(servers());
+        if (const auto kept = write_known_servers(files_, servers_); !kept) {
+            io::log_warn("agent", "{}", kept.error().message);
+        }
+    }
+}
+
+Result<void> ManagedTls::ask_any(const std::function<Result<void>(const TrustedServer&)>& call) {
+    Error problem{ErrorCode::Unavailable, fmt::format("{} names no server", files_.servers())};
+    for (std::size_t tried = 0; tried < servers_.size() && !stopped_; ++tried, ++next_server_) {
+        const std::string& address = servers_[next_server_ % servers_.size()].http;
+        const auto done = call({address, files_.authority(), config_.region.value_or("global")});
+        if (done) {
+            return {};
+        }
+        if (problem.code != ErrorCode::FailedPrecondition) {
+            problem = done.error();
+        }
+    }
+    return std::unexpected(problem);
+}
+
+}  // namespace nl::agent

@@ -1,0 +1,66 @@
+#include "agent/managed_tls/own_address.h"
+
+#include "agent/config/addresses/address_template.h"
+
+#include <algorithm>
+#include <array>
+
+namespace nl::agent {
+namespace {
+
+/// Interfaces of containers and virtual machines, by how their names begin. They have private
+/// addresses, which lead nowhere from another machine.
+constexpr std::array<std::string_view, 9> kGuestInterfaces{
+    "docker", "br-", "podman", "cni", "nomad", "veth", "virbr", "lxcbr", "lxdbr"
+};
+
+bool is_reachable_address(const InterfaceAddress& one, const HostInterfaces& host) {
+    const bool of_guests = one.interface != host.default_interface &&
+                           std::ranges::any_of(kGuestInterfaces, [&](std::string_view start) {
+                               return one.interface.starts_with(start);
+                           });
+    return !of_guests && !is_loopback_ip(ip_text(one.bytes)) &&
+           !in_network(one.bytes, "fe80::/10") && !in_network(one.bytes, "169.254.0.0/16");
+}
+
+HostInterfaces reachable_part(HostInterfaces host) {
+    std::erase_if(host.addresses, [&](const InterfaceAddress& one) {
+        return !is_reachable_address(one, host);
+    });
+    return host;
+}
+
+/// "" if no interface has the address.
+std::string interface_with(const HostInterfaces& host, const std::string& address) {
+    const auto found =
+        std::ranges::find(host.addresses, ip_bytes(address), &InterfaceAddress::bytes);
+    return found == host.addresses.end() ? "" : found->interface;
+}
+
+}  // namespace
+
+std::string interface_to_advertise(const HostInterfaces& host, const std::string& towards_servers) {
+    const HostInterfaces real = reachable_part(host);
+    const std::string own_choice = interface_with(real, private_address(real));
+    std::string wanted = interface_with(real, towards_servers);
+    if (wanted.empty()) {
+        wanted = own_choice.empty() ? interface_with(real, public_address(real)) : own_choice;
+    }
+    // A private address of the default route goes before any bridge that appears later.
+    return wanted == own_choice && wanted == host.default_interface ? "" : wanted;
+}
+
+bool has_moved(const HostInterfaces& host, const std::string& was, const std::string& now) {
+    const HostInterfaces real = reachable_part(host);
+    return was != now && interface_with(real, was).empty() && !interface_with(real, now).empty();
+}
+
+std::vector<std::string> reachable_addresses(const HostInterfaces& host) {
+    std::vector<std::string> out;
+    for (const InterfaceAddress& one : reachable_part(host).addresses) {
+        out.push_back(ip_text(one.bytes));
+    }
+    return out;
+}
+
+}  // namespace nl::agent

@@ -1,0 +1,40 @@
+#pragma once
+// The cluster's certificate authority, of which every server has a copy on its disk: a server can
+// make its own certificate, and those of nodes, while there is no leader.
+
+#include "agent/managed_tls/managed_settings.h"
+#include "api/cluster/authority.h"
+
+#include <memory>
+#include <string>
+#include <vector>
+
+namespace nl::agent {
+
+class OwnAuthority final : public api::ClusterAuthority {
+public:
+    /// Makes a new authority and writes its files.
+    static Result<void> found(const ClusterFiles& files);
+    /// Errors: those of reading the files; InvalidArgument.
+    static Result<std::shared_ptr<const OwnAuthority>> open(
+        const ClusterFiles& files, std::string region, Duration certificate_ttl
+    );
+
+    OwnAuthority(Facts facts, std::string region)
+        : facts_(std::move(facts)), region_(std::move(region)) {}
+
+    /// A new key and a server's certificate, for these host names and addresses too, as one text.
+    Result<std::string> make_server_identity(const std::vector<std::string>& names) const;
+
+    const Facts& facts() const override { return facts_; }
+    Result<std::string> certify_node(const std::string& public_key) const override;
+    Result<WallTime> check_holder(
+        const std::string& certificate, BytesView text, BytesView signature
+    ) const override;
+
+private:
+    const Facts facts_;
+    const std::string region_;
+};
+
+}  // namespace nl::agent

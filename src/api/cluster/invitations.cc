@@ -1,0 +1,229 @@
+// Routes by which machines join a cluster with `managed_tls`, and by which nodes renew their
+// certificates (docs/adr/0138-invitations.md). An invitation that can still be used is a one-time
+// token that belongs to no ACL token: deleting it succeeds once, and it is collected at its end.
+#include "api/access/acl.h"
+#include "api/cluster/authority.h"
+#include "api/cluster/invitation_token.h"
+#include "api/handling/body.h"
+#include "api/handling/writing.h"
+#include "api/status.h"
+#include "state/commands/records.h"
+#include "wire/value_json.h"
+
+#include <algorithm>
+#include <iterator>
+
+namespace nl::api {
+namespace {
+
+constexpr Duration kInvitationTtl = hours(1);
+constexpr Duration kInvitationTtlMin = seconds(1);
+constexpr Duration kInvitationTtlMax = hours(7 * 24);
+constexpr std::size_t kJoinerNameMax = 128;
+/// Nodes ask who the servers are this often: sooner than a new server gets its vote. In a large
+/// cluster all of them together ask no more often than once in kNodesAskApart.
+constexpr Duration kNodeAsksEvery = seconds(5);
+constexpr Duration kNodesAskApart = milliseconds(50);
+
+using AuthorityHandler = Outcome (*)(const Request&, const ClusterAuthority&, const Context&);
+
+template <AuthorityHandler Handle>
+Outcome with_authority(const Request& request, const PathValues&, const Context& context) {
+    if (!context.agent->authority) {
+        return coded_response(
+            400,
+            "this cluster takes no invitations: its servers do not make its certificates "
+            "(managed_tls). Add the machine by its configuration, like the others"
+        );
+    }
+    return Handle(request, *context.agent->authority, context);
+}
+
+Response refused_credentials(const Error& error) {
+    return coded_response(error.code == ErrorCode::PermissionDenied ? 403 : 400, error.message);
+}
+
+Outcome show_authority(const Request&, const ClusterAuthority& authority, const Context& context) {
+    Value::List servers;
+    for (const Peer& peer : context.cluster.peers) {
+        servers.emplace_back(
+            Value::Map{{"Address", peer.address}, {"HTTPAddress", peer.http_address}}
+        );
+    }
+    const auto nodes = context.state ? std::ranges::distance(context.state.nodes()) : 0;
+    return json_response(wire::write_json(Value::Map{
+        {"Certificate", authority.facts().certificate},
+        {"CertificateTTL", authority.facts().certificate_ttl.ns},
+        {"Region", context.agent->region},
+        {"Servers", std::move(servers)},
+        {"AskAgainAfter", std::max(kNodeAsksEvery, kNodesAskApart * nodes).ns}
+    }));
+}
+
+Outcome make_invitation(
+    const Request& request, const ClusterAuthority& authority, const Context& c
+) {
+    NL_TRY(const auto& body, optional_body(request));
+    Duration ttl{int_member(body, "TTL").value_or(kInvitationTtl.ns)};
+    if (const std::string text = text_member(body, "TTL"); !text.empty()) {
+        NL_TRY(ttl, parse_duration(text));
+    }
+    if (ttl < kInvitationTtlMin || ttl > kInvitationTtlMax) {
+        return coded_response(
+            400,
+            fmt::format(
+                "an invitation lives between {} and {}, not {}",
+                to_string(kInvitationTtlMin),
+                to_string(kInvitationTtlMax),
+                to_string(ttl)
+            )
+        );
+    }
+    const std::int64_t end = (c.wall + ttl).unix_ns;
+    const Invitation invitation{
+        .server = bool_member(body, "Server"),
+        .ends = WallTime{end - end % seconds(1).ns},
+        .id = secret_id(c).str()
+    };
+    model::OneTimeToken unused;
+    unused.one_time_secret_id = invitation.id;
+    unused.expires_at = invitation.ends;
+    const std::string answer = wire::write_json(Value::Map{
+        {"Address", c.agent->http_address},
+        {"Pin", authority.facts().pin},
+        {"Token", invitation_token(invitation, authority.facts().key)},
+        {"ExpirationTime", to_rfc3339(invitation.ends)}
+    });
+    return propose(
+        commands::OneTimeTokenUpsert{{unused}},
+        c,
+        [answer](const Context&, const Applied& applied) -> Outcome {
+            return write_response(answer, applied.index);
+        }
+    );
+}
+
+Outcome invitation_is_used(const Context&, const Applied&) {
+    return coded_response(
+        403,
+        "the invitation was already used, and each is for one machine; `nomad-lite cluster "
+        "invite` makes a new one"
+    );
+}
+
+/// Whoever is root on a server can read everything there, so a token of its own gives no more.
+Outcome welcome_server(const std::string& name, const Context& context) {
+    model::ACLToken token;
+    token.accessor_id = new_id(context).str();
+    token.secret_id = secret_id(context).str();
+    token.name = "Administrator of " + name;
+    token.type = "management";
+    token.create_time = context.wall;
+    token.hash = content_hash({token.name, token.type});
+    const std::string answer = wire::write_json(Value::Map{
+        {"AuthorityKey", context.agent->authority->facts().key}, {"SecretID", token.secret_id}
+    });
+    return propose(
+        commands::AclTokenUpsert{{std::move(token)}},
+        context,
+        [answer](const Context&, const Applied& applied) -> Outcome {
+            return write_response(answer, applied.index);
+        }
+    );
+}
+
+Outcome join_by_invitation(
+    const Request& request, const ClusterAuthority& authority, const Context& c
+) {
+    NL_TRY(const auto& body, body_object(request));
+    const auto invitation =
+        check_invitation(text_member(body, "Token"), authority.facts().key, c.wall);
+    if (!invitation) {
+        return refused_credentials(invitation.error());
+    }
+    if (c.state.one_time_token(invitation->id) == nullptr) {
+        return invitation_is_used(c, {});
+    }
+    const commands::OneTimeTokenDelete use{{invitation->id}};
+    if (invitation->server) {
+        const std::string name = text_member(body, "Name");
+        if (name.size() > kJoinerNameMax) {
+            return coded_response(400, fmt::format("a name has up to {} bytes", kJoinerNameMax));
+        }
+        const auto welcome = [name](const Context& later, const Applied&) {
+            return welcome_server(name, later);
+        };
+        return propose(use, c, welcome, invitation_is_used);
+    }
+    // Before the invitation is spent: the key may be none.
+    const auto certificate = authority.certify_node(text_member(body, "PublicKey"));
+    if (!certificate) {
+        return refused_credentials(certificate.error());
+    }
+    const std::string answer = wire::write_json(Value::Map{{"Certificate", *certificate}});
+    const auto welcome = [answer](const Context&, const Applied& applied) -> Outcome {
+        return write_response(answer, applied.index);
+    };
+    return propose(use, c, welcome, invitation_is_used);
+}
+
+/// Whether the request shows the secret of a node that the cluster has not forgotten.
+bool is_of_known_node(const Value& body, const Context& context) {
+    const auto id = Uuid::parse(text_member(body, "NodeID"));
+    const auto secret = Uuid::parse(text_member(body, "SecretID"));
+    const auto* node = id && secret && context.state ? context.state.node(*id) : nullptr;
+    return node != nullptr && node->secret_id == *secret;
+}
+
+Outcome renew_certificate(
+    const Request& request, const ClusterAuthority& authority, const Context& c
+) {
+    NL_TRY(const auto& body, body_object(request));
+    NL_TRY(const Bytes signature, base64_decode(text_member(body, "Signature")));
+    // The old key vouches for the new one: whoever repeats the request has no use for the answer.
+    const std::string key = text_member(body, "PublicKey");
+    const auto ends = authority.check_holder(text_member(body, "Certificate"), key, signature);
+    if (!ends) {
+        return refused_credentials(ends.error());
+    }
+    if (*ends <= c.wall && !is_of_known_node(body, c)) {
+        return coded_response(
+            403,
+            fmt::format(
+                "the certificate expired at {}, and the cluster does not know this node: it needs "
+                "a new invitation (`nomad-lite cluster invite`)",
+                to_rfc3339(*ends)
+            )
+        );
+    }
+    const auto certificate = authority.certify_node(key);
+    if (!certificate) {
+        return refused_credentials(certificate.error());
+    }
+    return json_response(wire::write_json(Value::Map{{"Certificate", *certificate}}));
+}
+
+constexpr Route kInvitationRoutes[] = {
+    {{kGet, "/v1/cluster/authority", Where::Local, "anon", ""},
+     "The cluster's certificate authority and servers.",
+     with_authority<show_authority>,
+     {.servers_only = true}},
+    {{kPut, "/v1/cluster/invitation", Where::Leader, "management", ""},
+     "Invite a machine.",
+     with_authority<make_invitation>},
+    {{kPut, "/v1/cluster/join", Where::Leader, "anon", ""},
+     "Exchange an invitation for a certificate.",
+     with_authority<join_by_invitation>},
+    {{kPut, "/v1/cluster/certificate", Where::Local, "anon", ""},
+     "Renew a node's certificate.",
+     with_authority<renew_certificate>,
+     {.servers_only = true}},
+};
+
+}  // namespace
+
+std::span<const Route> invitation_routes() {
+    return kInvitationRoutes;
+}
+
+}  // namespace nl::api
