@@ -42,8 +42,9 @@ mkdir data
 ln -s "$PWD/data" /var/lib/nomad-lite
 """
 
-# A machine as `nomad-lite install` leaves it, below the test's folder, with an address of a private network. /etc and /var/lib are this shell's own, so that the paths
-# of the manual lead there. systemd does not run in tests: `systemctl` keeps its words for the one unit. The only setting that is added keeps the node from asking a cloud.
+# A machine as `nomad-lite install` leaves it, below the test's folder, with an address of a private network. /etc and /var/lib are this shell's own, so that
+# the paths of the manual lead there. systemd does not run in tests: `systemctl` keeps its words for the one unit. The only setting that is added
+# keeps the node from asking a cloud.
 MACHINE = """export NOMAD_LITE_ROOT=$PWD/root
 mkdir -p root/etc/nomad.d root/var/lib/nomad-lite
 cp -a /etc etc

@@ -177,7 +177,8 @@ WEB = WEB_FILE + "nomad-lite job run web.nomad.hcl > /dev/null\n"
 CHECKOUT = f"ln -s {os.path.abspath(ROOT)}/examples examples\n"
 POLICY = file_of("access.md", "dev.hcl") + "nomad-lite acl policy apply dev dev.hcl\n"
 # What a task has in its environment; the shell of the page takes its place.
-TASK = running("task", 'update {\n min_healthy_time = "0s"\n}\ntask "t" {\n run = "exec sleep 1000"\n service {\n name = "task"\n}\n identity {\n env = true\n}\n}') + """\
+TASK = running("task", 'update {\n min_healthy_time = "0s"\n}\n'
+               'task "t" {\n run = "exec sleep 1000"\n service {\n name = "task"\n}\n identity {\n env = true\n}\n}') + """\
 NOMAD_SECRETS_DIR=$(echo root/var/lib/nomad-lite/alloc/*/t/secrets)
 NOMAD_TOKEN=$(nomad-lite alloc exec -job task printenv NOMAD_TOKEN | tr -d '\\r')
 """
@@ -212,7 +213,10 @@ RUNS = {
     "docs/troubleshooting.md": {"before": INSTALLED + WEB},
     "docs/operating.md": {"sentences": ("nomad-lite operator debug -duration 2s -interval 1s",)},
     "docs/nodes.md": {"before": INSTALLED + TASK},
-    "docs/drivers.md": {"after": f"nomad-lite job run {os.path.abspath(ROOT)}/examples/hello.nomad.hcl\nuntil nomad-lite alloc logs -job hello | grep Hello; do sleep 0.1; done"},
+    "docs/drivers.md": {
+        "before": CHECKOUT + INSTALLED,
+        "after": "nomad-lite job run examples/hello.nomad.hcl\nuntil nomad-lite alloc logs -job hello | grep Hello; do sleep 0.1; done",
+    },
     "docs/cli.md": {
         "before": INSTALLED + "touch ~/.bashrc\n",
         "sentences": ("nomad-lite job run -help", "nomad-lite -autocomplete-install", "nomad-lite completion bash"),
@@ -272,7 +276,7 @@ WANTED = {
     "docs/nightly.md": ["exporting users", "exporting orders", r"report +all tables are exported"],
     "docs/from-cron.md": [r"\nworking on mail\n"],
     "docs/volumes.md": [r"(?s)\n1 lines\n.*\n2 lines\n"],
-    "docs/variables.md": [r"password += swordfish"],
+    "docs/variables.md": ['"password": "swordfish"'],
     "docs/drivers.md": ["Hello from hello"],
     "docs/cli.md": ["hello"],
     "docs/nodes.md": ['"ServiceName":"task"'],

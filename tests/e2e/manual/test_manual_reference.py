@@ -89,7 +89,8 @@ def test_every_example_is_a_valid_job():
         example = textwrap.dedent("".join(re.findall(r"^    .*\n", text, re.M)))
         around = OWN_PLACE.get(name) or AROUND[re.search(r"Stands in: \[(\w+)", text)[1]]
         # No agent listens at this address, so the command judges by itself.
-        done = subprocess.run([BINARY, "job", "validate", "-address", "unix:///nonexistent", "-"], input=around % example, capture_output=True, text=True, timeout=60, check=False)
+        done = subprocess.run([BINARY, "job", "validate", "-address", "unix:///nonexistent", "-"],
+                              input=around % example, capture_output=True, text=True, timeout=60, check=False)
         if done.returncode != 0:
             wrong[name] = done.stdout + done.stderr
     assert wrong == {}
@@ -112,7 +113,8 @@ def test_the_terminal_shows_what_the_page_does():
 
 
 def test_the_messages_that_pages_explain_are_the_programs():
-    source = "".join(read(path) for path in glob.glob(f"{ROOT}/src/**/*.[ch]*", recursive=True) if path.endswith((".cc", ".h")) and "_test" not in path and "/help/" not in path)
+    files = glob.glob(f"{ROOT}/src/**/*.*", recursive=True)
+    source = "".join(read(path) for path in files if path.endswith((".cc", ".h")) and "_test" not in path and "/help/" not in path)
     # Literals that follow each other are one text.
     source = re.sub(r'"\s*\n\s*"', "", source).replace('\\"', '"')
     cells = re.findall(r"^\| (`.*?) \|", read(f"{ROOT}/docs/troubleshooting.md"), re.M)
