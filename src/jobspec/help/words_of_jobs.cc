@@ -69,9 +69,9 @@ max_parallel: copies that run at once; 0 for all
 max_failed: copies that may fail without failing the step: `"3"`, `"5%"`
 output: patterns of files that are kept
 reuse: skips the step and takes over its result if it succeeded within this time with the same tasks, inputs, `meta` and payload, also in an earlier launch
-max_client_disconnect: deprecated; see `lost_after` of `disconnect`
-stop_after_client_disconnect: deprecated; see `stop_on_client_after` of `disconnect`
-prevent_reschedule_on_lost: deprecated; see `replace` of `disconnect`
+max_client_disconnect: ignored; write `lost_after` of `disconnect`
+stop_after_client_disconnect: ignored; write `stop_on_client_after` of `disconnect`
+prevent_reschedule_on_lost: ignored; write `replace` of `disconnect`
 ! With a `static` port, two copies cannot share a node: the second waits with `reserved port collision`.
 
 # meta

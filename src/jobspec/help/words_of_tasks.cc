@@ -69,7 +69,7 @@ count: how many
       affinity = "none"
     }
 affinity: `none`, `prefer` or `require`
-devices: devices that should be on the same NUMA node
+devices: names of the task's devices; checked, but not used for placement
 ! It needs `cores`, not `cpu`.
 
 # logs logs.md
@@ -174,7 +174,7 @@ file = required: its name below `local/`
 ! Without a payload there is no file.
 
 # secret variables.md
-> Reads a secret once, when the task starts, for use as `${secret.NAME.KEY}`. In a job or group it is for all their tasks.
+> Reads a secret before each start of the task, for use as `${secret.NAME.KEY}`. In a job or group it is for all their tasks.
     secret "db" {
       provider = "nomad"
       path     = "nomad/jobs/web"
@@ -280,7 +280,7 @@ on_update: whether checks count in a deployment: `require_healthy`, `ignore_warn
 task: the task that a group's service belongs to
 tagged_addresses: Consul's further addresses
 enable_tag_override: for Consul; kept with the job
-cluster: for Consul; kept with the job
+cluster: leave it out: where the servers have a `consul` block, another name is a constraint that no node meets
 kind: for Consul; kept with the job
 ! Without a `check`, an instance counts as healthy as soon as it runs, whether it answers or not.
 
