@@ -12,6 +12,8 @@
     ROWS(job_parse_routes)        \
     ROWS(job_plan_routes)         \
     ROWS(region_job_routes)       \
+    ROWS(verdict_routes)          \
+    ROWS(cluster_usage_routes)    \
     ROWS(explain_routes)          \
     ROWS(object_explain_routes)   \
     ROWS(job_restart_routes)      \

@@ -270,7 +270,7 @@ Outcome pool_nodes(const Request& request, const PathValues& path, const Context
                     rows.push_back(&node);
                 }
             }
-            NL_TRY(Look look, list_nodes(c, std::move(rows), options, stubs));
+            NL_TRY(Look look, list_nodes(std::move(rows), options, stubs));
             look.index = c.state.table_index(TableId::Nodes);
             look.keys = {state::watch_table(TableId::Nodes)};
             return look;

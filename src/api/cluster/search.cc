@@ -11,6 +11,8 @@
 #include "base/uuid_prefix.h"
 #include "model/csi.h"
 #include "model/host_volume.h"
+#include "server/verdicts/verdict_table.h"
+#include "server/verdicts/verdicts.h"
 #include "wire/value_json.h"
 
 #include <array>
@@ -272,7 +274,10 @@ struct FuzzyMatch {
 class FuzzySearch {
 public:
     FuzzySearch(std::string_view text, std::string ns, const Context& c)
-        : text_(lower_case(text)), ns_(std::move(ns)), c_(c) {}
+        : text_(lower_case(text)),
+          is_verdict_(server::verdicts::is_word(text_)),
+          ns_(std::move(ns)),
+          c_(c) {}
 
     void run(std::string_view context_name) {
         // The kinds known by ids alone are searched by prefix, as in Nomad.
@@ -302,7 +307,12 @@ public:
             });
         } else if (context_name == "nodes") {
             scan(context_name, c_.state.nodes(), [this](const model::Node& node) {
-                consider("nodes", node.name, {node.id.str()});
+                consider(
+                    "nodes",
+                    node.name,
+                    {node.id.str()},
+                    is_verdict_ && server::node_verdict(node).word == text_
+                );
             });
         } else if (context_name == "namespaces") {
             scan(context_name, c_.state.namespaces(), [this](const model::Namespace& row) {
@@ -366,10 +376,13 @@ private:
     }
 
     void consider(
-        const std::string& context_name, const std::string& name, std::vector<std::string> scope
+        const std::string& context_name,
+        const std::string& name,
+        std::vector<std::string> scope,
+        bool has_verdict = false
     ) {
         const std::size_t at = lower_case(name).find(text_);
-        if (at == std::string::npos) {
+        if (at == std::string::npos && !has_verdict) {
             return;
         }
         auto& found = matches_[context_name];
@@ -391,7 +404,9 @@ private:
 
     void job(const model::Job& job) {
         const std::string& ns = job.namespace_;
-        consider("jobs", job.name, {ns, job.id});
+        const bool has_verdict = is_verdict_ && server::has_own_verdict(c_.state, job) &&
+                                 server::job_verdict(c_.state, job, c_.wall).word == text_;
+        consider("jobs", job.name, {ns, job.id}, has_verdict);
         for (const model::TaskGroup& group : job.task_groups) {
             consider("groups", group.name, {ns, job.id});
             for (const model::Service& service : group.services) {
@@ -430,6 +445,8 @@ private:
     }
 
     std::string text_;
+    /// The text is a verdict's word: it also finds the jobs and nodes that have it.
+    bool is_verdict_;
     std::string ns_;
     const Context& c_;
     std::map<std::string, std::vector<FuzzyMatch>> matches_;

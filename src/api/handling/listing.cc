@@ -5,6 +5,7 @@
 #include "api/allocations/task_messages.h"
 #include "api/handling/sorted_list.h"
 #include "api/status.h"
+#include "api/verdicts/shown_verdicts.h"
 #include "expr/filter_fields.h"
 #include "model/allocation/allocation.h"
 
@@ -143,17 +144,37 @@ Result<Look> list_jobs(
     const ReadOptions& options,
     bool with_meta
 ) {
-    return list_page(
+    const VerdictFilter filter(options.filter, StatusOf::Job);
+    ReadOptions asked = options;
+    asked.filter = filter.text;
+    ShownVerdicts verdicts(context);
+    const auto whole = [&](const model::Job* job) {
+        Value row = wire::to_value(*job);
+        if (!filter.names_verdict) {
+            return row;
+        }
+        model::Verdict verdict = verdicts.of_job(*job);
+        if (!may_see(context, {policy::ObjectKind::Job, job->namespace_})) {
+            // To list jobs is no right to know what happens in them.
+            verdict = {.word = verdict.word, .tone = verdict.tone, .problem = verdict.problem};
+        }
+        return with_verdict(std::move(row), verdict);
+    };
+    Result<Look> look = list_page(
         jobs,
-        options,
+        asked,
         TokenKind::Text,
         [](const model::Job* job) { return SortToken{0, job->namespace_ + "." + job->id}; },
-        [](const model::Job* job) { return wire::to_value(*job); },
+        whole,
         [&](std::string& out, const model::Job* job) {
             const auto* summary = context.state.job_summary(job->namespace_, job->id);
             wire::append_json(out, job_stub(*job, summary, with_meta));
         }
     );
+    if (look) {
+        look->good_until = verdicts.until();
+    }
+    return look;
 }
 
 model::NodeListStub node_stub(const model::Node& node, NodeStubOptions options) {
@@ -189,18 +210,18 @@ model::NodeListStub node_stub(const model::Node& node, NodeStubOptions options) 
 }
 
 Result<Look> list_nodes(
-    const Context&,
-    std::vector<const model::Node*> nodes,
-    const ReadOptions& options,
-    NodeStubOptions stubs
+    std::vector<const model::Node*> nodes, const ReadOptions& options, NodeStubOptions stubs
 ) {
     sort_by(nodes, false, [](const model::Node* node) { return node->id; });
+    const VerdictFilter filter(options.filter, StatusOf::Node);
+    ReadOptions asked = options;
+    asked.filter = filter.text;
     return list_page(
         nodes,
-        options,
+        asked,
         TokenKind::Text,
         [](const model::Node* node) { return SortToken{0, node->id.str()}; },
-        [](const model::Node* node) { return wire::to_value(*node); },
+        [&](const model::Node* node) { return filtered_node(*node, filter); },
         [&](std::string& out, const model::Node* node) {
             wire::append_json(out, node_stub(*node, stubs));
         }

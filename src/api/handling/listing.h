@@ -140,10 +140,7 @@ struct NodeStubOptions {
 };
 model::NodeListStub node_stub(const model::Node& node, NodeStubOptions options);
 Result<Look> list_nodes(
-    const Context& context,
-    std::vector<const model::Node*> nodes,
-    const ReadOptions& options,
-    NodeStubOptions stubs
+    std::vector<const model::Node*> nodes, const ReadOptions& options, NodeStubOptions stubs
 );
 
 struct AllocStubOptions {

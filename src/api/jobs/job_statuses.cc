@@ -6,6 +6,7 @@
 #include "api/routes.h"
 #include "api/runs/job_launches.h"
 #include "api/status.h"
+#include "api/verdicts/shown_verdicts.h"
 #include "expr/filter_fields.h"
 #include "state/queries/paused_tasks.h"
 #include "wire/json.h"
@@ -266,11 +267,17 @@ constexpr std::array<std::string_view, 6> kOnlyInStatuses{
 
 /// Filters look at the whole job, as Nomad's do, and at what the answer adds to it.
 Result<void> keep_matching(
-    const Context& c, std::vector<JobPointer>& jobs, const std::string& text, bool counts
+    const Context& c,
+    std::vector<JobPointer>& jobs,
+    const std::string& written,
+    bool counts,
+    ShownVerdicts& verdicts
 ) {
-    if (text.empty()) {
+    if (written.empty()) {
         return {};
     }
+    const VerdictFilter asked(written, StatusOf::Job);
+    const std::string& text = asked.text;
     ReadOptions options;
     options.filter = text;
     NL_TRY(const RowFilter filter, list_filter(options));
@@ -287,7 +294,9 @@ Result<void> keep_matching(
                        const Value more = wire::to_value(job_statuses(c, *job, counts));
                        whole.as_map()->insert(more.as_map()->begin(), more.as_map()->end());
                    }
-                   return whole;
+                   return asked.names_verdict
+                              ? with_verdict(std::move(whole), verdicts.of_job(*job))
+                              : whole;
                }));
         if (takes) {
             kept.push_back(job);
@@ -299,69 +308,121 @@ Result<void> keep_matching(
 
 // ---- the list
 
-constexpr SortColumn<JobPointer> kJobColumns[] = {
-    {"modified", [](const JobPointer& job) { return job->modify_index.value; }, nullptr, true},
-    {"name", nullptr, [](const JobPointer& job) { return std::string_view(job->name); }, false},
+/// A job with what takes a look at its allocations, if the list is sorted by such a thing.
+struct ListedJob {
+    JobPointer job;
+    std::uint64_t found = 0;
+};
+
+std::uint64_t found_number(const ListedJob& row) {
+    return row.found;
+}
+
+constexpr SortColumn<ListedJob> kJobColumns[] = {
+    {"modified", [](const ListedJob& row) { return row.job->modify_index.value; }, nullptr, true},
+    {"name", nullptr, [](const ListedJob& row) { return std::string_view(row.job->name); }, false},
     {"namespace",
      nullptr,
-     [](const JobPointer& job) { return std::string_view(job->namespace_); },
+     [](const ListedJob& row) { return std::string_view(row.job->namespace_); },
      false},
-    {"status", nullptr, [](const JobPointer& job) { return std::string_view(job->status); }, false},
-    {"type", nullptr, [](const JobPointer& job) { return std::string_view(job->type); }, false},
-    {"pool", nullptr, [](const JobPointer& job) { return std::string_view(job->node_pool); }, false
-    },
+    {"status",
+     nullptr,
+     [](const ListedJob& row) { return std::string_view(row.job->status); },
+     false},
+    {"type", nullptr, [](const ListedJob& row) { return std::string_view(row.job->type); }, false},
+    {"pool",
+     nullptr,
+     [](const ListedJob& row) { return std::string_view(row.job->node_pool); },
+     false},
     {"submitted",
-     [](const JobPointer& job) { return static_cast<std::uint64_t>(job->submit_time); },
+     [](const ListedJob& row) { return static_cast<std::uint64_t>(row.job->submit_time); },
      nullptr,
      true},
     {"priority",
-     [](const JobPointer& job) { return static_cast<std::uint64_t>(job->priority); },
+     [](const ListedJob& row) { return static_cast<std::uint64_t>(row.job->priority); },
      nullptr,
      true},
-    {"version", [](const JobPointer& job) { return job->version; }, nullptr, true},
+    {"version", [](const ListedJob& row) { return row.job->version; }, nullptr, true},
+    {"verdict", found_number, nullptr, false},
+    {"cpu", found_number, nullptr, true},
+    {"memory", found_number, nullptr, true},
 };
+
+std::vector<ListedJob> sortable_jobs(
+    const Context& c,
+    const std::vector<JobPointer>& jobs,
+    std::string_view column,
+    ShownVerdicts& verdicts
+) {
+    std::vector<ListedJob> out;
+    out.reserve(jobs.size());
+    for (const JobPointer job : jobs) {
+        std::int64_t found = 0;
+        if (column == "verdict") {
+            found = verdicts.of_job(*job).rank;
+        } else if (column == "cpu" || column == "memory") {
+            const model::ResourceTotals reserved = counts_of(c, *job).reserved;
+            found = column == "cpu" ? reserved.cpu : reserved.memory_mb;
+        }
+        out.push_back({job, static_cast<std::uint64_t>(found)});
+    }
+    return out;
+}
+
+Result<Look> list_statuses(
+    const Context& c,
+    const ReadOptions& options,
+    const std::string& ns,
+    const WantedJobs& wanted,
+    const SortColumn<ListedJob>& column
+) {
+    ShownVerdicts verdicts(c);
+    std::vector<JobPointer> jobs = jobs_wanted(c, wanted, ns, options.prefix);
+    NL_TRY_VOID(keep_matching(c, jobs, options.filter, wanted.counts, verdicts));
+    const auto name_of = [](const ListedJob& row) {
+        return RowName(row.job->namespace_, row.job->id);
+    };
+    NL_TRY(
+        auto page,
+        sorted_page(sortable_jobs(c, jobs, column.name, verdicts), column, options, name_of)
+    );
+    std::string json = "[";
+    for (const ListedJob& row : page.rows) {
+        json += json.size() > 1 ? "," : "";
+        model::JobStatusesJob shown = job_statuses(c, *row.job, wanted.counts);
+        if (wanted.counts) {
+            shown.verdict = verdicts.of_job(*row.job);
+        }
+        wire::append_json(json, shown);
+    }
+    Look look;
+    look.response = json_response(json + "]");
+    look.response.headers.push_back({"X-Nomad-Total", fmt::format("{}", jobs.size())});
+    look.next_token = std::move(page.next_token);
+    look.index = c.state.table_index({TableId::Jobs, TableId::Allocs, TableId::Deployments});
+    look.keys = {
+        watch_list(TableId::Jobs, ns),
+        watch_list(TableId::Allocs, ns),
+        watch_list(TableId::Deployments, ns)
+    };
+    look.good_until = verdicts.until();
+    if (wanted.counts) {
+        verdicts.watch(look, ns);
+    }
+    return look;
+}
 
 Outcome statuses(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(auto wanted, wanted_jobs(request));
     NL_TRY(const auto& column, sort_column(kJobColumns, wanted.sort));
+    // Jobs that are named may lie in any namespace the caller may read.
+    std::string ns = wanted.named ? std::string(kAllNamespaces) : namespace_of(request);
     return read(
         request,
         context,
-        [asked = namespace_of(request),
-         column,
-         wanted = std::move(wanted)](const Context& c, const ReadOptions& options) -> Result<Look> {
-            // Jobs that are named may lie in any namespace the caller may read.
-            const std::string ns = wanted.named ? std::string(kAllNamespaces) : asked;
-            std::vector<JobPointer> jobs = jobs_wanted(c, wanted, ns, options.prefix);
-            NL_TRY_VOID(keep_matching(c, jobs, options.filter, wanted.counts));
-            const std::size_t total = jobs.size();
-            NL_TRY(
-                auto page,
-                sorted_page(
-                    std::move(jobs),
-                    *column,
-                    options,
-                    [](const JobPointer& job) { return RowName(job->namespace_, job->id); }
-                )
-            );
-            std::string json = "[";
-            for (const JobPointer job : page.rows) {
-                json += json.size() > 1 ? "," : "";
-                wire::append_json(json, job_statuses(c, *job, wanted.counts));
-            }
-            Look look;
-            look.response = json_response(json + "]");
-            look.response.headers.push_back({"X-Nomad-Total", fmt::format("{}", total)});
-            look.next_token = std::move(page.next_token);
-            look.index =
-                c.state.table_index({TableId::Jobs, TableId::Allocs, TableId::Deployments});
-            look.keys = {
-                watch_list(TableId::Jobs, ns),
-                watch_list(TableId::Allocs, ns),
-                watch_list(TableId::Deployments, ns)
-            };
-            return look;
-        }
+        [ns = std::move(ns), column, wanted = std::move(wanted)](
+            const Context& c, const ReadOptions& options
+        ) { return list_statuses(c, options, ns, wanted, *column); }
     );
 }
 

@@ -106,10 +106,17 @@ Outcome usage_sums(const Request& request, const PathValues&, const Context& con
                 if (!takes) {
                     continue;
                 }
-                const model::NodeUsage usage = node_usage(c.state, node);
+                model::NodeUsage usage = node_usage(c.state, node);
                 const state::Slot slot = c.state.node_slot(node.id);
                 const bool ready =
                     c.state.columns().chunk_of(slot).schedulable(state::Columns::place_of(slot));
+                if (!ready) {
+                    // What is not taken of it is not to be had either.
+                    usage.total = usage.reserved;
+                    for (model::DeviceTotals& device : usage.devices) {
+                        device.total = device.reserved;
+                    }
+                }
                 for (auto* sum : {&out.all, &groups[group_of(node)]}) {
                     ++sum->nodes;
                     sum->ready += ready ? 1 : 0;

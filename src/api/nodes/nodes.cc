@@ -10,7 +10,9 @@
 #include "api/nodes/shown_node.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "api/verdicts/shown_verdicts.h"
 #include "server/nodes/node_evals.h"
+#include "server/verdicts/verdicts.h"
 #include "state/commands/eval.h"
 #include "state/commands/node.h"
 #include "wire/json.h"
@@ -41,6 +43,7 @@ std::expected<NodeStubOptions, Response> stub_options(const Request& request) {
 struct UsedNode {
     const model::Node* node;
     model::NodeUsage usage;
+    model::Verdict verdict;
 };
 
 template <std::int64_t model::ResourceTotals::* kField>
@@ -64,6 +67,10 @@ constexpr SortColumn<UsedNode> kNodeColumns[] = {
      [](const UsedNode& row) { return std::string_view(row.node->node_class); },
      false},
     {"status", nullptr, [](const UsedNode& row) { return to_string(row.node->status); }, false},
+    {"verdict",
+     [](const UsedNode& row) { return static_cast<std::uint64_t>(row.verdict.rank); },
+     nullptr,
+     false},
     {"allocs",
      [](const UsedNode& row) { return static_cast<std::uint64_t>(row.usage.allocs); },
      nullptr,
@@ -81,13 +88,16 @@ Result<Look> list_used_nodes(
     NodeStubOptions stubs,
     const SortColumn<UsedNode>& column
 ) {
-    NL_TRY(const RowFilter filter, list_filter(options));
+    const VerdictFilter written(options.filter, StatusOf::Node);
+    ReadOptions asked;
+    asked.filter = written.text;
+    NL_TRY(const RowFilter filter, list_filter(asked));
     std::vector<UsedNode> rows;
     for (const model::Node& node :
          options.prefix.empty() ? c.state.nodes() : c.state.nodes_with_prefix(options.prefix)) {
-        NL_TRY(const bool takes, list_takes(filter, [&] { return wire::to_value(node); }));
+        NL_TRY(const bool takes, list_takes(filter, [&] { return filtered_node(node, written); }));
         if (takes) {
-            rows.push_back({&node, node_usage(c.state, node)});
+            rows.push_back({&node, node_usage(c.state, node), server::node_verdict(node)});
         }
     }
     const std::size_t total = rows.size();
@@ -100,6 +110,7 @@ Result<Look> list_used_nodes(
         model::NodeListStub stub = node_stub(*row.node, stubs);
         if (stubs.usage) {
             stub.usage = row.usage;
+            stub.verdict = row.verdict;
         }
         wire::append_json(json, stub);
     }
@@ -139,7 +150,7 @@ Outcome list_nodes_route(const Request& request, const PathValues&, const Contex
                                         : c.state.nodes_with_prefix(options.prefix)) {
                 rows.push_back(&node);
             }
-            NL_TRY(Look look, list_nodes(c, std::move(rows), options, stubs));
+            NL_TRY(Look look, list_nodes(std::move(rows), options, stubs));
             look.index = c.state.table_index(TableId::Nodes);
             look.keys = {state::watch_table(TableId::Nodes)};
             return look;

@@ -1,5 +1,7 @@
 // Launches of batch jobs as one list: children of periodic and parameterized jobs, and what was
 // submitted by itself. Ours, beside Nomad's routes.
+#include "api/runs/job_runs.h"
+
 #include "api/handling/listing.h"
 #include "api/handling/params.h"
 #include "api/handling/reading.h"
@@ -8,9 +10,11 @@
 #include "api/runs/job_launches.h"
 #include "api/runs/run_info.h"
 #include "api/status.h"
+#include "api/verdicts/shown_verdicts.h"
 #include "model/allocation/task_event_words.h"
 #include "model/answers/overview.h"
 #include "model/runs/steps.h"
+#include "server/verdicts/verdicts.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 
@@ -180,6 +184,16 @@ model::JobRun run_of(const Context& c, const Launch& launch) {
     return run;
 }
 
+model::JobRun judged_run(const Context& c, const Launch& launch, ShownVerdicts& verdicts) {
+    model::JobRun run = run_of(c, launch);
+    const model::Job& job = *launch.job;
+    run.verdict =
+        launch.newest
+            ? verdicts.of_job(job)
+            : verdicts.shown(server::past_run_verdict(c.state, job, c.wall), job.namespace_);
+    return run;
+}
+
 /// A workflow's steps in the order of its groups, with their states: what a grid of runs shows.
 Value steps_of(const Context& c, const model::Job& job) {
     Value::List out;
@@ -216,12 +230,19 @@ Result<Look> list_runs(
     const ReadOptions& options,
     bool with_steps = false
 ) {
-    NL_TRY(const RowFilter filter, list_filter(options));
+    const VerdictFilter written(options.filter, StatusOf::Run);
+    ReadOptions asked;
+    asked.filter = written.text;
+    NL_TRY(const RowFilter filter, list_filter(asked));
+    ShownVerdicts verdicts(c);
     if (!options.filter.empty()) {
         std::vector<Launch> taken;
         for (Launch& launch : launches) {
             NL_TRY(const bool takes, list_takes(filter, [&] {
-                       return wire::to_value(run_of(c, launch));
+                       return wire::to_value(
+                           written.names_verdict ? judged_run(c, launch, verdicts)
+                                                 : run_of(c, launch)
+                       );
                    }));
             if (takes) {
                 taken.push_back(std::move(launch));
@@ -243,11 +264,11 @@ Result<Look> list_runs(
     for (const Launch& launch : page.rows) {
         json += json.size() > 1 ? "," : "";
         if (with_steps) {
-            Value run = wire::to_value(run_of(c, launch));
+            Value run = wire::to_value(judged_run(c, launch, verdicts));
             run.as_map()->emplace("Steps", steps_of(c, *launch.job));
             json += wire::write_json(run);
         } else {
-            wire::append_json(json, run_of(c, launch));
+            wire::append_json(json, judged_run(c, launch, verdicts));
         }
     }
     Look look;
@@ -255,6 +276,7 @@ Result<Look> list_runs(
     look.response.headers.push_back({"X-Nomad-Total", fmt::format("{}", total)});
     look.next_token = std::move(page.next_token);
     look.index = c.state.table_index({TableId::Jobs, TableId::Allocs});
+    look.good_until = verdicts.until();
     return look;
 }
 
@@ -396,6 +418,13 @@ constexpr Route kJobRunRoutes[] = {
 };
 
 }  // namespace
+
+model::JobRun newest_run(const Context& context, const model::Job& job) {
+    ShownVerdicts verdicts(context);
+    return judged_run(
+        context, launch_of(context, context.state.job(job.namespace_, job.id)), verdicts
+    );
+}
 
 std::span<const Route> job_run_routes() {
     return kJobRunRoutes;

@@ -161,7 +161,7 @@ std::optional<WallTime> fails_until(const AllocView& alloc, const TaskState& tas
 }
 
 std::optional<TasksSeen> task_wait(
-    const AllocView& alloc, const std::string& name, const TaskState& task
+    const AllocView& alloc, const std::string& name, const TaskState& task, WallTime now
 ) {
     TasksSeen out;
     if (task.paused.ends_with("_pause")) {
@@ -179,6 +179,18 @@ std::optional<TasksSeen> task_wait(
                                      : fmt::format("{}: {}", last.type, last.message);
         out = {Tasks::Blocked, about_task(alloc, name, what)};
         out.evidence.cure = cure_of_wait(out.evidence);
+    } else if (last.type == "Volume") {
+        // To attach one takes its time.
+        const WallTime overdue = WallTime{alloc.create_time()} + model::kCalmTime;
+        out = {
+            now < overdue ? Tasks::Waiting : Tasks::Blocked, about_task(alloc, name, last.message)
+        };
+        out.evidence.until = now < overdue ? overdue : WallTime{};
+        out.evidence.cure = {
+            "volume-waits",
+            "See who holds the volume and what it waits for with nomad-lite volume status.",
+            "alloc"
+        };
     } else if (last.type == "Driver" && last.driver_message.contains("; trying again")) {
         out = {Tasks::Blocked, about_task(alloc, name, last.driver_message)};
         out.evidence.cure = cure_of_failure(out.evidence);
@@ -236,7 +248,7 @@ std::optional<TasksSeen> tasks_of(
                 out.evidence.until = *until;
                 return out;
             }
-            auto waits = task_wait(alloc, name, task);
+            auto waits = task_wait(alloc, name, task, now);
             if (waits && (!worst || waits->state > worst->state)) {
                 worst = std::move(waits);
             }

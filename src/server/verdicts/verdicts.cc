@@ -43,6 +43,10 @@ model::Verdict past_run_verdict(const state::Snapshot& state, const model::Job& 
     return judged_job(verdicts::look_at_job(state, job, now, false), job);
 }
 
+bool has_own_verdict(const state::Snapshot& state, const model::Job& job) {
+    return job.parent_id.empty() || state.job(job.namespace_, job.parent_id) == nullptr;
+}
+
 model::Verdict failure_verdict(const state::Snapshot& state, const state::AllocView& alloc) {
     const verdicts::Ruling* ruling = verdicts::ruling_for(verdicts::JobStates{
         .kind = verdicts::Kind::Batch, .life = verdicts::Life::Over, .run = verdicts::Run::Failed

@@ -20,6 +20,10 @@ model::Verdict job_verdict(const state::Snapshot& state, const model::Job& job, 
 /// Of the run that an earlier version of a batch job was.
 model::Verdict past_run_verdict(const state::Snapshot& state, const model::Job& job, WallTime now);
 
+/// Whether lists and counts of verdicts name the job: a run is told of by its parent while there is
+/// one.
+bool has_own_verdict(const state::Snapshot& state, const model::Job& job);
+
 model::Verdict node_verdict(const model::Node& node);
 
 /// Of the instances of one service, of which there is at least one.

@@ -1,0 +1,276 @@
+// How jobs, nodes and services are doing, and what is wrong in the cluster. Ours, beside Nomad's
+// routes.
+#include "api/access/access.h"
+#include "api/handling/listing.h"
+#include "api/handling/params.h"
+#include "api/handling/sorted_list.h"
+#include "api/routes.h"
+#include "api/status.h"
+#include "api/verdicts/run_strips.h"
+#include "api/verdicts/shown_verdicts.h"
+#include "server/verdicts/verdicts.h"
+#include "wire/json.h"
+
+#include <algorithm>
+#include <charconv>
+#include <functional>
+#include <map>
+
+namespace nl::api {
+namespace {
+
+using model::Subject;
+using OnSubject = std::function<void(Subject)>;
+
+/// Nobody reads more on one page; /v1/verdicts has all.
+constexpr std::size_t kProblemsMax = 100;
+constexpr std::int64_t kRunHoursMax = 31 * 24;
+
+/// Children are told of by their parent, as long as there is one.
+void judge_jobs(
+    const Context& c,
+    const std::string& ns,
+    const std::string& prefix,
+    ShownVerdicts& verdicts,
+    const OnSubject& each
+) {
+    for (const auto& row : ns == kAllNamespaces ? c.state.jobs() : c.state.jobs(ns, prefix)) {
+        const model::Job& job = *row.job;
+        if (job.id.starts_with(prefix) && server::has_own_verdict(c.state, job) &&
+            visible(c, ns, {policy::ObjectKind::Job, job.namespace_})) {
+            each({"job", job.namespace_, job.id, job.name, verdicts.of_job(job)});
+        }
+    }
+}
+
+void judge_nodes(const Context& c, const std::string& prefix, const OnSubject& each) {
+    for (const model::Node& node :
+         prefix.empty() ? c.state.nodes() : c.state.nodes_with_prefix(prefix)) {
+        each({"node", "", node.id.str(), node.name, server::node_verdict(node)});
+    }
+}
+
+void judge_services(
+    const Context& c,
+    const std::string& ns,
+    const std::string& prefix,
+    ShownVerdicts& verdicts,
+    const OnSubject& each
+) {
+    std::map<RowName, std::vector<const model::ServiceRegistration*>> by_name;
+    for (const auto& one : ns == kAllNamespaces ? c.state.services() : c.state.services(ns)) {
+        if (one.service_name.starts_with(prefix) &&
+            visible(c, ns, {policy::ObjectKind::Job, one.namespace_})) {
+            by_name[{one.namespace_, one.service_name}].push_back(&one);
+        }
+    }
+    for (const auto& [key, instances] : by_name) {
+        const std::string name(key.second);
+        model::Verdict verdict = server::service_verdict(c.state, instances, c.wall);
+        each(
+            {"service",
+             std::string(key.first),
+             name,
+             name,
+             verdicts.shown(std::move(verdict), key.first)}
+        );
+    }
+}
+
+bool may_see_nodes(const Context& c) {
+    return may_see_some(c, policy::ObjectKind::Node, kAllNamespaces);
+}
+
+void watch_nodes(const Context& c, Look& look) {
+    look.index = std::max(look.index, waitable_index(c, TableId::Nodes));
+    look.keys.push_back(state::watch_table(TableId::Nodes));
+}
+
+constexpr SortColumn<Subject> kWorstFirst{
+    "verdict",
+    [](const Subject& one) { return static_cast<std::uint64_t>(one.verdict.rank); },
+    [](const Subject& one) { return std::string_view(one.name); },
+    false
+};
+
+Result<SortedPage<Subject>> worst_first(std::vector<Subject> all, const ReadOptions& options) {
+    return sorted_page(std::move(all), kWorstFirst, options, [](const Subject& one) {
+        return RowName(one.namespace_, one.id);
+    });
+}
+
+struct WantedSubjects {
+    std::string kind;
+    std::string ns;
+    bool only_problems = false;
+};
+
+Result<Look> list_subjects(
+    const Context& c, const ReadOptions& options, const WantedSubjects& wanted
+) {
+    NL_TRY(const RowFilter filter, list_filter(options));
+    ShownVerdicts verdicts(c);
+    std::vector<Subject> all;
+    const auto add = [&](Subject one) {
+        if (one.verdict.problem || !wanted.only_problems) {
+            all.push_back(std::move(one));
+        }
+    };
+    if (wanted.kind == "node") {
+        judge_nodes(c, options.prefix, add);
+    } else if (wanted.kind == "service") {
+        judge_services(c, wanted.ns, options.prefix, verdicts, add);
+    } else {
+        judge_jobs(c, wanted.ns, options.prefix, verdicts, add);
+    }
+    std::vector<Subject> taken;
+    for (Subject& one : all) {
+        NL_TRY(const bool takes, list_takes(filter, [&] { return wire::to_value(one); }));
+        if (takes) {
+            taken.push_back(std::move(one));
+        }
+    }
+    const std::size_t total = taken.size();
+    NL_TRY(auto page, worst_first(std::move(taken), options));
+    Look look;
+    look.response = json_response(wire::to_json(page.rows));
+    look.response.headers.push_back({"X-Nomad-Total", fmt::format("{}", total)});
+    look.next_token = std::move(page.next_token);
+    if (wanted.kind == "node") {
+        watch_nodes(c, look);
+    } else {
+        verdicts.watch(look, wanted.ns);
+    }
+    return look;
+}
+
+Outcome verdict_list(const Request& request, const PathValues&, const Context& context) {
+    WantedSubjects wanted{.kind = text_param(request, "kind"), .ns = namespace_of(request)};
+    NL_TRY(wanted.only_problems, flag(request, "problems"));
+    if (!wanted.kind.empty() && wanted.kind != "job" && wanted.kind != "node" &&
+        wanted.kind != "service") {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "there are no verdicts of \"{}\": kind takes one of job, node, service",
+            wanted.kind
+        );
+    }
+    if (wanted.kind == "node" ? !may_see_nodes(context)
+                              : !may_see_some(context, policy::ObjectKind::Job, wanted.ns)) {
+        return denied();
+    }
+    return read(request, context, [wanted](const Context& c, const ReadOptions& options) {
+        return list_subjects(c, options, wanted);
+    });
+}
+
+Result<Look> look_over(const Context& c, const std::string& ns, Duration runs_within) {
+    model::Overview out;
+    ShownVerdicts verdicts(c);
+    std::vector<Subject> problems;
+    const auto add = [&](Subject one) {
+        ++(one.kind == "job" ? out.jobs : out.nodes)[one.verdict.word];
+        if (one.verdict.problem) {
+            problems.push_back(std::move(one));
+        }
+    };
+    judge_jobs(c, ns, "", verdicts, add);
+    if (may_see_nodes(c)) {
+        judge_nodes(c, "", add);
+    }
+    out.problems_total = std::ssize(problems);
+    ReadOptions first;
+    first.per_page = kProblemsMax;
+    NL_TRY(auto page, worst_first(std::move(problems), first));
+    out.problems = std::move(page.rows);
+    if (runs_within.ns > 0) {
+        out.runs = run_strips(c, ns, c.wall - runs_within);
+    }
+    out.until = verdicts.until().unix_ns;
+    Look look;
+    look.response = json_response(wire::to_json(out));
+    verdicts.watch(look, ns);
+    watch_nodes(c, look);
+    if (!out.runs.empty()) {
+        // Runs leave their strips as time goes by.
+        const WallTime soon = c.wall + minutes(1);
+        look.good_until = look.good_until.is_zero() ? soon : std::min(look.good_until, soon);
+    }
+    return look;
+}
+
+Outcome cluster_overview(const Request& request, const PathValues&, const Context& context) {
+    const std::string text = text_param(request, "hours");
+    std::int64_t span = 24;
+    const char* const end = text.data() + text.size();
+    const auto parsed = std::from_chars(text.data(), end, span);
+    if (!text.empty() &&
+        (parsed.ec != std::errc() || parsed.ptr != end || span < 0 || span > kRunHoursMax)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "hours takes a number from 0 to {}, not \"{}\"",
+            kRunHoursMax,
+            text
+        );
+    }
+    return read(
+        request,
+        context,
+        [ns = namespace_of(request), span](const Context& c, const ReadOptions&) {
+            return look_over(c, ns, hours(span));
+        }
+    );
+}
+
+Result<Look> verdict_of_job(const Context& c, const Query& query) {
+    const auto job = c.state.job(query.ns, query.id);
+    if (job == nullptr) {
+        return missing(c, TableId::Jobs, "job not found");
+    }
+    ShownVerdicts verdicts(c);
+    Look look;
+    look.response = json_response(wire::to_json(verdicts.of_job(*job)));
+    verdicts.watch(look, query.ns);
+    return look;
+}
+
+Result<Look> verdict_of_node(const Context& c, const Query& query) {
+    NL_TRY(const Uuid id, path_uuid(query.id, "node"));
+    const model::Node* node = c.state.node(id);
+    if (node == nullptr) {
+        return missing(c, TableId::Nodes, "node not found");
+    }
+    return Look{
+        json_response(wire::to_json(server::node_verdict(*node))),
+        node->modify_index,
+        {state::watch_row(TableId::Nodes, id)},
+        {}
+    };
+}
+
+constexpr Route kVerdictRoutes[] = {
+    {{kGet, "/v1/overview", Where::Server, "ns:read-job|node:read", "hours"},
+     "What needs attention and why, and what ran of late.",
+     cluster_overview,
+     {.answer = "Overview"}},
+    {{kGet, "/v1/verdicts", Where::Server, "ns:read-job|node:read", "kind problems"},
+     "Jobs, nodes or services with their verdicts, the worst first.",
+     verdict_list,
+     {.answer = "[]Subject"}},
+    {{kGet, "/v1/job/{id*}/verdict", Where::Server, "ns:read-job", ""},
+     "How a job is doing, why, and what would help.",
+     reads<verdict_of_job>,
+     {.answer = "Verdict"}},
+    {{kGet, "/v1/node/{id}/verdict", Where::Server, "node:read", ""},
+     "How a node is doing, why, and what would help.",
+     reads<verdict_of_node>,
+     {.answer = "Verdict"}},
+};
+
+}  // namespace
+
+std::span<const Route> verdict_routes() {
+    return kVerdictRoutes;
+}
+
+}  // namespace nl::api
