@@ -5,7 +5,6 @@ find_package(RocksDB REQUIRED)
 find_package(OpenSSL REQUIRED)
 find_package(ZLIB REQUIRED)
 find_package(CURL REQUIRED)
-find_package(date REQUIRED)
 find_package(Protobuf REQUIRED)
 find_package(gRPC CONFIG REQUIRED)
 find_program(NL_GRPC_CPP_PLUGIN grpc_cpp_plugin REQUIRED)
@@ -32,8 +31,22 @@ target_link_libraries(nl_proto PUBLIC protobuf::libprotobuf gRPC::grpc++)
 
 nl_module(io os EXCEPTIONS
   DEPS base env expr dns routing request
-  LIBS nl_proto spdlog::spdlog RocksDB::rocksdb-shared OpenSSL::SSL OpenSSL::Crypto CURL::libcurl ZLIB::ZLIB date::date-tz Threads::Threads
-  EXCLUDE "/src/io/http/")
+  LIBS nl_proto spdlog::spdlog RocksDB::rocksdb-shared OpenSSL::SSL OpenSSL::Crypto CURL::libcurl ZLIB::ZLIB absl::time Threads::Threads
+  EXCLUDE "/src/io/http/" "/src/io/static_link/")
+
+# nl_carried_zones(TARGET FOLDER): the time zones of the folder become part of the target.
+function(nl_carried_zones target folder)
+  set(out ${CMAKE_CURRENT_BINARY_DIR}/${target}_zones.cc)
+  add_custom_command(OUTPUT ${out}
+    COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/pack_zones.py ${folder} ${out}
+    DEPENDS ${CMAKE_SOURCE_DIR}/tools/pack_zones.py ${folder}/tzdata.zi
+    COMMENT "Packing the time zones"
+    VERBATIM)
+  target_sources(${target} PRIVATE ${out})
+  set_source_files_properties(${out} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+endfunction()
+nl_carried_zones(nl_io /usr/share/zoneinfo)
+
 if(EXISTS ${CMAKE_CURRENT_SOURCE_DIR}/http/CMakeLists.txt)
   add_subdirectory(http)
 endif()

@@ -1,12 +1,16 @@
 // Launches in the system's time zones, by the table testdata/launches.txt.
 
+#include "io/time_zones.h"
+
 #include "base/testing/source_dir.h"
 #include "expr/cron.h"
-#include "io/time_zones.h"
 
 #include <gtest/gtest.h>
 
+#include <cstdlib>
+#include <ctime>
 #include <fstream>
+#include <ranges>
 #include <sstream>
 #include <string>
 #include <vector>
@@ -32,9 +36,6 @@ WallTime minute(const std::string& text) {
 
 TEST(TimeZones, LaunchesAsTheTableSays) {
     const auto zones = system_time_zones();
-    if (zones->find("Europe/Berlin") == nullptr) {
-        GTEST_SKIP() << "no time zones here: install tzdata";
-    }
     std::ifstream in(source_dir() + "/src/io/testdata/launches.txt");
     ASSERT_TRUE(in.is_open());
     std::string line;
@@ -65,9 +66,44 @@ TEST(TimeZones, LaunchesAsTheTableSays) {
     EXPECT_GE(cases, 40U);
 }
 
+TEST(TimeZones, ChangeWhenTheCLibrarySaysSo) {
+    const auto offset_at = [](std::time_t at) {
+        std::tm local{};
+        return ::localtime_r(&at, &local)->tm_gmtoff;
+    };
+    // Summer time of half an hour, in winter and by the moon; a day left out; none at all.
+    for (const char* name :
+         {"Europe/Berlin",
+          "Europe/Dublin",
+          "Australia/Lord_Howe",
+          "Africa/Casablanca",
+          "Pacific/Apia",
+          "America/Nuuk",
+          "US/Eastern",
+          "Asia/Tokyo"}) {
+        const auto zone = system_time_zones()->find(name);
+        ASSERT_NE(zone, nullptr) << name;
+        EXPECT_TRUE(carried_zone(name).starts_with("TZif")) << name;
+        ::setenv("TZ", name, 1);
+        ::tzset();
+        for (const expr::ZoneChange& change : zone->changes | std::views::drop(1)) {
+            EXPECT_EQ(change.offset, offset_at(change.at)) << name << ' ' << change.at;
+            EXPECT_EQ(zone->offset_at(change.at - 1), offset_at(change.at - 1)) << name;
+        }
+        constexpr std::time_t kYear2099 = 4'070'908'800;
+        constexpr std::time_t kTwentyDays = 1'728'000;
+        for (std::time_t at = 0; at < kYear2099; at += kTwentyDays) {
+            ASSERT_EQ(zone->offset_at(at), offset_at(at)) << name << ' ' << at;
+        }
+    }
+    ::unsetenv("TZ");
+    ::tzset();
+}
+
 TEST(TimeZones, UnknownNamesAreUnknown) {
     const auto zones = system_time_zones();
-    for (const char* name : {"", "Mars/Olympus", "../../etc/passwd", "/etc/passwd", "Europe", "a b"}) {
+    for (const char* name :
+         {"", "Mars/Olympus", "../../etc/passwd", "/etc/passwd", "Europe", "a b"}) {
         EXPECT_EQ(zones->find(name), nullptr) << name;
     }
 }
