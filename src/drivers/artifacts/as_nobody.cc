@@ -1,9 +1,10 @@
 #include "drivers/artifacts/as_nobody.h"
 
+#include "drivers/processes/users.h"
+
 #include <fcntl.h>
 #include <grp.h>
 #include <poll.h>
-#include <pwd.h>
 #include <sched.h>
 #include <signal.h>
 #include <sys/mount.h>
@@ -21,9 +22,9 @@ namespace {
 
 constexpr std::size_t kSaidMax = 64U << 10;
 
-/// Null for an agent that is somebody itself.
-const passwd* nobody_of_root() {
-    return geteuid() == 0 ? getpwnam("nobody") : nullptr;  // NOLINT(concurrency-mt-unsafe)
+/// None for an agent that is somebody itself.
+std::optional<TaskUser> nobody_of_root() {
+    return geteuid() == 0 ? std::optional(*find_user("nobody")) : std::nullopt;
 }
 
 }  // namespace
@@ -51,10 +52,10 @@ Result<std::string> run_as_nobody(
         envp.push_back(variable.data());
     }
     envp.push_back(nullptr);
-    const passwd* nobody = nobody_of_root();
-    const uid_t uid = nobody != nullptr ? nobody->pw_uid : 0;
-    const gid_t gid = nobody != nullptr ? nobody->pw_gid : 0;
-    if (nobody != nullptr && chown(cwd.c_str(), uid, gid) != 0) {
+    const auto nobody = nobody_of_root();
+    const uid_t uid = nobody ? nobody->uid : 0;
+    const gid_t gid = nobody ? nobody->gid : 0;
+    if (nobody && chown(cwd.c_str(), uid, gid) != 0) {
         return fail(ErrorCode::Unavailable, "{}: {}", cwd, std::strerror(errno));
     }
     const pid_t pid = fork();
@@ -65,14 +66,13 @@ Result<std::string> run_as_nobody(
         const int null = open("/dev/null", O_RDONLY);
         dup2(null, 0);
         // The agent's data is closed to others, and git asks for every directory above its own.
-        const bool moved = nobody != nullptr && unshare(CLONE_NEWNS) == 0 &&
+        const bool moved = nobody && unshare(CLONE_NEWNS) == 0 &&
                            mount(nullptr, "/", nullptr, MS_REC | MS_PRIVATE, nullptr) == 0 &&
                            mount(cwd.c_str(), "/tmp", nullptr, MS_BIND, nullptr) == 0;
         if (moved) {
             envp[envp.size() - 2] = moved_home.data();
         }
-        if (nobody != nullptr &&
-            (setgroups(0, nullptr) != 0 || setgid(gid) != 0 || setuid(uid) != 0)) {
+        if (nobody && (setgroups(0, nullptr) != 0 || setgid(gid) != 0 || setuid(uid) != 0)) {
             _exit(126);
         }
         if (chdir(moved ? "/tmp" : cwd.c_str()) != 0) {
@@ -128,8 +128,8 @@ Result<std::string> run_as_nobody(
 }
 
 Result<void> give_to_nobody(const std::string& path) {
-    const passwd* nobody = nobody_of_root();
-    if (nobody != nullptr && chown(path.c_str(), nobody->pw_uid, nobody->pw_gid) != 0) {
+    const auto nobody = nobody_of_root();
+    if (nobody && chown(path.c_str(), nobody->uid, nobody->gid) != 0) {
         return fail(ErrorCode::Unavailable, "{}: {}", path, std::strerror(errno));
     }
     return {};

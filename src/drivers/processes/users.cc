@@ -12,6 +12,7 @@
 namespace nl::drivers {
 namespace {
 
+constexpr std::uint32_t kNobodyId = 65534;
 constexpr std::size_t kSpaceBytes = 16384;
 constexpr int kMaxGroups = 64;
 
@@ -85,7 +86,11 @@ Result<TaskUser> find_user(const std::string& text) {
         out.name = user;
     } else {
         ::getpwnam_r(user.c_str(), &entry, space.data(), space.size(), &found);
-        if (found == nullptr) {
+        // An empty container has no list of users, and these two are the same everywhere.
+        if (found == nullptr && (user == "root" || user == "nobody")) {
+            out.uid = out.gid = user == "root" ? 0 : kNobodyId;
+            out.name = user;
+        } else if (found == nullptr) {
             return fail(ErrorCode::NotFound, "user \"{}\" does not exist on this node", user);
         }
     }
