@@ -12,6 +12,14 @@ nl_warnings(nomad-lite-http)
 target_link_libraries(nomad-lite-http PRIVATE nl_base CURL::libcurl)
 target_link_options(nomad-lite-http PRIVATE -s -Wl,--gc-sections)
 
+# Loads NVIDIA's library for the agent. It is the one dynamic program, and asks for nothing that an old C library lacks.
+add_executable(nomad-lite-nvml programs/nvml_main.cc)
+target_include_directories(nomad-lite-nvml PRIVATE ${CMAKE_SOURCE_DIR}/src)
+nl_warnings(nomad-lite-nvml)
+target_compile_options(nomad-lite-nvml PRIVATE -Os -fno-exceptions -fno-stack-protector -fno-sanitize=all)
+target_link_options(nomad-lite-nvml PRIVATE -s -nostartfiles -nodefaultlibs -fno-sanitize=all -Wl,-e,nl_start,--no-as-needed,-z,noseparate-code)
+target_link_libraries(nomad-lite-nvml PRIVATE -l:libdl.so.2 -l:libc.so.6)
+
 # containerd's messages, without their descriptions. Included in containerd/*.cc only.
 set(ctr_proto ${CMAKE_CURRENT_BINARY_DIR}/proto)
 file(MAKE_DIRECTORY ${ctr_proto})
@@ -26,11 +34,13 @@ target_include_directories(nl_containerd_proto SYSTEM PUBLIC ${ctr_proto})
 target_link_libraries(nl_containerd_proto PUBLIC protobuf::libprotobuf)
 target_compile_options(nl_containerd_proto PRIVATE $<$<CONFIG:Release>:-O1> -fno-exceptions)
 
-nl_module(drivers os BRIEF_OPTIMISING DEPS base crypto env model wire protocol server client api io supervisor LIBS nl_containerd_proto Threads::Threads ${CMAKE_DL_LIBS} CURL::libcurl LibArchive::LibArchive EXCLUDE "/programs/")
+nl_module(drivers os BRIEF_OPTIMISING DEPS base crypto env model wire protocol server client api io supervisor LIBS nl_containerd_proto Threads::Threads CURL::libcurl LibArchive::LibArchive EXCLUDE "/programs/")
 
-# These two take a program in, so they are compiled by themselves, and again when it changes.
+# These take a program in, so they are compiled by themselves, and again when it changes.
 set_source_files_properties(oci/shim.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-shim"
   COMPILE_DEFINITIONS NL_SHIM_FILE="${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-shim")
 set_source_files_properties(builtin/http_program.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-http"
   COMPILE_DEFINITIONS NL_HTTP_FILE="${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-http")
-add_dependencies(nl_drivers nomad-lite-shim nomad-lite-http)
+set_source_files_properties(fingerprint/nvml_library.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON OBJECT_DEPENDS "${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-nvml"
+  COMPILE_DEFINITIONS NL_NVML_FILE="${CMAKE_CURRENT_BINARY_DIR}/nomad-lite-nvml")
+add_dependencies(nl_drivers nomad-lite-shim nomad-lite-http nomad-lite-nvml)

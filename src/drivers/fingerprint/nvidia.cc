@@ -3,21 +3,23 @@
 // its instances is.
 
 #include "drivers/config.h"
+#include "drivers/fingerprint/nvml_library.h"
 #include "drivers/fingerprint/slow.h"
 #include "io/files.h"
 
-#include <dlfcn.h>
 #include <unistd.h>
 
 #include <algorithm>
 #include <charconv>
 #include <map>
 #include <sstream>
+#include <utility>
 
 namespace nl::drivers {
 namespace {
 
-using NvmlDevice = void*;
+/// An address in the process that has loaded the library.
+enum class NvmlDevice : std::uint64_t {};
 struct NvmlMemory {
     unsigned long long total, free, used;
 };
@@ -26,7 +28,6 @@ struct NvmlPci {
     unsigned domain, bus, device, pci_device_id, pci_subsystem_id;
     char bus_id[32];
 };
-constexpr int kNvmlSuccess = 0;
 constexpr unsigned kGraphicsClock = 0;
 constexpr unsigned kMemoryClock = 2;
 constexpr std::size_t kTextBytes = 96;
@@ -45,39 +46,19 @@ struct NvidiaBlock {
 
 class Nvml {
 public:
-    Nvml() : library_(::dlopen("libnvidia-ml.so.1", RTLD_NOW | RTLD_LOCAL)) {
-        const auto init = find<int (*)()>("nvmlInit_v2");
-        ready_ = init != nullptr && init() == kNvmlSuccess;
-    }
-    Nvml(const Nvml&) = delete;
-    Nvml& operator=(const Nvml&) = delete;
-    ~Nvml() {
-        if (ready_) {
-            if (const auto end = find<int (*)()>("nvmlShutdown")) {
-                end();
-            }
-        }
-        // The library stays loaded: it starts threads of its own that may outlive a close.
-    }
-
     bool ready() const { return ready_; }
-    template <class F>
-    F find(const char* name) const {
-        return library_ == nullptr ? nullptr : reinterpret_cast<F>(::dlsym(library_, name));
-    }
     /// Calls `name` with the arguments; whether it is there and did as it was told.
     template <class... Args>
     bool call(const char* name, Args... args) const {
-        const auto function = find<int (*)(Args...)>(name);
-        return function != nullptr && function(args...) == kNvmlSuccess;
+        return library_.call(name, {argument(args)...});
     }
     std::string driver_version() const {
         char out[kTextBytes] = {};
-        return call("nvmlSystemGetDriverVersion", &out[0], unsigned{sizeof out}) ? out : "";
+        return call("nvmlSystemGetDriverVersion", &out, unsigned{sizeof out}) ? out : "";
     }
     std::string text(const char* function, NvmlDevice device) const {
         char out[kTextBytes] = {};
-        return call(function, device, &out[0], unsigned{sizeof out}) ? out : "";
+        return call(function, device, &out, unsigned{sizeof out}) ? out : "";
     }
     unsigned number(const char* function, NvmlDevice device) const {
         unsigned out = 0;
@@ -89,8 +70,19 @@ public:
     }
 
 private:
-    void* library_;
-    bool ready_ = false;
+    static NvmlArgument argument(unsigned number) { return {.value = number}; }
+    static NvmlArgument argument(NvmlDevice device) {
+        return {.value = std::to_underlying(device)};
+    }
+    static NvmlArgument argument(std::string_view text) { return {.text = text}; }
+    template <class T>
+    static NvmlArgument argument(T* result) {
+        static_assert(sizeof(T) <= kNvmlBufferBytes);
+        return {.result = result, .result_bytes = sizeof(T)};
+    }
+
+    NvmlLibrary library_;
+    bool ready_ = call("nvmlInit_v2");
 };
 
 /// What jobs can be given: a whole card, or an instance of one.
@@ -110,7 +102,7 @@ std::vector<Unit> units_of(const Nvml& nvml, NvmlDevice card) {
     const unsigned count =
         std::min(nvml.number("nvmlDeviceGetMaxMigDeviceCount", card), kMaxInstances);
     for (unsigned i = 0; i < count; ++i) {
-        NvmlDevice instance = nullptr;
+        NvmlDevice instance{};
         if (nvml.call("nvmlDeviceGetMigDeviceHandleByIndex", card, i, &instance)) {
             out.push_back({instance, card});
         }
@@ -204,7 +196,7 @@ Result<std::vector<model::NodeDeviceResource>> find_nvidia_devices(const ValueMa
         return out;
     }
     for (unsigned i = 0; i < count; ++i) {
-        NvmlDevice card = nullptr;
+        NvmlDevice card{};
         if (!nvml.call("nvmlDeviceGetHandleByIndex_v2", i, &card)) {
             continue;
         }
@@ -257,8 +249,8 @@ std::vector<std::string> nvidia_device_nodes(const std::string& cards) {
         const std::size_t comma = std::min(cards.find(',', at), cards.size());
         const std::string uuid = cards.substr(at, comma - at);
         at = comma + 1;
-        NvmlDevice device = nullptr;
-        if (!nvml.call("nvmlDeviceGetHandleByUUID", uuid.c_str(), &device)) {
+        NvmlDevice device{};
+        if (!nvml.call("nvmlDeviceGetHandleByUUID", std::string_view(uuid), &device)) {
             continue;
         }
         NvmlDevice card = device;
