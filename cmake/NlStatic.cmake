@@ -1,0 +1,60 @@
+# The target nomad-lite-static, static/nomad-lite: the same objects as bin/nomad-lite, linked with everything that they need, the C library too.
+# It is there once tools/static_libraries.py has run and NL_ARCHITECTURE is set; tools/release does both.
+set(NL_ARCHITECTURE "" CACHE STRING "amd64 or arm64, for the static program")
+set(nl_static ${CMAKE_SOURCE_DIR}/build/static/${NL_ARCHITECTURE})
+if(NOT NL_ARCHITECTURE OR NOT EXISTS ${nl_static}/archives.rsp)
+  return()
+endif()
+
+file(GLOB nl_glue CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/io/static_link/*.cc)
+add_library(nl_static_link OBJECT EXCLUDE_FROM_ALL ${nl_glue})
+target_include_directories(nl_static_link PRIVATE ${CMAKE_SOURCE_DIR}/src)
+target_compile_options(nl_static_link PRIVATE -fno-exceptions)
+nl_warnings(nl_static_link)
+
+# nl_link_statically(NAME DYNAMIC MODULE...): the objects of the program DYNAMIC, and the archives of the modules.
+function(nl_link_statically name dynamic)
+  add_executable(${name} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:${dynamic}> $<TARGET_OBJECTS:nl_static_link>)
+  set_target_properties(${name} PROPERTIES OUTPUT_NAME ${dynamic} RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/static
+    LINK_DEPENDS ${nl_static}/archives.rsp)
+  set(wrapped dlopen iconv_open getpwnam_r getpwuid_r getgrnam_r getgrouplist getaddrinfo X509_get_default_cert_file X509_get_default_cert_dir)
+  list(TRANSFORM wrapped PREPEND -Wl,--wrap=)
+  set(libraries ${nl_static}/root/usr/lib/${CMAKE_LIBRARY_ARCHITECTURE})
+  # Without --gc-sections, libarchive asks for libxml2, and that for 31 MB of ICU.
+  target_link_options(${name} PRIVATE -static-pie -s -Wl,--gc-sections,-z,relro,-z,now --sysroot=${nl_static}/root -B${libraries} -L${libraries} ${wrapped})
+  # By their files: the targets would bring shared libraries with them.
+  list(TRANSFORM ARGN REPLACE ".+" "$<TARGET_FILE:\\0>" OUTPUT_VARIABLE files)
+  target_link_libraries(${name} PRIVATE -Wl,--start-group ${files} -Wl,@${nl_static}/archives.rsp -Wl,--end-group -latomic)
+  add_dependencies(${name} ${dynamic} ${ARGN})
+endfunction()
+
+# nl_libraries_of(TARGET VARIABLE): adds the project's own archives that the target needs.
+function(nl_libraries_of target variable)
+  get_target_property(direct ${target} LINK_LIBRARIES)
+  foreach(library IN LISTS direct)
+    if(library MATCHES "^nl_" AND NOT library IN_LIST ${variable})
+      # A module of headers alone has no archive.
+      get_target_property(type ${library} TYPE)
+      if(type STREQUAL STATIC_LIBRARY)
+        list(APPEND ${variable} ${library})
+        nl_libraries_of(${library} ${variable})
+      endif()
+    endif()
+  endforeach()
+  set(${variable} ${${variable}} PARENT_SCOPE)
+endfunction()
+
+nl_libraries_of(nomad-lite-http nl_http_modules)
+nl_link_statically(nomad-lite-http-static nomad-lite-http ${nl_http_modules})
+nl_libraries_of(nomad-lite nl_modules)
+nl_link_statically(nomad-lite-static nomad-lite ${nl_modules})
+
+# These take the place of the modules' own: the http driver's program must be static too, and the time zones are the newest.
+set(nl_http_program ${CMAKE_SOURCE_DIR}/src/drivers/builtin/http_program.cc)
+target_sources(nomad-lite-static PRIVATE ${nl_http_program})
+set_source_files_properties(${nl_http_program} PROPERTIES OBJECT_DEPENDS ${CMAKE_BINARY_DIR}/static/nomad-lite-http
+  COMPILE_DEFINITIONS NL_HTTP_FILE="${CMAKE_BINARY_DIR}/static/nomad-lite-http")
+add_dependencies(nomad-lite-static nomad-lite-http-static)
+nl_carried_zones(nomad-lite-static ${nl_static}/root/usr/share/zoneinfo)
+target_include_directories(nomad-lite-static PRIVATE ${CMAKE_SOURCE_DIR}/src)
+target_compile_options(nomad-lite-static PRIVATE -fno-exceptions)

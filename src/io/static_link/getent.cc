@@ -1,0 +1,83 @@
+#include "io/static_link/getent.h"
+
+#include <fcntl.h>
+#include <poll.h>
+#include <signal.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+
+namespace nl::io {
+namespace {
+
+/// Not by PATH, which is the user's to set. The last is NixOS's.
+constexpr const char* kPrograms[] = {
+    "/usr/bin/getent", "/bin/getent", "/run/current-system/sw/bin/getent"
+};
+constexpr int kSilenceMaxMs = 15'000;
+constexpr std::size_t kAnswerMax = 1 << 20;
+
+pid_t start(const char* database, const std::string& key, int output) {
+    posix_spawn_file_actions_t actions;
+    ::posix_spawn_file_actions_init(&actions);
+    ::posix_spawn_file_actions_adddup2(&actions, output, STDOUT_FILENO);
+    ::posix_spawn_file_actions_addopen(&actions, STDERR_FILENO, "/dev/null", O_WRONLY, 0);
+    ::posix_spawn_file_actions_addclosefrom_np(&actions, STDERR_FILENO + 1);
+    const char* const arguments[] = {"getent", database, key.c_str(), nullptr};
+    char* const environment[] = {nullptr};
+    pid_t process = 0;
+    for (const char* program : kPrograms) {
+        if (::access(program, X_OK) == 0) {
+            if (::posix_spawn(
+                    &process,
+                    program,
+                    &actions,
+                    nullptr,
+                    const_cast<char* const*>(arguments),
+                    environment
+                ) != 0) {
+                process = 0;
+            }
+            break;
+        }
+    }
+    ::posix_spawn_file_actions_destroy(&actions);
+    return process;
+}
+
+/// Everything up to the end, or nothing: half a list of groups is a wrong one.
+std::string read_answer(int input) {
+    std::string answer;
+    pollfd wait{input, POLLIN, 0};
+    while (answer.size() < kAnswerMax && TEMP_FAILURE_RETRY(::poll(&wait, 1, kSilenceMaxMs)) > 0) {
+        char buffer[4096];
+        const ssize_t count = TEMP_FAILURE_RETRY(::read(input, buffer, sizeof buffer));
+        if (count <= 0) {
+            return count == 0 ? answer : "";
+        }
+        answer.append(buffer, static_cast<std::size_t>(count));
+    }
+    return "";
+}
+
+}  // namespace
+
+std::string getent(const char* database, const std::string& key) {
+    int ends[2];
+    if (key.empty() || key.front() == '-' || ::pipe2(ends, O_CLOEXEC) != 0) {
+        return "";
+    }
+    const pid_t process = start(database, key, ends[1]);
+    ::close(ends[1]);
+    std::string answer = read_answer(ends[0]);
+    ::close(ends[0]);
+    if (process > 0) {
+        ::kill(process, SIGKILL);
+        TEMP_FAILURE_RETRY(::waitpid(process, nullptr, 0));
+    }
+    return answer;
+}
+
+}  // namespace nl::io

@@ -1,0 +1,96 @@
+// Users and groups that are not in /etc/passwd and /etc/group. The linker sends calls of NAME to
+// __wrap_NAME, and __real_NAME is the C library's.
+
+#include "io/static_link/getent.h"
+
+#include <grp.h>
+#include <pwd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstdio>
+#include <cstring>
+#include <sstream>
+#include <vector>
+
+namespace {
+
+/// getent takes digits for an id, so a name of digits would find somebody else.
+std::string by_name(const char* database, const char* name) {
+    return name[std::strspn(name, "0123456789+- \t")] == '\0' ? "" : nl::io::getent(database, name);
+}
+
+/// Reads a line in the form of /etc/passwd or /etc/group.
+template <class Entry>
+int parse(
+    std::string line,
+    int (*read)(FILE*, Entry*, char*, size_t, Entry**),
+    Entry* entry,
+    char* space,
+    size_t size,
+    Entry** found
+) {
+    FILE* file = line.empty() ? nullptr : ::fmemopen(line.data(), line.size(), "r");
+    if (file == nullptr) {
+        return 0;
+    }
+    const int error = read(file, entry, space, size, found);
+    std::fclose(file);
+    return error == ENOENT ? 0 : error;
+}
+
+}  // namespace
+
+extern "C" {
+
+decltype(getpwnam_r) __real_getpwnam_r;
+decltype(getpwuid_r) __real_getpwuid_r;
+decltype(getgrnam_r) __real_getgrnam_r;
+decltype(getgrouplist) __real_getgrouplist;
+
+int __wrap_getpwnam_r(const char* name, passwd* entry, char* space, size_t size, passwd** found) {
+    const int error = __real_getpwnam_r(name, entry, space, size, found);
+    return *found != nullptr || error == ERANGE
+               ? error
+               : parse(by_name("passwd", name), fgetpwent_r, entry, space, size, found);
+}
+
+int __wrap_getpwuid_r(uid_t uid, passwd* entry, char* space, size_t size, passwd** found) {
+    const int error = __real_getpwuid_r(uid, entry, space, size, found);
+    return *found != nullptr || error == ERANGE ? error
+                                                : parse(
+                                                      nl::io::getent("passwd", std::to_string(uid)),
+                                                      fgetpwent_r,
+                                                      entry,
+                                                      space,
+                                                      size,
+                                                      found
+                                                  );
+}
+
+int __wrap_getgrnam_r(const char* name, group* entry, char* space, size_t size, group** found) {
+    const int error = __real_getgrnam_r(name, entry, space, size, found);
+    return *found != nullptr || error == ERANGE
+               ? error
+               : parse(by_name("group", name), fgetgrent_r, entry, space, size, found);
+}
+
+/// getent goes first here: a user of /etc/passwd can be in groups of any source.
+int __wrap_getgrouplist(const char* name, gid_t own, gid_t* groups, int* count) {
+    const std::string line = nl::io::getent("initgroups", name);
+    if (!line.starts_with(name)) {
+        return __real_getgrouplist(name, own, groups, count);
+    }
+    std::vector<gid_t> all{own};
+    std::istringstream ids(line.substr(std::strlen(name)));
+    for (gid_t id = 0; ids >> id;) {
+        if (id != own) {
+            all.push_back(id);
+        }
+    }
+    const int room = *count;
+    *count = static_cast<int>(all.size());
+    std::copy_n(all.begin(), std::min(room, *count), groups);
+    return *count > room ? -1 : *count;
+}
+}
