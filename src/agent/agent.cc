@@ -13,6 +13,7 @@
 #include "agent/metrics/telemetry.h"
 #include "agent/requests/region_request.h"
 #include "api/regions/global_writes.h"
+#include "drivers/csi/csi_host.h"
 #include "io/code_pages.h"
 #include "io/entropy.h"
 #include "io/files.h"
@@ -109,6 +110,7 @@ Agent::Agent(Options options) : options_(std::move(options)) {}
 Agent::~Agent() {
     stop({});
     if (!temporary_dir_.empty()) {
+        drivers::detach_mounts_below(temporary_dir_);
         std::error_code ignored;
         std::filesystem::remove_all(temporary_dir_, ignored);
     }

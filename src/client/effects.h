@@ -7,6 +7,7 @@
 #include "base/strong.h"
 #include "base/time.h"
 #include "base/uuid.h"
+#include "client/csi/csi_call.h"
 #include "client/driver.h"
 #include "client/network.h"
 #include "client/services/check_runner.h"
@@ -80,6 +81,8 @@ struct Effects {
     std::vector<ScriptCall> scripts;
     /// Requests to Vault, each answered by a VaultDone.
     std::vector<VaultCall> vault;
+    /// For CSI plugins, each answered by a CsiDone.
+    std::vector<CsiCall> csi;
     /// Every supervised instance (TaskId::str()) that is not named here is nobody's: it is to end.
     std::optional<std::set<std::string>> keep_only;
     /// With keep_only: directories of other allocations are nobody's either.
@@ -93,7 +96,7 @@ struct Effects {
         return state.empty() && files.empty() && drivers.empty() && networks.empty() &&
                send.empty() && send_more.empty() && reads.empty() && cancelled.empty() &&
                credits.empty() && inputs.empty() && checks.empty() && scripts.empty() &&
-               vault.empty() && !keep_only && !look_at_disk && log.empty();
+               vault.empty() && csi.empty() && !keep_only && !look_at_disk && log.empty();
     }
 };
 
@@ -159,6 +162,7 @@ using Event = std::variant<
     CheckDone,
     ScriptDone,
     VaultDone,
+    CsiDone,
     DiskRoom,
     VolumesChanged,
     Leave>;

@@ -15,6 +15,13 @@ RestoredState restore(const env::BlobsLoaded& loaded) {
     RestoredState state;
     state.damaged = loaded.damaged;
     for (const env::BlobRecord& record : loaded.records) {
+        if (record.key.starts_with(kMountRecordPrefix)) {
+            if (auto mount = decode<MountRecord>(record.data)) {
+                state.mounts.push_back(std::move(*mount));
+            } else {
+                state.damaged.push_back(record.key);
+            }
+        }
         if (!record.key.starts_with(kAlloc)) {
             continue;
         }

@@ -4,6 +4,7 @@
 // task or allocation only: the servers push it again. Keys: "alloc/<id>", "task/<id>/<task>".
 // Values: the binary form of the structs below (base/codec.h).
 
+#include "client/csi/mount_record.h"
 #include "client/driver.h"
 #include "client/effects.h"
 #include "client/task/restart_tracker.h"
@@ -90,6 +91,7 @@ struct RestoredAlloc {
 
 struct RestoredState {
     std::map<Uuid, RestoredAlloc> allocs;
+    std::vector<MountRecord> mounts;
     /// Keys that could not be read, for the log.
     std::vector<std::string> damaged;
 };

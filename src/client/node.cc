@@ -1,5 +1,6 @@
 #include "client/node.h"
 
+#include "client/csi/csi_node.h"
 #include "client/task/task_env.h"
 #include "protocol/node_session.h"
 #include "protocol/node_watches.h"
@@ -29,7 +30,8 @@ Node::Node(NodeOptions options, Rng rng, RestoredState restored)
       settings_(options_.runner),
       rng_(std::move(rng)),
       restored_(std::move(restored)),
-      node_(options_.node) {
+      node_(options_.node),
+      csi_(std::make_unique<CsiNode>(VolumeMounts(std::move(restored_.mounts)))) {
     NL_ASSERT(!node_.id.is_nil());
     settings_.region = options_.region;
     settings_.alloc_root = options_.alloc_root;
@@ -37,6 +39,8 @@ Node::Node(NodeOptions options, Rng rng, RestoredState restored)
     settings_.max_kill_timeout = options_.max_kill_timeout;
     lay_meta();
 }
+
+Node::~Node() = default;
 
 void Node::use_vaults(const VaultSettings& vaults) {
     VaultSettings next = vaults;
@@ -55,7 +59,8 @@ RunnerContext Node::context(Effects& out) {
         rng_,
         now_,
         servers_heard_,
-        out
+        out,
+        csi_.get()
     };
 }
 
@@ -82,7 +87,9 @@ Effects Node::start(Now now) {
         waiting_.insert(id);
     }
     restored_ = {};
+    start_csi(out);
     begin_waiting(out);
+    advance_csi(out);
     say_hello(out);
     return out;
 }
@@ -147,6 +154,7 @@ Effects Node::on(Event event, Now now) {
     now_ = now;
     Effects out;
     std::visit([&](auto& e) { handle(e, out); }, event);
+    advance_csi(out);
     if (session_ && registered_) {
         if (auto batch = batcher_.take()) {
             protocol::NodeToServer frame;
@@ -174,7 +182,7 @@ Effects Node::on(Event event, Now now) {
 
 Instant Node::next_deadline() const {
     Instant at = session_ ? heartbeat_due_ : Instant::max();
-    at = std::min({at, disk_due_, disconnect_deadline()});
+    at = std::min({at, disk_due_, disconnect_deadline(), csi_deadline()});
     return by_due_.empty() ? at : std::min(at, by_due_.begin()->first);
 }
 
@@ -217,6 +225,8 @@ void Node::handle(const SessionDown&, Effects& out) {
     batcher_.session_lost();
     services_.session_lost();
     watches_.session_lost();
+    csi_->calls.session_lost();
+    csi_->mounts.session_lost();
     catalogue_.session_lost(now_.instant);
     heartbeat_due_ = Instant::max();
 }
@@ -253,6 +263,9 @@ void Node::handle(FromServer& event, Effects& out) {
     }
     if (frame.credit && open_calls_.contains(frame.credit->call)) {
         out.credits.push_back(*frame.credit);
+    }
+    if (frame.cancel) {
+        csi_->calls.cancel(frame.cancel->call);
     }
     if (frame.cancel && open_calls_.erase(frame.cancel->call) > 0) {
         out.cancelled.push_back(*frame.cancel);
@@ -292,7 +305,10 @@ void Node::handle(const FromServerMore& event, Effects& out) {
     }
     if (frame.watch) {
         if (const protocol::WatchRequest* request = watches_.find(frame.watch->watch)) {
-            if (AllocRunner* r = runner(request->alloc_id)) {
+            if (request->kind == protocol::kVolumeWatch) {
+                CsiContext c = csi_input(out);
+                csi_->mounts.on_watch(c, *frame.watch);
+            } else if (AllocRunner* r = runner(request->alloc_id)) {
                 RunnerContext c = context(out);
                 // The runner may let go of the watch, and of its request with it.
                 const std::string task = request->task;
@@ -307,7 +323,7 @@ void Node::handle(const Leave&, Effects& out) {
     leaving_ = true;
     std::vector<Uuid> all;
     for (const auto& [id, r] : runners_) {
-        if (!r->terminal()) {
+        if (!r->terminal() && !r->stopping() && !must_outlast_mounts(*r)) {
             all.push_back(id);
         }
     }
@@ -479,6 +495,9 @@ void Node::after(AllocRunner& r, Effects& out) {
         report(r);
     }
     note_due(id, r.deadline());
+    if (r.uses_csi()) {
+        follow_csi(r, out);
+    }
     if (r.terminal()) {
         services_.remove_all(id);
     }
@@ -516,6 +535,9 @@ void Node::remove_now(const Uuid& id, Effects& out) {
     }
     for (const model::Task& task : group_of(at->second->alloc())->tasks) {
         out.state.push_back(erase_task(id, task.name));
+    }
+    if (at->second->uses_csi()) {
+        forget_csi(id, out);
     }
     out.state.push_back(erase_alloc(id));
     out.files.push_back({tickets_.issue(Uuid{}), env::RemoveAllocDir{id}});

@@ -29,6 +29,8 @@
 
 namespace nl::client {
 
+struct CsiContext;
+
 /// Finished allocations whose files are kept, before the oldest go (Nomad's gc_max_allocs).
 inline constexpr std::size_t kDefaultGcMaxAllocs = 50;
 /// Allocations one node takes at most.
@@ -41,6 +43,8 @@ struct NodeOptions {
     std::string region{"global"};
     /// Where allocations live: <alloc_root>/<alloc id>/...
     std::string alloc_root;
+    /// The client's state folder: CSI plugins have their sockets and mounts below it.
+    std::string state_dir;
     /// Names of the drivers the agent carries.
     std::vector<std::string> drivers;
     /// Nomad's max_kill_timeout.
@@ -112,6 +116,9 @@ class Node {
 public:
     /// `restored` is what the local state held (read by the agent through env::BlobStore).
     Node(NodeOptions options, Rng rng, RestoredState restored);
+    Node(const Node&) = delete;
+    Node& operator=(const Node&) = delete;
+    ~Node();
 
     Effects start(Now now);
     Effects on(Event event, Now now);
@@ -154,6 +161,7 @@ private:
     void handle(const CheckDone& event, Effects& out);
     void handle(const ScriptDone& event, Effects& out);
     void handle(const VaultDone& event, Effects& out);
+    void handle(const CsiDone& event, Effects& out);
     void handle(const DiskRoom& event, Effects& out);
     void handle(const VolumesChanged& event, Effects& out);
     void handle(const Leave&, Effects& out);
@@ -192,6 +200,18 @@ private:
     AllocRunner* runner(const Uuid& id);
     RunnerContext context(Effects& out);
 
+    // node_csi.cc
+    /// For giving csi_ something; advance_csi() follows at the end of the event.
+    CsiContext csi_input(Effects& out);
+    void start_csi(Effects& out);
+    void follow_csi(const AllocRunner& r, Effects& out);
+    void forget_csi(const Uuid& alloc, Effects& out);
+    void serve_csi(const protocol::Call& call, Effects& out);
+    void advance_csi(Effects& out);
+    Instant csi_deadline() const;
+    /// A plugin that unmounting may still need.
+    bool must_outlast_mounts(const AllocRunner& r) const;
+
     NodeOptions options_;
     RunnerSettings settings_;
     Rng rng_;
@@ -215,6 +235,8 @@ private:
     ServiceBatcher services_;
     Watches watches_;
     ServiceCatalogue catalogue_;
+    /// Never null.
+    std::unique_ptr<CsiNode> csi_;
     /// When a server was heard last; a start counts.
     Instant last_heard_;
     Instant disk_due_{Instant::max()};

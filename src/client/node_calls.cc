@@ -96,6 +96,10 @@ Result<void> Node::check_call(const protocol::CallRequest& request) {
 
 void Node::serve(const protocol::Call& call, Effects& out) {
     const protocol::CallRequest& request = call.request;
+    if (request.method == protocol::kCsiCall) {
+        serve_csi(call, out);
+        return;
+    }
     if (auto ok = check_call(request); !ok) {
         end_call(call.call, ok, out);
         return;

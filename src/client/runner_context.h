@@ -17,6 +17,8 @@
 
 namespace nl::client {
 
+struct CsiNode;
+
 struct RunnerSettings {
     std::string region;
     std::string alloc_root;
@@ -60,6 +62,8 @@ struct RunnerContext {
     /// Whether the servers have said, since this agent began, what the node is to have.
     bool servers_heard;
     Effects& out;
+    /// The node's; only allocations with CSI plugins or volumes look at it.
+    const CsiNode* csi{};
 };
 
 }  // namespace nl::client

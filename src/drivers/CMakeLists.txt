@@ -34,6 +34,15 @@ target_include_directories(nl_containerd_proto SYSTEM PUBLIC ${ctr_proto})
 target_link_libraries(nl_containerd_proto PUBLIC protobuf::libprotobuf)
 target_compile_options(nl_containerd_proto PRIVATE $<$<CONFIG:Release>:-O1> -fno-exceptions)
 
+# The same for CSI plugins. Included in csi/csi_messages.cc only.
+add_custom_command(
+  OUTPUT ${ctr_proto}/csi.pb.cc ${ctr_proto}/csi.pb.h
+  COMMAND protobuf::protoc --proto_path=${CMAKE_SOURCE_DIR}/proto --cpp_out=${ctr_proto} ${CMAKE_SOURCE_DIR}/proto/csi.proto
+  DEPENDS ${CMAKE_SOURCE_DIR}/proto/csi.proto
+  COMMENT "Generating csi.pb"
+  VERBATIM)
+target_sources(nl_containerd_proto PRIVATE ${ctr_proto}/csi.pb.cc)
+
 nl_module(drivers os BRIEF_OPTIMISING DEPS base crypto env model wire protocol server client api io supervisor LIBS nl_containerd_proto Threads::Threads CURL::libcurl LibArchive::LibArchive EXCLUDE "/programs/")
 
 # These take a program in, so they are compiled by themselves, and again when it changes.

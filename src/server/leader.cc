@@ -14,6 +14,7 @@
 #include "server/updates/rebalancer.h"
 #include "server/updates/restarts.h"
 #include "server/updates/rollouts.h"
+#include "server/volumes/volume_claims.h"
 #include "state/commands/eval.h"
 #include "state/commands/node.h"
 #include "state/queries/quotas.h"
@@ -101,6 +102,7 @@ struct Leader::Duties {
         dispatcher.rebuild(snapshot, now, wall);
         triggers.rebuild(snapshot, now);
         rebalancer.rebuild(now);
+        volumes.rebuild(snapshot);
         gc.start(now);
     }
 
@@ -157,6 +159,9 @@ struct Leader::Duties {
             steps.applied(effects, snapshot);
             triggers.applied(effects, snapshot, now);
             rebalancer.applied(effects, now);
+            for (const Uuid& node : volumes.applied(effects, snapshot)) {
+                capacity_freed(node, effects.index);
+            }
             for (const auto& eval : effects.evals) {
                 take_in(eval, now, wall);
             }
@@ -365,6 +370,7 @@ struct Leader::Duties {
         }
         on_missed(heartbeats.take_missed(now), now, wall);
         tick_duties(now, wall);
+        follow_claims(now, wall);
         settle_evals(now, wall);
         commit_plans(now, wall);
         broker.pause(snapshot.scheduler_config().pause_eval_broker);
@@ -407,6 +413,20 @@ struct Leader::Duties {
         }
         for (auto& command : gc.tick(snapshot, now, wall)) {
             propose(std::move(command));
+        }
+    }
+
+    void follow_claims(Instant now, WallTime wall) {
+        VolumeClaims::Output claims = volumes.tick(snapshot, now, wall);
+        for (const state::commands::CsiClaimsChange& change : claims.propose) {
+            const Ticket ticket = propose(state::make_command(change, wall, rng.next()));
+            volume_tickets[ticket] = {change.namespace_, change.id};
+        }
+        for (const std::uint64_t call : claims.stop) {
+            streams.call_stop(call);
+        }
+        for (CallOpen& call : claims.open) {
+            streams.call_open(std::move(call), at(now, wall));
         }
     }
 
@@ -454,8 +474,20 @@ struct Leader::Duties {
         move_all(out.send, streamed.send);
         move_all(out.send_more, streamed.send_more);
         move_all(out.refuse, streamed.refuse);
-        move_all(out.call_output, streamed.call_output);
-        move_all(out.call_finished, streamed.call_finished);
+        for (CallOutput& output : streamed.call_output) {
+            if (VolumeClaims::owns_call(output.call)) {
+                volumes.call_output(output);
+            } else {
+                out.call_output.push_back(std::move(output));
+            }
+        }
+        for (CallFinished& finished : streamed.call_finished) {
+            if (VolumeClaims::owns_call(finished.call)) {
+                volumes.call_finished(finished, now);
+            } else {
+                out.call_finished.push_back(std::move(finished));
+            }
+        }
     }
 
     // --- events
@@ -511,6 +543,9 @@ struct Leader::Duties {
         for (auto step = first; step != last; step = step_tickets.erase(step)) {
             steps.finished(step->second, event.result.has_value(), snapshot, now);
         }
+        if (const auto volume = volume_tickets.extract(event.ticket); !volume.empty()) {
+            volumes.proposal_ended(volume.mapped(), event.result.has_value(), now);
+        }
         eval_ends.finished(event.ticket, event.result, now);
         if (auto lost = lost_nodes.extract(event.ticket); !lost.empty() && !event.result) {
             // It could not be written down: the nodes get another while, then it is tried again.
@@ -538,6 +573,7 @@ struct Leader::Duties {
              dispatcher.next_deadline(),
              triggers.next_deadline(),
              gc.next_deadline(),
+             volumes.next_deadline(),
              streams.next_deadline()}
         );
     }
@@ -564,6 +600,8 @@ struct Leader::Duties {
     Dispatcher dispatcher;
     RunTriggers triggers;
     Gc gc;
+    VolumeClaims volumes{options.open_variable};
+    std::map<Ticket, VolumeClaims::Key> volume_tickets;
     std::uint64_t next_ticket{1};
     std::map<Ticket, std::uint64_t> stream_tags;
     std::map<Ticket, std::vector<Uuid>> lost_nodes;

@@ -76,6 +76,7 @@ private:
     NodeFacts facts_{setup_, loop_, drivers_, storage_};
     std::unique_ptr<VaultHost> vault_;
     std::unique_ptr<drivers::CheckProber> checks_;
+    drivers::CsiHost csi_{[this](client::CsiDone done) { loop_.feed(std::move(done)); }};
     bool started_{false};
     bool stopped_{false};
 };
@@ -149,6 +150,7 @@ Result<void> ClientHostImpl::start() {
          .checks = checks_.get(),
          .programs = &programs_,
          .vault = vault_.get(),
+         .csi = &csi_,
          .metrics = &metrics_}
     );
     storage_.start();
@@ -195,6 +197,7 @@ void ClientHostImpl::stop() {
     if (vault_) {
         vault_->stop();
     }
+    csi_.stop();
     calls_.stop_agent_calls();
     programs_.stop();
     checks_.reset();

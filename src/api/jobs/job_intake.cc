@@ -315,6 +315,18 @@ Result<void> check_job_access(
             if (volume.type == "csi" && !may(context, job.namespace_, mounts)) {
                 return std::unexpected(missing_capability(mounts, job.namespace_));
             }
+            if (volume.type == "csi" && !acl.allows_plugin(policy::Level::Read)) {
+                return fail(
+                    ErrorCode::PermissionDenied,
+                    "{}. This needs a policy with plugin {{ policy = \"read\" }}",
+                    kPermissionDenied
+                );
+            }
+        }
+        const policy::CapabilitySet plugins = policy::bit(policy::Capability::CsiRegisterPlugin);
+        const auto is_plugin = [](const auto& task) { return task.csi_plugin_config.has_value(); };
+        if (std::ranges::any_of(group.tasks, is_plugin) && !may(context, job.namespace_, plugins)) {
+            return std::unexpected(missing_capability(plugins, job.namespace_));
         }
     }
     return {};

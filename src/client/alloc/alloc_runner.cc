@@ -4,6 +4,7 @@
 #include "client/task/task_env.h"
 #include "client/task/task_events.h"
 #include "model/allocation/task_event_words.h"
+#include "model/csi_use.h"
 #include "model/job/change_modes.h"
 #include "model/runs/steps.h"
 
@@ -43,6 +44,7 @@ AllocRunner::AllocRunner(
         }
         tasks_.push_back(std::make_unique<TaskRunner>(alloc_, *group_, task, record));
     }
+    uses_csi_ = model::mounts_csi_volumes(*group_) || model::runs_csi_plugin(*group_);
     ended_before_ = restored_ && terminal();
     network_phase_ = needs_namespace(*group_) ? Network::Wanted : Network::None;
 }
@@ -95,9 +97,9 @@ void AllocRunner::start(RunnerContext& c, bool previous_is_here) {
             end_out_of_time(c);
         }
     }
+    check_csi_drivers(c);
     if (terminal()) {
-        c.out.files.push_back({c.tickets.issue(alloc_->id), env::ReleaseAllocDir{alloc_->id}});
-        released_ = true;
+        release_directory(c);
     } else {
         const Ticket ticket = c.tickets.issue(alloc_->id);
         directory_ticket_ = ticket;
@@ -106,6 +108,12 @@ void AllocRunner::start(RunnerContext& c, bool previous_is_here) {
         measure_due_ = c.now.instant + kFirstMeasure;
     }
     coordinate(c);
+}
+
+void AllocRunner::release_directory(RunnerContext& c) {
+    released_ = true;
+    release_ticket_ = c.tickets.issue(alloc_->id);
+    c.out.files.push_back({*release_ticket_, env::ReleaseAllocDir{alloc_->id}});
 }
 
 void AllocRunner::update(RunnerContext& c, std::shared_ptr<const model::Allocation> alloc) {
@@ -199,6 +207,8 @@ void AllocRunner::on_files(RunnerContext& c, const env::FileDone& done) {
                 );
             }
         }
+    } else if (release_ticket_ == done.ticket) {
+        release_ticket_.reset();
     } else if (values_ticket_ == done.ticket) {
         take_values(done);
     } else if (measuring_ticket_ == done.ticket) {
@@ -468,7 +478,8 @@ void AllocRunner::coordinate(RunnerContext& c) {
         // Sidecars have nobody left to serve.
         const model::TaskEvent reason = events::main_tasks_dead();
         kill_all_but_poststop(c, &reason, {});
-    } else if (directory_ready_ && !moving_ticket_ && previous_watch_ == 0 && network_ready) {
+    } else if (directory_ready_ && !moving_ticket_ && previous_watch_ == 0 && network_ready &&
+               has_csi_ready(c)) {
         begin(Role::Prestart);
         begin(Role::PrestartSidecar);
         if (every(Role::Prestart, dead) && every(Role::PrestartSidecar, up)) {
@@ -483,13 +494,12 @@ void AllocRunner::coordinate(RunnerContext& c) {
         return role_of(runner->task()) == Role::Poststop || runner->dead();
     });
     if (others_dead && directory_ready_ && network_ready) {
-        begin(Role::Poststop);
+        begin_poststop(c);
     }
     read_values(c);
     keep_outputs(c);
     if (settled() && !released_ && directory_ready_) {
-        released_ = true;
-        c.out.files.push_back({c.tickets.issue(alloc_->id), env::ReleaseAllocDir{alloc_->id}});
+        release_directory(c);
     }
     follow_rollout(c);
     sync_services(c);

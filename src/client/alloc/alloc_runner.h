@@ -30,6 +30,8 @@
 
 namespace nl::client {
 
+struct CsiAlloc;
+struct CsiNews;
 struct TaskSummary;
 
 class AllocRunner {
@@ -63,6 +65,7 @@ public:
     void on_watch(RunnerContext& c, const std::string& task, const protocol::WatchUpdate& update);
     void on_driver(RunnerContext& c, const DriverEvent& event);
     void on_network(RunnerContext& c, const NetworkDone& event);
+    void on_csi(RunnerContext& c, const CsiNews& news);
     void tick(RunnerContext& c);
     Instant deadline() const;
 
@@ -75,6 +78,9 @@ public:
     bool waits_for_catalogue() const {
         return (stopping_ && !terminal()) || health_.unlisted() || rollout_.waits_for_catalogue();
     }
+    /// It is a CSI plugin, or mounts CSI volumes.
+    bool uses_csi() const { return uses_csi_; }
+    CsiAlloc csi_view() const;
     bool restored() const { return restored_; }
     /// It had ended when the agent began.
     bool ended_before() const { return ended_before_; }
@@ -118,6 +124,11 @@ private:
     /// task is dead.
     void coordinate_network(RunnerContext& c);
     model::NetworkResource expanded_network(const RunnerContext& c) const;
+    bool has_csi_ready(const RunnerContext& c) const;
+    void check_csi_drivers(RunnerContext& c);
+    /// Those that need volumes which are not mounted are skipped.
+    void begin_poststop(RunnerContext& c);
+    void release_directory(RunnerContext& c);
     /// An allocation begins when the one before it has ended, wherever that runs, and takes its
     /// data along if the job wants that. (One on this node has ended already.)
     void follow_previous(RunnerContext& c, bool previous_is_here);
@@ -187,6 +198,8 @@ private:
     bool said_reconnected_ = false;
     /// What it had mounted was given back.
     bool released_ = false;
+    std::optional<Ticket> release_ticket_;
+    bool uses_csi_ = false;
     /// The end of the allocation before this one, on another node.
     std::uint64_t previous_watch_ = 0;
     /// Services are taken back before the tasks are ended, and the group's shutdown delay follows.

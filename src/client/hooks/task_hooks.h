@@ -19,6 +19,7 @@
     HOOK(make_dispatch_payload_hook) \
     HOOK(make_run_values_hook)       \
     HOOK(make_volumes_hook)          \
+    HOOK(make_csi_plugin_hook)       \
     HOOK(make_artifacts_hook)        \
     HOOK(make_logs_hook)             \
     HOOK(make_resources_hook)        \
@@ -36,6 +37,9 @@ NL_TASK_HOOKS(NL_DECLARE_HOOK)
 
 /// Those that the task has a use for.
 std::vector<std::unique_ptr<TaskHook>> make_task_hooks(const HookInputs& inputs);
+
+/// Whether tasks of the driver can have a volume_mount.
+bool mounts_volumes(std::string_view driver);
 
 inline constexpr std::string_view kTaskDirHook = "task_dir";
 /// The work of that hook; `only_missing` for a task that may run.

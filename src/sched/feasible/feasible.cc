@@ -1,15 +1,17 @@
 #include "sched/feasible/feasible.h"
 
-#include "model/csi.h"
+#include "model/csi_use.h"
 #include "model/host_volume.h"
 #include "sched/assign/devices.h"
 #include "sched/feasible/operators.h"
+#include "state/queries/csi.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <charconv>
 #include <cmath>
+#include <set>
 
 namespace nl::sched {
 namespace {
@@ -58,8 +60,13 @@ bool is_single_writer(std::string_view access_mode) {
            access_mode == "single-node-single-writer";
 }
 
-bool is_read_only(std::string_view access_mode) {
-    return access_mode == "single-node-reader-only" || access_mode == "multi-node-reader-only";
+bool can_be_written(const model::CSIVolume& volume) {
+    if (!volume.access_mode.empty()) {
+        return !model::is_csi_read_only(volume.access_mode);
+    }
+    return std::ranges::any_of(volume.requested_capabilities, [](const auto& capability) {
+        return !model::is_csi_read_only(capability.access_mode);
+    });
 }
 
 std::string source_of(const model::VolumeRequest& request, std::uint32_t name_index) {
@@ -296,26 +303,29 @@ const std::string* Feasibility::check_host_volume(
     return nullptr;
 }
 
-bool Feasibility::is_own(const model::Allocation& claim) const {
-    return claim.job_id == job_.id && claim.namespace_ == job_.namespace_;
-}
-
-std::int64_t Feasibility::csi_volumes_on(const model::Node& node, const std::string& plugin) const {
-    std::int64_t n = 0;
+std::int64_t Feasibility::csi_volumes_on(const model::Node& node, const model::CSIVolume& volume)
+    const {
+    std::set<const model::CSIVolume*> others;
     for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
         if (!alloc.holds_resources()) {
             continue;
         }
-        for (const auto& [name, request] : alloc.group().volumes) {
-            if (request.type != "csi") {
-                continue;
+        for (const auto& [id, request] : model::csi_requests(alloc.group(), alloc.name_index())) {
+            const model::CSIVolume* other = snapshot_.csi_volume(alloc.namespace_(), id);
+            if (other != nullptr && other != &volume && other->plugin_id == volume.plugin_id) {
+                others.insert(other);
             }
-            const model::CSIVolume* volume =
-                snapshot_.csi_volume(alloc.namespace_(), source_of(request, alloc.name_index()));
-            n += volume != nullptr && volume->plugin_id == plugin ? 1 : 0;
         }
     }
-    return n;
+    return static_cast<std::int64_t>(others.size());
+}
+
+bool Feasibility::has_controller(const std::string& plugin) {
+    const auto [at, is_new] = controllers_.try_emplace(plugin);
+    if (is_new) {
+        at->second = !state::csi_controllers(snapshot_, plugin).empty();
+    }
+    return at->second;
 }
 
 const std::string* Feasibility::check_csi_volume(
@@ -323,7 +333,7 @@ const std::string* Feasibility::check_csi_volume(
 ) {
     const model::CSIVolume* volume = snapshot_.csi_volume(job_.namespace_, source);
     if (volume == nullptr || volume->plugin_id.empty()) {
-        return reason(fmt::format("missing CSI Volume {}", source));
+        return reason(fmt::format("missing CSI volume(s) {}", source));
     }
     const std::string& plugin = volume->plugin_id;
     const auto at = node.csi_node_plugins.find(plugin);
@@ -337,7 +347,7 @@ const std::string* Feasibility::check_csi_volume(
     }
     const model::CSINodeInfo* info = at->second.node_info.get();
     if (info != nullptr && info->max_volumes > 0 &&
-        csi_volumes_on(node, plugin) >= info->max_volumes) {
+        csi_volumes_on(node, *volume) >= info->max_volumes) {
         return reason(fmt::format(
             "CSI plugin {} has the maximum number of volumes on client {}", plugin, node.id.str()
         ));
@@ -351,8 +361,9 @@ const std::string* Feasibility::check_csi_volume(
             return reason("did not meet topology requirement");
         }
     }
+    const bool schedulable = !at->second.requires_controller_plugin || has_controller(plugin);
     if (request.read_only) {
-        return volume->schedulable
+        return schedulable
                    ? nullptr
                    : reason(fmt::format(
                          "CSI volume {} is unschedulable or has exhausted its available reader "
@@ -360,19 +371,18 @@ const std::string* Feasibility::check_csi_volume(
                          source
                      ));
     }
-    if (!volume->schedulable || is_read_only(volume->access_mode)) {
+    if (!schedulable || !can_be_written(*volume)) {
         return reason(fmt::format("CSI volume {} is unschedulable or is read-only", source));
     }
     const std::string_view mode =
         volume->access_mode.empty() ? std::string_view(request.access_mode) : volume->access_mode;
+    // A claim of the same job, or one that is being released, is waited for on the node.
+    const auto keeps_out = [&](const model::CSIClaim& claim) {
+        const auto alloc = claim.read_only ? std::nullopt : snapshot_.alloc(claim.alloc_id);
+        return alloc && alloc->holds_resources() && claim.job_id != job_.id;
+    };
     const bool taken =
-        is_single_writer(mode) && std::ranges::any_of(volume->write_allocs, [&](const auto& claim) {
-            const auto writer = Uuid::parse(claim.first);
-            const auto alloc = writer ? snapshot_.alloc(*writer) : std::nullopt;
-            return alloc ? alloc->holds_resources() && (alloc->job_id() != job_.id ||
-                                                        alloc->namespace_() != job_.namespace_)
-                         : !is_own(claim.second);
-        });
+        is_single_writer(mode) && std::ranges::any_of(volume->kept.claims, keeps_out);
     return taken ? reason(fmt::format(
                        "CSI volume {} has exhausted its available writer claims", source
                    ))

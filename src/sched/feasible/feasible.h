@@ -77,8 +77,9 @@ private:
     const std::string* check_csi_volume(
         const model::Node& node, const model::VolumeRequest& request, const std::string& source
     );
-    bool is_own(const model::Allocation& claim) const;
-    std::int64_t csi_volumes_on(const model::Node& node, const std::string& plugin) const;
+    /// Other volumes of its plugin.
+    std::int64_t csi_volumes_on(const model::Node& node, const model::CSIVolume& volume) const;
+    bool has_controller(const std::string& plugin);
 
     const model::Job& job_;
     const model::TaskGroup& group_;
@@ -93,6 +94,8 @@ private:
     bool has_claims_{false};
     bool has_own_volumes_{false};
     std::vector<StickyVolume> sticky_volumes_;
+    /// By plugin, once it was asked.
+    Map<bool> controllers_;
     /// Texts that are made on the way; a deque keeps their addresses.
     std::deque<std::string> reasons_;
 };

@@ -28,6 +28,15 @@ bool is_known_as(const model::Node& known, const model::Node& said) {
            known.node_max_allocs == said.node_max_allocs;
 }
 
+/// System jobs that need its volumes could not be placed on the node before.
+bool gains_csi_plugin(const model::Node& known, const model::Node& said) {
+    return std::ranges::any_of(said.csi_node_plugins, [&](const auto& entry) {
+        const auto before = known.csi_node_plugins.find(entry.first);
+        return entry.second.healthy &&
+               (before == known.csi_node_plugins.end() || !before->second.healthy);
+    });
+}
+
 ErrorCode code_of(std::uint64_t wire) {
     return wire == 0 || wire > static_cast<std::uint64_t>(ErrorCode::Internal) + 1
                ? ErrorCode::Internal
@@ -135,7 +144,8 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
     node.status = model::NodeStatus::Ready;
     node.status_updated_at = at.wall.unix_ns / 1'000'000'000;
     state::commands::NodeRegister command;
-    if (known == nullptr || known->status != model::NodeStatus::Ready) {
+    if (known == nullptr || known->status != model::NodeStatus::Ready ||
+        gains_csi_plugin(*known, node)) {
         model::Node after = node;
         if (known != nullptr) {
             after.drain_strategy = known->drain_strategy;

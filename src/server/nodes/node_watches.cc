@@ -4,6 +4,7 @@
 #include "base/check.h"
 #include "server/nodes/consul_answers.h"
 #include "server/nodes/node_streams.h"
+#include "server/volumes/volume_claims.h"
 #include "state/commands/records.h"
 
 #include <algorithm>
@@ -38,6 +39,24 @@ bool same_instance(
     copy.create_index = known.create_index;
     copy.modify_index = known.modify_index;
     return copy == known;
+}
+
+Result<Bytes> volume_answer(
+    const state::Snapshot& snapshot,
+    const Uuid& node,
+    const protocol::WatchRequest& request,
+    const NodeStreams::OpenVariable& open
+) {
+    const auto alloc = snapshot.alloc(request.alloc_id);
+    if (!alloc || alloc->node_id() != node || alloc->namespace_() != request.namespace_) {
+        return fail(ErrorCode::PermissionDenied, "Permission denied");
+    }
+    NL_TRY(protocol::CsiGrant grant, grant_of(snapshot, *alloc, request.name));
+    if (grant.claim != Index{}) {
+        const model::CSIVolume& volume = *snapshot.csi_volume(request.namespace_, request.name);
+        NL_TRY(grant.use.volume.secrets, volume_secrets(snapshot, volume, open));
+    }
+    return encode(grant);
 }
 
 }  // namespace
@@ -158,6 +177,9 @@ void NodeStreams::service_written(std::uint64_t tag, const Result<Index>& result
 // --- watches
 
 NodeStreams::WatchName NodeStreams::name_of(const protocol::WatchRequest& request) {
+    if (request.kind == protocol::kVolumeWatch) {
+        return {request.kind, request.namespace_, request.name};
+    }
     switch (request.kind) {
         case protocol::WatchKind::Variable:
         case protocol::WatchKind::Service:
@@ -291,6 +313,9 @@ Result<Bytes> NodeStreams::look_for_task(
 Result<Bytes> NodeStreams::look(
     const Uuid& node, const protocol::WatchRequest& request, const Now& at
 ) const {
+    if (request.kind == protocol::kVolumeWatch) {
+        return volume_answer(at.snapshot, node, request, options_.open_variable);
+    }
     switch (request.kind) {
         case protocol::WatchKind::Variable:
         case protocol::WatchKind::VariableList:
@@ -399,6 +424,8 @@ void NodeStreams::watch_changes(const std::vector<state::Effects>& effects, cons
                 // The key is the instance's id: which name it had is not told.
                 add_kind(protocol::WatchKind::Service, change.namespace_);
                 add({protocol::WatchKind::Services, change.namespace_, ""});
+            } else if (change.table == state::TableId::CsiVolumes) {
+                add({protocol::kVolumeWatch, change.namespace_, change.key});
             } else if (change.table == state::TableId::AclPolicies) {
                 // What a task saw may be denied to it, or the other way round.
                 add_all_by_rights();
@@ -417,8 +444,8 @@ void NodeStreams::watch_changes(const std::vector<state::Effects>& effects, cons
             }
         }
     }
-    // They sort last, so that a cluster without any pays one comparison.
-    if (std::get<0>(watchers_.rbegin()->first) == protocol::WatchKind::Consul) {
+    if (const auto first = watchers_.lower_bound({protocol::WatchKind::Consul, "", ""});
+        first != watchers_.end() && std::get<0>(first->first) == protocol::WatchKind::Consul) {
         const ConsulChanges changes = consul_changes(effects, at.snapshot);
         for (const std::string_view subject : changes.subjects) {
             add_kind(protocol::WatchKind::Consul, std::string(subject));

@@ -1,5 +1,6 @@
 #include "server/updates/drainer.h"
 
+#include "model/csi_use.h"
 #include "server/nodes/node_evals.h"
 #include "server/updates/group_capacity.h"
 #include "state/commands/alloc.h"
@@ -15,6 +16,9 @@ namespace nl::server {
 namespace {
 
 using GroupKey = std::tuple<std::string, std::string, std::string>;
+
+/// How long CSI plugins outlast a drain's deadline for the volumes that they have to let go of.
+constexpr Duration kPluginsOutlast = minutes(1);
 
 bool is_system(const model::Job& job) {
     return job.type == "system" || job.type == "sysbatch";
@@ -33,6 +37,26 @@ bool asked_to_go(const state::AllocView& alloc) {
 bool is_forced(const model::DrainStrategy& strategy, WallTime wall) {
     return strategy.deadline.ns < 0 ||
            (!strategy.force_deadline.is_zero() && strategy.force_deadline <= wall);
+}
+
+bool is_past_waiting(const model::DrainStrategy& strategy, WallTime wall) {
+    const WallTime deadline =
+        strategy.deadline.ns < 0 ? strategy.started_at : strategy.force_deadline;
+    return is_forced(strategy, wall) && deadline + kPluginsOutlast <= wall;
+}
+
+/// Whether an allocation that has ended on the node still has a claim.
+bool releases_volumes(const state::Snapshot& snapshot, const Uuid& node) {
+    for (const model::CSIVolume& volume : snapshot.csi_volumes()) {
+        for (const model::CSIClaim& claim : volume.kept.claims) {
+            const auto alloc =
+                claim.node_id == node ? snapshot.alloc(claim.alloc_id) : std::nullopt;
+            if (alloc && alloc->terminal()) {
+                return true;
+            }
+        }
+    }
+    return false;
 }
 
 state::commands::NodeDrain drain_complete(const model::Node& node, WallTime wall) {
@@ -63,36 +87,43 @@ public:
           wall_(wall),
           rng_(rng) {}
 
-    /// Moves what may go now, system jobs last. True if nothing is left to wait for.
+    /// Moves what may go now, then system jobs, CSI plugins last. True if nothing is left to wait
+    /// for.
     bool drain(const model::Node& node) {
         const bool forced = is_forced(*node.drain_strategy, wall_);
         std::vector<state::AllocView> system;
+        std::vector<state::AllocView> plugins;
         bool others = false;
+        bool mounts = false;
         for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
-            if (alloc.client_terminal()) {
+            if (alloc.client_terminal() ||
+                (is_system(alloc.job()) && node.drain_strategy->ignore_system_jobs)) {
                 continue;
             }
-            if (is_system(alloc.job())) {
+            const bool has_volumes = model::mounts_csi_volumes(alloc.group());
+            mounts = mounts || has_volumes;
+            if (model::runs_csi_plugin(alloc.group()) && !has_volumes) {
+                plugins.push_back(alloc);
+            } else if (is_system(alloc.job())) {
                 system.push_back(alloc);
-                continue;
+            } else {
+                others = true;
+                move_in_turn(alloc, forced);
             }
-            others = true;
-            if (forced) {
-                move(alloc, true);
-            } else if (alloc.job().type == "service") {
-                move_if_spare(alloc);
-            }
-            // Batch work may finish by itself until the deadline.
-        }
-        if (node.drain_strategy->ignore_system_jobs) {
-            system.clear();
         }
         if (!others || forced) {
             for (const state::AllocView& alloc : system) {
                 move(alloc, forced);
             }
         }
-        return !others && system.empty();
+        if (!plugins.empty() && (!others || forced) &&
+            ((!mounts && !releases_volumes(snapshot_, node.id)) ||
+             is_past_waiting(*node.drain_strategy, wall_))) {
+            for (const state::AllocView& alloc : plugins) {
+                move_in_turn(alloc, forced);
+            }
+        }
+        return !others && system.empty() && plugins.empty();
     }
 
     /// The moves of all nodes; their jobs count as disrupted from now on.
@@ -104,6 +135,15 @@ public:
     }
 
 private:
+    void move_in_turn(const state::AllocView& alloc, bool forced) {
+        if (forced || is_system(alloc.job())) {
+            move(alloc, forced);
+        } else if (alloc.job().type == "service") {
+            move_if_spare(alloc);
+        }
+        // Batch work may finish by itself until the deadline.
+    }
+
     void move_if_spare(const state::AllocView& alloc) {
         const GroupKey key{alloc.namespace_(), alloc.job_id(), alloc.task_group()};
         auto room = budget_.find(key);

@@ -51,6 +51,9 @@ void NodeEffects::carry_out(client::Effects effects) const {
     for (client::VaultCall& call : effects.vault) {
         parts_.vault->perform(std::move(call));
     }
+    for (client::CsiCall& call : effects.csi) {
+        parts_.csi->perform(std::move(call));
+    }
     if (effects.keep_only) {
         parts_.drivers->registry().supervised().destroy_all_but(std::move(*effects.keep_only));
         parts_.storage->files().remove_all_but(std::move(effects.keep_allocs));

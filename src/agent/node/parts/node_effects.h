@@ -18,6 +18,7 @@
 #include "agent/node/parts/task_table.h"
 #include "agent/node/vault_host.h"
 #include "drivers/checks.h"
+#include "drivers/csi/csi_host.h"
 #include "telemetry/hook_times.h"
 
 namespace nl::agent {
@@ -38,6 +39,7 @@ public:
         drivers::CheckProber* checks;
         TaskPrograms* programs;
         VaultHost* vault;
+        drivers::CsiHost* csi;
         NodeMetrics* metrics;
     };
 

@@ -117,6 +117,7 @@ client::NodeOptions node_options(const NodeSetup& setup, const env::BlobsLoaded&
     node.node.attributes[std::string(protocol::kKeepsLogs)] = "true";
     node.region = setup.options.region;
     node.alloc_root = setup.alloc_dir;
+    node.state_dir = setup.state_dir;
     for (const env::BlobRecord& record : loaded.records) {
         if (record.key == client::kMetaKey) {
             if (auto meta = decode<client::MetaRecord>(record.data)) {

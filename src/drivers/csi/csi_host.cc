@@ -1,0 +1,222 @@
+#include "drivers/csi/csi_host.h"
+
+#include "drivers/csi/csi_messages.h"
+#include "drivers/files/task_paths.h"
+#include "io/files.h"
+#include "io/grpc/raw_client.h"
+
+#include <fcntl.h>
+#include <fmt/format.h>
+#include <sys/mount.h>
+#include <sys/stat.h>
+#include <sys/vfs.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <chrono>
+#include <cstdio>
+#include <filesystem>
+#include <thread>
+#include <utility>
+
+namespace nl::drivers {
+namespace {
+
+using protocol::CsiMethod;
+
+constexpr std::size_t kCsiProbeThreads = 4;
+constexpr std::size_t kCsiCallThreads = 64;
+constexpr Duration kCsiProbeTimeout = seconds(5);
+/// Of a call that the plugin has not taken; the wait doubles.
+constexpr int kCsiAttempts = 3;
+constexpr std::chrono::milliseconds kCsiFirstWait{100};
+/// The folders above a stage and a target that are the volume's or the allocation's own.
+constexpr int kCsiOwnParents = 2;
+
+std::string folder_above(const std::string& path) {
+    return path.substr(0, path.rfind('/'));
+}
+
+/// As the kernel's list of mounts spells it. The last part is not looked at: it may hang.
+std::string real_place(const std::string& path) {
+    std::error_code failed;
+    const auto above = std::filesystem::canonical(folder_above(path), failed);
+    return failed ? path : above.string() + path.substr(path.rfind('/'));
+}
+
+bool is_csi_mount_point(const std::string& path) {
+    const std::string real = real_place(path);
+    return std::ranges::count(mounts_below(real), real) > 0;
+}
+
+Result<void> check_csi_mount(const std::string& path) {
+    if (!is_csi_mount_point(path)) {
+        return fail(ErrorCode::NotFound, "nothing is mounted at {}", path);
+    }
+    // Unlike stat, this is not answered from the kernel's cache.
+    struct statfs about{};
+    if (statfs(path.c_str(), &about) != 0 && errno == ENOTCONN) {
+        return fail(ErrorCode::Corruption, "{}", from_errno(path, ENOTCONN).error().message);
+    }
+    return {};
+}
+
+/// After the plugin has said that nothing is mounted there. Nothing that has content is removed.
+Result<void> clear_csi_path(const std::string& path) {
+    // What a plugin mounted before it was replaced, or in another folder than it has now.
+    if (is_csi_mount_point(path) && umount2(path.c_str(), UMOUNT_NOFOLLOW) != 0) {
+        return from_errno("the plugin has left a mount at " + path, errno);
+    }
+    static_cast<void>(std::remove(path.c_str()));
+    return {};
+}
+
+void remove_empty_parents(std::string path) {
+    for (int i = 0; i < kCsiOwnParents; ++i) {
+        path = folder_above(path);
+        rmdir(path.c_str());
+    }
+}
+
+Result<void> make_plugin_folders(const std::string& socket, const std::string& stage) {
+    NL_TRY_VOID(io::make_directories(stage, 0700));
+    NL_TRY_VOID(io::make_directories(folder_above(socket), 0700));
+    // The plugin may run as any user; only its task gets past the folder above.
+    return make_dir(socket, 0777);
+}
+
+bool is_not_taken(ErrorCode code) {
+    return code == ErrorCode::Unavailable || code == ErrorCode::ResourceExhausted ||
+           code == ErrorCode::Aborted;
+}
+
+}  // namespace
+
+CsiHost::CsiHost(std::function<void(client::CsiDone)> on_done)
+    : on_done_(std::move(on_done)),
+      folders_("csi-folders", 1),
+      probes_("csi-probes", kCsiProbeThreads),
+      calls_("csi-calls", kCsiCallThreads) {}
+
+void CsiHost::stop() {
+    {
+        const std::scoped_lock lock(mutex_);
+        stopped_ = true;
+        for (io::RawClient* client : asking_) {
+            client->cancel();
+        }
+    }
+    folders_.stop();
+    probes_.stop();
+    calls_.stop();
+}
+
+void CsiHost::perform(client::CsiCall call) {
+    const bool is_long = std::holds_alternative<client::AskPlugin>(call.work) ||
+                         std::holds_alternative<client::CheckMount>(call.work);
+    const bool probes = std::holds_alternative<client::ProbePlugin>(call.work);
+    Workers& workers = is_long ? calls_ : probes ? probes_ : folders_;
+    workers.post([this, work = std::move(call)] {
+        client::CsiDone done{.id = work.id, .result = {}};
+        done.result = run(work, done);
+        on_done_(std::move(done));
+    });
+}
+
+Result<void> CsiHost::run(const client::CsiCall& call, client::CsiDone& done) {
+    const std::string& folder = call.socket_folder;
+    if (const auto* make = std::get_if<client::MakePluginFolders>(&call.work)) {
+        return make_plugin_folders(folder, make->stage_folder);
+    }
+    if (const auto* check = std::get_if<client::CheckMount>(&call.work)) {
+        return check_csi_mount(check->path);
+    }
+    if (const auto* probe = std::get_if<client::ProbePlugin>(&call.work)) {
+        const auto once = [&](const std::string& method, BytesView request) {
+            return exchange(folder, method, request, kCsiProbeTimeout);
+        };
+        NL_TRY(done.info, probe_plugin(*probe, once));
+    } else if (const auto* work = std::get_if<client::AskPlugin>(&call.work)) {
+        NL_TRY(done.answer, ask(folder, *work));
+    } else if (mounts_below(real_place(folder)).empty()) {
+        std::error_code ignored;
+        std::filesystem::remove_all(folder, ignored);
+    }
+    return {};
+}
+
+Result<protocol::CsiAnswer> CsiHost::ask(const std::string& folder, const client::AskPlugin& work) {
+    const CsiMethod method = work.request.method;
+    if (method == CsiMethod::NodeStageVolume || method == CsiMethod::NodePublishVolume) {
+        // A publishing that was cut short may have mounted it, but not read-only yet.
+        if (method == CsiMethod::NodeStageVolume && check_csi_mount(work.path)) {
+            return protocol::CsiAnswer{};
+        }
+        // The last part of a target is the plugin's to make.
+        const bool stages = method == CsiMethod::NodeStageVolume;
+        NL_TRY_VOID(io::make_directories(stages ? work.path : folder_above(work.path), 0700));
+    }
+    const auto patiently = [&](const std::string& name, BytesView request) {
+        auto wait = kCsiFirstWait;
+        for (int attempt = 1;; ++attempt, wait *= 2) {
+            auto answer = exchange(folder, name, request, protocol::kCsiCallTimeout);
+            if (answer || attempt == kCsiAttempts || !is_not_taken(answer.error().code)) {
+                return answer;
+            }
+            std::this_thread::sleep_for(wait);
+        }
+    };
+    NL_TRY(auto answer, ask_plugin(work.request, patiently));
+    if (method == CsiMethod::NodeUnpublishVolume || method == CsiMethod::NodeUnstageVolume) {
+        NL_TRY_VOID(clear_csi_path(work.path));
+    }
+    if (method == CsiMethod::NodeUnpublishVolume) {
+        remove_empty_parents(work.path);
+    } else if (method == CsiMethod::NodeUnstageVolume) {
+        rmdir(folder_above(work.path).c_str());
+    }
+    return answer;
+}
+
+Result<Bytes> CsiHost::exchange(
+    const std::string& folder, const std::string& method, BytesView request, Duration timeout
+) {
+    // Through a descriptor, since a socket's path has to be short.
+    const FileHandle at(::open(folder.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC));
+    const std::string name(client::kCsiSocketName);
+    struct stat about{};
+    if (!at || fstatat(at.get(), name.c_str(), &about, AT_SYMLINK_NOFOLLOW) != 0 ||
+        !S_ISSOCK(about.st_mode)) {
+        return fail(ErrorCode::Unavailable, "the plugin has made no socket {}/{}", folder, name);
+    }
+    const std::string socket = fmt::format("/proc/self/fd/{}/{}", at.get(), name);
+    io::RawClient client(socket, {});
+    {
+        const std::scoped_lock lock(mutex_);
+        if (stopped_) {
+            return fail(ErrorCode::Cancelled, "the agent is stopping");
+        }
+        asking_.insert(&client);
+    }
+    auto answer = client.call(method, request, timeout);
+    {
+        const std::scoped_lock lock(mutex_);
+        asking_.erase(&client);
+    }
+    if (answer || answer.error().message.find(socket) == std::string::npos) {
+        return answer;
+    }
+    const ErrorCode code = answer.error().code;
+    return code == ErrorCode::Timeout
+               ? fail(code, "the plugin has not answered within {}", to_string(timeout))
+               : fail(code, "nobody listens on the plugin's socket");
+}
+
+void detach_mounts_below(const std::string& directory) {
+    for (const std::string& point : mounts_below(real_place(directory))) {
+        umount2(point.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW);
+    }
+}
+
+}  // namespace nl::drivers

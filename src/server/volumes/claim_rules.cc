@@ -1,0 +1,274 @@
+#include "server/volumes/claim_rules.h"
+
+#include "base/check.h"
+#include "model/csi_use.h"
+#include "state/queries/csi.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::server {
+namespace {
+
+using model::CSIClaimState;
+
+std::string brief_id(const Uuid& id) {
+    constexpr std::size_t kShown = 8;
+    return id.str().substr(0, kShown);
+}
+
+/// How long after its node was lost the tasks have ended at the latest; zero if they run on.
+Duration self_stop_time(const model::TaskGroup& group) {
+    const Duration after = group.disconnect && group.disconnect->stop_on_client_after
+                               ? *group.disconnect->stop_on_client_after
+                               : group.stop_after_client_disconnect.value_or(Duration{});
+    if (after.ns <= 0) {
+        return {};
+    }
+    // The node's status has whole seconds, and services are taken back first.
+    Duration stopping = seconds(2) + group.shutdown_delay.value_or(Duration{});
+    // Leaders, main tasks and sidecars end one after another.
+    for (const model::Task& task : group.tasks) {
+        stopping = stopping + task.shutdown_delay + task.kill_timeout;
+    }
+    return after + stopping;
+}
+
+bool has_ended(const state::AllocView& alloc, const model::Node* node, bool forced) {
+    if (alloc.client_terminal() || !alloc.server_terminal()) {
+        return alloc.client_terminal();
+    }
+    // It is to stop, and its node will not say that it has.
+    return node == nullptr || node->status == model::NodeStatus::Down ||
+           (forced && node->status == model::NodeStatus::Disconnected);
+}
+
+std::string why_no_claim(
+    const state::Snapshot& snapshot, const model::CSIVolume& volume, const model::CSIClaim& asked
+) {
+    if (const model::CSIClaim* other = model::excluding_claim(volume.kept.claims, asked)) {
+        return fmt::format(
+            "held by allocation {} on node {}{}",
+            brief_id(other->alloc_id),
+            other->node_name,
+            other->problem.empty() ? "" : ", which cannot let go of it: " + other->problem
+        );
+    }
+    const auto completed = completed_claim(snapshot, volume, asked);
+    return completed ? "" : completed.error().message;
+}
+
+std::string detach_command(const model::CSIVolume& volume, const model::CSIClaim& claim) {
+    return fmt::format("`nomad-lite volume detach {} {}`", volume.id, brief_id(claim.node_id));
+}
+
+ClaimWords words_while_used(
+    const state::Snapshot& snapshot, const model::CSIVolume& volume, const model::CSIClaim& claim
+) {
+    if (!is_node_lost(snapshot, claim.node_id)) {
+        return {"held", "", ""};
+    }
+    return {
+        "held",
+        fmt::format("waiting for node {} to return: the allocation may still run", claim.node_name),
+        fmt::format(
+            "If the node is off for good: `nomad-lite alloc stop {}`, then {}.",
+            brief_id(claim.alloc_id),
+            detach_command(volume, claim)
+        )
+    };
+}
+
+}  // namespace
+
+bool is_node_lost(const state::Snapshot& snapshot, const Uuid& node) {
+    const model::Node* known = snapshot.node(node);
+    return known == nullptr || known->status == model::NodeStatus::Down ||
+           known->status == model::NodeStatus::Disconnected;
+}
+
+NextClaimStep next_step(const state::Snapshot& snapshot, const model::CSIClaim& claim) {
+    if (claim.state == CSIClaimState::Detaching) {
+        return {ClaimStep::Detach};
+    }
+    const auto alloc = snapshot.alloc(claim.alloc_id);
+    const model::Node* node = snapshot.node(claim.node_id);
+    if (claim.state == CSIClaimState::Attaching) {
+        // Its node was never allowed to mount it.
+        return {alloc && !alloc->terminal() ? ClaimStep::Attach : ClaimStep::Release};
+    }
+    if (alloc && !has_ended(*alloc, node, claim.forced)) {
+        return {alloc->server_terminal() ? ClaimStep::Stopping : ClaimStep::InUse};
+    }
+    if (!is_node_lost(snapshot, claim.node_id)) {
+        const bool gives_up = claim.forced && !claim.problem.empty();
+        return {gives_up ? ClaimStep::Release : ClaimStep::AwaitUnmount};
+    }
+    const Duration wait = alloc && !claim.forced ? self_stop_time(alloc->group()) : Duration{};
+    if (wait.ns == 0) {
+        return {ClaimStep::Release};
+    }
+    const WallTime lost = node != nullptr ? WallTime{} + seconds(node->status_updated_at)
+                                          : WallTime{alloc->modify_time()};
+    return {ClaimStep::AwaitStop, lost + wait};
+}
+
+model::CSIClaim asked_claim(const state::AllocView& alloc, const model::VolumeRequest& request) {
+    return {
+        .alloc_id = alloc.id(),
+        .job_id = alloc.job_id(),
+        .node_id = alloc.node_id(),
+        .node_name = alloc.node_name(),
+        .read_only = request.read_only,
+        .access_mode = request.access_mode,
+        .attachment_mode = request.attachment_mode
+    };
+}
+
+Result<model::CSIClaim> completed_claim(
+    const state::Snapshot& snapshot, const model::CSIVolume& volume, model::CSIClaim claim
+) {
+    const model::Node* node = snapshot.node(claim.node_id);
+    const model::CSIInfo* plugin = nullptr;
+    if (node != nullptr && node->csi_node_plugins.contains(volume.plugin_id)) {
+        plugin = &node->csi_node_plugins.at(volume.plugin_id);
+    }
+    if (plugin == nullptr || !plugin->node_info) {
+        return fail(
+            ErrorCode::Unavailable, "CSI plugin {} does not run on this node", volume.plugin_id
+        );
+    }
+    claim.external_node_id = plugin->node_info->id;
+    if (plugin->requires_controller_plugin) {
+        const auto controllers = state::csi_controllers(snapshot, volume.plugin_id);
+        if (controllers.empty()) {
+            return fail(
+                ErrorCode::Unavailable,
+                "no healthy controllers for CSI plugin: {}",
+                volume.plugin_id
+            );
+        }
+        claim.attaches = controllers.front().can->supports_attach_detach;
+    }
+    claim.state = claim.attaches ? CSIClaimState::Attaching : CSIClaimState::Held;
+    return claim;
+}
+
+protocol::CsiRequest claim_request(
+    const state::Snapshot& snapshot, const model::CSIVolume& volume, const model::CSIClaim& claim
+) {
+    Box<model::CSIMountOptions> of_job;
+    if (const auto alloc = snapshot.alloc(claim.alloc_id)) {
+        of_job = model::csi_requests(alloc->group(), alloc->name_index())[volume.id].mount_options;
+    }
+    return {
+        .plugin_id = volume.plugin_id,
+        .volume =
+            {.id = volume.id,
+             .external_id = volume.external_id,
+             .namespace_ = volume.namespace_,
+             .access_mode = claim.access_mode,
+             .attachment_mode = claim.attachment_mode,
+             .mount_options = model::csi_mount_options(volume, of_job),
+             .context = volume.context,
+             .requested_capabilities = {{claim.attachment_mode, claim.access_mode}}},
+        .alloc_id = claim.alloc_id,
+        .external_node_id = claim.external_node_id,
+        .read_only = claim.read_only,
+        .publish_context = claim.publish_context
+    };
+}
+
+Result<protocol::CsiGrant> grant_of(
+    const state::Snapshot& snapshot, const state::AllocView& alloc, const std::string& volume_id
+) {
+    const auto requests = model::csi_requests(alloc.group(), alloc.name_index());
+    const auto request = requests.find(volume_id);
+    if (request == requests.end()) {
+        return fail(ErrorCode::PermissionDenied, "Permission denied");
+    }
+    const model::CSIVolume* volume = snapshot.csi_volume(alloc.namespace_(), volume_id);
+    if (volume == nullptr) {
+        return protocol::CsiGrant{.refused = true, .why = "volume not found"};
+    }
+    const model::CSIClaim* claim = model::claim_of(*volume, alloc.id());
+    if (claim == nullptr) {
+        return protocol::CsiGrant{
+            .why = why_no_claim(snapshot, *volume, asked_claim(alloc, request->second))
+        };
+    }
+    if (claim->state != CSIClaimState::Held) {
+        return protocol::CsiGrant{.refused = claim->refused, .why = claim->problem};
+    }
+    protocol::CsiGrant grant{
+        .claim = claim->create_index, .use = claim_request(snapshot, *volume, *claim)
+    };
+    for (const model::CSIClaim& one : volume->kept.claims) {
+        if (one.node_id == claim->node_id && one.state == CSIClaimState::Held) {
+            grant.holders.push_back(one.alloc_id);
+        }
+    }
+    return grant;
+}
+
+ClaimWords claim_words(
+    const state::Snapshot& snapshot, const model::CSIVolume& volume, const model::CSIClaim& claim
+) {
+    const auto if_stuck = [&](std::string advice) {
+        return claim.problem.empty() ? std::string() : std::move(advice);
+    };
+    const std::string look = fmt::format(
+        "`nomad-lite plugin status {}` shows the plugin's allocations, whose logs say more",
+        volume.plugin_id
+    );
+    const NextClaimStep next = next_step(snapshot, claim);
+    switch (next.step) {
+        case ClaimStep::InUse:
+        case ClaimStep::Stopping:
+            return words_while_used(snapshot, volume, claim);
+        case ClaimStep::Attach:
+            return {
+                "attaching",
+                claim.refused
+                    ? "attaching was given up, and the allocation fails"
+                    : fmt::format("asking the controller to attach it to {}", claim.node_name),
+                if_stuck(look + ".")
+            };
+        case ClaimStep::AwaitUnmount:
+            return {
+                "unmounting",
+                fmt::format("waiting for node {} to unmount it", claim.node_name),
+                if_stuck(fmt::format(
+                    "{}. {} goes on without unmounting, and may lose what was not yet written.",
+                    look,
+                    detach_command(volume, claim)
+                ))
+            };
+        case ClaimStep::AwaitStop:
+            return {
+                "lost",
+                fmt::format(
+                    "node {} is lost and stops the tasks by itself: waiting until {}",
+                    claim.node_name,
+                    to_rfc3339(next.not_before)
+                ),
+                fmt::format("If the node is off, {} ends the wait.", detach_command(volume, claim))
+            };
+        case ClaimStep::Release:
+        case ClaimStep::Detach:
+            return {
+                "detaching",
+                fmt::format("asking the controller to detach it from {}", claim.node_name),
+                if_stuck(fmt::format(
+                    "{}. If you have detached it at the storage yourself: `nomad-lite volume "
+                    "deregister -force {}`, and register it again.",
+                    look,
+                    volume.id
+                ))
+            };
+    }
+    NL_UNREACHABLE();
+}
+
+}  // namespace nl::server

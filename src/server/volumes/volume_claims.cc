@@ -1,0 +1,462 @@
+#include "server/volumes/volume_claims.h"
+
+#include "model/csi_use.h"
+#include "state/features.h"
+#include "state/queries/csi.h"
+
+#include <algorithm>
+
+namespace nl::server {
+namespace {
+
+using model::CSIClaim;
+using model::CSIClaimState;
+using protocol::CsiMethod;
+
+/// After a change of leader, nodes need a moment to connect.
+constexpr Duration kClaimNodePatience = seconds(5);
+/// A node's agent ends a call by itself; this is for a node that does not.
+constexpr Duration kControllerAnswersWithin = protocol::kCsiCallTimeout + minutes(1);
+constexpr Duration kUnmountAnswersWithin = seconds(30);
+
+/// Whether attaching may succeed if it is tried again.
+bool may_attach_later(ErrorCode code) {
+    return code == ErrorCode::Unavailable || code == ErrorCode::ResourceExhausted ||
+           code == ErrorCode::Aborted || code == ErrorCode::Timeout ||
+           code == ErrorCode::Cancelled || code == ErrorCode::FailedPrecondition;
+}
+
+bool has_had_volumes(const state::Snapshot& snapshot) {
+    return snapshot.table_index(state::TableId::CsiVolumes) != Index{};
+}
+
+void add_nodes_of(std::set<Uuid>& to, const state::Snapshot& snapshot, const std::string& plugin) {
+    for (const model::Node& node : snapshot.nodes()) {
+        if (node.csi_node_plugins.contains(plugin)) {
+            to.insert(node.id);
+        }
+    }
+}
+
+bool is_on(const std::vector<CSIClaim>& claims, const std::string& external_node) {
+    return std::ranges::count(claims, external_node, &CSIClaim::external_node_id) > 0;
+}
+
+}  // namespace
+
+Result<StringMap> volume_secrets(
+    const state::Snapshot& snapshot,
+    const model::CSIVolume& volume,
+    const NodeStreams::OpenVariable& open
+) {
+    if (volume.kept.key_id.empty() || !open) {
+        // A server of an older version has stored them as they came.
+        return volume.secrets;
+    }
+    NL_TRY(model::VariableDecrypted opened, open(snapshot, state::secrets_row(volume)));
+    return std::move(opened.items);
+}
+
+// ---- what is to be looked at
+
+void VolumeClaims::look_at(const Key& key, Instant when) {
+    Work& work = work_[key];
+    if (when < work.due) {
+        due_.erase({work.due, key});
+        work.due = when;
+        due_.emplace(when, key);
+    }
+}
+
+void VolumeClaims::look_at_all(bool try_at_once) {
+    for (auto& [key, work] : work_) {
+        look_at(key, {});
+        for (auto& [alloc, progress] : work.progress) {
+            progress.not_before = try_at_once ? Instant{} : progress.not_before;
+        }
+    }
+}
+
+void VolumeClaims::look_at_claimed(const state::Snapshot& snapshot) {
+    for (const model::CSIVolume& volume : snapshot.csi_volumes()) {
+        if (!volume.kept.claims.empty()) {
+            look_at({volume.namespace_, volume.id}, {});
+        }
+    }
+}
+
+void VolumeClaims::note_alloc(const state::AllocView& alloc) {
+    for (const auto& [id, request] : model::csi_requests(alloc.group(), alloc.name_index())) {
+        const Key key{alloc.namespace_(), id};
+        look_at(key, {});
+        if (!alloc.terminal()) {
+            work_[key].asking.emplace(alloc.create_index(), alloc.id());
+        }
+    }
+}
+
+void VolumeClaims::rebuild(const state::Snapshot& snapshot) {
+    if (!has_had_volumes(snapshot)) {
+        return;
+    }
+    look_at_claimed(snapshot);
+    for (const state::AllocView alloc : snapshot.allocs()) {
+        if (!alloc.terminal()) {
+            note_alloc(alloc);
+        }
+    }
+}
+
+std::set<Uuid> VolumeClaims::applied(
+    const state::Effects& effects, const state::Snapshot& snapshot
+) {
+    std::set<Uuid> more_room;
+    if (!has_had_volumes(snapshot)) {
+        return more_room;
+    }
+    bool lost_track = false;
+    for (const state::AllocChange& change : effects.allocs) {
+        if (!change.created && !change.deleted && !change.is_terminal &&
+            change.before == change.after) {
+            continue;
+        }
+        if (const auto alloc = snapshot.alloc(change.id)) {
+            note_alloc(*alloc);
+        } else {
+            // One that had ended before is being worked on.
+            lost_track = lost_track || !change.deleted || !model::is_terminal(change.before);
+        }
+    }
+    if (lost_track) {
+        look_at_claimed(snapshot);
+    }
+    if (std::ranges::any_of(effects.nodes, [](const state::NodeChange& change) {
+            return change.deleted || change.before != change.after;
+        })) {
+        look_at_all(false);
+    }
+    for (const state::Change& change : effects.changes) {
+        if (change.table == state::TableId::CsiPlugins) {
+            look_at_all(true);
+            add_nodes_of(more_room, snapshot, change.key);
+        } else if (change.table == state::TableId::CsiVolumes) {
+            look_at({change.namespace_, change.key}, {});
+            const model::CSIVolume* volume = snapshot.csi_volume(change.namespace_, change.key);
+            if (volume != nullptr &&
+                std::ranges::all_of(volume->kept.claims, &CSIClaim::read_only)) {
+                add_nodes_of(more_room, snapshot, volume->plugin_id);
+            }
+        }
+    }
+    return more_room;
+}
+
+void VolumeClaims::proposal_ended(const Key& volume, bool applied, Instant now) {
+    work_[volume].proposing = false;
+    look_at(volume, applied ? Instant{} : now + kClaimRetryFirst);
+}
+
+// ---- answers
+
+void VolumeClaims::call_output(const CallOutput& output) {
+    if (const auto at = asked_.find(output.call); at != asked_.end()) {
+        at->second.answer = output.data;
+    }
+}
+
+void VolumeClaims::failed(Progress& progress, const Error& error, Instant now) {
+    progress.problem = error.message;
+    progress.not_before =
+        now + std::min(kClaimRetryMax, kClaimRetryFirst * (1 << std::min(progress.failures, 8)));
+    progress.failures = std::min(progress.failures + 1, kAttachTriesMax);
+}
+
+void VolumeClaims::call_finished(const CallFinished& finished, Instant now) {
+    const auto taken = asked_.extract(finished.call);
+    if (taken.empty()) {
+        return;
+    }
+    const Asked& asked = taken.mapped();
+    if (--calls_of_node_[asked.via] == 0) {
+        calls_of_node_.erase(asked.via);
+    }
+    look_at(asked.volume, {});
+    Work& work = work_.at(asked.volume);
+    work.busy_nodes.erase(asked.external_node);
+    Progress& progress = work.progress.at(asked.alloc);
+    progress.call = 0;
+    const bool attaches = progress.state == CSIClaimState::Attaching;
+    if (attaches && asked.method != CsiMethod::ControllerPublishVolume) {
+        return;  // One of detach_first: the next try tells whether it has helped.
+    }
+    auto answer = decode<protocol::CsiAnswer>(asked.answer);
+    if (finished.result && answer) {
+        progress.confirmed = true;
+        progress.publish_context = std::move(answer->context);
+        return;
+    }
+    const Error& error = finished.result ? answer.error() : finished.result.error();
+    failed(progress, error, now);
+    if (error.code == ErrorCode::Unavailable) {
+        ++progress.controller;
+    }
+    progress.looks_back = attaches && error.code == ErrorCode::FailedPrecondition;
+    progress.refused =
+        attaches && (!may_attach_later(error.code) || progress.failures == kAttachTriesMax);
+}
+
+void VolumeClaims::end_hopeless_calls(
+    const state::Snapshot& snapshot, const Key& key, Instant now, Output& out
+) {
+    for (const auto& [alloc, progress] : work_.at(key).progress) {
+        const std::uint64_t call = progress.call;
+        if (call == 0) {
+            continue;
+        }
+        const Asked& asked = asked_.at(call);
+        if (is_node_lost(snapshot, asked.via)) {
+            out.stop.push_back(call);
+            call_finished({call, fail(ErrorCode::Unavailable, "node {} is lost", asked.via)}, now);
+        } else if (asked.until <= now) {
+            out.stop.push_back(call);
+            const std::string_view why = asked.external_node.empty()
+                                             ? "its tasks have not ended, or unmounting takes long"
+                                             : "the controller's node has not answered";
+            call_finished({call, fail(ErrorCode::Timeout, "{}", why)}, now);
+        } else {
+            look_at(key, asked.until);
+        }
+    }
+}
+
+// ---- one look
+
+VolumeClaims::Output VolumeClaims::tick(
+    const state::Snapshot& snapshot, Instant now, WallTime wall
+) {
+    Output out;
+    while (!due_.empty() && due_.begin()->first <= now) {
+        const Key key = due_.extract(due_.begin()).value().second;
+        Work& work = work_.at(key);
+        work.due = Instant::max();
+        end_hopeless_calls(snapshot, key, now, out);
+        if (work.proposing || work.due <= now) {
+            continue;
+        }
+        const model::CSIVolume* stored = snapshot.csi_volume(key.first, key.second);
+        // Without a volume, who asks is remembered: it may come back before they have failed.
+        const model::CSIVolume none;
+        const model::CSIVolume& volume = stored != nullptr ? *stored : none;
+        Look look{snapshot, now, wall, key, volume, work, out, volume.kept.claims, {}};
+        if (!go_on(look)) {
+            due_.erase({work.due, key});
+            work_.erase(key);
+        } else if (look.again != Instant::max()) {
+            look_at(key, std::max(look.again, now + milliseconds(1)));
+        }
+    }
+    return out;
+}
+
+bool VolumeClaims::go_on(Look& look) {
+    Work& work = look.work;
+    std::erase_if(work.progress, [&](const auto& entry) {
+        const CSIClaim* claim = model::claim_of(look.volume, entry.first);
+        const Progress& progress = entry.second;
+        return progress.call == 0 && (claim == nullptr || claim->create_index != progress.claim ||
+                                      claim->state != progress.state);
+    });
+    bool unsettled = false;
+    for (const CSIClaim& claim : look.volume.kept.claims) {
+        unsettled = follow_claim(look, claim) || unsettled;
+    }
+    take_claims(look);
+    if (!look.change.put.empty() || !look.change.remove.empty()) {
+        look.change.namespace_ = look.key.first;
+        look.change.id = look.key.second;
+        look.change.expected = look.volume.modify_index;
+        look.out.propose.push_back(std::move(look.change));
+        work.proposing = true;
+    }
+    const bool calls = std::ranges::any_of(work.progress, [](const auto& entry) {
+        return entry.second.call != 0;
+    });
+    return unsettled || calls || work.proposing || !work.asking.empty();
+}
+
+bool VolumeClaims::follow_claim(Look& look, const CSIClaim& claim) {
+    const NextClaimStep next = next_step(look.snapshot, claim);
+    if (next.step == ClaimStep::InUse || next.step == ClaimStep::Stopping) {
+        return next.step == ClaimStep::Stopping;
+    }
+    Progress& progress =
+        look.work.progress.try_emplace(claim.alloc_id, claim.create_index, claim.state)
+            .first->second;
+    // A node's word on unmounting is not waited for once it is not needed; the controller's is.
+    const bool may_go = next.step == ClaimStep::Release ||
+                        (next.step == ClaimStep::AwaitStop && next.not_before <= look.wall);
+    if (progress.call != 0 && !(may_go && asked_.at(progress.call).external_node.empty())) {
+        return true;
+    }
+    CSIClaim after = claim;
+    if (may_go || (progress.confirmed && next.step != ClaimStep::Attach)) {
+        release(look, claim);
+    } else if (progress.confirmed) {
+        after.state = CSIClaimState::Held;
+        after.publish_context = progress.publish_context;
+        after.problem.clear();
+        after.refused = false;
+    } else if (next.step == ClaimStep::AwaitStop) {
+        // The calendar may be set meanwhile.
+        look.again =
+            std::min(look.again, look.now + std::min(next.not_before - look.wall, kClaimRetryMax));
+    } else if (!claim.refused) {
+        if (!progress.refused && progress.not_before <= look.now) {
+            ask(look, claim, progress, next.step);
+        }
+        if (progress.not_before > look.now) {
+            look.again = std::min(look.again, progress.not_before);
+        }
+        after.problem = progress.problem.empty() ? claim.problem : progress.problem;
+        after.refused = progress.refused;
+    }
+    if (after != claim) {
+        look.change.put.push_back(std::move(after));
+    }
+    return true;
+}
+
+void VolumeClaims::release(Look& look, CSIClaim claim) {
+    const auto own = std::ranges::find(look.claims, claim.alloc_id, &CSIClaim::alloc_id);
+    const bool is_last =
+        std::ranges::count(look.claims, claim.external_node_id, &CSIClaim::external_node_id) == 1;
+    if (claim.state == CSIClaimState::Detaching || !claim.attaches || !is_last) {
+        look.change.remove.push_back(claim.alloc_id);
+        look.claims.erase(own);
+        return;
+    }
+    claim.state = CSIClaimState::Detaching;
+    claim.problem.clear();
+    claim.refused = false;
+    *own = claim;
+    look.change.put.push_back(std::move(claim));
+}
+
+void VolumeClaims::take_claims(Look& look) {
+    const model::CSIVolume& volume = look.volume;
+    const bool is_closed = volume.kept.closed_until > look.wall;
+    const bool can_take = !volume.id.empty() && !is_closed && state::has_csi_claims(look.snapshot);
+    if (!can_take && !look.work.asking.empty()) {
+        look.again = std::min(look.again, look.now + kClaimRetryMax);
+    }
+    // Nobody passes an older one that it would exclude: two that need the same two volumes would
+    // else get one each.
+    std::vector<CSIClaim> passed;
+    std::erase_if(look.work.asking, [&](const std::pair<Index, Uuid>& entry) {
+        const auto alloc = look.snapshot.alloc(entry.second);
+        if (!alloc || alloc->terminal()) {
+            return true;
+        }
+        if (const CSIClaim* own = model::claim_of(volume, entry.second)) {
+            // If its claim was on the way out when the allocation came back, it needs another.
+            return own->state == CSIClaimState::Held;
+        }
+        if (!can_take || look.change.put.size() >= kMaxNewClaims) {
+            return false;
+        }
+        CSIClaim asked = asked_claim(
+            *alloc, model::csi_requests(alloc->group(), alloc->name_index())[volume.id]
+        );
+        if (model::excluding_claim(look.claims, asked) != nullptr ||
+            model::excluding_claim(passed, asked) != nullptr) {
+            passed.push_back(std::move(asked));
+        } else if (auto claim = completed_claim(look.snapshot, volume, std::move(asked))) {
+            look.claims.push_back(*claim);
+            look.change.put.push_back(std::move(*claim));
+        }
+        return false;
+    });
+}
+
+// ---- calls
+
+void VolumeClaims::ask(Look& look, const CSIClaim& claim, Progress& progress, ClaimStep step) {
+    protocol::CsiRequest request = claim_request(look.snapshot, look.volume, claim);
+    request.method = step == ClaimStep::AwaitUnmount ? CsiMethod::AwaitUnmounted
+                     : step == ClaimStep::Attach     ? CsiMethod::ControllerPublishVolume
+                                                     : CsiMethod::ControllerUnpublishVolume;
+    if (std::exchange(progress.looks_back, false)) {
+        progress.detach_first = look.volume.kept.former_nodes;
+    }
+    std::erase_if(progress.detach_first, [&](const std::string& node) {
+        return is_on(look.volume.kept.claims, node) || is_on(look.claims, node);
+    });
+    if (!progress.detach_first.empty()) {
+        request.method = CsiMethod::ControllerUnpublishVolume;
+        request.external_node_id = progress.detach_first.back();
+    }
+    const bool of_node = step == ClaimStep::AwaitUnmount;
+    const auto is_leaving = [&](const CSIClaim& other) {
+        return other.state == CSIClaimState::Detaching &&
+               other.external_node_id == claim.external_node_id;
+    };
+    if (!of_node &&
+        (look.work.busy_nodes.contains(request.external_node_id) ||
+         (step == ClaimStep::Attach && std::ranges::any_of(look.volume.kept.claims, is_leaving)))) {
+        return;
+    }
+    const Result<Uuid> via = of_node ? claim.node_id : address_controller(look, progress, request);
+    if (!via) {
+        // No failure of the plugin: this is waited out, however long it takes.
+        progress.problem = via.error().message;
+        progress.not_before = look.now + kClaimRetryMax;
+        return;
+    }
+    std::size_t& open = calls_of_node_[*via];
+    if (open >= kMaxClaimCallsOfNode) {
+        progress.not_before = look.now + kClaimRetryFirst;
+        return;
+    }
+    ++open;
+    if (!progress.detach_first.empty()) {
+        progress.detach_first.pop_back();
+    }
+    if (!of_node) {
+        look.work.busy_nodes.insert(request.external_node_id);
+    }
+    progress.call = next_call_++;
+    const Instant until = look.now + (of_node ? kUnmountAnswersWithin : kControllerAnswersWithin);
+    asked_[progress.call] = {
+        look.key,
+        claim.alloc_id,
+        request.method,
+        *via,
+        of_node ? "" : request.external_node_id,
+        until
+    };
+    look.again = std::min(look.again, until);
+    CallOpen call{.call = progress.call, .node = *via, .patience = kClaimNodePatience};
+    call.request.method = protocol::kCsiCall;
+    call.request.path = encode(request);
+    look.out.open.push_back(std::move(call));
+}
+
+Result<Uuid> VolumeClaims::address_controller(
+    Look& look, Progress& progress, protocol::CsiRequest& request
+) {
+    const auto controllers = state::csi_controllers(look.snapshot, request.plugin_id);
+    if (controllers.empty()) {
+        return fail(
+            ErrorCode::Unavailable, "no healthy controllers for CSI plugin: {}", request.plugin_id
+        );
+    }
+    const state::CsiController& controller = controllers[progress.controller % controllers.size()];
+    NL_TRY(request.volume.secrets, volume_secrets(look.snapshot, look.volume, open_));
+    // A node is attached once for all its allocations, of which a later one may write.
+    const std::string& mode = request.volume.access_mode;
+    request.read_only = request.read_only && controller.can->supports_read_only_attach &&
+                        (mode.starts_with("single-node-") || model::is_csi_read_only(mode));
+    return controller.node_id;
+}
+
+}  // namespace nl::server
