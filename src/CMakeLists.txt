@@ -1,5 +1,5 @@
 # The modules, bottom to top. tools/check_includes.py holds the same order for the #include lines.
-set(NL_PURE_MODULES base crypto env hcl expr sentinel routing model wire jobspec compose policy audit request protocol dns raft state sched storage fakes server client api)
+set(NL_PURE_MODULES base crypto env hcl expr sentinel routing model wire jobspec compose policy audit request protocol dns acme raft state sched storage fakes server client api)
 set(NL_OS_MODULES io telemetry supervisor drivers agent cli)
 if(NL_MODULES)
   set(NL_PURE_MODULES ${NL_MODULES})

@@ -16,7 +16,8 @@ import sys
 MODULES = [
     ("base", "pure"), ("crypto", "pure"), ("env", "pure"), ("hcl", "pure"), ("expr", "pure"), ("sentinel", "pure"), ("routing", "pure"),
     ("model", "pure"), ("wire", "pure"), ("jobspec", "pure"), ("compose", "pure"), ("policy", "pure"), ("audit", "pure"), ("request", "pure"),
-    ("protocol", "pure"), ("dns", "pure"), ("raft", "pure"), ("state", "pure"), ("sched", "pure"), ("storage", "pure"), ("fakes", "test"), ("server", "pure"), ("client", "pure"), ("api", "pure"),
+    ("protocol", "pure"), ("dns", "pure"), ("acme", "pure"),
+    ("raft", "pure"), ("state", "pure"), ("sched", "pure"), ("storage", "pure"), ("fakes", "test"), ("server", "pure"), ("client", "pure"), ("api", "pure"),
     ("io", "os"), ("telemetry", "os"), ("supervisor", "os"), ("drivers", "os"), ("agent", "os"), ("cli", "os"), ("sim", "test"),
 ]
 ORDER = {name: i for i, (name, _) in enumerate(MODULES)}

@@ -222,6 +222,16 @@ struct AwaitRegions {
 struct AskAutoscaler {
     std::string policy;
 };
+/// Published names with the state of their certificates, as a JSON list; before that, the leader
+/// may be asked to renew. Errors: as acme::Orders::renew.
+struct AskPublishing {
+    enum class Op : unsigned char { List, Renew, RenewDue } op = Op::List;
+    /// Only names of this namespace's services, only this name; "" for all.
+    std::string namespace_;
+    std::string name;
+    /// Renew: also where the name has had several certificates this week.
+    bool force = false;
+};
 using AnyServerCall = std::variant<
     RemovePeer,
     TransferLeadership,
@@ -248,6 +258,7 @@ using AnyServerCall = std::variant<
     TakeLogin,
     LogLogin,
     AskNotifications,
+    AskPublishing,
     AskRegions,
     AwaitRegions,
     AskAutoscaler>;

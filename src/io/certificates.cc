@@ -349,6 +349,28 @@ Result<PinnedCertificate> pin_certificate(const std::string& text) {
     };
 }
 
+Result<PemPair> make_challenge_certificate(const std::string& name, const std::string& digest) {
+    // Both become a line of OpenSSL's configuration language.
+    if (digest.size() != 64 || digest.find_first_not_of("0123456789abcdef") != std::string::npos ||
+        name.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789.-") != std::string::npos) {
+        return fail(ErrorCode::InvalidArgument, "this is no host name with a SHA-256 digest");
+    }
+    const Key key(EVP_EC_gen("P-256"));
+    NL_TRY(const Certificate own, begin(key.get(), {.common_name = "ACME challenge"}, 7));
+    X509_set_issuer_name(own.get(), X509_get_subject_name(own.get()));
+    NL_TRY_VOID(extend(own.get(), own.get(), NID_subject_alt_name, "DNS:" + name));
+    // acmeIdentifier, an octet string of 32 bytes.
+    const std::string value = "critical,DER:0420" + digest;
+    X509_EXTENSION* identifier =
+        X509V3_EXT_nconf(nullptr, nullptr, "1.3.6.1.5.5.7.1.31", value.c_str());
+    const bool is_added = identifier != nullptr && X509_add_ext(own.get(), identifier, -1) == 1;
+    X509_EXTENSION_free(identifier);
+    if (!is_added || X509_sign(own.get(), key.get(), EVP_sha256()) == 0) {
+        return std::unexpected(problem("the certificate cannot be signed"));
+    }
+    return written(own.get(), key.get());
+}
+
 Result<CertificateInfo> read_certificate(const std::string& text) {
     NL_TRY(const Certificate found, parse_certificate(text));
     CertificateInfo out;

@@ -81,6 +81,10 @@ struct PinnedCertificate {
 /// InvalidArgument.
 Result<PinnedCertificate> pin_certificate(const std::string& text);
 
+/// What answers a TLS-ALPN-01 challenge for `name` (RFC 8737): signed by itself, with the digest of
+/// the key authorization in hexadecimal. Errors: InvalidArgument.
+Result<PemPair> make_challenge_certificate(const std::string& name, const std::string& digest);
+
 struct CertificateInfo {
     std::string serial;
     std::string issuer;

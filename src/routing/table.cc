@@ -57,19 +57,29 @@ int Table::find(std::string_view host, std::string_view path) const {
     return host.empty() ? -1 : find_path("", path);
 }
 
+bool Table::has_host(std::string_view host) const {
+    for (std::size_t dot = host.find('.'); dot != std::string_view::npos;
+         dot = host.find('.', dot + 1)) {
+        if (hosts_.contains(fmt::format("*{}", host.substr(dot)))) {
+            return true;
+        }
+    }
+    return !host.empty() && hosts_.contains(host);
+}
+
 int Table::find_port(std::int64_t port) const {
     const auto found = ports_.find(port);
     return found == ports_.end() ? -1 : found->second;
 }
 
-bool Routes::may_publish(const Owner& owner, const Route& route) const {
-    if (allowed_.empty()) {
+bool Routes::may_publish(const Allowed& allowed, std::string_view ns, std::string_view host) {
+    if (allowed.empty()) {
         return true;
     }
-    const auto found = allowed_.find(owner.namespace_);
-    return found != allowed_.end() &&
+    const auto found = allowed.find(ns);
+    return found != allowed.end() &&
            std::ranges::any_of(found->second, [&](const std::string& pattern) {
-               return is_within(route.host, pattern);
+               return is_within(host, pattern);
            });
 }
 
@@ -97,7 +107,7 @@ void Routes::claim(const Instance& instance, Claims& claims) {
         if (!*route) {
             continue;
         }
-        if (!may_publish(owner, **route)) {
+        if (!may_publish(allowed_, owner.namespace_, (*route)->host)) {
             problem(fmt::format(
                 "service \"{}\" is not published as {}: namespace \"{}\" may not publish that "
                 "(client.publish.allow)",

@@ -61,6 +61,8 @@ public:
     /// Index of the entry for a host (lower case, no port) and a path without its query: the most
     /// exact host that has a fitting path, and of its paths the longest. -1 for none.
     int find(std::string_view host, std::string_view path) const;
+    /// Whether an entry names the host, or a domain above it with a star.
+    bool has_host(std::string_view host) const;
     /// -1 for none.
     int find_port(std::int64_t port) const;
 
@@ -85,6 +87,8 @@ public:
 
     explicit Routes(Allowed allowed) : allowed_(std::move(allowed)) {}
 
+    static bool may_publish(const Allowed& allowed, std::string_view ns, std::string_view host);
+
     /// `instances` are all there are. What one asks for twice, and what two services ask for, is
     /// there once: for the service that has it, else for the one with the oldest instance.
     std::shared_ptr<const Table> update(const std::vector<Instance>& instances, Instant now);
@@ -107,7 +111,6 @@ private:
     };
 
     void claim(const Instance& instance, Claims& claims);
-    bool may_publish(const Owner& owner, const Route& route) const;
     void problem(std::string text);
 
     Allowed allowed_;

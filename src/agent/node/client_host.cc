@@ -169,7 +169,7 @@ Result<void> ClientHostImpl::start() {
     usage_.start();
     vault_->start();
     if (publisher_) {
-        publisher_->start();
+        publisher_->start([this] { loop_.post([this] { facts_.tell_node(); }); });
     }
     facts_.start();
     return session_.start([calls = &calls_] { calls->session_lost(); });

@@ -120,20 +120,31 @@ void NotificationHost::try_to_lead() {
     }
     const state::Snapshot snapshot = std::exchange(leads_from_, {});
     plan_.lead(server::SentRecord::parse(*items), snapshot.index(), io::now(), io::wall_now());
-    add_certificates();
+    add_certificates(certificates_);
+    add_certificates(std::exchange(published_certificates_, {}));
     act();
 }
 
 void NotificationHost::set_certificates(std::vector<std::string> problems) {
     loop_.must_post([this, problems = std::move(problems)]() mutable {
         certificates_ = std::move(problems);
-        add_certificates();
+        add_certificates(certificates_);
         act();
     });
 }
 
-void NotificationHost::add_certificates() {
-    for (const std::string& problem : certificates_) {
+void NotificationHost::add_published_certificate(std::string problem) {
+    loop_.must_post([this, problem = std::move(problem)]() mutable {
+        published_certificates_.push_back(std::move(problem));
+        if (!leads_from_) {
+            add_certificates(std::exchange(published_certificates_, {}));
+            act();
+        }
+    });
+}
+
+void NotificationHost::add_certificates(const std::vector<std::string>& problems) {
+    for (const std::string& problem : problems) {
         plan_.add(
             {.kind = server::NoticeKind::CertificateExpires,
              .namespace_ = {},

@@ -44,6 +44,8 @@ public:
     void retire();
     /// One sentence for each certificate that ends soon.
     void set_certificates(std::vector<std::string> problems);
+    /// A sentence about a published name's certificate that ends soon, while this server leads.
+    void add_published_certificate(std::string problem);
     void ask(const api::AskNotifications& call, std::function<void(api::ServerAnswered)> done);
     void stop();
 
@@ -63,7 +65,7 @@ private:
     void try_to_lead();
     void act();
     void arm(Instant due);
-    void add_certificates();
+    void add_certificates(const std::vector<std::string>& problems);
     void send(Receiver& receiver, server::Notification message);
     void ended(Receiver& receiver, const server::Notification& message, const Delivery& delivery);
     Value::Map shown(const Receiver& receiver) const;
@@ -79,6 +81,8 @@ private:
     /// Leads, but could not read the record yet.
     state::Snapshot leads_from_;
     std::vector<std::string> certificates_;
+    /// Until the record has been read.
+    std::vector<std::string> published_certificates_;
     Instant armed_{Instant::max()};
     io::EventLoop::TimerId timer_{0};
 

@@ -1,5 +1,6 @@
 #include "agent/publishing/certificate_watch.h"
 
+#include "acme/variables.h"
 #include "agent/requests/single_answer.h"
 #include "io/clock.h"
 #include "io/files.h"
@@ -36,6 +37,7 @@ CertificateWatch::CertificateWatch(
     const PublishSettings& settings, Ask ask, io::proxy::Certificates& certificates
 )
     : files_(settings.files),
+      only_answers_(settings.proxy.https.empty() && !settings.proxy.http.empty()),
       variables_(settings.variables),
       namespace_(settings.variables_namespace),
       token_file_(settings.token_file),
@@ -49,7 +51,8 @@ CertificateWatch::~CertificateWatch() {
     }
 }
 
-void CertificateWatch::start() {
+void CertificateWatch::start(std::function<void()> files_changed) {
+    files_changed_ = std::move(files_changed);
     // Those in files are there before the first connection.
     read_files();
     use();
@@ -61,7 +64,8 @@ void CertificateWatch::run() {
         read_files();
         const auto read = variables_.empty() ? Result<void>() : read_variables();
         use();
-        if (!read) {
+        // A node without HTTPS needs no token unless certificates are ordered.
+        if (!read && !only_answers_) {
             complain(fmt::format(
                 "certificates in variables below \"{}\" cannot be read: {}",
                 variables_,
@@ -91,6 +95,9 @@ void CertificateWatch::complain(const std::string& problem) {
 }
 
 void CertificateWatch::read_files() {
+    if (only_answers_) {
+        return;
+    }
     std::vector<io::proxy::CertificateText> found;
     for (const CertificateFile& one : files_) {
         auto certificate = io::read_file(one.cert_file);
@@ -151,7 +158,7 @@ Result<api::Response> CertificateWatch::get(
     return response;
 }
 
-Result<io::proxy::CertificateText> CertificateWatch::read_variable(const std::string& path) {
+Result<StringMap> CertificateWatch::read_variable(const std::string& path) {
     NL_TRY(const api::Response response, get("/v1/var/" + path, {}));
     NL_TRY(const Value variable, wire::parse_json(response.body));
     const Value::Map* map = variable.as_map();
@@ -160,16 +167,18 @@ Result<io::proxy::CertificateText> CertificateWatch::read_variable(const std::st
         return fail(ErrorCode::InvalidArgument, "it has no items");
     }
     const Value::Map& texts = *items->second.as_map();
-    return io::proxy::CertificateText{
-        "variable " + path, text_of(texts, "certificate"), text_of(texts, "key")
-    };
+    StringMap out;
+    for (const auto& [name, value] : texts) {
+        out.emplace(name, text_of(texts, name));
+    }
+    return out;
 }
 
 Result<void> CertificateWatch::read_variables() {
+    const std::string prefix = only_answers_ ? std::string(acme::kAnswersPath) : variables_ + "/";
     NL_TRY(
         const api::Response response,
-        get("/v1/vars",
-            {{"prefix", variables_ + "/"}, {"index", index_}, {"wait", to_string(kLook)}})
+        get("/v1/vars", {{"prefix", prefix}, {"index", index_}, {"wait", to_string(kLook)}})
     );
     NL_TRY(const Value list, wire::parse_json(response.body));
     std::map<std::string, Known> found;
@@ -216,12 +225,32 @@ Result<void> CertificateWatch::read_variables() {
 
 void CertificateWatch::use() {
     std::vector<io::proxy::CertificateText> all = from_files_;
-    for (const auto& [path, known] : from_variables_) {
-        all.push_back(known.text);
+    acme::Answers answers;
+    for (auto& [path, known] : from_variables_) {
+        if (path == acme::kAnswersPath && acme::is_managed(known.items)) {
+            answers = acme::read_answers(known.items);
+        } else if (!only_answers_) {
+            all.push_back(
+                {std::string(kFromVariable) + path, known.items["certificate"], known.items["key"]}
+            );
+        }
     }
+    certificates_.challenges().replace(answers.thumbprint, answers.digests);
     if (all == in_use_) {
         return;
     }
+    const auto of_files = [](std::vector<io::proxy::CertificateText> texts) {
+        std::erase_if(texts, [](const auto& one) { return one.source.starts_with(kFromVariable); });
+        return texts;
+    };
+    const bool has_other_files = of_files(in_use_) != from_files_;
+    use_certificates(std::move(all));
+    if (has_other_files && files_changed_) {
+        files_changed_();
+    }
+}
+
+void CertificateWatch::use_certificates(std::vector<io::proxy::CertificateText> all) {
     for (const std::string& problem : certificates_.replace(all)) {
         io::log_warn("publish", "{}", problem);
     }

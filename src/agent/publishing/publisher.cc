@@ -1,5 +1,7 @@
 #include "agent/publishing/publisher.h"
 
+#include "acme/publishers.h"
+#include "base/strings.h"
 #include "io/clock.h"
 #include "io/log.h"
 
@@ -63,7 +65,8 @@ Result<std::unique_ptr<Publisher>> Publisher::open(
         return fail(proxy.error().code, "client.publish: {}", proxy.error().message);
     }
     out->proxy_ = std::move(*proxy);
-    if (!out->settings_.proxy.https.empty()) {
+    const PublishSettings& own = out->settings_;
+    if (!own.proxy.https.empty() || (!own.proxy.http.empty() && !own.variables.empty())) {
         out->certificates_ = std::make_unique<CertificateWatch>(
             out->settings_, out->ask_, out->proxy_->certificates()
         );
@@ -85,10 +88,10 @@ Publisher::~Publisher() {
     stop();
 }
 
-void Publisher::start() {
+void Publisher::start(std::function<void()> attributes_changed) {
     loop_.start();
     if (certificates_) {
-        certificates_->start();
+        certificates_->start(std::move(attributes_changed));
     }
 }
 
@@ -117,6 +120,23 @@ StringMap Publisher::attributes() const {
             out.emplace(name, fmt::format("{}", fmt::join(ports, ",")));
         }
     }
+    acme::PublisherFacts facts{.allow = settings_.allow};
+    for (std::size_t i = 0; i < options.http.size() + options.https.size(); ++i) {
+        const std::string& bound = proxy_->addresses()[i];
+        const std::string_view host =
+            strings::trim(std::string_view(bound).substr(0, bound.rfind(':')), "[]");
+        if (!host.empty() && host != "0.0.0.0" && host != "::") {
+            facts.addresses.emplace(host);
+        }
+    }
+    for (const auto& one : proxy_->certificates().in_use()) {
+        if (!one.source.starts_with(CertificateWatch::kFromVariable)) {
+            for (const std::string& name : one.names) {
+                facts.files[name] = std::max(facts.files[name], one.not_after);
+            }
+        }
+    }
+    out.merge(acme::attributes_of(facts));
     return out;
 }
 

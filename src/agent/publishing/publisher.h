@@ -35,13 +35,14 @@ public:
     Publisher(const Publisher&) = delete;
     Publisher& operator=(const Publisher&) = delete;
 
-    /// Once the API can be asked.
-    void start();
+    /// Once the API can be asked. `attributes_changed` is called on any thread, until stop().
+    void start(std::function<void()> attributes_changed);
     /// On the node's loop, once. Nothing is published before the catalogue is complete.
     void follow(client::ServiceCatalogue& catalogue, const Uuid& own_node);
     void add_metrics(api::Metrics& metrics, const std::string& host) const;
     void stop();
-    /// What the node says of it: the ports of each protocol, as `nomad.publish.http` = "80,8080".
+    /// What the node says of it: the ports of each protocol, as `nomad.publish.http` = "80,8080",
+    /// and what the leader orders certificates by (acme/publishers.h).
     StringMap attributes() const;
 
 private:

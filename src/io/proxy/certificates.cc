@@ -115,6 +115,7 @@ Certificates::Certificates() : first_(make_context()), set_(std::make_shared<con
         reinterpret_cast<void (*)()>(&Certificates::choose)
     );
     SSL_CTX_ctrl(first_.get(), SSL_CTRL_SET_TLSEXT_SERVERNAME_ARG, 0, this);
+    Challenges::watch_hellos(first_.get());
 }
 
 Certificates::~Certificates() = default;
@@ -170,7 +171,11 @@ peer::SslHandle Certificates::for_connection() {
 }
 
 int Certificates::choose(SSL* ssl, int* alert, void* self) {
-    const auto set = static_cast<const Certificates*>(self)->current();
+    const auto* certificates = static_cast<const Certificates*>(self);
+    if (certificates->challenges_.answer_handshake(ssl)) {
+        return SSL_TLSEXT_ERR_OK;
+    }
+    const auto set = certificates->current();
     const char* name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
     const WallTime now = wall_now();
     const Set::One* found = name != nullptr ? set->find(name, now) : set->for_nobody(now);

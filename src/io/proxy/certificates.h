@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/time.h"
 #include "io/peer/tls_identity.h"
+#include "io/proxy/challenges.h"
 
 #include <memory>
 #include <mutex>
@@ -48,6 +49,7 @@ public:
     peer::SslHandle for_connection();
     bool has_name(std::string_view host) const;
     std::vector<Use> in_use() const;
+    Challenges& challenges() { return challenges_; }
 
 private:
     struct Set;
@@ -59,6 +61,7 @@ private:
     /// Connections begin with this one: it has no certificate, but the keys of sessions, which so
     /// outlive certificates.
     Context first_;
+    Challenges challenges_;
     mutable std::mutex mutex_;
     std::shared_ptr<const Set> set_;
 };

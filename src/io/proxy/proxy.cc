@@ -104,6 +104,7 @@ public:
         for (const auto& worker : workers_) {
             worker->publish(table, meters);
         }
+        shared_.certificates.challenges().publish(table);
         shared_.has_table = true;
         accepting().post([this] { accept(); });
     }

@@ -196,7 +196,7 @@ void Session::begin_request() {
         return;
     }
     to_ = std::move(*to);
-    if (send_to_https(to_)) {
+    if (answer_challenge(to_) || send_to_https(to_)) {
         return;
     }
     view_ = worker_.find(to_.host, to_.path);
@@ -223,6 +223,27 @@ void Session::begin_request() {
     times_sent_ = 0;
     give_up_ = began_ + worker_.limits().instance_wait;
     choose_instance();
+}
+
+bool Session::answer_challenge(const Destination& to) {
+    const Head& head = request_.head();
+    const std::string text =
+        worker_.shared().certificates.challenges().answer_request(to.host, to.path);
+    if (text.empty() || (!is_head_ && head[head.method] != "GET")) {
+        return false;
+    }
+    keep_ = keep_ && has_body_done_;
+    answer_with(
+        200,
+        fmt::format(
+            "HTTP/1.1 200 OK\r\nContent-Type: application/octet-stream\r\nX-Content-Type-Options: "
+            "nosniff\r\nCache-Control: no-store\r\nContent-Length: {}\r\n{}\r\n{}",
+            text.size(),
+            keep_ ? "" : "Connection: close\r\n",
+            text
+        )
+    );
+    return true;
 }
 
 bool Session::send_to_https(const Destination& to) {
@@ -382,7 +403,10 @@ bool Session::pass_piece_of_request() {
 
 void Session::refuse(int status, std::string_view text, std::string_view fields) {
     keep_ = keep_ && has_body_done_;
-    std::string answer = own_answer(status, text, fields, keep_);
+    answer_with(status, own_answer(status, text, fields, keep_));
+}
+
+void Session::answer_with(int status, std::string answer) {
     if (is_head_) {
         answer.erase(answer.find("\r\n\r\n") + 4);
     }

@@ -67,6 +67,7 @@ private:
     void shake_hands();
     void read_request();
     void begin_request();
+    bool answer_challenge(const Destination& to);
     bool send_to_https(const Destination& to);
     void choose_instance();
     void wait_for_instance();
@@ -77,6 +78,8 @@ private:
     void linger();
     /// Answers in the proxy's name; the request goes to no instance any more.
     void refuse(int status, std::string_view text, std::string_view fields = {});
+    /// The same with all bytes of the answer.
+    void answer_with(int status, std::string answer);
     void end_exchange();
 
     // session_answer.cc

@@ -1,0 +1,1 @@
+nl_module(acme pure BRIEF_OPTIMISING DEPS base crypto routing wire request)

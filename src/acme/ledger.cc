@@ -1,0 +1,389 @@
+#include "acme/ledger.h"
+
+#include "acme/messages.h"
+#include "acme/names.h"
+#include "acme/text.h"
+#include "base/check.h"
+#include "crypto/hash.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::acme {
+
+WallTime usual_renewal(const std::string& name, const CertificateFacts& facts) {
+    constexpr std::int64_t kSteps = 1000;
+    const Duration life = facts.life();
+    const Duration left = life < hours(10 * 24) ? life / 2 : life / 3;
+    const std::int64_t step = static_cast<std::int64_t>(crc32c(name)) % kSteps - kSteps / 2;
+    // A hundredth of the life in either direction.
+    return facts.not_after - left + life / (50 * kSteps) * step;
+}
+
+// ---- changes
+
+void Ledger::set_variable(const std::string& path, Index index, const StringMap& items) {
+    erase_variable(path);
+    indexes_[path] = index;
+    if (path == kSettingsPath) {
+        settings_ = stored_settings(items);
+        settings_digest_ = hex_encode(crypto::sha256(item_of(items, "settings")).substr(0, 8));
+    } else if (path == kAccountPath) {
+        account_ = read_account(items);
+        if (const auto point = keys_->public_point(account_.key)) {
+            web_key_ = web_key(*point);
+            thumbprint_ = thumbprint_of(web_key_);
+        }
+    } else if (path.starts_with(kRecordsPrefix)) {
+        if (const NameRecord record = read_record(items); record_path(record.name) == path) {
+            records_[record.name] = record;
+        }
+    } else if (path == kAnswersPath && is_managed(items)) {
+        answers_ = read_answers(items);
+    } else if (path.starts_with(kCertificatesPrefix)) {
+        certificates_[path] = {
+            keys_->read_certificate(item_of(items, "certificate")).value_or(CertificateFacts{}),
+            is_managed(items),
+            is_managed(items) ? item_of(items, "key") : ""
+        };
+    }
+}
+
+void Ledger::erase_variable(const std::string& path) {
+    if (indexes_.erase(path) == 0) {
+        return;
+    }
+    certificates_.erase(path);
+    if (path == kSettingsPath) {
+        settings_ = {};
+        settings_digest_.clear();
+    } else if (path == kAccountPath) {
+        account_ = {};
+        web_key_ = {};
+        thumbprint_.clear();
+    } else if (path == kAnswersPath) {
+        answers_.reset();
+    } else if (path.starts_with(kRecordsPrefix)) {
+        std::erase_if(records_, [&](const auto& one) { return record_path(one.first) == path; });
+    }
+}
+
+void Ledger::settle() {
+    own_.clear();
+    http_ports_.clear();
+    https_ports_.clear();
+    for (const auto& [path, one] : certificates_) {
+        for (const std::string& name : one.facts.names) {
+            if (!one.is_managed) {
+                own_[name] = std::max(own_[name], one.facts.not_after);
+            }
+        }
+    }
+    for (const Publisher& node : publishers_) {
+        for (const auto& [name, ends] : node.facts.files) {
+            own_[name] = std::max(own_[name], ends);
+        }
+        if (!node.is_down) {
+            http_ports_.insert(node.http_ports.begin(), node.http_ports.end());
+            https_ports_.insert(node.https_ports.begin(), node.https_ports.end());
+        }
+    }
+    orders_ = {};
+    previews_ = {};
+    under_way_ = 0;
+    for (const auto& [name, one] : records_) {
+        under_way_ += one.is_under_way ? 1 : 0;
+        orders_.times.insert(orders_.times.end(), one.ordered_at.begin(), one.ordered_at.end());
+        orders_.coming += one.is_under_way && one.order.empty() ? 1U : 0U;
+        if (one.is_preview) {
+            previews_.times.insert(
+                previews_.times.end(), one.issued_at.begin(), one.issued_at.end()
+            );
+            previews_.coming += one.is_under_way ? 1 : 0;
+        }
+    }
+    std::ranges::sort(orders_.times);
+    std::ranges::sort(previews_.times);
+    settle_wanted();
+}
+
+void Ledger::settle_wanted() {
+    wanted_.clear();
+    for (const auto& [host, namespaces] : claims_) {
+        if (!can_be_ordered(host)) {
+            continue;
+        }
+        Wanted& out = wanted_[host];
+        for (const auto& [ns, claim] : namespaces) {
+            if (std::ranges::any_of(publishers_, [&](const Publisher& node) {
+                    return routing::Routes::may_publish(node.facts.allow, ns, host);
+                })) {
+                out = {out.is_served || claim.is_served, out.is_preview && claim.is_preview, true};
+            }
+        }
+    }
+    const std::string all = "*." + settings_.domain;
+    if (!settings_.dns_command.empty() && can_be_ordered(all)) {
+        wanted_[all] = {.is_served = true, .is_preview = false, .is_allowed = true};
+    }
+}
+
+// ---- what is stored
+
+Index Ledger::index_of(std::string_view path) const {
+    const auto found = indexes_.find(path);
+    return found == indexes_.end() ? Index{} : found->second;
+}
+
+NameRecord Ledger::record(const std::string& name) const {
+    const auto found = records_.find(name);
+    return found == records_.end() ? NameRecord{.name = name} : found->second;
+}
+
+const StoredCertificate* Ledger::certificate(const std::string& name) const {
+    const auto found = certificates_.find(certificate_path(name));
+    const bool is_there = found != certificates_.end() && found->second.is_managed &&
+                          std::ranges::count(found->second.facts.names, name) > 0;
+    return is_there ? &found->second : nullptr;
+}
+
+bool Ledger::is_users(std::string_view path) const {
+    const auto found = certificates_.find(path);
+    return found != certificates_.end() && !found->second.is_managed;
+}
+
+const Authority* Ledger::authority_at(std::string_view directory) const {
+    const auto found = std::ranges::find(settings_.authorities, directory, &Authority::directory);
+    return found == settings_.authorities.end() ? nullptr : &*found;
+}
+
+// ---- which names need a certificate
+
+WallTime Ledger::own_until(const std::string& name, WallTime now) const {
+    WallTime until;
+    for (const std::string& covers : {name, wildcard_of(name)}) {
+        if (const auto found = own_.find(covers); found != own_.end()) {
+            until = std::max(until, found->second);
+        }
+    }
+    // One that has ended is of no use, but only its owner may take it out of the way.
+    return until > now || is_users(certificate_path(name)) ? until : WallTime{};
+}
+
+std::string Ledger::covering(const std::string& name, WallTime now) const {
+    std::string wildcard = wildcard_of(name);
+    if (!wanted_.contains(wildcard)) {
+        return {};
+    }
+    const StoredCertificate* has = certificate(wildcard);
+    const NameRecord of_wildcard = record(wildcard);
+    const bool is_coming = obstacle(wildcard).empty() && of_wildcard.attempts == 0;
+    return (has != nullptr && has->facts.not_after > now) || is_coming ? wildcard : "";
+}
+
+bool Ledger::is_needed(const std::string& name, WallTime now) const {
+    return wanted_.contains(name) && own_until(name, now).is_zero() && covering(name, now).empty();
+}
+
+bool Ledger::is_kept_valid(const NameRecord& record, WallTime now) const {
+    if (wanted_.contains(record.name)) {
+        return is_needed(record.name, now);
+    }
+    return certificate(record.name) != nullptr && own_until(record.name, now).is_zero() &&
+           covering(record.name, now).empty() &&
+           (record.gone_since.is_zero() || now - record.gone_since < kGoneMax);
+}
+
+WallTime Ledger::due_at(const NameRecord& record) const {
+    const StoredCertificate* has = certificate(record.name);
+    if (has == nullptr || record.is_requested) {
+        return {};
+    }
+    return record.certificate == has->facts.id ? record.renew_at
+                                               : usual_renewal(record.name, has->facts);
+}
+
+std::string Ledger::obstacle(const std::string& name) const {
+    if (!settings_.is_on) {
+        return "certificates are not ordered yet: nomad-lite operator publishing apply";
+    }
+    if (is_wildcard(name) && settings_.dns_command.empty()) {
+        return fmt::format(
+            "a certificate for {} needs a dns_command: nomad-lite operator publishing apply", name
+        );
+    }
+    for (const std::string& path : {certificate_path(name), std::string(kAnswersPath)}) {
+        if (is_users(path)) {
+            return fmt::format(
+                "the variable {} is needed for {}, and is yours: move it to another path",
+                path,
+                name
+            );
+        }
+    }
+    if (index_of(kAccountPath) != Index{} && thumbprint_.empty()) {
+        return fmt::format("the variable {} holds no key: purge it", kAccountPath);
+    }
+    const auto found = wanted_.find(name);
+    const bool is_allowed = found == wanted_.end() || found->second.is_allowed;
+    if (http_ports_.empty() && https_ports_.empty() && (!is_wildcard(name) || !is_allowed)) {
+        return "no node publishes services: add client { publish { http = \"0.0.0.0:80\" https = "
+               "\"0.0.0.0:443\" } } to one";
+    }
+    if (!is_allowed) {
+        return fmt::format("no node lets this namespace publish {} (client.publish.allow)", name);
+    }
+    return {};
+}
+
+std::vector<std::string> Ledger::challenges(const NameRecord& record) const {
+    if (is_wildcard(record.name)) {
+        return {"dns"};
+    }
+    if (!settings_.challenge.empty()) {
+        return {settings_.challenge};
+    }
+    // Other ports than those that the authority asks at may be reached through a router.
+    const bool has_http = http_ports_.contains(settings_.http_port);
+    const bool has_tls = https_ports_.contains(settings_.tls_port);
+    std::vector<std::string> out;
+    if (has_http || (!has_tls && !http_ports_.empty())) {
+        out.emplace_back("http");
+    }
+    if (!https_ports_.empty() || out.empty()) {
+        out.emplace_back("tls");
+    }
+    if (out.front() == record.failed_challenge) {
+        std::ranges::reverse(out);
+    }
+    return out;
+}
+
+std::string Ledger::publishers_addresses() const {
+    std::set<std::string> all;
+    for (const Publisher& node : publishers_) {
+        if (!node.is_down) {
+            all.insert(node.facts.addresses.begin(), node.facts.addresses.end());
+        }
+    }
+    return all.empty() ? "a publishing node"
+                       : fmt::format("{}{}", all.size() > 1 ? "one of " : "", fmt::join(all, ", "));
+}
+
+// ---- who is asked, and when
+
+WallTime Ledger::paused_until(std::string_view directory) const {
+    const auto found = account_.standings.find(directory);
+    if (found == account_.standings.end()) {
+        return {};
+    }
+    const Standing& standing = found->second;
+    return !standing.limit.empty() || standing.settings == settings_digest_ ? standing.paused_until
+                                                                            : WallTime{};
+}
+
+const Authority& Ledger::authority_for(const NameRecord& record, WallTime now) const {
+    NL_ASSERT(!settings_.authorities.empty());
+    std::vector<const Authority*> willing;
+    if (const Authority* has_order = authority_at(record.directory)) {
+        willing.push_back(has_order);
+    }
+    for (const Authority& one : settings_.authorities) {
+        if (std::ranges::count(record.refused, one.directory) == 0) {
+            willing.push_back(&one);
+        }
+    }
+    for (const Authority* one : willing) {
+        if (paused_until(one->directory) <= now ||
+            !account_.standings.at(one->directory).is_passed_over) {
+            return *one;
+        }
+    }
+    const auto first_back = std::ranges::min_element(willing, {}, [this](const Authority* one) {
+        return paused_until(one->directory);
+    });
+    return willing.empty() ? settings_.authorities.front() : **first_back;
+}
+
+Hold Ledger::pause_of(const Authority& authority, const std::string& name) const {
+    const WallTime until = paused_until(authority.directory);
+    if (until.is_zero()) {
+        return {};
+    }
+    const Standing& standing = account_.standings.at(authority.directory);
+    if (standing.limit.empty()) {
+        return {until, fmt::format("{} {}", authority.name, standing.problem)};
+    }
+    const StoredCertificate* has = certificate(name);
+    return {
+        until,
+        fmt::format(
+            "{} takes no order for {} before {} ({}).{}",
+            authority.name,
+            name,
+            minute_text(until),
+            standing.limit,
+            has == nullptr
+                ? ""
+                : fmt::format(" Its certificate is good until {}.", day_text(has->facts.not_after))
+        )
+    };
+}
+
+WallTime Ledger::Counted::free_at(std::size_t limit, Duration within) const {
+    const std::size_t room = limit - std::min(coming, limit - 1);
+    return times.size() < room ? WallTime{} : times[times.size() - room] + within;
+}
+
+Hold Ledger::hold(const NameRecord& record, WallTime now) const {
+    Hold out = pause_of(authority_for(record, now), record.name);
+    if (record.next_attempt > out.until) {
+        out = {record.next_attempt, ""};
+    }
+    const auto limit = [&](WallTime until, std::size_t count, std::string_view what) {
+        if (until > out.until) {
+            out = {
+                until,
+                fmt::format(
+                    "{} is not ordered before {}: {} {}",
+                    record.name,
+                    minute_text(until),
+                    count,
+                    what
+                )
+            };
+        }
+    };
+    limit(
+        orders_.free_at(kOrdersMax, kOrdersWithin), kOrdersMax, "orders in 3 hours are the limit"
+    );
+    limit(
+        Counted{record.failed_at}.free_at(kFailedProofsAnHourMax, hours(1)),
+        kFailedProofsAnHourMax,
+        "failed proofs in an hour are the limit"
+    );
+    const StoredCertificate* has = certificate(record.name);
+    const auto found = wanted_.find(record.name);
+    if (has == nullptr && found != wanted_.end() && found->second.is_preview) {
+        limit(
+            previews_.free_at(kPreviewsAWeekMax, kWeek),
+            kPreviewsAWeekMax,
+            "certificates for previews in 7 days are the limit; with a dns_command one covers all"
+        );
+    }
+    if (!record.is_requested && !record.issued_at.empty()) {
+        // Against a variable that is deleted again and again, and suggestions that always say
+        // "now".
+        const WallTime free = Counted{record.issued_at}.free_at(kCertificatesAWeekMax, kWeek);
+        limit(
+            has == nullptr ? free : std::min(free, record.issued_at.back() + has->facts.life() / 3),
+            kCertificatesAWeekMax,
+            "certificates in 7 days are the limit, but for `operator publishing renew`"
+        );
+    }
+    return out;
+}
+
+}  // namespace nl::acme

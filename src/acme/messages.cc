@@ -1,0 +1,151 @@
+#include "acme/messages.h"
+
+#include "acme/text.h"
+#include "base/letters.h"
+#include "base/strings.h"
+#include "crypto/hash.h"
+#include "wire/value_json.h"
+
+#include <utility>
+
+namespace nl::acme {
+namespace {
+
+std::string encoded_json(const Value& value) {
+    return base64url_encode(wire::write_json(value));
+}
+
+Value flattened(const std::string& header, const std::string& payload, BytesView signature) {
+    return Value::Map{
+        {"protected", header}, {"payload", payload}, {"signature", base64url_encode(signature)}
+    };
+}
+
+std::string challenge_kind(std::string_view type) {
+    return type == "http-01"       ? "http"
+           : type == "tls-alpn-01" ? "tls"
+           : type == "dns-01"      ? "dns"
+                                   : "";
+}
+
+}  // namespace
+
+Value web_key(const Keys::Point& point) {
+    return Value::Map{
+        {"crv", "P-256"},
+        {"kty", "EC"},
+        {"x", base64url_encode(point.x)},
+        {"y", base64url_encode(point.y)}
+    };
+}
+
+std::string thumbprint_of(const Value& web_key) {
+    // Maps are written with sorted keys and without spaces, as a thumbprint wants them.
+    return base64url_encode(crypto::sha256(wire::write_json(web_key)));
+}
+
+Result<std::string> signed_body(
+    Keys& keys, const std::string& key, Value::Map header, const std::string& payload
+) {
+    header.emplace("alg", "ES256");
+    const std::string head = encoded_json(std::move(header));
+    const std::string body = base64url_encode(payload);
+    NL_TRY(const Bytes signature, keys.sign(key, head + "." + body));
+    return wire::write_json(flattened(head, body, signature));
+}
+
+Value account_binding(const Authority& authority, const Value& web_key, const std::string& url) {
+    const std::string head =
+        encoded_json(Value::Map{{"alg", "HS256"}, {"kid", authority.key_id}, {"url", url}});
+    const std::string body = encoded_json(web_key);
+    const Bytes secret = base64url_decode(authority.mac_key).value_or("");
+    return flattened(head, body, crypto::hmac_sha256(secret, head + "." + body));
+}
+
+std::string header_of(const request::Response& response, std::string_view name) {
+    for (const request::NameValue& header : response.headers) {
+        if (lower_case(header.name) == name) {
+            return header.value;
+        }
+    }
+    return {};
+}
+
+std::string next_page(const request::Response& response) {
+    for (const request::NameValue& header : response.headers) {
+        if (lower_case(header.name) != "link") {
+            continue;
+        }
+        for (const std::string_view link : strings::split(header.value, "<")) {
+            const auto parts = strings::split(link, ">", 2);
+            if (parts.size() == 2 &&
+                strings::replace_all(parts.back(), "\"", "").contains("rel=next")) {
+                return std::string(parts.front());
+            }
+        }
+    }
+    return {};
+}
+
+Value body_of(const request::Response& response) {
+    return wire::parse_json(response.body).value_or(Value());
+}
+
+bool Problem::refuses_name() const {
+    return type == "rejectedIdentifier" || type == "unsupportedIdentifier" || type == "caa";
+}
+
+Problem read_problem(const Value& object) {
+    // An order has one name, so the first is all that is wrong with it.
+    const Value::List& parts = list_in(object, "subproblems");
+    const Value& own = parts.empty() ? object : parts.front();
+    const std::string type = text_in(own, "type");
+    return {printable(type.substr(type.rfind(':') + 1)), printable(text_in(own, "detail"))};
+}
+
+std::optional<Directory> read_directory(const Value& object) {
+    Directory out{
+        text_in(object, "newNonce"),
+        text_in(object, "newAccount"),
+        text_in(object, "newOrder"),
+        std::string(strings::trim_right(text_in(object, "renewalInfo"), "/"))
+    };
+    if (out.new_nonce.empty() || out.new_account.empty() || out.new_order.empty()) {
+        return std::nullopt;
+    }
+    return out;
+}
+
+Order read_order(const Value& object) {
+    const std::vector<std::string> authorizations = texts_in(object, "authorizations");
+    Order out{
+        text_in(object, "status"),
+        {},
+        authorizations.empty() ? "" : authorizations.front(),
+        text_in(object, "finalize"),
+        text_in(object, "certificate"),
+        read_problem(member_of(object, "error"))
+    };
+    for (const Value& identifier : list_in(object, "identifiers")) {
+        out.names.push_back(lower_case(text_in(identifier, "value")));
+    }
+    return out;
+}
+
+Authorization read_authorization(const Value& object) {
+    Authorization out{text_in(object, "status"), {}, {}};
+    for (const Value& one : list_in(object, "challenges")) {
+        out.challenges.push_back(
+            {challenge_kind(text_in(one, "type")),
+             text_in(one, "url"),
+             text_in(one, "token"),
+             text_in(one, "status")}
+        );
+        if (out.problem.type.empty()) {
+            out.problem = read_problem(member_of(one, "error"));
+        }
+    }
+    return out;
+}
+
+}  // namespace nl::acme

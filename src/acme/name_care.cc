@@ -1,0 +1,287 @@
+// What is done for a name between orders: its record is kept up to date, and its renewal planned.
+#include "acme/name_care.h"
+
+#include "acme/names.h"
+#include "acme/status.h"
+#include "acme/text.h"
+#include "request/outside.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::acme {
+namespace {
+
+constexpr Duration kWindowAgeUsual = hours(6);
+constexpr Duration kWindowAgeMin = minutes(1);
+constexpr Duration kWindowAgeMax = hours(24);
+constexpr Duration kWindowRetry = hours(1);
+constexpr Duration kWarningRepeat = hours(24);
+
+}  // namespace
+
+NameCare::NameCare(std::string name, Shared& shared, Authorities& authorities)
+    : name_(std::move(name)), shared_(shared), ledger_(shared.ledger), authorities_(authorities) {}
+
+void NameCare::advance() {
+    if (is_busy_ || !shared_.has_come(next_write_)) {
+        return;
+    }
+    const NameRecord record = ledger_.record(name_);
+    if (tidy(record) || warn_of_end(record)) {
+        return;
+    }
+    if (!tickets_.empty()) {
+        store_wish(record);
+        return;
+    }
+    const bool is_cared_for =
+        ledger_.is_kept_valid(record, shared_.now) && ledger_.obstacle(name_).empty();
+    const bool is_due = is_cared_for && shared_.has_come(ledger_.due_at(record));
+    if (record.is_under_way || is_due || !is_cared_for) {
+        wants_window_ = false;
+    }
+    if (!is_due) {
+        checks_ = {};
+    }
+    if (record.is_under_way && !is_cared_for) {
+        NameRecord paused = record;
+        paused.pause_order();
+        store(paused);
+    } else if (record.is_under_way) {
+        go_on(record);
+    } else if (is_due) {
+        consider_order(record);
+    } else if (is_cared_for && !fetch_window(record)) {
+        wants_window_ = false;
+    }
+}
+
+// ---- calls
+
+void NameCare::call(decltype(Call::what) what, Shared::Then then) {
+    is_busy_ = true;
+    shared_.call(std::move(what), [this, then = std::move(then)](const CallEnd& end) {
+        is_busy_ = false;
+        then(end);
+    });
+}
+
+void NameCare::write(std::string path, std::optional<StringMap> items, Stored then) {
+    const Index replaces = ledger_.index_of(path);
+    call(Write{path, std::move(items), replaces}, [this, path, then](const CallEnd& end) {
+        if (!end.result) {
+            note_failed_write(path, end.result.error());
+            return;
+        }
+        failed_writes_ = 0;
+        if (then) {
+            then();
+        }
+    });
+}
+
+void NameCare::note_failed_write(const std::string& path, const Error& error) {
+    shared_.warn(fmt::format("{} cannot be written: {}", path, error.message));
+    next_write_ = shared_.now + write_pause(failed_writes_++);
+    // Whatever was stored, the record says where to go on.
+    progress_ = {};
+    for (const std::uint64_t ticket : std::exchange(tickets_, {})) {
+        shared_.effects.replies.push_back({ticket, std::unexpected(error)});
+    }
+}
+
+void NameCare::store(const NameRecord& record, Stored then) {
+    write(record_path(name_), items_of(record), std::move(then));
+}
+
+void NameCare::store_wish(NameRecord record) {
+    record.is_requested = true;
+    record.next_attempt = {};
+    record.refused.clear();
+    store(record, [this] {
+        checks_.next = {};
+        for (const std::uint64_t ticket : std::exchange(tickets_, {})) {
+            shared_.effects.replies.push_back({ticket, {}});
+        }
+    });
+}
+
+std::string NameCare::record_name() const {
+    return "_acme-challenge." + name_.substr(is_wildcard(name_) ? 2 : 0);
+}
+
+void NameCare::run_dns_command(std::string verb, const std::string& value, Shared::Then then) {
+    Command command{ledger_.settings().dns_command};
+    command.words.push_back(std::move(verb));
+    command.words.push_back(record_name() + ".");
+    command.words.push_back(value);
+    call(std::move(command), std::move(then));
+}
+
+// ---- the record
+
+bool NameCare::tidy(NameRecord record) {
+    if (!ledger_.records().contains(name_)) {
+        return false;
+    }
+    const WallTime now = shared_.now;
+    const StoredCertificate* has = ledger_.certificate(name_);
+    if (has != nullptr && !record.key.empty() && has->key == record.key) {
+        finish(std::move(record), has->facts);
+        return true;
+    }
+    if (!record.txt.empty() && !record.is_under_way) {
+        return clean_up_record(std::move(record));
+    }
+    if (!record.settings.empty() && record.settings != ledger_.settings_digest()) {
+        // Other settings may be what was missing.
+        record.settings.clear();
+        record.next_attempt = {};
+        record.refused.clear();
+    } else if (record.has_order() && ledger_.settings().is_on &&
+               ledger_.authority_at(record.directory) == nullptr) {
+        record.drop_order();
+    } else if (ledger_.is_needed(name_, now) != record.gone_since.is_zero()) {
+        record.gone_since = record.gone_since.is_zero() ? now : WallTime{};
+    } else {
+        const WallTime ends = has == nullptr ? WallTime{} : has->facts.not_after;
+        if (record.gone_since.is_zero() || record.is_under_way ||
+            !shared_.has_come(std::max(record.gone_since + Ledger::kGoneMax, ends))) {
+            return false;
+        }
+        write(has != nullptr ? certificate_path(name_) : record_path(name_), std::nullopt);
+        return true;
+    }
+    store(record);
+    return true;
+}
+
+bool NameCare::clean_up_record(NameRecord record) {
+    const std::string value = std::exchange(record.txt, {});
+    record.is_presented = false;
+    if (ledger_.settings().dns_command.empty()) {
+        store(record);
+        return true;
+    }
+    run_dns_command("cleanup", value, [this, record](const CallEnd& end) {
+        if (!end.result) {
+            shared_.warn(fmt::format(
+                "dns_command did not clean up for {}: {}",
+                name_,
+                printable(end.result.error().message)
+            ));
+        }
+        store(record);
+    });
+    return true;
+}
+
+bool NameCare::warn_of_end(NameRecord record) {
+    const StoredCertificate* has = ledger_.certificate(name_);
+    if (has == nullptr || !ledger_.is_needed(name_, shared_.now) ||
+        !shared_.has_come(has->facts.not_after - has->facts.life() / 6) ||
+        !shared_.has_come(record.warned_at + kWarningRepeat)) {
+        return false;
+    }
+    const std::string problem = status_of(ledger_, name_, shared_.now).problem;
+    const std::string text = fmt::format(
+        "the certificate of {} {} on {} UTC and has not been renewed{}",
+        name_,
+        has->facts.not_after > shared_.now ? "ends" : "ended",
+        minute_text(has->facts.not_after),
+        problem.empty() ? "" : ": " + problem
+    );
+    // Before it is stored: better twice than never.
+    shared_.warn(text);
+    shared_.effects.notices.push_back(text);
+    record.warned_at = shared_.now;
+    store(record);
+    return true;
+}
+
+void NameCare::finish(NameRecord record, const CertificateFacts& facts) {
+    const Authority* issuer = ledger_.authority_at(record.directory);
+    NameRecord next{
+        .name = name_,
+        .is_preview = record.is_preview,
+        .gone_since = record.gone_since,
+        .txt = record.txt,
+        .ordered_at = record.ordered_at,
+        .failed_at = record.failed_at,
+        .issued_at = record.issued_at,
+        .certificate = facts.id,
+        .last_order = record.order,
+        .issuer = issuer != nullptr ? issuer->name : record.directory,
+        .issuer_directory = record.directory,
+        .renew_at = usual_renewal(name_, facts)
+    };
+    note_time(next.issued_at, shared_.now);
+    const std::string line = fmt::format(
+        "{}: certificate from {}, until {}", name_, next.issuer, to_rfc3339(facts.not_after)
+    );
+    store(next, [this, line] {
+        progress_ = {};
+        checks_ = {};
+        shared_.tell(line);
+    });
+}
+
+// ---- renewal windows (RFC 9773)
+
+bool NameCare::fetch_window(const NameRecord& record) {
+    const StoredCertificate* has = ledger_.certificate(name_);
+    const Authority* issuer = ledger_.authority_at(record.issuer_directory);
+    if (has == nullptr || issuer == nullptr || has->facts.id != record.certificate ||
+        (!wants_window_ && !shared_.has_come(record.next_window_at))) {
+        return false;
+    }
+    const Directory* directory =
+        shared_.windows < kWindowsMax ? authorities_.reach(*issuer) : nullptr;
+    if (directory == nullptr) {
+        return true;
+    }
+    if (directory->renewal_info.empty() || record.certificate.starts_with('.')) {
+        NameRecord later = record;
+        later.next_window_at = shared_.now + kWindowAgeMax;
+        store(later, [this] { wants_window_ = false; });
+        return true;
+    }
+    ++shared_.windows;
+    is_busy_ = true;
+    const std::string url = directory->renewal_info + "/" + record.certificate;
+    authorities_.get(*issuer, url, [this, record](const Answer& answer) {
+        --shared_.windows;
+        is_busy_ = false;
+        take_window(record, answer);
+    });
+    return true;
+}
+
+void NameCare::take_window(NameRecord record, const Answer& answer) {
+    const StoredCertificate* has = ledger_.certificate(name_);
+    const WallTime now = shared_.now;
+    const Value suggested = member_of(body_of(answer.response), "suggestedWindow");
+    WallTime start = time_in(suggested, "start");
+    WallTime end = time_in(suggested, "end");
+    record.next_window_at = now + kWindowRetry;
+    if (answer.kind == Answer::Kind::Done && has != nullptr && !start.is_zero() && start < end) {
+        const Duration asked = request::retry_after(header_of(answer.response, "retry-after"), now);
+        record.next_window_at =
+            now + (asked > Duration{} ? std::clamp(asked, kWindowAgeMin, kWindowAgeMax)
+                                      : kWindowAgeUsual);
+        if (const std::vector window{start, end}; window != record.window) {
+            record.window = window;
+            if (end > has->facts.not_after) {
+                // No suggestion lets a certificate end.
+                end = usual_renewal(name_, has->facts);
+                start = std::min(std::max(start, now), end);
+            }
+            record.renew_at = start + nanoseconds(shared_.rng.between(0, (end - start).ns));
+        }
+        record.is_requested = wants_window_ && record.renew_at <= now;
+    }
+    store(record, [this] { wants_window_ = false; });
+}
+
+}  // namespace nl::acme

@@ -1,0 +1,180 @@
+#include "acme/orders.h"
+
+#include "acme/text.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::acme {
+namespace {
+
+/// Answers for handshakes that only show where a name leads; those of orders come on top.
+constexpr std::size_t kCheckDigestsMax = 256;
+/// Users' certificates end, and wildcards, without a change of the ledger.
+constexpr Duration kLookAtLeast = minutes(10);
+
+}  // namespace
+
+Orders::Orders(const Ledger& ledger, Keys& keys, Rng rng)
+    : shared_{ledger, keys, rng}, authorities_(shared_) {}
+
+NameCare& Orders::care_of(const std::string& name) {
+    return names_.try_emplace(name, name, shared_, authorities_).first->second;
+}
+
+Effects Orders::advance(WallTime now) {
+    shared_.now = now;
+    const Ledger& ledger = shared_.ledger;
+    if (ledger.index_of(kSettingsPath) != Index{}) {
+        for (const auto& [name, wanted] : ledger.wanted()) {
+            care_of(name);
+        }
+        for (const auto& [name, record] : ledger.records()) {
+            care_of(name);
+        }
+        shared_.has_come(now + kLookAtLeast);
+    }
+    std::erase_if(names_, [&](const auto& one) {
+        return one.second.is_idle() && !ledger.wanted().contains(one.first) &&
+               !ledger.records().contains(one.first);
+    });
+    for (auto& [name, care] : names_) {
+        care.advance();
+    }
+    authorities_.advance();
+    keep_answers();
+    answer_due();
+    return std::exchange(shared_.effects, {});
+}
+
+void Orders::ended(std::uint64_t call, const CallEnd& end, WallTime now) {
+    shared_.now = now;
+    auto under_way = shared_.calls.extract(call);
+    NL_ASSERT(!under_way.empty());
+    under_way.mapped()(end);
+}
+
+void Orders::keep_answers() {
+    const Ledger& ledger = shared_.ledger;
+    std::optional<Answers> answers;
+    if (ledger.settings().is_on && !ledger.thumbprint().empty()) {
+        answers = {.thumbprint = ledger.thumbprint()};
+        for (const auto& [name, care] : names_) {
+            std::string digest = care.digest();
+            if (!digest.empty() &&
+                (answers->digests.size() < kCheckDigestsMax || ledger.record(name).is_under_way)) {
+                answers->digests.emplace(name, std::move(digest));
+            }
+        }
+    }
+    const bool is_users = !ledger.answers() && ledger.index_of(kAnswersPath) != Index{};
+    if (is_writing_answers_ || is_users || answers == ledger.answers() ||
+        !shared_.has_come(next_write_)) {
+        return;
+    }
+    is_writing_answers_ = true;
+    const auto then = [this](const CallEnd& end) {
+        is_writing_answers_ = false;
+        if (end.result) {
+            failed_writes_ = 0;
+            return;
+        }
+        shared_.warn(
+            fmt::format("{} cannot be written: {}", kAnswersPath, end.result.error().message)
+        );
+        next_write_ = shared_.now + write_pause(failed_writes_++);
+    };
+    shared_.write(
+        std::string(kAnswersPath), answers ? std::optional(items_of(*answers)) : std::nullopt, then
+    );
+}
+
+// ---- for operators
+
+Result<void> Orders::check_renewal(const std::string& name, bool force) const {
+    const Ledger& ledger = shared_.ledger;
+    const NameRecord record = ledger.record(name);
+    if (!ledger.own_until(name, shared_.now).is_zero()) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "{} has a certificate of your own, which is never replaced",
+            name
+        );
+    }
+    if (!ledger.is_kept_valid(record, shared_.now)) {
+        return fail(
+            ErrorCode::NotFound,
+            "no service publishes {} as a name that can have a certificate",
+            printable(name)
+        );
+    }
+    if (const std::string obstacle = ledger.obstacle(name); !obstacle.empty()) {
+        return fail(ErrorCode::InvalidArgument, "{}", obstacle);
+    }
+    const auto issued = std::ranges::count_if(record.issued_at, [this](WallTime time) {
+        return shared_.now - time < kWeek;
+    });
+    if (!force && std::cmp_greater_equal(issued, kRenewalsUnasked)) {
+        return fail(
+            ErrorCode::Conflict,
+            "{} has had {} certificates in 7 days, and Let's Encrypt gives a name 5",
+            name,
+            issued
+        );
+    }
+    return {};
+}
+
+void Orders::renew(std::uint64_t ticket, const std::string& name, bool force, WallTime now) {
+    shared_.now = now;
+    const std::string wildcard = shared_.ledger.covering(name, now);
+    const std::string& ordered =
+        wildcard.empty() || !shared_.ledger.wanted().contains(name) ? name : wildcard;
+    if (auto allowed = check_renewal(ordered, force); !allowed) {
+        shared_.effects.replies.push_back({ticket, std::move(allowed)});
+        return;
+    }
+    care_of(ordered).renew(ticket);
+}
+
+void Orders::renew_due(std::uint64_t ticket, WallTime now) {
+    if (!shared_.ledger.settings().is_on) {
+        shared_.effects.replies.push_back(
+            {ticket, fail(ErrorCode::InvalidArgument, "{}", shared_.ledger.obstacle(""))}
+        );
+        return;
+    }
+    for (const auto& [name, record] : shared_.ledger.records()) {
+        care_of(name).ask_window();
+    }
+    due_.emplace_back(ticket, now + kDueWithin);
+}
+
+void Orders::answer_due() {
+    if (due_.empty()) {
+        return;
+    }
+    const auto left = std::ranges::count_if(names_, [](const auto& one) {
+        return one.second.waits_for_window();
+    });
+    std::erase_if(due_, [&](const auto& one) {
+        if (left == 0) {
+            shared_.effects.replies.push_back({one.first, {}});
+        } else if (shared_.has_come(one.second)) {
+            shared_.effects.replies.push_back(
+                {one.first,
+                 fail(
+                     ErrorCode::Timeout,
+                     "the authorities have not answered yet for {} of the names, and go on being "
+                     "asked",
+                     left
+                 )}
+            );
+        } else {
+            return false;
+        }
+        return true;
+    });
+}
+
+}  // namespace nl::acme

@@ -1,0 +1,113 @@
+#include "acme/status.h"
+
+#include <set>
+#include <utility>
+
+namespace nl::acme {
+namespace {
+
+Value shown_time(WallTime time) {
+    return time.is_zero() ? "" : to_rfc3339(time - nanoseconds(time.unix_ns % seconds(1).ns));
+}
+
+/// Of a name that is to get a certificate now.
+void add_progress(const Ledger& ledger, const NameRecord& record, WallTime now, NameStatus& out) {
+    out.state = "waiting";
+    if (std::string obstacle = ledger.obstacle(record.name); !obstacle.empty()) {
+        out.problem = std::move(obstacle);
+        return;
+    }
+    const Authority& authority = ledger.authority_for(record, now);
+    const Hold hold =
+        record.is_under_way ? ledger.pause_of(authority, record.name) : ledger.hold(record, now);
+    const auto wanted = ledger.wanted().find(record.name);
+    const bool is_served = wanted != ledger.wanted().end() && wanted->second.is_served;
+    out.authority = authority.name;
+    out.problem = record.problem;
+    if (hold.until > now) {
+        out.next_attempt = hold.until;
+        out.problem = hold.problem.empty() ? record.problem : hold.problem;
+    } else if (record.is_under_way || record.is_requested || is_served ||
+               ledger.challenges(record).front() == "dns") {
+        out.state = "ordering";
+    } else {
+        out.problem = fmt::format(
+            "{} has no healthy instance, and is ordered as soon as it has one", record.name
+        );
+    }
+}
+
+}  // namespace
+
+NameStatus status_of(const Ledger& ledger, const std::string& name, WallTime now) {
+    if (const WallTime until = ledger.own_until(name, now); !until.is_zero()) {
+        return {.name = name, .state = "own", .not_after = until};
+    }
+    const StoredCertificate* has = ledger.certificate(name);
+    if (const std::string wildcard = ledger.covering(name, now); !wildcard.empty()) {
+        NameStatus out = status_of(ledger, wildcard, now);
+        out.name = name;
+        if (out.not_after.is_zero() && has != nullptr) {
+            out.not_after = has->facts.not_after;
+        }
+        return out;
+    }
+    const NameRecord record = ledger.record(name);
+    NameStatus out{.name = name, .state = "valid", .authority = record.issuer};
+    out.attempts = record.attempts;
+    if (has != nullptr) {
+        out.not_after = has->facts.not_after;
+    }
+    if (!ledger.is_kept_valid(record, now)) {
+        out.state = out.not_after > now ? "valid" : "waiting";
+        out.problem = fmt::format("{} is not published any more, and is not renewed", name);
+        return out;
+    }
+    out.renew_at = ledger.due_at(record);
+    if (record.is_under_way || out.renew_at <= now) {
+        add_progress(ledger, record, now, out);
+    } else if (!ledger.settings().is_on) {
+        out.problem = ledger.obstacle(name);
+    }
+    return out;
+}
+
+Value status_list(const Ledger& ledger, std::string_view ns, std::string_view only, WallTime now) {
+    std::set<std::string> names;
+    for (const auto& [host, namespaces] : ledger.claims()) {
+        if ((ns.empty() || namespaces.contains(ns)) &&
+            (ledger.wanted().contains(host) || !ledger.own_until(host, now).is_zero())) {
+            names.insert(host);
+        }
+    }
+    if (ns.empty()) {
+        for (const auto& [name, wanted] : ledger.wanted()) {
+            names.insert(name);
+        }
+        for (const auto& [name, record] : ledger.records()) {
+            if (ledger.certificate(name) != nullptr) {
+                names.insert(name);
+            }
+        }
+    }
+    Value::List out;
+    for (const std::string& name : names) {
+        if (!only.empty() && name != only) {
+            continue;
+        }
+        const NameStatus one = status_of(ledger, name, now);
+        out.emplace_back(Value::Map{
+            {"Name", one.name},
+            {"State", one.state},
+            {"Authority", one.authority},
+            {"NotAfter", shown_time(one.not_after)},
+            {"RenewAt", shown_time(one.renew_at)},
+            {"Attempts", one.attempts},
+            {"NextAttempt", shown_time(one.next_attempt)},
+            {"Problem", one.problem}
+        });
+    }
+    return out;
+}
+
+}  // namespace nl::acme

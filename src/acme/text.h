@@ -1,0 +1,29 @@
+#pragma once
+// Reading what others wrote, where anything that is missing or of another kind is empty, and
+// writing times for people. Internal to acme.
+
+#include "base/time.h"
+#include "base/value.h"
+
+#include <cstdint>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace nl::acme {
+
+const Value& member_of(const Value& object, std::string_view name);
+std::string text_in(const Value& object, std::string_view name);
+const Value::List& list_in(const Value& object, std::string_view name);
+std::vector<std::string> texts_in(const Value& object, std::string_view name);
+WallTime time_in(const Value& object, std::string_view name);
+std::string item_of(const StringMap& items, std::string_view name);
+std::int64_t number_in(std::string_view text);
+
+/// One short line without control characters.
+std::string printable(std::string_view text);
+/// "3 January" and "24 December 04:10", in UTC.
+std::string day_text(WallTime time);
+std::string minute_text(WallTime time);
+
+}  // namespace nl::acme
