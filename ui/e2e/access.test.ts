@@ -44,7 +44,9 @@ afterAll(async () => {
 test('a wrong token is refused in words, the right one leads back to the page one came from', async () => {
   const { page, check } = await visit(`${agent.url}/ui/jobs?search=ca`, {}, [/^\/v1\//]);
   await page.getByRole('main').getByRole('link', { name: 'Sign in' }).click();
-  await page.getByLabel('Token').fill('00000000-0000-0000-0000-000000000000');
+  // The field waits for what is typed.
+  await expect.poll(() => page.getByLabel('Token').evaluate((one) => one === document.activeElement)).toBe(true);
+  await page.keyboard.type('00000000-0000-0000-0000-000000000000');
   await page.getByRole('button', { name: 'Sign in' }).click();
   await page.getByText('The servers do not accept this token').waitFor();
   await page.getByLabel('Token').fill(reader);

@@ -127,8 +127,9 @@ test('a canary that crashes says so in every place, and so does what it leaves',
   await reason.waitFor();
 
   await page.getByRole('link', { name: 'hasty' }).first().click();
-  await page.getByRole('button', { name: 'Fail the update' }).click();
-  await page.getByRole('dialog').getByRole('button', { name: 'Fail' }).click();
+  // As when its deadline passes.
+  const { ID } = await agent.call<{ ID: string }>('GET', '/v1/job/hasty/deployment');
+  await agent.call('PUT', `/v1/deployment/fail/${ID}`, {});
   const left = page.getByText('the update to version 1 failed, version 0 runs');
   await left.waitFor();
   await page.getByText('cannot open shop.conf').waitFor();

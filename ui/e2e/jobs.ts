@@ -40,6 +40,29 @@ job ${JSON.stringify(name)} {
 `;
 }
 
+/** Of a group: nothing is tried again. */
+export const ONCE =
+  'restart {\n attempts = 0\n mode = "fail"\n }\n reschedule {\n attempts = 0\n unlimited = false\n }';
+
+/** A group of a workflow. */
+export function step(name: string, script: string, more = ''): string {
+  return `group "${name}" {
+    ${more}
+    ${ONCE}
+    task "${name}" {
+      driver = "raw_exec"
+      config {
+        command = "/bin/sh"
+        args    = ["-ec", ${JSON.stringify(script)}]
+      }
+      resources {
+        cpu    = 20
+        memory = 32
+      }
+    }
+  }`;
+}
+
 export const SLEEPS = 'echo ready; exec sleep 1000';
 
 export const CRASHES = shellJob('crash', {

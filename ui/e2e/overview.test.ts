@@ -119,7 +119,7 @@ test('a run of the night that failed is named until a later one went well', asyn
   await page.getByRole('region', { name: 'Log' }).getByText('no space left').waitFor();
   await page.goBack();
   await trouble.getByRole('link', { name: 'nightly' }).click();
-  await page.getByRole('heading', { name: /^nightly\/periodic-/ }).waitFor();
+  await page.getByRole('heading', { name: /^nightly, \w{3} \d+ \w{3}, \d\d:\d\d$/ }).waitFor();
   await page.goBack();
   await shots(agent, [['overview-runs', '/ui/', 'exit code 7']]);
   await agent.run(nightly('true'));

@@ -1,25 +1,6 @@
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Agent, closeBrowser, shots, until, visit } from './agent';
-
-const ONCE = 'restart {\n attempts = 0\n mode = "fail"\n }\n reschedule {\n attempts = 0\n unlimited = false\n }';
-
-function step(name: string, script: string, more = ''): string {
-  return `group "${name}" {
-    ${more}
-    ${ONCE}
-    task "${name}" {
-      driver = "raw_exec"
-      config {
-        command = "/bin/sh"
-        args    = ["-ec", ${JSON.stringify(script)}]
-      }
-      resources {
-        cpu    = 20
-        memory = 32
-      }
-    }
-  }`;
-}
+import { step } from './jobs';
 
 /** Publishing fails until the file is there. */
 const release = (folder: string) => `job "release" {

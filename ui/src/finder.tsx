@@ -1,7 +1,9 @@
-// Search and commands in one field: "web", "logs web", "drain node-7", "servers". Ctrl K opens it everywhere.
+// Search and commands in one field: "web", "logs web", "restart web", "drain node-7", "servers". Ctrl K opens it everywhere.
 import { useEffect, useMemo, useState } from 'preact/hooks';
 import { api } from './data/client';
-import { useRights } from './data/rights';
+import { type May, useRights } from './data/rights';
+import { type Command, commandOf } from './logic/commands';
+import { complain, notify } from './parts/notice';
 import './finder.css';
 import { finderOpen, helpOpen, PLACES } from './keys';
 import { go } from './location';
@@ -25,53 +27,68 @@ interface Hit {
   text: string;
   kind: string;
   target: string;
+  /** Done there, after a question. */
+  act?: () => void;
 }
 
 const PAUSE_MS = 120;
 const TERM_MIN = 2;
 const OF_KIND_MAX = 8;
 
+interface Verb {
+  icon: IconName;
+  text: string;
+  /** The job's own page if it names none. */
+  target?: (id: string, namespace: string) => string;
+  /** Of those that change the job: one of these capabilities. */
+  needs?: string[];
+}
+
 /** What a first word does with the jobs that the rest finds. */
-const VERBS: Record<string, { icon: IconName; text: string; target: (id: string, namespace: string) => string }> = {
+const VERBS: Record<string, Verb> = {
   logs: { icon: 'logs', text: 'Logs of', target: (id, namespace) => to.job(id, namespace, 'logs') },
-  terminal: { icon: 'terminal', text: 'Terminal in', target: (id, namespace) => to.exec(id, namespace) },
-  edit: {
-    icon: 'edit',
-    text: 'Edit',
-    target: (id, namespace) => to.edit(id, namespace),
-  },
+  terminal: { icon: 'terminal', text: 'Terminal in', target: to.exec },
+  edit: { icon: 'edit', text: 'Edit', target: to.edit },
   versions: { icon: 'jobs', text: 'Versions of', target: (id, namespace) => to.job(id, namespace, 'versions') },
+  restart: { icon: 'restart', text: 'Restart', needs: ['alloc-lifecycle'] },
+  stop: { icon: 'stop', text: 'Stop', needs: ['submit-job'] },
+  start: { icon: 'play', text: 'Start', needs: ['submit-job'] },
+  scale: { icon: 'plus', text: 'Scale', needs: ['scale-job', 'submit-job'] },
+  promote: { icon: 'up', text: 'Promote', needs: ['submit-job'] },
+  'roll back': { icon: 'restart', text: 'Roll back', needs: ['submit-job'] },
 };
 
-function hitsOf(answer: FuzzyAnswer, verb: string): Hit[] {
-  const out: Hit[] = [];
+function jobHit({ ID, Scope }: Found, command: Command, may: May): Hit {
+  const [namespace = 'default', id = ID] = Scope ?? [];
+  const { icon = 'jobs', text = '', target = to.job, needs } = VERBS[command.verb] ?? {};
+  const act = () => {
+    if (needs?.every((one) => may(one, namespace))) {
+      notify({ tone: 'off', text: `Your token lacks ${needs[0]}` });
+    } else {
+      import('./commands').then(({ carryOut }) => carryOut(command, { ID: id, Namespace: namespace })).catch(complain);
+    }
+  };
+  return {
+    icon,
+    text: `${text} ${ID}${command.count === undefined ? '' : ` to ${command.count}`}`.trim(),
+    kind: namespace === 'default' ? 'job' : `job in ${namespace}`,
+    target: target(id, namespace),
+    ...(needs && { act }),
+  };
+}
+
+function hitsOf(answer: FuzzyAnswer, command: Command, may: May): Hit[] {
+  const { verb } = command;
   const of = (kind: string) => (answer.Matches?.[kind] ?? []).slice(0, OF_KIND_MAX);
   const action = VERBS[verb];
-  for (const { ID, Scope } of of('jobs')) {
-    const [namespace = 'default', id = ID] = Scope ?? [];
-    if (action) {
-      out.push({
-        icon: action.icon,
-        text: `${action.text} ${ID}`,
-        kind: namespace,
-        target: action.target(id, namespace),
-      });
-    } else {
-      out.push({
-        icon: 'jobs',
-        text: ID,
-        kind: namespace === 'default' ? 'job' : `job in ${namespace}`,
-        target: to.job(id, namespace),
-      });
-    }
-  }
+  const out = verb === 'drain' ? [] : of('jobs').map((one) => jobHit(one, command, may));
   for (const { ID, Scope } of of('nodes')) {
     const id = Scope?.[0] ?? ID;
     if (verb === 'drain')
       out.push({ icon: 'nodes', text: `Drain ${ID}`, kind: 'node', target: `${to.node(id)}?drain=ask` });
     else if (!action) out.push({ icon: 'nodes', text: ID, kind: 'node', target: to.node(id) });
   }
-  if (!action) {
+  if (!verb) {
     for (const { ID, Scope } of of('allocs')) {
       const id = Scope?.[1] ?? ID;
       out.push({ icon: 'activity', text: ID, kind: `allocation ${short(id)}`, target: to.allocation(id) });
@@ -80,12 +97,12 @@ function hitsOf(answer: FuzzyAnswer, verb: string): Hit[] {
       const [namespace = 'default', job = ''] = Scope ?? [];
       out.push({ icon: 'jobs', text: ID, kind: `group of ${job}`, target: to.group(job, namespace, ID) });
     }
-    for (const { ID, Scope } of of('services')) {
+    for (const { ID } of of('services')) {
       out.push({
         icon: 'services',
         text: ID,
         kind: 'service',
-        target: `/ui/services?search=${encodeURIComponent(ID)}&namespace=${Scope?.[0] ?? ''}`,
+        target: `/ui/services?search=${encodeURIComponent(ID)}`,
       });
     }
   }
@@ -124,19 +141,21 @@ export function Finder() {
 
 function Open() {
   const [text, setText] = useState('');
-  const [found, setFound] = useState<Hit[]>([]);
+  const [found, setFound] = useState<{ of: string; hits: Hit[] }>({ of: '', hits: [] });
+  /** Enter came before the answer to what was typed. */
+  const [entered, setEntered] = useState(false);
   const [chosen, setChosen] = useState(0);
   const close = () => {
     finderOpen.value = false;
   };
   const { may, unknown } = useRights();
   const finds = !may('read-job') || !may('node:read');
+  // biome-ignore lint/correctness/useExhaustiveDependencies: `may` is made anew each time
   useEffect(() => {
-    const words = text.trim().split(/\s+/);
-    const verb = words.length > 1 && (words[0] ?? '') in { ...VERBS, drain: 1 } ? (words.shift() as string) : '';
-    const term = words.join(' ');
+    const command = commandOf(text, [...Object.keys(VERBS), 'drain']);
+    const { term } = command;
     if (term.length < TERM_MIN || !finds) {
-      setFound([]);
+      setFound({ of: text, hits: [] });
       return;
     }
     const stop = new AbortController();
@@ -147,8 +166,8 @@ function Open() {
         body: { Text: term, Context: 'all', Namespace: '*' },
         signal: stop.signal,
       }).then(
-        ({ body }) => setFound(hitsOf(body, verb)),
-        () => undefined,
+        ({ body }) => setFound({ of: text, hits: hitsOf(body, command, may) }),
+        () => stop.signal.aborted || setFound({ of: text, hits: [] }),
       );
     }, PAUSE_MS);
     return () => {
@@ -159,7 +178,7 @@ function Open() {
   const hits = useMemo(() => {
     const pages = PAGES.filter((one) => !one.needs || unknown || !may(one.needs));
     const term = text.trim().toLowerCase();
-    return [...pages.filter((one) => one.words.includes(term)).slice(0, term ? 3 : pages.length), ...found];
+    return [...pages.filter((one) => one.words.includes(term)).slice(0, term ? 3 : pages.length), ...found.hits];
   }, [text, found, may, unknown]);
   const at = Math.min(chosen, hits.length - 1);
   useEffect(() => {
@@ -169,8 +188,17 @@ function Open() {
     if (hit) {
       close();
       go(hit.target);
+      hit.act?.();
     }
   };
+  // A page is known at once; what the servers found for an older text is not what is meant.
+  const settled = found.of === text || hits[at]?.kind === 'page';
+  useEffect(() => {
+    if (entered && settled) {
+      setEntered(false);
+      take(hits[at]);
+    }
+  });
   return (
     <Dialog title="Search" onClose={close}>
       <div class="finder">
@@ -184,11 +212,12 @@ function Open() {
           aria-controls="finder-hits"
           aria-activedescendant={`finder-${at}`}
           aria-label="Search or command"
-          placeholder="web · logs web · node-1 · servers"
+          placeholder="web · logs web · restart web · scale web 3 · node-1"
           value={text}
           onInput={(event) => {
             setText(event.currentTarget.value);
             setChosen(0);
+            setEntered(false);
           }}
           onKeyDown={(event) => {
             const by = { ArrowDown: 1, ArrowUp: -1 }[event.key];
@@ -197,7 +226,7 @@ function Open() {
               setChosen((at + by + hits.length) % Math.max(1, hits.length));
             } else if (event.key === 'Enter') {
               event.preventDefault();
-              take(hits[at]);
+              setEntered(true);
             }
           }}
         />
@@ -222,6 +251,7 @@ function Open() {
             <p class="dim">{text.trim().length < TERM_MIN ? 'Two letters at least' : 'Nothing is called like that'}</p>
           )}
         </div>
+        <p class="dim finder-verbs">Before a name: {[...Object.keys(VERBS), 'drain'].join(' · ')}</p>
       </div>
     </Dialog>
   );

@@ -52,10 +52,11 @@ function NamespaceMenu() {
     return null;
   }
   // From a page with things of one namespace it leads to the jobs of the other.
-  const choose = (name: string) =>
-    ownNamespace.value
-      ? go(`/ui/jobs${name ? `?namespace=${encodeURIComponent(name)}` : ''}`)
-      : setParams({ namespace: name });
+  const choose = (name: string) => {
+    listNamespace.value = name;
+    if (ownNamespace.value) go('/ui/jobs');
+    else setParams({ namespace: name });
+  };
   const items = [{ Name: '*', Description: '' }, ...data].map((one) => ({
     text: one.Name === '*' ? 'All namespaces' : one.Name,
     checked: one.Name === chosen,

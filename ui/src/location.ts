@@ -48,6 +48,10 @@ export function go(target: string, how: 'push' | 'replace' = 'push'): void {
   if (region && !next.searchParams.has('region')) {
     next.searchParams.set('region', region);
   }
+  const chosen = listNamespace.value;
+  if (chosen && !next.searchParams.has('namespace') && !next.pathname.includes('@')) {
+    next.searchParams.set('namespace', chosen);
+  }
   if (target.startsWith('/ui/settings/tokens') && place.value.page !== 'settings') {
     rememberReturn(path.value + here.value.search);
   }
@@ -92,7 +96,7 @@ const WITH_OWN_NAMESPACE = new Set([
   'run',
 ]);
 /** Whether the page shows things of one namespace, whatever is chosen for lists. */
-export const ownNamespace = computed(() => WITH_OWN_NAMESPACE.has(place.value.page));
+export const ownNamespace = computed(() => WITH_OWN_NAMESPACE.has(place.value.page) || !!place.value.namespace);
 /** That of the lists, also while another page is shown; "" for all. */
 export const listNamespace = signal('');
 effect(() => {
@@ -125,10 +129,6 @@ addEventListener('click', (event) => {
   if (url.hash && url.pathname + url.search === location.pathname + location.search) {
     document.getElementById(url.hash.slice(1))?.focus();
     return;
-  }
-  const chosen = listNamespace.value;
-  if (chosen && !url.searchParams.has('namespace') && !url.pathname.includes('@')) {
-    url.searchParams.set('namespace', chosen);
   }
   go(url.pathname.slice(settings.path.length) + url.search + url.hash);
 });

@@ -7,6 +7,7 @@ import './data/jobs';
 import './parts/bar';
 import './parts/search';
 import './parts/table';
+import { loadAnew } from './code';
 import { exchangeOneTimeToken } from './data/client';
 import { startLive } from './data/live';
 import { useRights } from './data/rights';
@@ -18,7 +19,8 @@ import { entryOf } from './navigation';
 import { loadPage } from './pages';
 import { Questions } from './parts/dialog';
 import { Notices, notify } from './parts/notice';
-import { Refused } from './parts/page';
+import { Page, Refused } from './parts/page';
+import { Empty } from './parts/small';
 import type { Place } from './router';
 import { applyLook } from './settings';
 
@@ -30,50 +32,48 @@ interface Shown {
 // The page before stays until the next one's code is there: nothing flashes, nothing is empty.
 const shown = signal<Shown | undefined>(undefined);
 
-/** Servers of two versions behind one address: a part that is not found makes the page load itself again, once. */
-function loadedAnew(): boolean {
-  const key = 'loadedAnew';
-  try {
-    const before = Number(sessionStorage.getItem(key) ?? 0);
-    sessionStorage.setItem(key, String(Date.now()));
-    if (Date.now() - before > 10_000) {
-      location.reload();
-      return true;
-    }
-  } catch {}
-  return false;
+/** In place of a page whose code has not come. */
+function Away({ place: its }: { place: Place }) {
+  return (
+    <Page title={entryOf(its)?.text ?? 'Not loaded yet'}>
+      <Empty title="The agent cannot be reached">
+        <p>This page opens by itself when the agent is back. Pages that you have seen still show what they knew.</p>
+      </Empty>
+    </Page>
+  );
 }
 
 effect(() => {
   const next = place.value;
+  const show = (Body: Shown['Page']) => {
+    if (place.value === next) {
+      shown.value = { place: next, Page: Body };
+    }
+  };
   loadPage(next).then(
-    ({ default: Page }) => {
-      if (place.value === next) {
-        shown.value = { place: next, Page };
-      }
-    },
-    (error: unknown) => {
-      if (!loadedAnew()) {
-        notify({ tone: 'bad', text: `The page could not be loaded: ${error}` });
-      }
+    (code) => show(code.default),
+    async (error: unknown) => {
+      show(Away);
+      await loadAnew();
+      notify({ tone: 'bad', text: `The page could not be loaded: ${error}` });
     },
   );
 });
 
 /** What the caller may not read is not asked for, whatever link led here. */
-function Guarded({ place: its, Page }: Shown) {
+function Guarded({ place: its, Page: Body }: Shown) {
   const { rights, unknown, may } = useRights();
   const entry = entryOf(its);
   // Who may submit jobs need not be able to read any.
   const writes = ['run', 'templates'].includes(its.page) && !param('edit') && !param('copy');
   if (!entry?.needs || unknown || writes) {
-    return <Page place={its} />;
+    return <Body place={its} />;
   }
   if (!rights) {
     return null;
   }
   const lacks = rights.ACLEnabled && may(entry.needs);
-  return lacks ? <Refused title={entry.text} capability={lacks} /> : <Page place={its} />;
+  return lacks ? <Refused title={entry.text} capability={lacks} /> : <Body place={its} />;
 }
 
 function App() {

@@ -130,7 +130,7 @@ export function parsePath(path: string): Place {
   const named = { id: (monitor ? rest.slice(0, -1) : rest).join('/'), tab: monitor ? 'monitor' : '' };
   const list = LISTS[area];
   if (list) {
-    return place(list, { id: rest.join('/') });
+    return place(list, list === 'services' ? splitId(rest.join('/')) : { id: rest.join('/') });
   }
   switch (area) {
     case 'evaluations':
@@ -211,7 +211,7 @@ export const to = {
     `/ui/storage/volumes/${kind}/${part(id)}@${part(namespace)}`,
   plugin: (id: string): string => `/ui/storage/plugins/${part(id)}`,
   administration: (what: string, id = ''): string => `/ui/administration/${what}${id ? `/${part(id)}` : ''}`,
-  service: (name: string, namespace: string): string => `/ui/services/${part(name)}${query({ namespace })}`,
+  service: (name: string, namespace: string): string => `/ui/services/${part(name)}@${part(namespace)}`,
   /** Among the others of its job. */
   deployment: (id: string, job: string, namespace: string): string =>
     `${to.job(job, namespace, 'deployments')}${query({ deployment: id })}`,

@@ -25,7 +25,7 @@ const EVAL_WAIT = '20s';
 /** Blocking reads of an evaluation or deployment before the notice stops waiting for it. */
 const FOLLOW_MAX = 40;
 
-interface Named {
+export interface Named {
   ID: string;
   Namespace: string;
 }
@@ -175,7 +175,13 @@ async function changeJob(
     void followEvaluation(job, body.EvalID, doing, done, over);
     return true;
   } catch (error) {
-    notify({ tone: 'bad', text: `${job.ID}: ${(error as Error).message}`, ...about(job) });
+    const { message } = error as Error;
+    notify({
+      ...(message.includes('due to active deployment')
+        ? { tone: 'wait', text: `${job.ID} is being updated: its count can change when that has ended` }
+        : { tone: 'bad', text: `${job.ID}: ${message}` }),
+      ...about(job),
+    });
     return false;
   }
 }
@@ -306,20 +312,6 @@ export const promote = (deployment: Deployment): Promise<boolean> =>
       }),
     { ID: deployment.JobID, Namespace: deployment.Namespace },
   );
-
-export async function failDeployment(deployment: Deployment): Promise<void> {
-  const reply = await ask({
-    title: 'Fail this deployment?',
-    effect: `Stops the update of ${deployment.JobID}. With auto_revert the last stable version comes back.`,
-    action: 'Fail',
-    danger: true,
-  });
-  if (reply) {
-    await attempt('Failing the deployment', 'The deployment has failed as asked', () =>
-      api(`/v1/deployment/fail/${deployment.ID}`, { method: 'PUT', body: {} }),
-    );
-  }
-}
 
 interface Alloc {
   ID: string;

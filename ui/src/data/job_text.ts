@@ -56,13 +56,19 @@ export async function planJob(job: Job, signal?: AbortSignal): Promise<JobPlanRe
   return body;
 }
 
-/** Refused if somebody else has changed the job since it was planned. */
-export async function registerPlanned(job: Job, source: Source, index: number): Promise<JobRegisterResponse> {
+/** Refused if somebody else has changed the job since it was planned. `resume`: unchanged steps keep their results. */
+export async function registerPlanned(
+  job: Job,
+  source: Source,
+  index: number,
+  resume = false,
+): Promise<JobRegisterResponse> {
   const { body } = await api<JobRegisterResponse>('/v1/jobs', {
     method: 'PUT',
     query: { namespace: job.Namespace || 'default' },
     body: {
       Job: job,
+      ...(resume && { Resume: true }),
       EnforceIndex: true,
       JobModifyIndex: index,
       Submission: { Source: source.text, Format: isJson(source.text) ? 'json' : 'hcl2', Variables: source.variables },

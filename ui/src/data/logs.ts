@@ -179,6 +179,7 @@ export class LogFeed {
     let stream = this.#streams.get(key);
     // More was written without a connection than the next one brings: what stands before is read when it is asked for.
     const anew = stream && stream.connection !== this.#connections && isGap(stream.seen, begin);
+    const live = !!stream && !anew && !this.#opening;
     if (!stream || anew) {
       let from = begin;
       if (begin % FILE > 0) {
@@ -208,6 +209,7 @@ export class LogFeed {
     stream.seen = Math.max(stream.seen, end);
     stream.connection = this.#connections;
     const found = stream.reader.feed(data);
+    if (live) for (const line of found) line.live = true;
     // A node may take long to answer for an instance that has ended.
     if (this.#opening || (stream.order > 0 && stream.order < this.#opened))
       this.store.insert(found, this.#below(stream));

@@ -67,3 +67,9 @@ export function progress(
     };
   });
 }
+
+/** Where a roll back leads: the newest earlier version that was stable, else the one before. `versions`: the newest first. */
+export function versionBefore<T extends { Stable: boolean; Stop: boolean }>(versions: T[]): T | undefined {
+  const earlier = versions.slice(1).filter((one) => !one.Stop);
+  return earlier.find((one) => one.Stable) ?? earlier[0];
+}

@@ -66,3 +66,18 @@ export function time(value: number | string | null | undefined): number {
   const ms = Date.parse(value);
   return Number.isNaN(ms) || ms <= 0 ? 0 : ms;
 }
+
+/** "Tue 22 Dec, 02:30". */
+export function dayAndTime(ms: number, zone: 'local' | 'utc'): string {
+  const d = new Date(ms);
+  const [weekday, day, month] = new Date(zone === 'utc' ? ms : ms - d.getTimezoneOffset() * 60_000)
+    .toUTCString()
+    .split(/,? /);
+  return `${weekday} ${Number(day)} ${month}, ${exact(ms, zone).slice(11, 16)}${zone === 'utc' ? ' UTC' : ''}`;
+}
+
+/** The job that launched this one, and for which time, as its id tells; undefined for other jobs. */
+export function launchOf(id: string): { parent: string; at: number } | undefined {
+  const found = /^(.+)\/(?:periodic|dispatch)-(\d{9,11})(?:-[^/]*)?$/.exec(id);
+  return found ? { parent: found[1] ?? '', at: Number(found[2]) * 1000 } : undefined;
+}

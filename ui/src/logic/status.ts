@@ -167,7 +167,9 @@ export function noRoom(evaluation: Pick<Evaluation, 'FailedTGAllocs'>): string {
       said.push(`${plural(count, 'node')} without enough ${what}`);
     }
     for (const [what, count] of Object.entries(metric.ConstraintFiltered ?? {})) {
-      said.push(`${plural(count, 'node')} ${count === 1 ? 'does' : 'do'} not meet ${what}`);
+      // Beside the job's constraints, which name a value of the node, stand the scheduler's own reasons.
+      const verb = what.includes('${') ? `${count === 1 ? 'does' : 'do'} not meet` : 'left out:';
+      said.push(`${plural(count, 'node')} ${verb} ${what}`);
     }
     for (const what of metric.QuotaExhausted ?? []) {
       said.push(`quota used up: ${what}`);

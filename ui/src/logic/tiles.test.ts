@@ -21,3 +21,7 @@ test('every tile is found at its own place, and none between them', () => {
 test('a narrow window has one tile in a row, no wider than itself', () => {
   expect(gridOf(120, { width: 200, height: 70, gap: 8 })).toMatchObject({ columns: 1, width: 120 });
 });
+
+test('a few large tiles fill the width', () => {
+  expect(gridOf(1208, { width: 200, height: 70, gap: 8 }, 2)).toMatchObject({ columns: 2, width: 600 });
+});

@@ -7,12 +7,12 @@ export interface Grid {
   gap: number;
 }
 
-/** As many tiles in a row as fit; wide ones share the room that is left. */
-export function gridOf(room: number, tile: { width: number; height: number; gap: number }): Grid {
-  const columns = Math.max(1, Math.floor((room + tile.gap) / (tile.width + tile.gap)));
+/** As many of `count` tiles in a row as fit; wide ones share the room that is left. */
+export function gridOf(room: number, tile: { width: number; height: number; gap: number }, count = room): Grid {
+  const columns = Math.max(1, Math.min(count, Math.floor((room + tile.gap) / (tile.width + tile.gap))));
   const left = room - columns * (tile.width + tile.gap) + tile.gap;
   // Small squares stay squares.
-  const width = tile.width > 60 ? Math.min(tile.width * 1.5, tile.width + left / columns) : tile.width;
+  const width = tile.width > 60 ? tile.width + left / columns : tile.width;
   return { columns, width: Math.min(width, room), height: tile.height, gap: tile.gap };
 }
 

@@ -17,7 +17,7 @@ import { terminalRefused } from '../logic/terminals';
 import { lazyPart } from '../parts/lazy';
 import { Menu, type MenuItem } from '../parts/menu';
 import { Page, Problem, Refused, Section } from '../parts/page';
-import { Action, Empty, StatusText, Time } from '../parts/small';
+import { Action, Empty, jobName, StatusText, Time } from '../parts/small';
 import { Tabs } from '../parts/tabs';
 import { type Place, to } from '../router';
 import JobOverview from './job/overview';
@@ -177,7 +177,7 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
 
   return (
     <Page
-      title={data.Name}
+      title={data.ParentID ? jobName(data.ID) : data.Name}
       below={
         <>
           {status && <StatusText status={status} />}
@@ -189,7 +189,8 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
           </span>
           {data.ParentID && (
             <span>
-              launched by <a href={href(to.job(data.ParentID, namespace))}>{data.ParentID}</a>
+              launched by <a href={href(to.job(data.ParentID, namespace))}>{data.ParentID}</a> as{' '}
+              <span class="mono">{data.ID.slice(data.ParentID.length + 1)}</span>
             </span>
           )}
         </>

@@ -20,6 +20,7 @@ import { to } from '../router';
 import './run.css';
 import { Command } from './run/command';
 import { Plan } from './run/plan';
+import { Resume } from './run/resume';
 import { saveTemplate, templatePath, useTemplates } from './run/templates';
 
 const Editor = lazyPart(() => import('../parts/editor'));
@@ -280,13 +281,13 @@ function Write({ source, newest, content, change, load, edited, done }: WritePro
     }
   };
 
-  const run = async () => {
+  const run = async (resume = false) => {
     if (!current) {
       return;
     }
     busy.value = true;
     try {
-      const { EvalID } = await registerPlanned(current.job, source, current.answer.JobModifyIndex);
+      const { EvalID } = await registerPlanned(current.job, source, current.answer.JobModifyIndex, resume);
       done();
       const named = { ID: current.job.ID, Namespace: namespace };
       void followEvaluation(named, EvalID, `Starting ${named.ID}`, `${named.ID} is registered`);
@@ -343,7 +344,7 @@ function Write({ source, newest, content, change, load, edited, done }: WritePro
         )}
         {/* The buttons come first: what is said of the text comes and goes below them, not under somebody's finger. */}
         {/* Plan also stands where the servers could not be asked yet, or refused: it asks them again. */}
-        {!empty && !wrong && (
+        {!empty && (
           <div class="row">
             {current ? (
               <Action
@@ -365,9 +366,22 @@ function Write({ source, newest, content, change, load, edited, done }: WritePro
               </Action>
             )}
             <span class="dim">
-              {current ? 'exactly what is planned below' : 'shows what would change; nothing runs yet'}
+              {current
+                ? 'exactly what is planned below'
+                : wrong
+                  ? 'when the findings below are corrected'
+                  : 'shows what would change; nothing runs yet'}
             </span>
           </div>
+        )}
+        {current && (
+          <Resume
+            job={current.job}
+            plan={current.answer}
+            refused={refused}
+            disabled={busy.value}
+            resume={() => void run(true)}
+          />
         )}
         {problem && <p class="problem">{problem.text}</p>}
         {findings.length > 0 && (
@@ -390,7 +404,7 @@ function Write({ source, newest, content, change, load, edited, done }: WritePro
           </ul>
         )}
         {!empty && !wrong && !current && !edited && job && !refused && <Taken id={job.ID} namespace={namespace} />}
-        {current && !wrong && <Plan answer={current.answer} />}
+        {current && !wrong && <Plan answer={current.answer} said={findings.map((one) => one.text)} />}
       </div>
     </div>
   );

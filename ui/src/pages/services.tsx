@@ -10,7 +10,7 @@ import { Filter, kept, Rest } from './shared/filter';
 import { isPublished, PublishedAt, ServiceDetails, serviceColumns } from './shared/services';
 
 export default function ServicesPage({ place }: { place: Place }) {
-  const list = useServices(namespace.value);
+  const list = useServices(place.namespace ?? namespace.value);
   const { rows, error, at } = list;
   if (place.id) {
     const service = rows?.find((one) => one.name === place.id);

@@ -5,7 +5,7 @@ import { useRights } from '../data/rights';
 import type { AllocListStub, JobStatusesJob, NodeListStub, ResourceTotals } from '../data/types';
 import { Age } from '../frame';
 import { go, href, namespace, param, setParams } from '../location';
-import { megabytes, megahertz, plural } from '../logic/format';
+import { launchOf, megabytes, megahertz, plural } from '../logic/format';
 import { nodeStatus } from '../logic/status';
 import { Menu } from '../parts/menu';
 import { Page, Problem, Section } from '../parts/page';
@@ -212,11 +212,15 @@ function tileOf(
     const value = reservedBy(one, measure.what);
     return {
       id: one.ID,
+      name: launchOf(one.JobID)?.parent ?? one.JobID,
       text: `${one.Name}\n${measure.format(value)} ${measure.text}`,
       share: total > 0 ? value / total : 0,
       marked: !!job,
     };
   });
+  const ofJobs = new Map<string, number>();
+  for (const { name, share } of blocks) ofJobs.set(name, (ofJobs.get(name) ?? 0) + share * total);
+  const largest = [...ofJobs].sort(([, a], [, b]) => b - a);
   const state = status.word === 'ready' ? '' : `\n${status.word}`;
   const facts = `${measure.format(reserved)} of ${measure.format(total)} ${measure.text}, ${plural(node.Usage?.Allocs ?? 0, 'allocation')}`;
   return {
@@ -226,6 +230,8 @@ function tileOf(
     text: `${node.Name}${state}\n${facts}`,
     share: total > 0 ? reserved / total : 0,
     blocks: blocks.sort((a, b) => b.share - a.share),
+    aside: `${measure.format(reserved)} of ${measure.format(total)}`,
+    below: largest.map(([name, value]) => `${name} ${measure.format(value)}`).join(' · '),
     faint: !!job && allocations.length === 0,
   };
 }

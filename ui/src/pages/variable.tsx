@@ -1,5 +1,5 @@
 // A variable: its values hidden until asked for, and the form that changes them.
-import { useState } from 'preact/hooks';
+import { useRef, useState } from 'preact/hooks';
 import { ApiError, api } from '../data/client';
 import { useRead } from '../data/read';
 import { mayVariable, useRights } from '../data/rights';
@@ -223,6 +223,15 @@ function Edit({ before, gone, namespace, path: given, done }: EditProps) {
   const [changed, setChanged] = useState(false);
   const settled = useUnsaved(changed);
 
+  // Who asks for another value types its name next.
+  const adds = useRef(false);
+  const focusAdded = (field: HTMLInputElement | null) => {
+    if (field && adds.current) {
+      adds.current = false;
+      field.focus();
+    }
+  };
+
   const current = (): Item[] | string => (json === undefined ? items : itemsOfJson(json));
   const change = (next: Item[]) => {
     setChanged(true);
@@ -351,6 +360,7 @@ function Edit({ before, gone, namespace, path: given, done }: EditProps) {
             <div key={at} class="item-edit">
               <input
                 class="input mono"
+                ref={at === items.length - 1 ? focusAdded : null}
                 aria-label={`Name ${at + 1}`}
                 placeholder="name"
                 autocomplete="off"
@@ -375,7 +385,14 @@ function Edit({ before, gone, namespace, path: given, done }: EditProps) {
             </div>
           ))}
           <div>
-            <Action kind="quiet" icon="plus" onClick={() => change([...items, { name: '', value: '' }])}>
+            <Action
+              kind="quiet"
+              icon="plus"
+              onClick={() => {
+                adds.current = true;
+                change([...items, { name: '', value: '' }]);
+              }}
+            >
               Another value
             </Action>
           </div>

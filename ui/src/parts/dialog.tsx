@@ -105,6 +105,8 @@ function Ask({
     <Dialog title={title} onClose={() => answer(undefined)}>
       <form
         class="ask"
+        // A key that is still held from what led here is no answer.
+        onKeyDown={(event) => event.repeat && event.key === 'Enter' && event.preventDefault()}
         onSubmit={(event) => {
           event.preventDefault();
           if (!typed || text === typed) {
@@ -163,7 +165,13 @@ function Ask({
           <button type="button" class="button" onClick={() => answer(undefined)}>
             Cancel
           </button>
-          <button class={`button main ${danger ? 'danger' : ''}`} type="submit" disabled={!!typed && text !== typed}>
+          <button
+            class={`button main ${danger ? 'danger' : ''}`}
+            type="submit"
+            disabled={!!typed && text !== typed}
+            // biome-ignore lint/a11y/noAutofocus: Enter answers a question that takes nothing away
+            autofocus={!danger && !typed}
+          >
             {action}
           </button>
         </div>

@@ -1,6 +1,7 @@
 // A part whose code is loaded when it is first shown.
 import type { ComponentType } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
+import { loadAnew } from '../code';
 
 const AGAIN_MS = 2000;
 
@@ -18,6 +19,7 @@ export function lazyPart<P extends object>(load: () => Promise<{ default: Compon
           },
           // The agent cannot be reached: it may come back.
           () => {
+            void loadAnew();
             timer = window.setTimeout(begin, AGAIN_MS);
           },
         );

@@ -5,9 +5,11 @@ import { param, setParams } from '../location';
 import { plural } from '../logic/format';
 import { ansiPieces, type LogLine, levelOf, matcher, placeOf, plainText, withContext } from '../logic/logs/log_lines';
 import type { LogStore } from '../logic/logs/log_store';
+import { byTime, carriesTimes, lineAtTime } from '../logic/logs/log_times';
 import { copyText } from './copy';
 import { Icon } from './icon';
 import './log_view.css';
+import { notify } from './notice';
 import { SearchField } from './search';
 import { Action } from './small';
 
@@ -108,7 +110,8 @@ export function LogView({ store, names, hidden, errors, empty, earlier, tools, p
   const shown = useMemo(() => {
     // A list of its own: places in it have to hold until it is drawn again, while lines come and go in the store.
     const kept = hidden?.size ? store.lines.filter((one) => !hidden.has(one.source)) : store.lines.slice();
-    return only && test ? withContext(kept, test, CONTEXT) : kept;
+    const ordered = byTime(kept, Date.now());
+    return only && test ? withContext(ordered, test, CONTEXT, true) : ordered;
   }, [version, hidden, only, test]);
   // biome-ignore lint/correctness/useExhaustiveDependencies: `version` stands for the lines
   const matches = useMemo(() => {
@@ -284,6 +287,20 @@ export function LogView({ store, names, hidden, errors, empty, earlier, tools, p
       void earlier?.(true, test);
     }
   });
+  // A time of day: it may be in any part of the log, so all is read first.
+  const [clock, setClock] = useState('');
+  useEffect(() => {
+    if (!clock) return;
+    const at = lineAtTime(shown, clock);
+    if (at >= 0) goTo(at);
+    else notify({ tone: 'off', text: `The log ends before ${clock}` });
+    setClock('');
+  });
+  const jump = async (wanted: string) => {
+    await earlier?.(true, test).catch(() => undefined);
+    store.draw();
+    setClock(wanted);
+  };
   // By name, so that an instance has one colour for all that it writes, and the same one the next time.
   const colours = useMemo(() => {
     const sorted = [...new Set(names)].sort();
@@ -333,6 +350,7 @@ export function LogView({ store, names, hidden, errors, empty, earlier, tools, p
             </Action>
           </>
         )}
+        {carriesTimes(shown) && <JumpField jump={jump} />}
         {store.short.value && (search || !following) && (
           <span class="dim">
             {store.short.value === 'all'
@@ -406,6 +424,21 @@ export function LogView({ store, names, hidden, errors, empty, earlier, tools, p
         </button>
       )}
     </div>
+  );
+}
+
+function JumpField({ jump }: { jump: (clock: string) => void }) {
+  return (
+    <input
+      class="input log-jump"
+      aria-label="Jump to a time"
+      title="A time of day as the lines have it, such as 02:14"
+      placeholder="Jump to 02:14"
+      pattern="([01]?\d|2[0-3])(:[0-5]\d){1,2}"
+      onKeyDown={({ key, currentTarget: field }) => {
+        if (key === 'Enter' && field.value && field.reportValidity()) jump(field.value);
+      }}
+    />
   );
 }
 

@@ -114,3 +114,6 @@ export function Notices() {
     </div>
   );
 }
+
+/** For `catch`: says the server's own sentence. */
+export const complain = (error: Error): void => void notify({ tone: 'bad', text: error.message });

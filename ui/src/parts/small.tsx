@@ -1,7 +1,7 @@
 // Small parts of every page: a status, a time, an id, a button that may be refused.
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
-import { exact, relative, short } from '../logic/format';
+import { dayAndTime, exact, launchOf, relative, short } from '../logic/format';
 import type { Status, Tone } from '../logic/status';
 import { times } from '../settings';
 import { copyText } from './copy';
@@ -45,6 +45,15 @@ export function Time({ at, never = '' }: { at: number; never?: string }) {
       {times.value === 'relative' ? relative(at, now.value) : exact(at, zone)}
     </time>
   );
+}
+
+/** A time as people name a run: "Tue 22 Dec, 02:30". */
+export const runTime = (at: number): string => dayAndTime(at, times.value === 'utc' ? 'utc' : 'local');
+
+/** A launch is called by its job and its time, any other job by its id. */
+export function jobName(id: string): string {
+  const launch = launchOf(id);
+  return launch ? `${launch.parent}, ${runTime(launch.at)}` : id;
 }
 
 /** Eight characters of an id; a click copies all of it. */

@@ -117,8 +117,8 @@ function useColumns<T>(
   return [shown, toggle];
 }
 
-/** 0 while the table is not drawn. */
-function useWidth(): [{ current: HTMLDivElement | null }, number] {
+/** Of a box; 0 while it is not drawn. */
+export function useWidth(): [{ current: HTMLDivElement | null }, number] {
   const ref = useRef<HTMLDivElement | null>(null);
   const [width, setWidth] = useState(0);
   useLayoutEffect(() => {
@@ -229,8 +229,10 @@ export function Table<T>(props: TableProps<T>) {
   const [box, width] = useWidth();
   const room = width - (selected ? SELECT_WIDTH : 0);
   const [shownColumns, toggle] = useColumns(name, columns, plain, room);
-  // Otherwise those without a width would get what the others leave: nothing.
-  const alike = widthOf(shownColumns, room, ROOM_MIN) > room;
+  // Otherwise those without a width would get what the others leave: nothing. So all give up the same share.
+  const needed = widthOf(shownColumns, room, ROOM_MIN);
+  const widthIn = (one: Column<T>) =>
+    needed > room && room > 0 ? `${(100 * widthOf([one], room, ROOM_MIN) * room) / needed / width}%` : one.width;
   const [own, setOwn] = useState(props.sort ?? '');
   const sort = (plain ? '' : param('sort')) || own;
   const [held, setHeld] = useState(false);
@@ -315,7 +317,7 @@ export function Table<T>(props: TableProps<T>) {
         <colgroup>
           {selected && <col style={{ width: `${SELECT_WIDTH}px` }} />}
           {shownColumns.map((one) => (
-            <col key={one.id} style={one.width && !alike ? { width: one.width } : {}} />
+            <col key={one.id} style={{ width: widthIn(one) }} />
           ))}
         </colgroup>
         <thead role="rowgroup">

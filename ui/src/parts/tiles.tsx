@@ -7,6 +7,8 @@ import './tiles.css';
 
 export interface Block {
   id: string;
+  /** Stands in it, where there is room. */
+  name: string;
   text: string;
   /** Of the whole tile, from 0 to 1. */
   share: number;
@@ -23,6 +25,9 @@ export interface Tile {
   share: number;
   /** What fills it, for large tiles. */
   blocks: Block[];
+  /** Of large tiles: beside the name, and below the blocks. */
+  aside: string;
+  below: string;
   /** Not part of what is looked for. */
   faint: boolean;
 }
@@ -31,9 +36,11 @@ export type TileSize = 'small' | 'middle' | 'large';
 const SIZES: Record<TileSize, { width: number; height: number; gap: number }> = {
   small: { width: 13, height: 13, gap: 2 },
   middle: { width: 30, height: 30, gap: 3 },
-  large: { width: 190, height: 58, gap: 8 },
+  large: { width: 340, height: 92, gap: 10 },
 };
 const TEXT_PX = 13;
+/** So few large tiles get a row each: the wider their blocks, the more of them have room for a name. */
+const ROWS_MAX = 4;
 
 interface TilesProps {
   tiles: Tile[];
@@ -51,7 +58,37 @@ function colours(): Colours {
 }
 
 /** Of a large tile: the bar below its name. */
-const barOf = (grid: Grid, x: number, y: number) => ({ x: x + 8, y: y + 32, width: grid.width - 16, height: 16 });
+const barOf = (grid: Grid, x: number, y: number) => ({ x: x + 10, y: y + 32, width: grid.width - 20, height: 28 });
+
+/** As much of a text as fits; nothing where that would be hardly any. */
+function write(c: CanvasRenderingContext2D, text: string, x: number, y: number, room: number): void {
+  let shown = text.slice(0, room / 4);
+  while (shown.length > 4 && c.measureText(shown).width > room) shown = `${shown.slice(0, -2)}…`;
+  if (c.measureText(shown).width <= room && (shown.length > 4 || shown === text)) c.fillText(shown, x, y);
+}
+
+function drawLarge(c: CanvasRenderingContext2D, colour: Colours, tile: Tile, bar: ReturnType<typeof barOf>): void {
+  const alpha = c.globalAlpha;
+  c.fillStyle = colour.line;
+  c.fillRect(bar.x, bar.y, bar.width, bar.height);
+  let from = bar.x;
+  for (const block of tile.blocks) {
+    const long = block.share * bar.width;
+    c.globalAlpha = alpha * (block.marked ? 1 : 0.4);
+    c.fillStyle = colour.accent;
+    c.fillRect(from, bar.y, Math.max(1, long - 1), bar.height);
+    c.globalAlpha = alpha;
+    c.fillStyle = block.marked ? colour.panel : colour.text;
+    write(c, block.name, from + 5, bar.y + 19, long - 9);
+    from += long;
+  }
+  c.fillStyle = colour.dim;
+  const aside = c.measureText(tile.aside).width + (tile.tone === 'good' ? 0 : 10);
+  c.fillText(tile.aside, bar.x + bar.width - aside, bar.y - 11);
+  write(c, tile.below, bar.x, bar.y + bar.height + 20, bar.width);
+  c.fillStyle = colour.text;
+  write(c, tile.name, bar.x, bar.y - 11, bar.width - aside - 10);
+}
 
 function draw(c: CanvasRenderingContext2D, grid: Grid, tiles: Tile[], size: TileSize): void {
   const colour = colours();
@@ -64,22 +101,7 @@ function draw(c: CanvasRenderingContext2D, grid: Grid, tiles: Tile[], size: Tile
     c.fillStyle = colour.panel;
     c.fillRect(x, y, width, height);
     if (size === 'large') {
-      const bar = barOf(grid, x, y);
-      c.fillStyle = colour.line;
-      c.fillRect(bar.x, bar.y, bar.width, bar.height);
-      let from = bar.x;
-      for (const block of tile.blocks) {
-        const long = block.share * bar.width;
-        c.globalAlpha = (tile.faint ? 0.35 : 1) * (block.marked ? 1 : 0.5);
-        c.fillStyle = colour.accent;
-        c.fillRect(from, bar.y, Math.max(1, long - 1), bar.height);
-        from += long;
-      }
-      c.globalAlpha = tile.faint ? 0.35 : 1;
-      c.fillStyle = colour.text;
-      let name = tile.name;
-      while (name.length > 3 && c.measureText(name).width > width - 34) name = `${name.slice(0, -2)}…`;
-      c.fillText(name, x + 8, y + 20);
+      drawLarge(c, colour, tile, barOf(grid, x, y));
     } else {
       const full = Math.min(1, tile.share) * height;
       c.globalAlpha *= 0.7;
@@ -127,7 +149,7 @@ export function Tiles({ tiles, size, onClick }: TilesProps) {
       query.removeEventListener('change', again);
     };
   }, []);
-  const grid = gridOf(Math.max(room, 1), SIZES[size]);
+  const grid = gridOf(Math.max(room, 1), SIZES[size], size === 'large' && tiles.length <= ROWS_MAX ? 1 : tiles.length);
   const height = Math.max(1, heightOf(grid, tiles.length));
   const look = theme.value;
   // biome-ignore lint/correctness/useExhaustiveDependencies: another theme has other colours

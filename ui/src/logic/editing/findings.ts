@@ -20,3 +20,11 @@ export function findingsOf(text: string): SpecFinding[] {
     ? found
     : [{ Severity: 'error', Summary: plain, Detail: '', Line: 0, Column: 0, EndLine: 0, EndColumn: 0 }];
 }
+
+/** Each of a plan's warnings, which come as "2 warnings:" and a line with a star for each. */
+export const warningsOf = (text: string): string[] =>
+  text
+    .replace(/^\s*\d+ warnings?.*:/, '')
+    .split(/^\s*\* /m)
+    .map((one) => one.trim())
+    .filter(Boolean);

@@ -8,6 +8,10 @@ export interface LogLine {
   text: string;
   /** Something that happened to the task, between the lines it wrote. */
   event?: boolean;
+  /** It arrived while somebody looked: its place is known without a time. */
+  live?: boolean;
+  /** What log_times.ts has read in it. */
+  time?: number;
 }
 
 /** Finds a line again whatever stands before it, and in whichever order its sources have answered. */
@@ -248,20 +252,21 @@ export function matcher(search: string): { test: RegExp | undefined; error: stri
 export function withContext(lines: LogLine[], test: RegExp, context: number, gaps = false): LogLine[] {
   const kept: LogLine[] = [];
   let until = -1;
+  const gap = () => {
+    const source = kept.at(-1)?.source;
+    if (gaps && source !== undefined) kept.push({ source, at: -1, text: '\u2026', event: true });
+  };
   for (let at = 0; at < lines.length; ++at) {
     const line = lines[at] as LogLine;
     test.lastIndex = 0;
     if (test.test(plainText(line.text))) {
-      for (let before = Math.max(until + 1, at - context); before < at; ++before) {
-        kept.push(lines[before] as LogLine);
-      }
-      kept.push(line);
+      if (at - context > until + 1) gap();
+      kept.push(...lines.slice(Math.max(until + 1, at - context), at), line);
       until = at + context;
     } else if (at <= until) {
       kept.push(line);
-    } else if (gaps && at === until + 1 && kept.length > 0) {
-      kept.push({ source: line.source, at: -1, text: '\u2026', event: true });
     }
   }
+  if (until < lines.length - 1) gap();
   return kept;
 }

@@ -207,3 +207,24 @@ export function drawing(steps: Pick<Step, 'Name' | 'After'>[]): Drawing {
   }
   return { columns, edges };
 }
+
+/** Of a new version that resumes: the steps that keep their results, and those that it begins with. */
+export function resumed(
+  steps: Pick<Step, 'Name' | 'After'>[],
+  before: Pick<Step, 'Name' | 'State'>[],
+  changed: string[],
+): { kept: string[]; first: string[] } {
+  const state = new Map(before.map((one) => [one.Name, one.State]));
+  const { columns, edges } = drawing(steps);
+  const anew = new Set<string>();
+  const first: string[] = [];
+  for (const name of columns.flat()) {
+    if (edges.some((one) => one.to === name && anew.has(one.from))) {
+      anew.add(name);
+    } else if (changed.includes(name) || !['succeeded', 'skipped'].includes(state.get(name) ?? '')) {
+      anew.add(name);
+      first.push(name);
+    }
+  }
+  return { kept: columns.flat().filter((name) => !anew.has(name) && state.get(name) === 'succeeded'), first };
+}

@@ -36,26 +36,33 @@ export function usePorts(job: Job, wanted: boolean): Ports {
   );
 }
 
+/** Until it is promoted. */
+export const isCanary = (one: AllocListStub): boolean => !!one.DeploymentStatus?.Canary;
+
 export function allocationColumns(
   several: boolean,
   used?: Map<string, AllocUsage>,
   ports?: Ports,
+  canaries = false,
 ): Column<AllocListStub>[] {
   const columns: Column<AllocListStub>[] = [
     {
       id: 'name',
       title: 'Allocation',
-      width: '110px',
+      width: canaries ? '140px' : '90px',
       cell: (one) => (
-        <a class="mono" href={href(to.allocation(one.ID))}>
-          {short(one.ID)}
-        </a>
+        <>
+          <a class="mono" href={href(to.allocation(one.ID))}>
+            {short(one.ID)}
+          </a>
+          {canaries && isCanary(one) && <span class="tag">canary</span>}
+        </>
       ),
     },
     {
       id: 'status',
       title: 'Status',
-      width: '28%',
+      ...(ports?.size ? {} : { width: '28%' }),
       cell: (one) => <StatusText status={allocStatus(one)} />,
       sort: (one) => allocStatus(one).word,
     },
@@ -90,13 +97,14 @@ export function allocationColumns(
       cell: (one) => <Time at={time(one.CreateTime)} />,
       sort: (one) => one.CreateTime,
       descending: true,
+      wideOnly: !!ports?.size,
     },
   ];
   if (ports?.size) {
     columns.splice(-2, 0, {
       id: 'address',
       title: 'Address',
-      width: '150px',
+      width: '172px',
       cell: (one) => ports.has(one.ID) && <Addresses ports={ports.get(one.ID) ?? []} />,
     });
   }

@@ -20,7 +20,7 @@ import { Words } from '../../parts/words';
 import { to } from '../../router';
 import { isParent, type JobTabProps } from '../job';
 import { LastLines } from '../shared/last_lines';
-import { allocationColumns, Ended, EndedTable, LIVE_MAX, usePorts } from './allocation_rows';
+import { allocationColumns, Ended, EndedTable, isCanary, LIVE_MAX, usePorts } from './allocation_rows';
 import './overview.css';
 import { GroupDetails } from './group';
 import { Given, Outcome } from './outcome';
@@ -130,7 +130,7 @@ export default function JobOverview(props: JobTabProps) {
                 name="live"
                 label="Running allocations"
                 plain
-                columns={allocationColumns((job.TaskGroups?.length ?? 0) > 1, used, ports)}
+                columns={allocationColumns((job.TaskGroups?.length ?? 0) > 1, used, ports, live.some(isCanary))}
                 rows={live.slice(0, LIVE_MAX).sort(byInstance)}
                 keyOf={(one) => one.ID}
                 linkOf={(one) => to.allocation(one.ID)}
@@ -299,7 +299,7 @@ function Groups({ job, only, allocations, partial, used }: GroupsProps) {
     },
     {
       id: 'cpu',
-      title: 'CPU used / reserved',
+      title: 'CPU in use',
       cell: (one) => (
         <Used
           used={sum(one, (usage) => usage.CPUMhz?.at(-1) ?? 0)}
@@ -311,7 +311,7 @@ function Groups({ job, only, allocations, partial, used }: GroupsProps) {
     },
     {
       id: 'memory',
-      title: 'Memory used / reserved',
+      title: 'Memory in use',
       cell: (one) => (
         <Used
           used={sum(one, (usage) => (usage.MemoryBytes?.at(-1) ?? 0) / 1024 / 1024)}

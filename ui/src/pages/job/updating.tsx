@@ -1,5 +1,5 @@
 // How the update of a job goes, and the decision that it may wait for.
-import { failDeployment, promote, revertJob } from '../../data/actions';
+import { promote, revertJob } from '../../data/actions';
 import { useRead } from '../../data/read';
 import { useRights } from '../../data/rights';
 import type { Deployment } from '../../data/types';
@@ -8,10 +8,12 @@ import { progress } from '../../logic/deployment';
 import { short, time } from '../../logic/format';
 import { versionLeft } from '../../logic/status';
 import { CountBar } from '../../parts/bar';
+import { complain } from '../../parts/notice';
 import { Section } from '../../parts/page';
 import { Action, Time } from '../../parts/small';
 import { to } from '../../router';
 import type { JobTabProps } from '../job';
+import { Changes, rollBack } from './releases';
 
 /** The deployment that is under way, or the failed one that has left an older version running. */
 export function Updating({ job, row, allocations, allocationsTotal, allocationsKnown }: JobTabProps) {
@@ -66,9 +68,11 @@ export function Updating({ job, row, allocations, allocationsTotal, allocationsK
               Promote
             </Action>
           )}
-          <Action kind="danger" refused={submit} onClick={() => void failDeployment(deployment)}>
-            Fail the update
-          </Action>
+          {job.Version > 0 && (
+            <Action kind="danger" refused={submit} onClick={() => void rollBack(job).catch(complain)}>
+              Roll back
+            </Action>
+          )}
         </>
       }
     >
@@ -102,6 +106,7 @@ export function Updating({ job, row, allocations, allocationsTotal, allocationsK
           );
         })}
       </ul>
+      {waits && <Changes job={job} />}
     </Section>
   );
 }

@@ -2,14 +2,12 @@
 import { useState } from 'preact/hooks';
 import { attempt, revertJob } from '../../data/actions';
 import { api } from '../../data/client';
-import { planJob } from '../../data/job_text';
 import { useRead } from '../../data/read';
 import { useRights } from '../../data/rights';
-import type { Job, JobDiff } from '../../data/types';
+import type { Job } from '../../data/types';
 import { href, param, setParams } from '../../location';
 import { diffLines } from '../../logic/editing/diff';
 import { time } from '../../logic/format';
-import { ask } from '../../parts/dialog';
 import { Diff } from '../../parts/diff';
 import { Form, TextField } from '../../parts/field';
 import { Menu } from '../../parts/menu';
@@ -17,14 +15,8 @@ import { Problem } from '../../parts/page';
 import { Action, Time } from '../../parts/small';
 import { to } from '../../router';
 import type { JobTabProps } from '../job';
-import { Plan } from '../run/plan';
+import { askToRevert, type VersionsAnswer } from './releases';
 import './versions.css';
-
-interface VersionsAnswer {
-  Versions: Job[];
-  /** One less than versions: each against the one before it, or all of them against one that was chosen. */
-  Diffs: JobDiff[] | null;
-}
 
 export default function JobVersions({ job }: JobTabProps) {
   const { may } = useRights();
@@ -37,21 +29,7 @@ export default function JobVersions({ job }: JobTabProps) {
     { topics: ['Job'], owner: job.ID },
   );
   const revert = async (version: Job) => {
-    // What would change by it: the versions' own differences are those to the one before each.
-    const plan = await planJob(version).catch(() => undefined);
-    const reply = await ask({
-      title: `Revert to version ${version.Version}?`,
-      effect: (
-        <>
-          <p>
-            Makes a new version equal to that of <Time at={time(version.SubmitTime)} />.
-          </p>
-          {plan && <Plan answer={plan} />}
-        </>
-      ),
-      action: 'Revert',
-    });
-    if (reply) {
+    if (await askToRevert(version, `Revert to version ${version.Version}?`, 'Revert')) {
       await revertJob(job, version.Version);
     }
   };

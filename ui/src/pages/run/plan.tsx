@@ -2,17 +2,19 @@
 import type { JobPlanResponse } from '../../data/types';
 import { diffLines } from '../../logic/editing/diff';
 import { effectOf } from '../../logic/editing/effect';
+import { warningsOf } from '../../logic/editing/findings';
 import { plural } from '../../logic/format';
 import { noRoom } from '../../logic/status';
 import { Diff } from '../../parts/diff';
 import { Sign } from '../../parts/small';
 import './plan.css';
 
-export function Plan({ answer }: { answer: JobPlanResponse }) {
+/** `said`: what stands beside the plan already. */
+export function Plan({ answer, said = [] }: { answer: JobPlanResponse; said?: string[] }) {
   const groups = Object.entries(answer.Annotations?.DesiredTGUpdates ?? {});
   const preempted = answer.Annotations?.PreemptedAllocs ?? [];
   const missing = noRoom(answer);
-  const warnings = answer.Warnings?.trim();
+  const warnings = warningsOf(answer.Warnings ?? '').filter((one) => !said.some((other) => other.includes(one)));
   return (
     <div class="plan">
       <ul aria-label="Effect">
@@ -37,11 +39,11 @@ export function Plan({ answer }: { answer: JobPlanResponse }) {
           {[...new Set(preempted.map((one) => one.JobID))].join(', ')}
         </p>
       )}
-      {warnings && (
-        <p class="note">
-          <Sign tone="wait" /> {warnings}
+      {warnings.map((one) => (
+        <p key={one} class="note">
+          <Sign tone="wait" /> {one}
         </p>
-      )}
+      ))}
       {answer.Diff?.Type === 'Added' && <p class="dim">The job is new: nothing of this name runs yet.</p>}
       {answer.Diff && answer.Diff.Type !== 'Added' && <Diff lines={diffLines(answer.Diff)} />}
     </div>

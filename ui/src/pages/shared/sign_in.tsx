@@ -1,5 +1,5 @@
 // Asks who somebody is: by a token, a JWT or an identity provider.
-import { useEffect, useState } from 'preact/hooks';
+import { useEffect, useRef, useState } from 'preact/hooks';
 import { api, setToken } from '../../data/client';
 import { href } from '../../location';
 import { notify } from '../../parts/notice';
@@ -75,7 +75,9 @@ export function SignIn({ done, beside = false }: SignInProps) {
   const [tabOnly, setTabOnly] = useState(false);
   const [error, setError] = useState('');
   const [busy, setBusy] = useState(false);
+  const field = useRef<HTMLInputElement>(null);
   useEffect(() => {
+    field.current?.focus();
     // As nobody: a token that has ended may not read them. Without them a token still helps.
     api<AuthMethod[]>('/v1/acl/auth-methods', { token: '' }).then(
       ({ body }) => setMethods(body),
@@ -152,6 +154,7 @@ export function SignIn({ done, beside = false }: SignInProps) {
         <span>{jwt.length ? 'Token or JWT' : 'Token'}</span>
         <input
           class="input mono"
+          ref={field}
           type="password"
           name="password"
           autocomplete="current-password"

@@ -1,15 +1,33 @@
 // Steps of a run from left to right, with what each comes after. Arrow keys follow the lines.
-import { useEffect, useMemo, useRef } from 'preact/hooks';
+import { useEffect, useMemo } from 'preact/hooks';
 import { go, href } from '../../../location';
 import { copies, drawing, type Step, stepStatus } from '../../../logic/runs/steps';
 import { Sign } from '../../../parts/small';
+import { useWidth } from '../../../parts/table';
 import './run_graph.css';
 
-const WIDTH = 168;
 const HEIGHT = 46;
-const BETWEEN = 52;
 const BELOW = 14;
 const EDGE = 4;
+/** Between columns: as much as there is room for. */
+const BETWEEN_MIN = 26;
+const BETWEEN_MAX = 52;
+/** Of a step, what is not its words: edges, sign, and the room around them. */
+const AROUND = 45;
+/** Smaller words are not read any more: then the drawing scrolls. */
+const SCALE_MIN = 0.62;
+
+const ruler = document.createElement('canvas').getContext('2d');
+
+/** Room for its whole name, and for the longest that may stand below it. */
+function widthOf({ Name, Count }: Step): number {
+  const measured = (font: string, text: string) => {
+    if (ruler) ruler.font = `${font} ${getComputedStyle(document.body).fontFamily}`;
+    return ruler?.measureText(text).width ?? 0;
+  };
+  const below = Count > 1 ? `succeeded ${Count} of ${Count}` : 'succeeded';
+  return AROUND + Math.ceil(Math.max(measured('600 14px', Name), measured('12px', below)));
+}
 
 interface RunGraphProps {
   steps: Step[];
@@ -19,30 +37,40 @@ interface RunGraphProps {
 }
 
 export function RunGraph({ steps, chosen, linkOf }: RunGraphProps) {
-  const box = useRef<HTMLDivElement>(null);
-  const shape = steps.map((one) => [one.Name, one.After]);
+  const [box, room] = useWidth();
+  const shape = steps.map((one) => [one.Name, one.After, one.Count]);
   // biome-ignore lint/correctness/useExhaustiveDependencies: states change often, the drawing does not
-  const { columns, edges } = useMemo(() => drawing(steps), [JSON.stringify(shape)]);
+  const { columns, edges, widths } = useMemo(() => {
+    const drawn = drawing(steps);
+    const own = new Map(steps.map((one) => [one.Name, widthOf(one)]));
+    return { ...drawn, widths: drawn.columns.map((names) => Math.max(...names.map((name) => own.get(name) ?? 0))) };
+  }, [JSON.stringify(shape)]);
   const highest = Math.max(1, ...columns.map((one) => one.length));
   const height = highest * (HEIGHT + BELOW) - BELOW + 2 * EDGE;
-  const width = columns.length * (WIDTH + BETWEEN) - BETWEEN + 2 * EDGE;
+  const filled = widths.reduce((sum, one) => sum + one, 2 * EDGE);
+  const gaps = Math.max(1, columns.length - 1);
+  const between = Math.max(BETWEEN_MIN, Math.min(BETWEEN_MAX, Math.floor((room - filled) / gaps)));
+  const width = filled + gaps * between;
+  const scale = Math.max(SCALE_MIN, Math.min(1, (room - 1) / width));
+  let left = EDGE;
   const places = new Map(
     columns.flatMap((names, column) => {
       const top = (height - names.length * (HEIGHT + BELOW) + BELOW) / 2;
-      return names.map((name, row) => [
-        name,
-        { x: EDGE + column * (WIDTH + BETWEEN), y: top + row * (HEIGHT + BELOW), column, row },
-      ]);
+      const [x, wide = 0] = [left, widths[column]];
+      left += wide + between;
+      return names.map((name, row) => [name, { x, y: top + row * (HEIGHT + BELOW), wide, column, row }]);
     }),
   );
   useEffect(() => {
     const place = places.get(chosen);
     const node = box.current;
-    if (place && node && (place.x < node.scrollLeft || place.x + WIDTH > node.scrollLeft + node.clientWidth)) {
-      node.scrollLeft = place.x - (node.clientWidth - WIDTH) / 2;
+    if (!place || !node) return;
+    const [x, wide] = [place.x * scale, place.wide * scale];
+    if (x < node.scrollLeft || x + wide > node.scrollLeft + node.clientWidth) {
+      node.scrollLeft = x - (node.clientWidth - wide) / 2;
     }
-    // biome-ignore lint/correctness/useExhaustiveDependencies: only another choice moves the drawing
-  }, [chosen]);
+    // biome-ignore lint/correctness/useExhaustiveDependencies: only another choice or size moves the drawing
+  }, [chosen, scale]);
 
   const onKeyDown = (event: KeyboardEvent) => {
     const here = (event.target as HTMLElement).dataset.step ?? '';
@@ -67,13 +95,13 @@ export function RunGraph({ steps, chosen, linkOf }: RunGraphProps) {
   return (
     // biome-ignore lint/a11y/noStaticElementInteractions: the links inside take the keys
     <div class="run-graph" ref={box} onKeyDown={onKeyDown}>
-      <div style={{ width: `${width}px`, height: `${height}px` }}>
+      <div style={{ width: `${width}px`, height: `${height}px`, zoom: String(scale) }}>
         <svg width={width} height={height} aria-hidden="true">
           {edges.map(({ from, to, until }) => {
             const [a, b] = [places.get(from), places.get(to)];
             if (!a || !b) return null;
-            const [x, y, right, end] = [a.x + WIDTH, a.y + HEIGHT / 2, b.x, b.y + HEIGHT / 2];
-            const bend = BETWEEN / 2;
+            const [x, y, right, end] = [a.x + a.wide, a.y + HEIGHT / 2, b.x, b.y + HEIGHT / 2];
+            const bend = between / 2;
             const taken = !['waiting', 'skipped', 'unreached'].includes(state.get(to) ?? '');
             return (
               <path
@@ -95,7 +123,7 @@ export function RunGraph({ steps, chosen, linkOf }: RunGraphProps) {
               data-step={one.Name}
               aria-current={one.Name === chosen ? 'true' : undefined}
               title={[one.Name, status.word, status.reason].filter(Boolean).join(': ')}
-              style={{ left: `${place?.x}px`, top: `${place?.y}px`, width: `${WIDTH}px`, height: `${HEIGHT}px` }}
+              style={{ left: `${place?.x}px`, top: `${place?.y}px`, width: `${place?.wide}px`, height: `${HEIGHT}px` }}
             >
               {!planned && <Sign tone={status.tone} />}
               <span>

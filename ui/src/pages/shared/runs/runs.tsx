@@ -1,8 +1,8 @@
 // Launches of batch jobs with their results, for one job or for all.
 import type { JobRun } from '../../../data/types';
 import { href } from '../../../location';
-import { duration, exact, time } from '../../../logic/format';
-import { now, StatusText, Time } from '../../../parts/small';
+import { duration, launchOf, time } from '../../../logic/format';
+import { jobName, now, runTime, StatusText, Time } from '../../../parts/small';
 import type { Column } from '../../../parts/table';
 import { to } from '../../../router';
 import { runStatus } from './run_status';
@@ -19,16 +19,16 @@ export function runColumns(several: boolean, linkOf = toJob): Column<JobRun>[] {
   return [
     {
       id: 'run',
-      title: several ? 'Job' : 'Run',
-      width: '24%',
+      title: 'Run',
+      width: several ? '28%' : '20%',
       sort: (one) => one.ID,
       cell: (one) => (
         <a href={href(linkOf(one))} title={one.ID}>
           {versions
             ? `version ${one.JobVersion}`
             : several || !one.ParentID
-              ? one.ParentID || one.ID
-              : one.ID.slice(one.ParentID.length + 1)}
+              ? jobName(one.ID)
+              : runTime(launchOf(one.ID)?.at ?? time(one.SubmitTime))}
         </a>
       ),
     },
@@ -99,7 +99,7 @@ export function RunBars({ runs, linkOf = toJob }: { runs: JobRun[]; linkOf?: Lin
     <div class="run-bars">
       {shown.map((one) => {
         const { word, tone, reason } = runStatus(one);
-        const text = `${exact(time(one.StartTime || one.SubmitTime), 'local')}: ${word} ${reason} ${duration(lasted(one))}`;
+        const text = `${runTime(time(one.StartTime || one.SubmitTime))}: ${word} ${reason} ${duration(lasted(one))}`;
         return (
           <a key={`${one.ID} ${one.JobVersion}`} href={href(linkOf(one))} title={text} aria-label={text}>
             <i class={tone} style={{ height: `${Math.max(8, (100 * lasted(one)) / longest)}%` }} />

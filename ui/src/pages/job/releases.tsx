@@ -1,0 +1,89 @@
+// The two ends of a release: on to the new version, or back to the one before. Each shows what it changes.
+import { type Named, promote, revertJob } from '../../data/actions';
+import { api } from '../../data/client';
+import { planJob } from '../../data/job_text';
+import { useRead } from '../../data/read';
+import type { Deployment, Job, JobDiff } from '../../data/types';
+import { needsPromotion, versionBefore } from '../../logic/deployment';
+import { diffLines } from '../../logic/editing/diff';
+import { time } from '../../logic/format';
+import { ask } from '../../parts/dialog';
+import { Diff } from '../../parts/diff';
+import { notify } from '../../parts/notice';
+import { Time } from '../../parts/small';
+import { Plan } from '../run/plan';
+
+export interface VersionsAnswer {
+  Versions: Job[];
+  /** One less than versions: each against the one before it, or all of them against one that was chosen. */
+  Diffs: JobDiff[] | null;
+}
+
+const urlOf = (job: Named, below: string): string => `/v1/job/${encodeURIComponent(job.ID)}/${below}`;
+const read = async <T,>(job: Named, below: string): Promise<T> =>
+  (await api<T>(urlOf(job, below), { query: { namespace: job.Namespace } })).body;
+
+/** What the newest version changes against the last one that worked. */
+export function Changes({ job }: { job: Job }) {
+  const follow = { topics: ['Job'], owner: job.ID };
+  const all = useRead<VersionsAnswer>(urlOf(job, 'versions'), { namespace: job.Namespace }, follow).data;
+  const before = versionBefore(all?.Versions ?? [])?.Version;
+  const diff = useRead<VersionsAnswer>(
+    before === undefined ? '' : urlOf(job, 'versions'),
+    { namespace: job.Namespace, diffs: true, diff_version: before },
+    { ...follow, anew: true },
+  ).data?.Diffs?.[0];
+  return diff ? (
+    <div class="changes">
+      <p class="dim">Changed since version {before}:</p>
+      <Diff lines={diffLines(diff)} />
+    </div>
+  ) : null;
+}
+
+export async function askToPromote(job: Job): Promise<void> {
+  const deployment = await read<Deployment | null>(job, 'deployment');
+  if (!deployment || !needsPromotion(deployment)) {
+    notify({ tone: 'off', text: `${job.ID} has no healthy canaries that wait for promotion` });
+    return;
+  }
+  const title = `Promote version ${deployment.JobVersion} of ${job.ID}?`;
+  if (await ask({ title, effect: <Changes job={job} />, action: 'Promote' })) await promote(deployment);
+}
+
+/** Whether the reader wants that version again, having seen what would change by it. */
+export async function askToRevert(version: Job, title: string, action: string): Promise<boolean> {
+  const plan = await planJob(version).catch(() => undefined);
+  const effect = (
+    <>
+      <p>
+        Makes a new version equal to that of <Time at={time(version.SubmitTime)} />.
+      </p>
+      {plan && <Plan answer={plan} />}
+    </>
+  );
+  return !!(await ask({ title, effect, action }));
+}
+
+/** Ends the update that is under way, if one is, and goes back to the last version that worked. */
+export async function rollBack(job: Named): Promise<void> {
+  const before = versionBefore((await read<VersionsAnswer>(job, 'versions')).Versions);
+  if (!before) {
+    notify({ tone: 'off', text: `${job.ID} has no earlier version to go back to` });
+    return;
+  }
+  if (!(await askToRevert(before, `Roll ${job.ID} back to version ${before.Version}?`, 'Roll back'))) return;
+  const deployment = await read<Deployment | null>(job, 'deployment');
+  if (deployment && ['running', 'paused'].includes(deployment.Status)) {
+    const { body } = await api<{ RevertedJobVersion: number | null }>(`/v1/deployment/fail/${deployment.ID}`, {
+      method: 'PUT',
+      body: {},
+    });
+    // With auto_revert the servers have done the rest.
+    if (typeof body.RevertedJobVersion === 'number') {
+      notify({ tone: 'good', text: `${job.ID} goes back to version ${body.RevertedJobVersion}` });
+      return;
+    }
+  }
+  await revertJob(job, before.Version);
+}
