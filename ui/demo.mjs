@@ -73,7 +73,7 @@ const register = (one) => call('PUT', '/v1/jobs', { Job: one });
 
 /** The status that each has, and what brings it about. */
 const STATES = {
-  running: () =>
+  healthy: () =>
     register(
       job(
         'shop',
@@ -120,7 +120,7 @@ const STATES = {
     ),
   waiting: () => register(job('model-training', 'true', {}, {}, 10_000_000)),
   failing: () => register(job('mail', 'echo "no route to mail server" >&2; sleep 1; exit 3')),
-  complete: () => register(job('import', 'echo 120 rows', { Type: 'batch' })),
+  finished: () => register(job('import', 'echo 120 rows', { Type: 'batch' })),
   failed: () => register(job('report', 'echo "no such table: sales" >&2; exit 2', { Type: 'batch' }, TRIED_ONCE)),
 };
 

@@ -15,6 +15,7 @@ export default defineConfig({
           maxWorkers: 2,
         },
       },
+      { test: { name: 'pictures', include: ['e2e/pictures.ts'], testTimeout: 300_000 } },
     ],
   },
 });

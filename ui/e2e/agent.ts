@@ -412,9 +412,11 @@ export async function closeBrowser(): Promise<void> {
 /** Name of the pictures, address, and what is there once the page is. */
 export type Look = [name: string, path: string, ready: string | ((page: Page) => Promise<unknown>)];
 
+const PICTURE_WIDTHS = [390, 1024, 1440];
+
 /**
  * What pages look like. Each is looked at as a screen reader would, and nothing may reach over the edge of a window of 320 px.
- * With UI_SHOTS there are pictures of it, light, dark and narrow, and the contrast in the dark is looked at, too: half of the time.
+ * With UI_SHOTS there are pictures of it, light and dark at several widths, and the contrast in the dark is looked at, too.
  * All in one window, because opening one costs more than all of it.
  */
 export async function shots(agent: Agent, looks: Look[], expected: RegExp[] = []): Promise<void> {
@@ -429,13 +431,16 @@ export async function shots(agent: Agent, looks: Look[], expected: RegExp[] = []
     await page.setViewportSize({ width: 1280, height: 800 });
     if (page.url() !== agent.url + path) await page.goto(agent.url + path);
     await (typeof ready === 'string' ? page.getByText(ready).first().waitFor() : ready(page));
-    await picture(`${name}-light`);
     await look();
     if (keep) {
-      await page.emulateMedia({ colorScheme: 'dark' });
-      await picture(`${name}-dark`);
-      await look(['color-contrast']);
-      await page.emulateMedia({ colorScheme: 'light' });
+      for (const colorScheme of ['dark', 'light'] as const) {
+        await page.emulateMedia({ colorScheme });
+        if (colorScheme === 'dark') await look(['color-contrast']);
+        for (const width of PICTURE_WIDTHS) {
+          await page.setViewportSize({ width, height: 800 });
+          await picture(`${name}-${colorScheme}-${width}`, true);
+        }
+      }
     }
     const fits = async (when: string) => {
       const over = await page.evaluate(() => document.documentElement.scrollWidth - innerWidth);

@@ -115,7 +115,7 @@ test('a canary that crashes says so in every place, and so does what it leaves',
   });
   await release('echo "cannot open shop.conf" >&2; exit 4');
   const { page, check } = await visit(`${agent.url}/ui/jobs/hasty@default`);
-  const reason = page.getByText('the canary failed: exit code 4');
+  const reason = page.getByText('the canary of version 1 failed: exit code 4');
   await reason.waitFor();
   await page.getByText('cannot open shop.conf').waitFor();
   await page.getByText(/next attempt in \d+ s/).waitFor();
@@ -130,7 +130,7 @@ test('a canary that crashes says so in every place, and so does what it leaves',
   // As when its deadline passes.
   const { ID } = await agent.call<{ ID: string }>('GET', '/v1/job/hasty/deployment');
   await agent.call('PUT', `/v1/deployment/fail/${ID}`, {});
-  const left = page.getByText('the update to version 1 failed, version 0 runs');
+  const left = page.getByText('the update to version 1 failed, an older one runs');
   await left.waitFor();
   await page.getByText('cannot open shop.conf').waitFor();
   expect(await page.getByText('next attempt').count()).toBe(0);
@@ -140,7 +140,8 @@ test('a canary that crashes says so in every place, and so does what it leaves',
   await page.getByRole('link', { name: 'hasty' }).first().click();
   await page.getByRole('link', { name: 'its deployment' }).click();
   await page.getByRole('row', { name: /1 failed/ }).waitFor();
-  await page.getByRole('button', { name: 'Revert to version 0' }).click();
+  await page.getByRole('button', { name: 'Roll back' }).click();
+  await page.getByRole('dialog').getByRole('button', { name: 'Roll back' }).click();
   await page.getByText('version 2, submitted').waitFor();
   await left.waitFor({ state: 'detached' });
   await check();

@@ -33,8 +33,8 @@ test('a job with parameters names the empty field, is launched, and again with o
   await page.getByText('image needs a value').waitFor();
   await page.getByLabel('image').fill('cat.png');
   await page.getByRole('button', { name: 'Dispatch' }).click();
-  await page.getByRole('heading', { name: /^resize\/dispatch-/ }).waitFor();
-  await page.getByText('complete').first().waitFor();
+  await page.getByRole('heading', { name: /^resize, / }).waitFor();
+  await page.getByText('finished').first().waitFor();
   await page.getByRole('region', { name: 'Output' }).getByText('resizing cat.png').waitFor();
 
   await page.getByRole('link', { name: 'resize', exact: true }).click();
@@ -42,7 +42,7 @@ test('a job with parameters names the empty field, is launched, and again with o
   await expect.poll(() => page.getByLabel('image').inputValue()).toBe('cat.png');
   await page.getByLabel('image').fill('dog.png');
   await page.getByRole('button', { name: 'Dispatch' }).click();
-  await page.getByRole('heading', { name: /^resize\/dispatch-/ }).waitFor();
+  await page.getByRole('heading', { name: /^resize, / }).waitFor();
   await page.getByRole('link', { name: 'resize', exact: true }).click();
   await page.getByText('image=cat.png').waitFor();
   await page.getByText('image=dog.png').waitFor();
@@ -52,7 +52,7 @@ test('a job with parameters names the empty field, is launched, and again with o
 test('a periodic job runs now, and its result stands on top', async () => {
   const { page, check } = await visit(`${agent.url}/ui/jobs/nightly@default`);
   await page.getByRole('button', { name: 'Run now' }).click();
-  await page.getByRole('row', { name: /periodic-.* complete/ }).waitFor();
+  await page.getByRole('row', { name: /\d\d:\d\d finished/ }).waitFor();
   await page.getByText(/next launch in \d+/).waitFor();
 
   // For days at which nobody was there.
@@ -62,7 +62,7 @@ test('a periodic job runs now, and its result stands on top', async () => {
   await dialog.getByLabel('First day').fill(new Date(Date.now() - 2 * 86_400_000).toISOString().slice(0, 10));
   await dialog.getByText(/^[23] runs missing$/).waitFor();
   await dialog.getByRole('button', { name: /^Launch [23] runs$/ }).click();
-  await expect.poll(() => page.getByRole('row', { name: /periodic-.* complete/ }).count()).toBeGreaterThanOrEqual(3);
+  await expect.poll(() => page.getByRole('row', { name: /\d\d:\d\d finished/ }).count()).toBeGreaterThanOrEqual(3);
   await check();
 });
 
@@ -93,7 +93,7 @@ test('every link that the command line prints leads to its page, with the slash 
   const link = (text: string) => /https?:\/\/[^/\s]+(\/ui[\w%/.@?=&+-]*)/.exec(text)?.[1] ?? `no link in: ${text}`;
   const opened = async (...words: string[]) => link(await agent.cli('ui', '-show-url', ...words));
   const expected: [string, string | RegExp][] = [
-    [link(printed), id],
+    [link(printed), /^resize, /],
     [link(submitted), 'cart'],
     [link(await agent.cli('job', 'run', short)), 'short'],
     // What an agent says when it starts.
@@ -104,7 +104,7 @@ test('every link that the command line prints leads to its page, with the slash 
     [await opened('-namespace=shop', 'cart'), 'cart'],
     [await opened(alloc), 'web.main[0]'],
     [await opened(node?.ID ?? ''), 'node-1'],
-    [`/ui/jobs/${id}@default`, id],
+    [`/ui/jobs/${id}@default`, /^resize, /],
     [link(await agent.cli('job', 'status')), 'Jobs'],
     [link(await agent.cli('status')), 'Jobs'],
     [link(await agent.cli('job', 'status', 'web')), 'web'],

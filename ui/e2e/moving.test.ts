@@ -48,7 +48,7 @@ test('changed files that do harm stop at the first instance, and the page says s
     return found?.Status === 'successful';
   });
   const { page, check } = await visit(`${agent.url}/ui/jobs/greeter@default`);
-  await page.getByText('running').first().waitFor();
+  await page.getByText('healthy').first().waitFor();
   await write('bad');
   const files = page.getByRole('region', { name: 'Changed files' });
   await files.getByText('is not healthy with them').waitFor();

@@ -37,14 +37,14 @@ test('from the overview it takes one click to see why a job does not run, and wh
   await page.getByRole('heading', { name: '3 things need attention' }).waitFor();
   const troubles = page.getByRole('list', { name: 'What needs attention' });
   await troubles.getByText('exit code 3').waitFor();
-  await troubles.getByText('restarts again and again: exit code 4').waitFor();
-  await troubles.getByText('1 node without enough memory').waitFor();
+  await troubles.getByText('exit code 4').waitFor();
+  await troubles.getByText('not enough memory on 1 node').waitFor();
 
   // As between two starts, when nothing is measured: no column comes and goes.
   await page.route(/\/job\/restless\/stats/, (route) => route.fulfill({ json: { Allocs: null, Failures: null } }));
   await troubles.getByRole('link', { name: 'restless' }).click();
   await page.getByRole('columnheader', { name: 'Memory', exact: true }).waitFor();
-  await page.getByText(/app failed .*: exit code 4 \(\d+ restarts?\)/).waitFor();
+  await page.getByText(/^\d+ restarts?$/).waitFor();
   const said = page.getByText('fatal: no such host');
   const tries = async () => Number(/\d+\s*$/.exec(await said.innerText())?.[0]);
   const before = await tries();
@@ -69,7 +69,7 @@ test('an update that finds no room says which version waits, and what would help
   await agent.allocation('grow', 'running');
   await agent.run(shellJob('grow', { script: SLEEPS, memory: 10_000_000 }));
   const { page, check } = await visit(`${agent.url}/ui/jobs/grow@default`);
-  await page.getByText('version 1: 1 node without enough memory').first().waitFor();
+  await page.getByText('not enough memory on 1 node').first().waitFor();
   await page.getByText(/Version 1 of group "main" waits for 1 place, and version 0 runs until then/).waitFor();
   await page.getByText(/The smallest change: ask for \d+ MB of memory less/).waitFor();
   await check();
@@ -119,14 +119,15 @@ test('a run of the night that failed is named until a later one went well', asyn
   await page.getByRole('region', { name: 'Log' }).getByText('no space left').waitFor();
   await page.goBack();
   await trouble.getByRole('link', { name: 'nightly' }).click();
+  await page.getByRole('link', { name: /^nightly, / }).click();
   await page.getByRole('heading', { name: /^nightly, \w{3} \d+ \w{3}, \d\d:\d\d$/ }).waitFor();
-  await page.goBack();
+  await page.goto(`${agent.url}/ui/`);
   await shots(agent, [['overview-runs', '/ui/', 'exit code 7']]);
   await agent.run(nightly('true'));
   await agent.call('PUT', '/v1/job/nightly/periodic/force');
   await trouble.waitFor({ state: 'detached' });
   // The same ones again are runs of the job, not allocations of its last run.
-  await page.getByRole('row', { name: /^nightly\/periodic-\d+ complete/ }).waitFor();
+  await page.getByRole('row', { name: /^nightly, .* complete/ }).waitFor();
   await agent.call('PUT', '/v1/job/nightly/periodic/force');
   await page.getByRole('row', { name: /^nightly complete 2 runs/ }).waitFor();
   await check();
@@ -172,7 +173,7 @@ test('an event changes the page without reloading', async () => {
   await page.getByRole('link', { name: 'web', exact: true }).waitFor();
   await page.getByText('live', { exact: true }).waitFor();
   await agent.run(shellJob('late', { script: SLEEPS }));
-  await page.getByRole('row', { name: /late running/ }).waitFor();
+  await page.getByRole('row', { name: /late (starting|healthy)/ }).waitFor();
   await check();
 });
 

@@ -85,7 +85,7 @@ test('a mistake is marked at its place with the right name; then the job is plan
   await page.keyboard.type('go');
   await page.getByRole('button', { name: 'Run', exact: true }).click();
   await page.getByRole('heading', { name: 'hello' }).waitFor();
-  await page.getByText('complete').first().waitFor();
+  await page.getByText('finished').first().waitFor();
   await check();
 });
 

@@ -3,6 +3,7 @@ import type { Page } from 'playwright-core';
 import { afterAll, beforeAll, expect, test } from 'vitest';
 import { Agent, closeBrowser, until, visit } from './agent';
 import { SLEEPS, shellJob, step } from './jobs';
+import { deployed } from './shop';
 
 let agent: Agent;
 beforeAll(async () => {
@@ -13,12 +14,6 @@ afterAll(async () => {
   await closeBrowser();
   await agent.stop();
 });
-
-const deployed = (job: string, version: number) =>
-  until(`version ${version} of ${job}`, async () => {
-    const found = await agent.call<{ Status: string; JobVersion: number } | null>('GET', `/v1/job/${job}/deployment`);
-    return found?.Status === 'successful' && found.JobVersion === version;
-  });
 
 /** Types a command, and Enter without waiting for what is found. */
 async function command(page: Page, text: string, question: string) {
@@ -39,12 +34,12 @@ const shop = (colour: string) =>
 
 test('scale, promote, roll back, restart, stop and start are commands of the search', async () => {
   await agent.run(shop('red'));
-  await deployed('shop', 0);
+  await deployed(agent, 'shop', 0);
   const { page, check } = await visit(`${agent.url}/ui/`, {}, [/\/scale$/]);
   await page.getByRole('heading', { level: 1 }).waitFor();
   await command(page, 'scale shop to 2', 'Scale shop?');
   await page.keyboard.press('Enter');
-  await deployed('shop', 1);
+  await deployed(agent, 'shop', 1);
   await page.getByText('2 running').waitFor();
 
   await agent.run(shop('green'));
@@ -55,7 +50,7 @@ test('scale, promote, roll back, restart, stop and start are commands of the sea
   await page.getByText('shop is being updated: its count can change when that has ended').waitFor();
   await (await command(page, 'promote shop', 'Promote version 2 of shop?')).getByText('green').waitFor();
   await page.keyboard.press('Enter');
-  await deployed('shop', 2);
+  await deployed(agent, 'shop', 2);
 
   // The button does what it says, also without auto_revert.
   await agent.run(shop('blue'));
@@ -64,7 +59,7 @@ test('scale, promote, roll back, restart, stop and start are commands of the sea
   await page.keyboard.press('Escape');
   await command(page, 'roll back shop', 'Roll shop back to version 2?');
   await page.keyboard.press('Enter');
-  await deployed('shop', 4);
+  await deployed(agent, 'shop', 4);
   expect(JSON.stringify(await agent.call('GET', '/v1/job/shop'))).toContain('green');
 
   await command(page, 'restart shop', 'Restart shop?');

@@ -28,7 +28,7 @@
   if (location.search) return;
   const jobs = '/v1/jobs/statuses?namespace=*&include_children=false&counts=true';
   const asked = {
-    '': ['/v1/acl/rights', `${jobs}&per_page=2000`],
+    '': ['/v1/acl/rights', '/v1/overview?namespace=*'],
     jobs: ['/v1/acl/rights', `${jobs}&per_page=40&sort=submitted`],
     'jobs/': ['/v1/acl/rights'],
   };

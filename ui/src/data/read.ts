@@ -170,7 +170,7 @@ class Reading<T> {
       this.#wanted = false;
       this.refresh();
     } else if (this.follow.every && !gone) {
-      this.#later(this.follow.every);
+      this.#later(Math.max(this.follow.every, this.#earliest - Date.now()));
     } else if (failed || (this.follow.topics && connection.value.state === 'refused')) {
       this.#later(WITHOUT_STREAM_MS);
     }

@@ -1,7 +1,7 @@
 // Services by name, with all their instances.
-import type { Status } from '../logic/status';
 import { useRead } from './read';
-import type { ServiceRegistration } from './types';
+import type { ServiceRegistration, Subject, Verdict } from './types';
+import { useAgainAt } from './verdicts';
 
 export interface ServiceRow {
   name: string;
@@ -10,6 +10,7 @@ export interface ServiceRow {
   healthy: number;
   tags: string[];
   jobs: string[];
+  Verdict?: Verdict | undefined;
 }
 
 /** Services beyond this many instances are found by their names. */
@@ -39,14 +40,17 @@ export function useServices(namespace: string, job = '') {
     { namespace, per_page: INSTANCES_MAX },
     { topics: ['Service'] },
   );
-  return { ...read, rows: read.data && servicesOf(read.data) };
-}
-
-export function serviceStatus({ healthy, instances }: ServiceRow): Status {
-  if (healthy === instances.length) {
-    return { word: 'healthy', tone: 'good', reason: '' };
-  }
-  return healthy === 0
-    ? { word: 'unhealthy', tone: 'bad', reason: 'no instance passes its checks' }
-    : { word: 'degraded', tone: 'wait', reason: `${healthy} of ${instances.length} pass their checks` };
+  const judged = useRead<Subject[]>(
+    '/v1/verdicts',
+    { kind: 'service', namespace, per_page: INSTANCES_MAX },
+    { topics: ['Service', 'Allocation'] },
+  );
+  useAgainAt(
+    judged,
+    judged.data?.map((one) => one.Verdict.Until),
+  );
+  const verdicts = new Map(judged.data?.map((one) => [`${one.Namespace}\n${one.Name}`, one.Verdict]));
+  const rows = read.data && (judged.data || judged.error) ? servicesOf(read.data) : undefined;
+  for (const one of rows ?? []) one.Verdict = verdicts.get(`${one.namespace}\n${one.name}`);
+  return { ...read, rows };
 }

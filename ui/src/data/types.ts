@@ -562,6 +562,7 @@ export interface CheckQueryResult {
   Task: string;
   Service: string;
   Check: string;
+  History: string[] | null;
 }
 
 export interface CheckRestart {
@@ -1206,6 +1207,7 @@ export interface JobRun {
   FailedAllocs: number;
   AllocID: string;
   Reason: string;
+  Verdict: Verdict;
 }
 
 export interface JobScaleStatus {
@@ -1253,6 +1255,7 @@ export interface JobStatusesJob {
   IsPack: boolean;
   Status: string;
   Counts: JobCounts | null;
+  Verdict: Verdict | null;
 }
 
 export interface JobStatusesLatestDeployment {
@@ -1530,6 +1533,7 @@ export interface NodeListStub {
   CreateIndex: number;
   ModifyIndex: number;
   Usage: NodeUsage | null;
+  Verdict: Verdict | null;
 }
 
 export interface NodeMemoryResources {
@@ -2504,3 +2508,11 @@ export interface WorkloadIdentity {
   TTL: number;
   ExtraClaims: string[] | null;
 }
+
+export interface Verdict { Word: string; Tone: string; Problem: boolean; Rank: number; Since: number; Until: number; Cause: string; Reason: string; LastError: string; Help: string; Action: string; AllocID: string; Task: string; JobVersion: number | null; RunID: string }
+export interface Subject { Kind: string; Namespace: string; ID: string; Name: string; Verdict: Verdict }
+export interface StripRun { ID: string; Word: string; Tone: string; SubmitTime: number; StartTime: number; EndTime: number; Reason: string }
+export interface RunStrip { Namespace: string; ID: string; Name: string; Total: number; Failed: number; Runs: StripRun[] | null }
+export interface Overview { Problems: Subject[] | null; ProblemsTotal: number; Jobs: Record<string, number> | null; Nodes: Record<string, number> | null; Runs: RunStrip[] | null; Until: number }
+export interface Use { Namespace: string; ID: string; Name: string; Allocs: number; Used: ResourceTotals; Reserved: ResourceTotals; Total: ResourceTotals; Measured: boolean }
+export interface ClusterUsage { Jobs: Use[] | null; Nodes: Use[] | null; Failures: Record<string, string> | null }

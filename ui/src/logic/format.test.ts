@@ -1,5 +1,5 @@
 import { expect, test } from 'vitest';
-import { bytes, duration, exact, megabytes, relative, time } from './format';
+import { bytes, dayAndTime, duration, exact, launchOf, megabytes, relative, time } from './format';
 
 test('sizes', () => {
   expect([0, 64, 1024, 1536, 10_000_000].map(megabytes)).toEqual(['0 MB', '64 MB', '1 GB', '1.5 GB', '9.5 TB']);
@@ -25,4 +25,12 @@ test('times of the API are nanoseconds or text; zero times are none', () => {
   expect(time(1_797_774_104_000_000_000)).toBe(1_797_774_104_000);
   expect(time('2026-12-20T13:41:47Z')).toBe(Date.UTC(2026, 11, 20, 13, 41, 47));
   expect([time(0), time(null), time(''), time('0001-01-01T00:00:00Z')]).toEqual([0, 0, 0, 0]);
+});
+
+test('a run is named by its time', () => {
+  const launch = launchOf('shop/nightly/periodic-1797906600');
+  expect(launch?.parent).toBe('shop/nightly');
+  expect(dayAndTime(launch?.at ?? 0, 'utc')).toBe('Tue 22 Dec, 02:30 UTC');
+  expect(launchOf('resize/dispatch-1797906600-1a2b3c4d')?.parent).toBe('resize');
+  expect(launchOf('periodic-1797906600')).toBeUndefined();
 });

@@ -1,123 +1,15 @@
-import { describe, expect, test } from 'vitest';
-import type { JobCounts, JobStatusesJob, JobStatusesLatestDeployment, TaskState } from '../data/types';
-import { allocStatus, changedAt, isRestarting, jobStatus, nodeStatus, noRoom, plainReason, taskStatus } from './status';
+import { expect, test } from 'vitest';
+import type { TaskState, Verdict } from '../data/types';
+import { allocStatus, changedAt, isRestarting, noRoom, plainReason, statusOf, taskStatus } from './status';
 
-const job = (more: Partial<JobStatusesJob>): JobStatusesJob => ({
-  ID: 'web',
-  Namespace: 'default',
-  Name: 'web',
-  Type: 'service',
-  NodePool: 'default',
-  Datacenters: ['*'],
-  Priority: 50,
-  Version: 1,
-  SubmitTime: 0,
-  ModifyIndex: 1,
-  Allocs: [],
-  GroupCountSum: 3,
-  ChildStatuses: null,
-  ParentID: '',
-  LatestDeployment: null,
-  Stop: false,
-  IsPack: false,
-  Status: 'running',
-  Counts: null,
-  ...more,
-});
-const counts = (more: Partial<JobCounts>): JobCounts => ({
-  Allocs: [],
-  Queued: 0,
-  Paused: 0,
-  Reserved: { CPU: 0, MemoryMB: 0, MemoryMaxMB: 0, DiskMB: 0 },
-  Periodic: false,
-  Parameterized: false,
-  Children: null,
-  NextLaunch: 0,
-  ...more,
-});
-/** "!": healthy; "~": replaced by another one; "^": a canary. */
-const allocs = (...words: string[]): JobCounts =>
-  counts({
-    Allocs: words.map((word) => ({
-      ClientStatus: word.replace(/[!~^]/g, ''),
-      DesiredStatus: word.includes('~') ? 'stop' : 'run',
-      Healthy: word.includes('!') ? true : null,
-      Canary: word.includes('^'),
-      Replaced: word.includes('~'),
-      JobVersion: 1,
-      Count: 1,
-    })),
+test('a verdict is shown as it is, and without one the plain status', () => {
+  const Verdict = { Word: 'rolled back', Tone: 'wait', Reason: 'exit code 2' } as Verdict;
+  expect(statusOf({ Verdict, Status: 'running' })).toEqual({
+    word: 'rolled back',
+    tone: 'wait',
+    reason: 'exit code 2',
   });
-const deployment = (more: Partial<JobStatusesLatestDeployment>): JobStatusesLatestDeployment => ({
-  ID: 'd',
-  IsActive: true,
-  JobVersion: 1,
-  Status: 'running',
-  StatusDescription: '',
-  AllAutoPromote: false,
-  RequiresPromotion: false,
-  ...more,
-});
-
-describe('a job has one status', () => {
-  test.each<[string, string, Partial<JobStatusesJob>, string?]>([
-    ['stopped', '', { Stop: true, Counts: allocs('failed') }],
-    ['ready', 'waits for dispatch', { Counts: counts({ Parameterized: true }) }],
-    [
-      'updating',
-      '1 of 3 healthy',
-      { Counts: allocs('running!', 'running', 'pending'), LatestDeployment: deployment({}) },
-    ],
-    ['waiting', '1 node without enough memory', { Status: 'pending' }, '1 node without enough memory'],
-    [
-      'waiting',
-      'version 1: 1 node without enough memory',
-      { Counts: allocs('running', 'running', 'running'), LatestDeployment: deployment({}) },
-      '1 node without enough memory',
-    ],
-    ['failing', '2 of 3 run', { Counts: allocs('running', 'running', 'failed') }],
-    ['running', '', { Counts: allocs('running', 'running', 'running', 'failed~') }],
-    ['complete', '', { Type: 'batch', GroupCountSum: 1, Status: 'dead', Counts: allocs('failed', 'complete') }],
-    ['failed', '1 allocation failed', { Type: 'batch', GroupCountSum: 1, Status: 'dead', Counts: allocs('failed') }],
-    ['failing', '0 of 1 run', { GroupCountSum: 1, Status: 'dead', Counts: allocs('failed', 'failed') }],
-    ['stopped', 'its count is 0', { GroupCountSum: 0, Status: 'pending' }],
-  ])('%s: %s', (word, reason, more, blocked) => {
-    expect(jobStatus(job(more), 0, blocked)).toMatchObject({ word, reason });
-  });
-
-  test.each<[string, string, string[], boolean?]>([
-    ['updating', 'its canaries are being checked', ['running^']],
-    ['updating', 'its canaries are being checked', ['running^!', 'pending^']],
-    ['needs promotion', 'its canaries are healthy', ['running^!']],
-    ['needs promotion', 'its canaries are healthy', ['running^!', 'failed^~']],
-    ['updating', '1 of 3 healthy', ['running^!'], true],
-    ['failing', 'the canary failed: exit code 4', ['failed^']],
-    ['failing', 'the canary failed: exit code 4', ['pending^', 'failed^~']],
-    ['failing', 'a canary failed: exit code 4', ['running^!', 'failed^'], true],
-  ])('%s: %s', (word, reason, canaries, AllAutoPromote = false) => {
-    const LatestDeployment = deployment({ RequiresPromotion: true, AllAutoPromote });
-    const updated = job({ Counts: allocs('running', 'running', 'running', ...canaries), LatestDeployment });
-    expect(jobStatus(updated, 0, '', 0, 'exit code 4')).toMatchObject({ word, reason });
-  });
-
-  test('after a failed update the old version is said to run', () => {
-    const LatestDeployment = deployment({ JobVersion: 2, Status: 'failed', IsActive: false });
-    const failed = job({ Version: 2, Counts: allocs('running', 'running', 'running'), LatestDeployment });
-    expect(jobStatus(failed, 0)).toMatchObject({
-      word: 'outdated',
-      reason: 'the update to version 2 failed, version 1 runs',
-    });
-    expect(jobStatus({ ...failed, Version: 3 }, 0).word).toBe('running');
-    expect(jobStatus({ ...failed, LatestDeployment: { ...LatestDeployment, Status: 'successful' } }, 0).word).toBe(
-      'running',
-    );
-  });
-
-  test('a periodic job says when it runs next', () => {
-    const next = (ns: number) => jobStatus(job({ Counts: counts({ Periodic: true, NextLaunch: ns }) }), 0);
-    expect(next(0)).toMatchObject({ word: 'scheduled', reason: '' });
-    expect(next(5e9)).toMatchObject({ word: 'scheduled', reason: 'next launch', at: 5000 });
-  });
+  expect(statusOf({ Verdict: null, Status: 'running' })).toEqual({ word: 'running', tone: 'off', reason: '' });
 });
 
 test('an allocation says why it is not well', () => {
@@ -150,7 +42,7 @@ test('an allocation failed when its task did, not when the servers noted somethi
   expect(changedAt({ ClientStatus: 'failed', TaskStates: {}, ModifyTime: noted * 1e6 })).toBe(noted);
 });
 
-test('a task that ends again and again makes its job fail, whether it waits or runs for a moment', () => {
+test('a task that ends again and again is restarting, whether it waits or runs for a moment', () => {
   const alloc = (State: string, startedAgo: number, RestartReason = 'Restart within policy') =>
     ({
       ClientStatus: State,
@@ -168,12 +60,6 @@ test('a task that ends again and again makes its job fail, whether it waits or r
   expect(isRestarting(alloc('running', 3_600_000), 1e12)).toBe(false);
   // As a person asked.
   expect(isRestarting(alloc('running', 1000, ''), 1e12)).toBe(false);
-  const updating = job({ GroupCountSum: 1, Counts: allocs('running'), LatestDeployment: deployment({}) });
-  expect(jobStatus(updating, 0, '', 1)).toEqual({
-    word: 'failing',
-    tone: 'bad',
-    reason: '1 of 1 restarts again and again',
-  });
 });
 
 test.each([
@@ -189,15 +75,12 @@ test.each([
   ).toBe(word);
 });
 
-test('a node that is ready but not eligible says so', () => {
-  const node = { Status: 'ready', Drain: false, SchedulingEligibility: 'ineligible', StatusDescription: '' };
-  expect(nodeStatus(node).word).toBe('not eligible');
-  expect(nodeStatus({ ...node, Drain: true }).word).toBe('draining');
-});
-
 test('a missing placement names what is missing', () => {
-  const metric = { DimensionExhausted: { memory: 2 }, ConstraintFiltered: { '${attr.kernel.name} = windows': 1 } };
+  const metric = {
+    DimensionExhausted: { memory: 2 },
+    ConstraintFiltered: { '${attr.kernel.name} = windows': 1, 'no connection between the node and the servers': 2 },
+  };
   expect(noRoom({ FailedTGAllocs: { g: metric } } as never)).toBe(
-    '2 nodes without enough memory, 1 node does not meet ${attr.kernel.name} = windows',
+    '2 nodes without enough memory, 1 node does not meet ${attr.kernel.name} = windows, 2 nodes left out: no connection between the node and the servers',
   );
 });

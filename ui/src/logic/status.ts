@@ -1,5 +1,6 @@
-// One status for a job, an allocation, a node: a word, a tone that picks its sign and colour, and the reason.
-import type { AllocListStub, Evaluation, JobStatusesJob, NodeListStub, TaskState } from '../data/types';
+// How a status is shown: a word, a tone that picks its sign and colour, and the reason. Those of jobs, runs, nodes and services are the
+// servers' verdicts; only allocations and tasks are put into words here.
+import type { AllocListStub, Evaluation, JobRun, JobStatusesJob, TaskState, Verdict } from '../data/types';
 import { plural, time } from './format';
 
 export type Tone = 'good' | 'busy' | 'wait' | 'bad' | 'off';
@@ -14,6 +15,31 @@ export interface Status {
 
 const status = (word: string, tone: Tone, reason = ''): Status => ({ word, tone, reason });
 
+/** Servers of an older version give no verdict: then their plain `Status` is all that is known. */
+export const statusOf = ({
+  Verdict,
+  Status = '',
+}: {
+  Verdict?: Verdict | null | undefined;
+  Status?: string;
+}): Status => (Verdict?.Word ? status(Verdict.Word, Verdict.Tone as Tone, Verdict.Reason) : status(Status, 'off'));
+
+/** Among other runs, one that went well is the good news, and one that runs is not there yet. */
+const RUN_TONES: Record<string, Tone> = { finished: 'good', running: 'busy' };
+export const runTone = (word: string, tone: string): Tone => RUN_TONES[word] ?? (tone as Tone);
+
+export function runStatus(run: JobRun): Status {
+  const said = statusOf(run);
+  return { ...said, tone: runTone(said.word, said.tone) };
+}
+
+/** With the time of its next launch, where there is nothing else to say. */
+export function jobStatus(job: JobStatusesJob): Status {
+  const said = statusOf(job);
+  const at = time(job.Counts?.NextLaunch);
+  return at && !said.reason && said.tone === 'good' ? { ...said, reason: 'next launch', at } : said;
+}
+
 /** How many allocations a job has of each kind; `wanted` is 0 where it depends on the nodes. */
 export interface Tally {
   wanted: number;
@@ -23,7 +49,6 @@ export interface Tally {
   complete: number;
   /** Failed or lost attempts of the newest version that nothing has replaced. */
   failed: number;
-  healthy: number;
 }
 
 export function tally(job: JobStatusesJob): Tally {
@@ -34,7 +59,6 @@ export function tally(job: JobStatusesJob): Tally {
     queued: job.Counts?.Queued ?? 0,
     complete: 0,
     failed: 0,
-    healthy: 0,
   };
   if (job.Type === 'service' || job.Type === 'batch') {
     out.wanted = job.GroupCountSum;
@@ -43,7 +67,6 @@ export function tally(job: JobStatusesJob): Tally {
     const newest = one.JobVersion === job.Version;
     if (one.ClientStatus === 'running') {
       out.running += one.DesiredStatus === 'run' ? one.Count : 0;
-      out.healthy += one.Healthy && newest ? one.Count : 0;
     } else if (one.ClientStatus === 'pending') out.starting += one.Count;
     else if (newest && one.ClientStatus === 'complete') out.complete += one.Count;
     else if (newest && !one.Replaced) out.failed += one.Count;
@@ -63,101 +86,10 @@ export function children(job: JobStatusesJob): Children {
   return { pending: Pending, running: Running, dead: Dead };
 }
 
-/** How the canaries of an update fare that are not promoted yet. `failed` stays while another one is tried in the place of one that failed. */
-function canaries(job: JobStatusesJob): { count: number; healthy: boolean; failed: boolean } {
-  const all = (job.Counts?.Allocs ?? []).filter(
-    (one) => one.Canary && one.JobVersion === job.LatestDeployment?.JobVersion,
-  );
-  const wanted = all.filter((one) => one.DesiredStatus === 'run');
-  return {
-    count: wanted.reduce((sum, one) => sum + one.Count, 0),
-    healthy: wanted.length > 0 && wanted.every((one) => one.Healthy && one.ClientStatus === 'running'),
-    failed: all.some((one) => one.ClientStatus === 'failed'),
-  };
-}
-
 /** The servers have given up the update to its newest version. */
 export const updateFailed = ({ LatestDeployment, Version }: JobStatusesJob): boolean =>
   LatestDeployment?.Status === 'failed' && LatestDeployment.JobVersion === Version;
 
-/** After an update that failed: the version that still runs in place of the newest one. */
-export function versionLeft(job: JobStatusesJob): number | undefined {
-  if (job.Stop || !updateFailed(job)) return undefined;
-  const old = (job.Counts?.Allocs ?? []).filter(
-    (one) => one.JobVersion < job.Version && one.ClientStatus === 'running' && one.DesiredStatus === 'run',
-  );
-  return old.length ? Math.max(...old.map((one) => one.JobVersion)) : undefined;
-}
-
-/**
- * `blocked`: why its allocations find no room, if they don't. `restarting`: how many of them end again and again on their nodes, which no
- * count of allocations tells; `canary`: why one failed. The first that holds is said.
- */
-export function jobStatus(job: JobStatusesJob, now: number, blocked = '', restarting = 0, canary = ''): Status {
-  const t = tally(job);
-  const deployment = job.LatestDeployment;
-  if (job.Stop) {
-    return status('stopped', 'off', t.running > 0 ? `${t.running} still ending` : '');
-  }
-  if (job.Counts?.Periodic) {
-    const next = time(job.Counts?.NextLaunch);
-    return { ...status('scheduled', 'good', next > now ? 'next launch' : ''), at: next };
-  }
-  if (job.Counts?.Parameterized) {
-    return status('ready', 'good', 'waits for dispatch');
-  }
-  const waits = blocked || (t.queued > 0 ? `no room for ${plural(t.queued, 'allocation')}` : '');
-  if (deployment?.RequiresPromotion && !waits) {
-    const trial = canaries(job);
-    if (restarting > 0 || (trial.failed && !trial.healthy)) {
-      const failed = `${trial.count > 1 ? 'a' : 'the'} canary failed`;
-      return status('failing', 'bad', canary ? `${failed}: ${canary}` : failed);
-    }
-    if (!trial.healthy) return status('updating', 'busy', 'its canaries are being checked');
-    if (!deployment.AllAutoPromote) return status('needs promotion', 'wait', 'its canaries are healthy');
-  }
-  if (job.GroupCountSum === 0) {
-    return status('stopped', 'off', 'its count is 0');
-  }
-  const ends = job.Type === 'batch' || job.Type === 'sysbatch';
-  const fails = t.failed > 0 && t.running + t.complete < (t.wanted || t.failed + t.running);
-  if (restarting > 0 && !fails && !waits) {
-    return status(
-      'failing',
-      'bad',
-      `${restarting} of ${t.wanted || restarting} ${restarting === 1 ? 'restarts' : 'restart'} again and again`,
-    );
-  }
-  if (deployment?.IsActive && !waits && !fails) {
-    // The first version replaces nothing.
-    return status(job.Version === 0 ? 'starting' : 'updating', 'busy', `${t.healthy} of ${job.GroupCountSum} healthy`);
-  }
-  if (waits) {
-    // As many as are wanted run, of an older version, until the new one has its places.
-    const update = job.Version > 0 && t.wanted > 0 && t.running >= t.wanted;
-    return status('waiting', 'wait', update ? `version ${job.Version}: ${waits}` : waits);
-  }
-  if (ends && job.Status === 'dead') {
-    return fails ? status('failed', 'bad', `${plural(t.failed, 'allocation')} failed`) : status('complete', 'off');
-  }
-  if (fails) {
-    return status(
-      'failing',
-      'bad',
-      t.wanted ? `${t.running} of ${t.wanted} run` : `${plural(t.failed, 'allocation')} failed`,
-    );
-  }
-  const left = versionLeft(job);
-  if (left !== undefined) {
-    return status('outdated', 'wait', `the update to version ${job.Version} failed, version ${left} runs`);
-  }
-  if (t.running > 0) {
-    return status('running', 'good', t.wanted > t.running + t.complete ? `${t.running} of ${t.wanted} run` : '');
-  }
-  return job.Status === 'dead'
-    ? status('complete', 'off')
-    : status('waiting', 'wait', t.starting > 0 ? 'starting' : 'for its evaluation');
-}
 /** Why a job's allocations find no room, in words, shortest first; "" if the evaluation does not say. */
 export function noRoom(evaluation: Pick<Evaluation, 'FailedTGAllocs'>): string {
   const groups = Object.entries(evaluation.FailedTGAllocs ?? {});
@@ -279,15 +211,4 @@ export function taskStatus(task: TaskState): Status {
     return task.Failed ? status('failed', 'bad', why) : status('complete', 'off');
   }
   return waitsForStart(task) ? status('restarting', 'bad', why) : status('starting', 'busy');
-}
-
-type NodeLike = Pick<NodeListStub, 'Status' | 'Drain' | 'SchedulingEligibility' | 'StatusDescription'>;
-
-export function nodeStatus(node: NodeLike): Status {
-  if (node.Status === 'down') return status('down', 'bad', node.StatusDescription);
-  if (node.Status === 'disconnected') return status('disconnected', 'bad', node.StatusDescription);
-  if (node.Drain) return status('draining', 'busy', 'its allocations are moving away');
-  if (node.Status !== 'ready') return status('starting', 'busy', node.StatusDescription);
-  if (node.SchedulingEligibility !== 'eligible') return status('not eligible', 'wait', 'gets no further allocations');
-  return status('ready', 'good');
 }

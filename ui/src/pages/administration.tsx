@@ -1,10 +1,16 @@
 // Who may do what, and how the cluster is divided: one kind of object a page, each with its list and its form.
 import type { ComponentType } from 'preact';
 import { useRights } from '../data/rights';
-import { lazyPart } from '../parts/lazy';
 import { Page } from '../parts/page';
 import { Empty } from '../parts/small';
 import type { Place } from '../router';
+import AdmissionPolicies from './administration/admission_policies';
+import AuthMethods from './administration/auth_methods';
+import Namespaces from './administration/namespaces';
+import Policies from './administration/policies';
+import Quotas from './administration/quotas';
+import Roles from './administration/roles';
+import Tokens from './administration/tokens';
 import Unknown from './unknown';
 
 export interface AdministrationProps {
@@ -13,19 +19,19 @@ export interface AdministrationProps {
 }
 
 const KINDS: Record<string, { title: string; Body: ComponentType<AdministrationProps>; access: boolean }> = {
-  tokens: { title: 'Tokens', Body: lazyPart(() => import('./administration/tokens')), access: true },
-  roles: { title: 'Roles', Body: lazyPart(() => import('./administration/roles')), access: true },
-  policies: { title: 'Policies', Body: lazyPart(() => import('./administration/policies')), access: true },
+  tokens: { title: 'Tokens', Body: Tokens, access: true },
+  roles: { title: 'Roles', Body: Roles, access: true },
+  policies: { title: 'Policies', Body: Policies, access: true },
   'auth-methods': {
     title: 'Sign-in methods',
-    Body: lazyPart(() => import('./administration/auth_methods')),
+    Body: AuthMethods,
     access: true,
   },
-  namespaces: { title: 'Namespaces', Body: lazyPart(() => import('./administration/namespaces')), access: false },
-  quotas: { title: 'Quotas', Body: lazyPart(() => import('./administration/quotas')), access: false },
+  namespaces: { title: 'Namespaces', Body: Namespaces, access: false },
+  quotas: { title: 'Quotas', Body: Quotas, access: false },
   'sentinel-policies': {
     title: 'Admission policies',
-    Body: lazyPart(() => import('./administration/admission_policies')),
+    Body: AdmissionPolicies,
     access: false,
   },
 };

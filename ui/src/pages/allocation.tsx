@@ -27,6 +27,7 @@ import { Timeline } from '../parts/timeline';
 import { type Place, to } from '../router';
 import './allocation.css';
 import { Addresses } from './shared/addresses';
+import { CheckHistory } from './shared/check_history';
 import { TaskEvents } from './shared/events';
 import { Gone } from './shared/gone';
 import { LastLines } from './shared/last_lines';
@@ -314,7 +315,7 @@ function Usage({ alloc }: { alloc: Allocation }) {
 function Checks({ alloc }: { alloc: Allocation }) {
   const { data } = useRead<Record<string, CheckQueryResult>>(
     `/v1/client/allocation/${alloc.ID}/checks`,
-    {},
+    { history: true },
     { every: USAGE_MS },
   );
   const checks = Object.values(data ?? {});
@@ -331,6 +332,7 @@ function Checks({ alloc }: { alloc: Allocation }) {
             <span>
               {one.Status}
               <span class="dim"> {one.Output}</span>
+              <CheckHistory check={one} />
             </span>
           </li>
         ))}

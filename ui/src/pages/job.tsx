@@ -6,12 +6,11 @@ import { type JobRow, useChanges, useJob } from '../data/jobs';
 import { keepsFiles, useFilesOfGone } from '../data/outputs';
 import { useRead } from '../data/read';
 import { useRights } from '../data/rights';
-import { useRun } from '../data/runs';
 import type { AllocListStub, Job, JobListStub } from '../data/types';
 import { Age } from '../frame';
 import { go, href, param, search } from '../location';
 import { time } from '../logic/format';
-import { isWorkflow, runState, withRestarts } from '../logic/runs/steps';
+import { isWorkflow } from '../logic/runs/steps';
 import { tally } from '../logic/status';
 import { terminalRefused } from '../logic/terminals';
 import { lazyPart } from '../parts/lazy';
@@ -104,8 +103,6 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
   const row = useJob(id, namespace);
   const allocations = useChanges(namespace, id);
   const data = job.data;
-  const steps = !!data && isWorkflow(data) && !isParent(data);
-  const run = useRun(steps ? data : undefined).data;
   if (!data) {
     return (
       <Page title={id}>
@@ -122,12 +119,6 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
   const current = tabs.find((one) => one.name === place.tab);
   const Body = current?.Body ?? JobOverview;
   const running = row?.job ? tally(row.job).running : 0;
-  // What a workflow's allocations tell is less than its steps do, unless those wait for room.
-  const waits = row?.status.word === 'waiting' && !run?.Steps?.some((one) => one.Running > 0);
-  const status =
-    run && data.Type === 'batch' && !data.Stop && !waits
-      ? runState(withRestarts(run, allocations.data ?? [], Date.now()))
-      : row?.status;
   const submit = may('submit-job', namespace);
   const named = { ID: data.ID, Namespace: data.Namespace };
   const parent = isParent(data);
@@ -180,7 +171,7 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
       title={data.ParentID ? jobName(data.ID) : data.Name}
       below={
         <>
-          {status && <StatusText status={status} />}
+          {row && <StatusText status={row.status} />}
           <span>{data.Type}</span>
           {namespace !== 'default' && <span>namespace {namespace}</span>}
           {data.NodePool !== 'default' && <span>pool {data.NodePool}</span>}

@@ -1,10 +1,10 @@
-import { signal } from '@preact/signals';
 import { useState } from 'preact/hooks';
 import { api } from '../data/client';
-import { type JobRow, useJobs, useSuspects } from '../data/jobs';
+import { type JobRow, useJobs } from '../data/jobs';
 import { useRead } from '../data/read';
 import { useRights } from '../data/rights';
-import type { NodePool } from '../data/types';
+import type { NodePool, Use } from '../data/types';
+import { useOverview, useUsage } from '../data/verdicts';
 import { Age } from '../frame';
 import { href, namespace, param, setParams } from '../location';
 import { plural, time } from '../logic/format';
@@ -20,45 +20,13 @@ import { Action, Empty, StatusText, Time } from '../parts/small';
 import { type Column, Table } from '../parts/table';
 import { to } from '../router';
 import { Rest } from './shared/filter';
+import { measured, usedColumns } from './shared/usage';
 
 /** An expression for the servers, not words to look for. */
 const EXPRESSION = /==|!=| (in|contains|matches|is) |^not /;
 const NEWEST = '-submitted';
-/** Sorting by status puts what needs attention on top. */
-const ORDER = [
-  'failing',
-  'failed',
-  'waiting',
-  'needs promotion',
-  'outdated',
-  'updating',
-  'starting',
-  'running',
-  'scheduled',
-  'ready',
-  'complete',
-  'stopped',
-];
 
 const TYPES = ['batch', 'service', 'sysbatch', 'system'];
-
-const withAllocation = (...statuses: string[]): string =>
-  `any Counts.Allocs as one { one.Replaced != true and (${statuses.map((one) => isFilter('one.ClientStatus', one)).join(' or ')}) }`;
-const ENDED = 'Status == "dead" and Stop == false and GroupCountSum != 0';
-/** The servers do not know the statuses of `jobStatus`: these expressions hold for all jobs that may have them, and for some others. */
-const MAY_BE: Record<string, string> = {
-  failing: withAllocation('failed', 'lost'),
-  failed: `${ENDED} and ${withAllocation('failed', 'lost')}`,
-  waiting: `Status == "pending" or Counts.Queued != 0 or ${withAllocation('pending')}`,
-  'needs promotion': 'LatestDeployment.RequiresPromotion == true',
-  updating: 'LatestDeployment.IsActive == true',
-  starting: 'LatestDeployment.IsActive == true',
-  running: 'Status == "running"',
-  scheduled: 'Periodic is not nil',
-  ready: 'ParameterizedJob is not nil',
-  complete: ENDED,
-  stopped: 'Stop == true or GroupCountSum == 0',
-};
 
 function shares({ job }: JobRow): Share[] {
   if (job.Counts?.Periodic || job.Counts?.Parameterized) {
@@ -80,20 +48,12 @@ function shares({ job }: JobRow): Share[] {
   ];
 }
 
-/** In smaller windows the columns that say least are there only for who chooses them. */
-const roomy = signal(false);
-const wide = matchMedia('(min-width: 1200px)');
-roomy.value = wide.matches;
-wide.addEventListener('change', () => {
-  roomy.value = wide.matches;
-});
-
-function columnsOf(severalNamespaces: boolean): Column<JobRow>[] {
+function columnsOf(severalNamespaces: boolean, uses: Map<string, Use>): Column<JobRow>[] {
   return [
     {
       id: 'name',
       title: 'Name',
-      width: '18%',
+      width: '16%',
       cell: ({ job }) => <a href={href(to.job(job.ID, job.Namespace))}>{job.Name}</a>,
       sort: ({ job }) => job.Name,
     },
@@ -101,14 +61,21 @@ function columnsOf(severalNamespaces: boolean): Column<JobRow>[] {
       id: 'status',
       title: 'Status',
       cell: ({ status }) => <StatusText status={status} />,
-      sort: ({ status }) => ORDER.indexOf(status.word),
+      sort: ({ job }) => job.Verdict?.Rank ?? 0,
     },
     {
       id: 'allocations',
       title: 'Allocations',
-      width: '25%',
+      width: '19%',
       cell: (row) => <CountBar shares={shares(row)} wanted={row.job.Stop ? 0 : tally(row.job).wanted} />,
     },
+    ...usedColumns<JobRow>(
+      (row) => {
+        const use = uses.get(keyOf(row));
+        return use && measured(use);
+      },
+      { extra: true },
+    ).map((one) => (one.id === 'cpu-used' ? { ...one, wideOnly: true } : one)),
     {
       id: 'namespace',
       title: 'Namespace',
@@ -125,7 +92,7 @@ function columnsOf(severalNamespaces: boolean): Column<JobRow>[] {
       sort: ({ job }) => job.Type,
       width: '80px',
       wideOnly: true,
-      extra: !roomy.value,
+      extra: true,
     },
     { id: 'pool', title: 'Pool', cell: ({ job }) => job.NodePool, sort: ({ job }) => job.NodePool, extra: true },
     {
@@ -144,7 +111,7 @@ function columnsOf(severalNamespaces: boolean): Column<JobRow>[] {
       descending: true,
       width: '80px',
       wideOnly: true,
-      extra: !roomy.value,
+      extra: true,
     },
     {
       id: 'submitted',
@@ -180,34 +147,26 @@ export default function Jobs() {
   const expression = EXPRESSION.test(search) ? search : '';
   const [status, type, pool] = [param('status'), param('type'), param('pool')];
   const filter = allOf(
-    expression ? '' : wordsFilter(search, ['Name', 'ID']),
+    expression ? '' : wordsFilter(search, ['Name', 'ID', 'Verdict.Word']),
+    isFilter('Verdict.Word', status),
     isFilter('Type', type),
     isFilter('NodePool', pool),
   );
   const part = useJobs(namespace.value, expression, '', {
     sort: param('sort') || NEWEST,
-    filter: allOf(filter, MAY_BE[status] ?? ''),
+    filter,
   });
   const { error, at, refresh, total, long } = part;
-  // Of more jobs than are read, the servers cannot tell which ones are not well: those come first where one asks for a status.
-  const suspects = useSuspects(
-    namespace.value,
-    !long || !(status || param('sort') === 'status'),
-    allOf(expression, filter),
-  );
+  const verdicts = useOverview(long ? namespace.value : '').data?.Jobs;
+  const uses = new Map(useUsage(namespace.value)?.Jobs?.map((one) => [`${one.ID}@${one.Namespace}`, one]));
   const pools = useRead<NodePool[]>(long ? '/v1/node/pools' : '').data?.filter((one) => one.Name !== 'all');
-  const worst = suspects
-    .filter(({ status }) => !['off', 'good'].includes(status.tone))
-    .sort((a, b) => ORDER.indexOf(a.status.word) - ORDER.indexOf(b.status.word));
-  const first = new Set(worst.map(keyOf));
   // The field stays while an expression in it is not complete.
-  const found = part.rows ?? (expression && error ? [] : undefined);
-  const rows = found && [...worst, ...found.filter((one) => !first.has(keyOf(one)))];
+  const rows = part.rows ?? (expression && error ? [] : undefined);
   const [selected, setSelected] = useState<Set<string>>(new Set());
   const words = expression ? [] : search.toLowerCase().split(/\s+/).filter(Boolean);
   const shown = (rows ?? []).filter(
     ({ job, status: its }) =>
-      words.every((word) => job.Name.toLowerCase().includes(word) || job.ID.toLowerCase().includes(word)) &&
+      words.every((word) => `${job.Name} ${job.ID} ${its.word}`.toLowerCase().includes(word)) &&
       (!status || its.word === status) &&
       (!type || job.Type === type) &&
       (!pool || job.NodePool === pool),
@@ -215,11 +174,11 @@ export default function Jobs() {
   const several = new Set((rows ?? []).map(({ job }) => job.Namespace)).size > 1;
   const chosen = shown.filter((row) => selected.has(keyOf(row)));
   const read = part.rows?.length ?? 0;
-  // Of many jobs only those that fit the filter were counted, and with them others that only may have the status.
+  // Of many jobs only those that fit the filter were counted.
   const count = !long
     ? `${shown.length === total ? '' : `${shown.length} of `}${plural(total, 'job')}`
     : total > read
-      ? `${status ? 'up to ' : ''}${plural(total, 'job')}`
+      ? plural(total, 'job')
       : plural(shown.length, 'job');
 
   const stop = async (purge: boolean) => {
@@ -269,13 +228,13 @@ export default function Jobs() {
           <Table
             name="jobs"
             label="Jobs"
-            columns={columnsOf(several)}
+            columns={columnsOf(several, uses)}
             rows={shown}
             keyOf={keyOf}
             linkOf={({ job }) => to.job(job.ID, job.Namespace)}
             sort={NEWEST}
             total={total}
-            {...(long ? { onSort: () => undefined } : {})}
+            {...(long && !param('sort').endsWith('-used') ? { onSort: () => undefined } : {})}
             selected={selected}
             onSelect={setSelected}
             tools={
@@ -294,10 +253,14 @@ export default function Jobs() {
                   <SearchField
                     value={search}
                     label="Filter jobs"
-                    placeholder='Name, or Type == "batch"'
+                    placeholder='Name, status, or Type == "batch"'
                     onInput={(text) => setParams({ search: text, filter: '' })}
                   />
-                  <Choice name="status" title="Status" words={long ? ORDER : rows.map((one) => one.status.word)} />
+                  <Choice
+                    name="status"
+                    title="Status"
+                    words={verdicts ? Object.keys(verdicts) : rows.map((one) => one.status.word)}
+                  />
                   <Choice name="type" title="Type" words={long ? TYPES : rows.map((one) => one.job.Type)} />
                   <Choice
                     name="pool"

@@ -3,21 +3,32 @@ import { useEffect, useRef } from 'preact/hooks';
 import { drainNodes, setEligible, stopDrain } from '../data/node_actions';
 import { useRead } from '../data/read';
 import { useRights } from '../data/rights';
-import type { Allocation, AllocListStub, DriverInfo, HostStats, Node, NodeListStub } from '../data/types';
+import type {
+  Allocation,
+  AllocListStub,
+  DriverInfo,
+  HostStats,
+  Node,
+  NodeListStub,
+  NodeUsage,
+  UsageHistory,
+} from '../data/types';
 import { Age } from '../frame';
 import { href, param, setParams } from '../location';
 import { megabytes, megahertz, plural, short, time } from '../logic/format';
-import { allocStatus, nodeStatus } from '../logic/status';
+import { allocStatus, statusOf } from '../logic/status';
 import { UsageBar } from '../parts/bar';
 import { Page, Problem, Section } from '../parts/page';
 import { Pairs } from '../parts/pairs';
-import { Action, Empty, Id, Sign, StatusText, Time } from '../parts/small';
+import { Action, Empty, Id, jobName, Sign, StatusText, Time } from '../parts/small';
 import { type Column, Table } from '../parts/table';
 import { type Place, to } from '../router';
 import './allocation.css';
 import { DrainProgress, isSystem } from './shared/leaving';
 import { Monitor } from './shared/monitor';
 import { NodeMeta } from './shared/node_meta';
+import { usedColumns } from './shared/usage';
+import { Advice } from './shared/verdict';
 
 const ENDED_MAX = 20;
 
@@ -25,20 +36,20 @@ const COLUMNS: Column<Allocation | AllocListStub>[] = [
   {
     id: 'job',
     title: 'Job',
-    width: '30%',
     sort: (one) => one.JobID,
-    cell: (one) => <a href={href(to.job(one.JobID, one.Namespace))}>{one.JobID}</a>,
+    cell: (one) => <a href={href(to.job(one.JobID, one.Namespace))}>{jobName(one.JobID)}</a>,
   },
   {
     id: 'status',
     title: 'Status',
-    width: '28%',
     sort: (one) => one.ClientStatus,
     cell: (one) => <StatusText status={allocStatus(one)} />,
   },
   {
     id: 'alloc',
     title: 'Allocation',
+    width: '90px',
+    wideOnly: true,
     cell: (one) => (
       <a class="mono" href={href(to.allocation(one.ID))}>
         {short(one.ID)}
@@ -50,11 +61,26 @@ const COLUMNS: Column<Allocation | AllocListStub>[] = [
     title: 'Created',
     width: '110px',
     align: 'right',
+    wideOnly: true,
     sort: (one) => one.CreateTime,
     descending: true,
     cell: (one) => <Time at={time(one.CreateTime)} />,
   },
 ];
+
+const USAGE_MS = 5000;
+const MIB = 1024 * 1024;
+
+function liveColumns(stats: UsageHistory | undefined): Column<Allocation | AllocListStub>[] {
+  const uses = new Map(
+    stats?.Allocs?.map(({ AllocID, Reserved, CPUMhz, MemoryBytes }) => [
+      AllocID,
+      { Reserved, Used: { CPU: CPUMhz?.at(-1) ?? 0, MemoryMB: (MemoryBytes?.at(-1) ?? 0) / MIB } },
+    ]),
+  );
+  const used = usedColumns<Allocation | AllocListStub>((one) => uses.get(one.ID), { wideOnly: false });
+  return [...COLUMNS.slice(0, 2), ...used, ...COLUMNS.slice(2)];
+}
 
 export default function NodePage({ place }: { place: Place }) {
   const { id } = place;
@@ -65,6 +91,13 @@ export default function NodePage({ place }: { place: Place }) {
     {},
     { topics: ['Allocation'] },
   );
+  const listed = useRead<NodeListStub[]>(
+    '/v1/nodes',
+    { usage: true, prefix: id },
+    { topics: ['Node', 'Allocation'] },
+  ).data?.find((one) => one.ID === id);
+  const measures = node?.Status === 'ready' && place.tab !== 'monitor';
+  const stats = useRead<UsageHistory>(measures ? `/v1/node/${id}/stats` : '', {}, { every: USAGE_MS }).data;
   // `drain node-7` of the search asks here.
   const asked = useRef(false);
   useEffect(() => {
@@ -108,7 +141,7 @@ export default function NodePage({ place }: { place: Place }) {
       title={node.Name}
       below={
         <>
-          <StatusText status={nodeStatus({ ...node, Drain: drains })} />
+          {listed && <StatusText status={statusOf(listed)} />}
           <span>{node.HTTPAddr}</span>
           <span>
             pool <a href={href(to.pool(node.NodePool))}>{node.NodePool}</a>
@@ -148,13 +181,14 @@ export default function NodePage({ place }: { place: Place }) {
       }
     >
       <Age at={at} error={error} />
+      {!drains && <Advice verdict={listed?.Verdict} />}
       {drains && (
         <p>
           {plural(leaving.length, 'allocation')} still to leave{deadline ? ', stopped at the latest ' : '.'}
           {deadline ? <Time at={deadline} /> : null}
         </p>
       )}
-      <Room id={id} answers={node.Status === 'ready'} />
+      <Room id={id} answers={node.Status === 'ready'} usage={listed?.Usage} />
       {(drains || (node.LastDrain && node.SchedulingEligibility !== 'eligible')) && (
         <DrainProgress node={node} allocations={allocations} />
       )}
@@ -164,7 +198,7 @@ export default function NodePage({ place }: { place: Place }) {
             name="node-live"
             label="Running allocations"
             plain
-            columns={COLUMNS}
+            columns={liveColumns(stats)}
             rows={live}
             keyOf={(one) => one.ID}
             linkOf={(one) => to.allocation(one.ID)}
@@ -213,18 +247,9 @@ export default function NodePage({ place }: { place: Place }) {
   );
 }
 
-const USAGE_MS = 5000;
-const MIB = 1024 * 1024;
-
 /** What is reserved and used of what there is. */
-function Room({ id, answers }: { id: string; answers: boolean }) {
-  const { data = [] } = useRead<NodeListStub[]>(
-    '/v1/nodes',
-    { usage: true, prefix: id },
-    { topics: ['Node', 'Allocation'] },
-  );
+function Room({ id, answers, usage }: { id: string; answers: boolean; usage: NodeUsage | null | undefined }) {
   const { data: host } = useRead<HostStats>(answers ? '/v1/client/stats' : '', { node_id: id }, { every: USAGE_MS });
-  const usage = data.find((one) => one.ID === id)?.Usage;
   if (!usage) {
     return null;
   }

@@ -5,7 +5,7 @@ import type { NodeListStub } from '../data/types';
 import { Age } from '../frame';
 import { href, param } from '../location';
 import { type ServerColumns, serverOrder, wordsFilter } from '../logic/order';
-import { nodeStatus } from '../logic/status';
+import { statusOf } from '../logic/status';
 import { Page, Problem } from '../parts/page';
 import { Action, Empty, StatusText } from '../parts/small';
 import { type Column, Table } from '../parts/table';
@@ -14,8 +14,6 @@ import { Filter, kept, Rest, useLong } from './shared/filter';
 import { usageColumns } from './shared/usage';
 
 const NODES_MAX = 2000;
-/** What needs attention first. */
-const ORDER = ['down', 'disconnected', 'draining', 'not eligible', 'starting', 'ready'];
 
 export const NODE_COLUMNS: Column<NodeListStub>[] = [
   {
@@ -29,8 +27,8 @@ export const NODE_COLUMNS: Column<NodeListStub>[] = [
     id: 'status',
     title: 'Status',
     width: '12%',
-    sort: (one) => ORDER.indexOf(nodeStatus(one).word),
-    cell: (one) => <StatusText status={nodeStatus(one)} reason={false} />,
+    sort: (one) => one.Verdict?.Rank ?? 0,
+    cell: (one) => <StatusText status={statusOf(one)} reason={false} />,
   },
   {
     id: 'allocs',
@@ -81,7 +79,15 @@ export default function NodesPage() {
     { usage: true, per_page: NODES_MAX },
     { topics: ['Node', 'Allocation'] },
     () => ({
-      filter: wordsFilter(param('search'), ['Name', 'ID', 'Status', 'NodePool', 'NodeClass', 'Datacenter']),
+      filter: wordsFilter(param('search'), [
+        'Name',
+        'ID',
+        'Status',
+        'Verdict.Word',
+        'NodePool',
+        'NodeClass',
+        'Datacenter',
+      ]),
       ...serverOrder(param('sort') || 'name', SERVER_COLUMNS),
     }),
   );
@@ -96,7 +102,7 @@ export default function NodesPage() {
     one.NodeClass,
     one.Datacenter,
     one.Version,
-    nodeStatus(one).word,
+    statusOf(one).word,
   ]);
   const chosen = shown.filter((one) => selected.has(one.ID));
   const refused = may('node:write');

@@ -7,6 +7,7 @@ import { Age } from '../frame';
 import { href, namespace, param, setParams } from '../location';
 import { time } from '../logic/format';
 import { wordsFilter } from '../logic/order';
+import { runStatus } from '../logic/status';
 import { Page, Problem } from '../parts/page';
 import { Action, Empty, Time } from '../parts/small';
 import { Table } from '../parts/table';
@@ -26,10 +27,10 @@ export default function RunsPage() {
     '/v1/jobs/runs',
     { namespace: namespace.value, per_page: RUNS_MAX },
     { topics: ['Job', 'Allocation'] },
-    () => ({ filter: wordsFilter(search, ['ID']), failed: failed || undefined }),
+    () => ({ filter: wordsFilter(search, ['ID', 'Verdict.Word']), failed: failed || undefined }),
   );
   const { data, error, at, answer } = list;
-  const shown = kept(data ?? [], (one) => [one.ID]).filter(
+  const shown = kept(data ?? [], (one) => [one.ID, runStatus(one).word]).filter(
     (one) => !failed || (['failed', 'lost'].includes(one.Status) && time(one.SubmitTime) > Date.now() - DAY_MS),
   );
   return (
@@ -55,7 +56,7 @@ export default function RunsPage() {
               <>
                 <Filter
                   noun="run"
-                  placeholder="Name of a job"
+                  placeholder="Name of a job, result"
                   shown={shown.length}
                   all={answer?.total ?? data.length}
                 />

@@ -1,7 +1,9 @@
 // All services with their health; one of them with its instances.
-import { serviceStatus, useServices } from '../data/services';
+
+import { useServices } from '../data/services';
 import { Age } from '../frame';
 import { href, namespace } from '../location';
+import { statusOf } from '../logic/status';
 import { Page, Problem } from '../parts/page';
 import { Empty, StatusText } from '../parts/small';
 import { Table } from '../parts/table';
@@ -33,7 +35,7 @@ export default function ServicesPage({ place }: { place: Place }) {
         title={service.name}
         below={
           <>
-            <StatusText status={serviceStatus(service)} />
+            <StatusText status={statusOf(service)} />
             {service.namespace !== 'default' && <span>namespace {service.namespace}</span>}
             {isPublished(service) && (
               <span>
@@ -49,7 +51,7 @@ export default function ServicesPage({ place }: { place: Place }) {
       </Page>
     );
   }
-  const shown = kept(rows ?? [], (one) => [one.name, one.tags, one.jobs, serviceStatus(one).word]);
+  const shown = kept(rows ?? [], (one) => [one.name, one.tags, one.jobs, statusOf(one).word]);
   const linkOf = to.service;
   return (
     <Page title="Services">

@@ -29,6 +29,7 @@ import { Tabs } from '../parts/tabs';
 import { type Place, to } from '../router';
 import { allocationColumns } from './job/allocation_rows';
 import { Filter, kept, Rest } from './shared/filter';
+import { Backups } from './storage/backups';
 
 const OutputStore = lazyPart(() => import('./storage/outputs'));
 
@@ -330,6 +331,7 @@ function HostVolumePage({ id, namespace: own }: { id: string; namespace: string 
     >
       <Age at={at} error={error} />
       <Users allocations={data.Allocations ?? []} />
+      <Backups name={data.Name} namespace={own} node={data.NodeID} />
       <Section title="Properties">
         <Pairs
           values={{
@@ -385,6 +387,7 @@ function CsiVolumePage({ id, namespace: own }: { id: string; namespace: string }
     >
       <Age at={at} error={error} />
       <Users allocations={users as AllocListStub[]} />
+      <Backups name={data.ID} namespace={own} />
       <Section title="Properties">
         <Pairs
           values={{

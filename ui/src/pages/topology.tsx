@@ -6,7 +6,7 @@ import type { AllocListStub, JobStatusesJob, NodeListStub, ResourceTotals } from
 import { Age } from '../frame';
 import { go, href, namespace, param, setParams } from '../location';
 import { launchOf, megabytes, megahertz, plural } from '../logic/format';
-import { nodeStatus } from '../logic/status';
+import { statusOf } from '../logic/status';
 import { Menu } from '../parts/menu';
 import { Page, Problem, Section } from '../parts/page';
 import { Action, Empty } from '../parts/small';
@@ -204,7 +204,7 @@ function tileOf(
   measure: { text: string; what: Measure; format: (value: number) => string },
   job: string,
 ): Tile {
-  const status = nodeStatus(node);
+  const status = statusOf(node);
   const of = (sums: ResourceTotals | undefined): number => sums?.[measure.what] ?? 0;
   const total = of(node.Usage?.Total);
   const reserved = of(node.Usage?.Reserved);

@@ -59,3 +59,25 @@ export function UsageBar({ name, total, reserved, used, format }: UsageBarProps)
     </span>
   );
 }
+
+/** What is in use of a reservation, or of all that a node has. */
+export function UsedBar({
+  name,
+  used,
+  whole,
+  format,
+}: Pick<UsageBarProps, 'name' | 'format'> & { used: number; whole: number }) {
+  return (
+    <span class="usage" title={`${name}: ${format(used)} used of ${format(whole)}`}>
+      <span class="usage-text number">
+        <span>{format(used)}</span> <span class="dim">{Math.round((100 * used) / whole)} %</span>
+      </span>
+      <span class="bar" aria-hidden="true">
+        <i
+          class={used / whole > 0.95 ? 'wait' : 'reserved'}
+          style={{ width: `${Math.min(100, (100 * used) / whole)}%` }}
+        />
+      </span>
+    </span>
+  );
+}

@@ -53,6 +53,8 @@ interface TableProps<T> {
   tools?: ComponentChildren;
   /** Small tables inside of pages: no choice of columns, no place in the address. */
   plain?: boolean;
+  /** So many rows at first; the others when they are asked for. */
+  limit?: number;
 }
 
 /** Below this many rows all of them stand in the document: the browser's own search finds them. */
@@ -236,6 +238,7 @@ export function Table<T>(props: TableProps<T>) {
   const [own, setOwn] = useState(props.sort ?? '');
   const sort = (plain ? '' : param('sort')) || own;
   const [held, setHeld] = useState(false);
+  const [limit, setLimit] = useState(props.limit);
   const [cards, setCards] = useState(CARDS_STEP);
 
   const sorted = useMemo(() => {
@@ -248,7 +251,8 @@ export function Table<T>(props: TableProps<T>) {
     return keyed.sort(([a], [b]) => sign * compare(a, b)).map(([, row]) => row);
   }, [rows, sort, columns, onSort]);
   // Rows that the servers have sorted anew may be others altogether.
-  const { shown, waiting, release } = useSteady(sorted, keyOf, held && !onSort && !plain);
+  const { shown: steady, waiting, release } = useSteady(sorted, keyOf, held && !onSort && (!plain || !!props.limit));
+  const shown = limit ? steady.slice(0, limit) : steady;
 
   const isNarrow = narrow.value;
   const view = useWindow(shown.length, isNarrow || shown.length <= ALL_MAX);
@@ -282,7 +286,7 @@ export function Table<T>(props: TableProps<T>) {
 
   return (
     <div class={`table-box ${plain ? 'plain' : ''}`} ref={box}>
-      {((!plain && !isNarrow) || tools || waiting > 0) && (
+      {((!plain && !isNarrow) || tools) && (
         <div class="table-tools">
           <div class="grow row">{tools}</div>
           {waiting > 0 && (
@@ -403,6 +407,11 @@ export function Table<T>(props: TableProps<T>) {
           )}
         </tbody>
       </table>
+      {shown.length < steady.length && (
+        <button type="button" class="button quiet rest" onClick={() => setLimit(undefined)}>
+          Show all {steady.length}
+        </button>
+      )}
       {isNarrow && until < shown.length && (
         <button type="button" class="button" onClick={() => setCards(cards + CARDS_STEP)}>
           Show {Math.min(CARDS_STEP, shown.length - until)} more

@@ -1,6 +1,6 @@
 import { expect, test } from 'vitest';
 import type { AllocListStub } from '../../data/types';
-import { after, drawing, firstOfInterest, type Run, runState, type Step, withRestarts } from './steps';
+import { after, drawing, firstOfInterest, type Run, resumed, type Step, withRestarts } from './steps';
 
 const step = (Name: string, State: string, ...After: string[]): Step => ({
   Name,
@@ -55,14 +55,15 @@ test('a long chain is drawn', () => {
   expect(drawing(steps).columns.length).toBe(500);
 });
 
-test('a run that repeats a failing step does not look healthy', () => {
-  expect(runState(run([step('a', 'running'), step('b', 'retrying')]))).toEqual({
-    word: 'retrying',
-    tone: 'bad',
-    reason: 'b is tried again; a',
-  });
-  expect(runState(run([step('a', 'running')])).tone).toBe('busy');
-  expect(runState(run([step('a', 'running')], { Paused: true })).reason).toBe('a still runs');
+test('a corrected workflow keeps what succeeded before the first step that changed or failed', () => {
+  const steps = [
+    step('a', 'succeeded'),
+    step('b', 'succeeded', 'a'),
+    step('c', 'failed', 'a'),
+    step('d', 'succeeded', 'b'),
+  ];
+  expect(resumed(steps, steps, [])).toEqual({ kept: ['a', 'b', 'd'], first: ['c'] });
+  expect(resumed(steps, steps, ['b'])).toEqual({ kept: ['a'], first: ['b', 'c'] });
 });
 
 test('a step whose task is started again and again on its node is retrying', () => {

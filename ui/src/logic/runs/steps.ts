@@ -93,31 +93,6 @@ export function withRestarts(run: Run, allocations: AllocListStub[], now: number
   return { ...run, Steps };
 }
 
-/** `run.State` with what goes on in it. */
-export function runState(run: Run): Status {
-  const steps = run.Steps ?? [];
-  const named = (state: string) => steps.filter((one) => one.State === state).map((one) => one.Name);
-  if (run.State !== 'running') {
-    return { word: run.State, tone: TONES[run.State] ?? 'off', reason: plainReason(run.Why) };
-  }
-  const [retrying, failed, running] = [named('retrying'), named('failed'), named('running')];
-  const reason = [
-    retrying.length ? `${retrying.join(', ')} is tried again` : '',
-    failed.length ? `${failed.join(', ')} failed` : '',
-    running.length ? running.join(', ') : '',
-  ]
-    .filter(Boolean)
-    .join('; ');
-  if (run.Paused) {
-    return { word: 'paused', tone: 'wait', reason: running.length ? `${running.join(', ')} still runs` : '' };
-  }
-  return {
-    word: retrying.length ? 'retrying' : 'running',
-    tone: retrying.length || failed.length ? 'bad' : 'busy',
-    reason,
-  };
-}
-
 /** The step that one wants to see first: what failed, then what runs, then what came last. */
 export function firstOfInterest(steps: Step[]): Step | undefined {
   for (const state of ['failed', 'retrying', 'running', 'stopped']) {

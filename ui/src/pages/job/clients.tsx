@@ -3,7 +3,7 @@ import { useRead } from '../../data/read';
 import type { AllocListStub, NodeListStub } from '../../data/types';
 import { href } from '../../location';
 import { short } from '../../logic/format';
-import { allocStatus, nodeStatus, type Status } from '../../logic/status';
+import { allocStatus, type Status, statusOf } from '../../logic/status';
 import { Problem } from '../../parts/page';
 import { Empty, StatusText } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
@@ -51,7 +51,7 @@ const COLUMNS: Column<Row>[] = [
 
 /** Why nothing of the job is on a node, as far as its row tells. */
 function absent(node: NodeListStub, datacenters: string[]): Status {
-  const its = nodeStatus(node);
+  const its = statusOf(node);
   const fits = datacenters.some((one) => new RegExp(`^${one.replaceAll('*', '.*')}$`).test(node.Datacenter));
   const reason =
     its.word !== 'ready' ? `the node is ${its.word}` : fits ? 'it does not fit' : `datacenter ${node.Datacenter}`;
@@ -59,7 +59,7 @@ function absent(node: NodeListStub, datacenters: string[]): Status {
 }
 
 export default function JobClients({ job, allocations }: JobTabProps) {
-  const list = useRead<NodeListStub[]>('/v1/nodes', { per_page: NODES_MAX }, { topics: ['Node'] });
+  const list = useRead<NodeListStub[]>('/v1/nodes', { usage: true, per_page: NODES_MAX }, { topics: ['Node'] });
   const { data, error } = list;
   if (!data) {
     return <Problem error={error} what="nodes" />;

@@ -1,40 +1,34 @@
 // What one wants to know of a job first: why it is not well, how its update goes, its groups, its allocations.
 import { useState } from 'preact/hooks';
 import { scaleGroup } from '../../data/actions';
-import type { JobRow } from '../../data/jobs';
 import { useRead } from '../../data/read';
 import { useRights } from '../../data/rights';
 import type { AllocListStub, AllocUsage, Evaluation, Job, JobSummary, TaskGroup, UsageHistory } from '../../data/types';
 import { href } from '../../location';
-import { megabytes, megahertz, plural, time } from '../../logic/format';
+import { megabytes, megahertz, plural } from '../../logic/format';
 import { nextAttempt } from '../../logic/restart';
 import { isWorkflow } from '../../logic/runs/steps';
-import { allocProblem, allocStatus, changedAt, isRestarting, updateFailed, versionLeft } from '../../logic/status';
+import { updateFailed } from '../../logic/status';
 import { CountBar, UsageBar } from '../../parts/bar';
 import { lazyPart } from '../../parts/lazy';
 import { Section } from '../../parts/page';
 import { Pairs } from '../../parts/pairs';
-import { Action, Time } from '../../parts/small';
+import { Action } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
 import { Words } from '../../parts/words';
 import { to } from '../../router';
 import { isParent, type JobTabProps } from '../job';
-import { LastLines } from '../shared/last_lines';
 import { allocationColumns, Ended, EndedTable, isCanary, LIVE_MAX, usePorts } from './allocation_rows';
 import './overview.css';
 import { GroupDetails } from './group';
 import { Given, Outcome } from './outcome';
+import { Reasons } from './reasons';
 import { Regions } from './regions';
 import { Restarting } from './restarting';
 import { Rollouts } from './rollout';
 import { JobRuns } from './runs';
 import { Scaling } from './scaling';
 import { Updating } from './updating';
-
-/** Of `job/ID/explain`. */
-interface JobExplanation {
-  Groups: { TaskGroup: string; Sentences: string[] }[];
-}
 
 const RunView = lazyPart(() => import('../shared/runs/run_view'));
 const USAGE_MS = 5000;
@@ -71,9 +65,14 @@ export default function JobOverview(props: JobTabProps) {
   const next = nextAttempt(own, evaluations, row && updateFailed(row.job));
   const ports = usePorts(job, live.length > 0 && !partial);
   const steps = isWorkflow(job) && !group && <RunView job={job} allocations={allocations} />;
+  const verdict = row?.job.Verdict;
+  const reasons = verdict && (
+    <Reasons job={job} verdict={verdict} allocations={allocations} next={next} lines={!steps || isParent(job)} />
+  );
   if (isParent(job)) {
     return (
       <>
+        {reasons}
         <Regions job={job} />
         <JobRuns job={job} />
         {steps}
@@ -94,13 +93,10 @@ export default function JobOverview(props: JobTabProps) {
           ))}
         </div>
       ) : null}
-      {only && row?.status.word === 'waiting' && <Reasons job={job} row={row} allocations={own} next={next} />}
+      {reasons}
       {steps}
       {!only && (
         <>
-          {row && ['waiting', 'failing', 'failed', 'outdated'].includes(row.status.word) && (
-            <Reasons job={job} row={row} allocations={own} next={next} />
-          )}
           {over && row?.status.tone !== 'bad' && <Outcome ended={ended} />}
           <Given job={job} />
           <Regions job={job} />
@@ -158,80 +154,6 @@ export default function JobOverview(props: JobTabProps) {
         </>
       )}
     </>
-  );
-}
-
-interface ReasonsProps {
-  job: Job;
-  row: JobRow;
-  allocations: AllocListStub[];
-  /** When it is tried again; 0 if it is not. */
-  next: number;
-}
-
-/** Why it does not run, with what would help, or with what its last attempt said. */
-function Reasons({ job, row, allocations, next }: ReasonsProps) {
-  const word = row.status.word;
-  const { data } = useRead<JobExplanation>(
-    word === 'waiting' ? `/v1/job/${encodeURIComponent(job.ID)}/explain` : '',
-    { namespace: job.Namespace },
-    { topics: ['Evaluation', 'Allocation', 'Node'] },
-  );
-  const failed = allocations
-    .filter((one) => word !== 'outdated' || one.JobVersion === job.Version)
-    .filter((one) => one.ClientStatus === 'failed' || one.ClientStatus === 'lost' || isRestarting(one, Date.now()))
-    .sort((a, b) => changedAt(b) - changedAt(a));
-  const newest = failed[0];
-  const tasks = Object.entries(newest?.TaskStates ?? {});
-  const [task, state] = tasks.find(([, one]) => one.Failed) ?? tasks.find(([, one]) => one.Restarts > 0) ?? [];
-  if (word === 'waiting') {
-    const groups = data?.Groups.filter((one) => one.Sentences.length) ?? [];
-    return groups.length ? (
-      <div class="reasons wait">
-        {groups.map((one) => (
-          <ul key={one.TaskGroup}>
-            {one.Sentences.map((sentence) => (
-              <li key={sentence}>{sentence}</li>
-            ))}
-          </ul>
-        ))}
-      </div>
-    ) : null;
-  }
-  if (!newest) {
-    return null;
-  }
-  return (
-    <div class="reasons bad">
-      <p>
-        {task ? <b>{task}</b> : 'The last attempt'} failed{' '}
-        <Time at={time(state?.Failed ? state.FinishedAt : state?.LastRestart) || changedAt(newest)} />:{' '}
-        {allocProblem(newest) || allocStatus(newest).reason || newest.ClientDescription}
-        {state && state.Restarts > 0 && <span class="dim"> ({plural(state.Restarts, 'restart')})</span>}
-        {failed.length > 1 && <span class="dim"> ({plural(failed.length, 'attempt')} failed)</span>}
-        {next > 0 && (
-          <>
-            , next attempt <Time at={next} />
-          </>
-        )}
-      </p>
-      {task && (
-        <LastLines
-          key={newest.ID}
-          namespace={job.Namespace}
-          alloc={newest.ID}
-          task={task}
-          count={4}
-          attempt={state?.Restarts ?? 0}
-        />
-      )}
-      {updateFailed(row.job) && versionLeft(row.job) === undefined && (
-        <p>
-          The update was given up: {row.job.LatestDeployment?.StatusDescription}. Correct the job and run it again, or
-          choose “Try again now” if the cause is gone.
-        </p>
-      )}
-    </div>
   );
 }
 

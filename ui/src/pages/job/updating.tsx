@@ -1,12 +1,11 @@
 // How the update of a job goes, and the decision that it may wait for.
-import { promote, revertJob } from '../../data/actions';
+import { promote } from '../../data/actions';
 import { useRead } from '../../data/read';
 import { useRights } from '../../data/rights';
 import type { Deployment } from '../../data/types';
 import { href } from '../../location';
 import { progress } from '../../logic/deployment';
 import { short, time } from '../../logic/format';
-import { versionLeft } from '../../logic/status';
 import { CountBar } from '../../parts/bar';
 import { complain } from '../../parts/notice';
 import { Section } from '../../parts/page';
@@ -25,25 +24,21 @@ export function Updating({ job, row, allocations, allocationsTotal, allocationsK
   );
   const deployment = data?.find((one) => one.Status === 'running' || one.Status === 'paused');
   const submit = may('submit-job', job.Namespace);
+  const back = (
+    <Action kind="danger" refused={submit} onClick={() => void rollBack(job).catch(complain)}>
+      Roll back
+    </Action>
+  );
   if (!deployment) {
-    const left = row && versionLeft(row.job);
-    const failed = data?.find((one) => one.ID === row?.job.LatestDeployment?.ID);
-    return left === undefined || !failed ? null : (
-      <Section
-        title={`The update to version ${failed.JobVersion} failed`}
-        aside={`version ${left} runs`}
-        tools={
-          <Action kind="main" icon="restart" refused={submit} onClick={() => void revertJob(job, left)}>
-            Revert to version {left}
-          </Action>
-        }
-      >
+    const failed = row?.status.word === 'outdated' && data?.find((one) => one.ID === row.job.LatestDeployment?.ID);
+    return failed ? (
+      <Section title={`The update to version ${failed.JobVersion} failed`} tools={back}>
         <p>
           {failed.StatusDescription} (<a href={href(to.deployment(failed.ID, job.ID, job.Namespace))}>its deployment</a>
-          ). Revert, or correct the job and run it again.
+          ).
         </p>
       </Section>
-    );
+    ) : null;
   }
   const all = allocationsKnown && allocationsTotal <= allocations.length;
   const groups = progress(deployment, all ? allocations : undefined);
@@ -68,11 +63,7 @@ export function Updating({ job, row, allocations, allocationsTotal, allocationsK
               Promote
             </Action>
           )}
-          {job.Version > 0 && (
-            <Action kind="danger" refused={submit} onClick={() => void rollBack(job).catch(complain)}>
-              Roll back
-            </Action>
-          )}
+          {job.Version > 0 && back}
         </>
       }
     >

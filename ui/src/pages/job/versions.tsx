@@ -4,7 +4,7 @@ import { attempt, revertJob } from '../../data/actions';
 import { api } from '../../data/client';
 import { useRead } from '../../data/read';
 import { useRights } from '../../data/rights';
-import type { Job } from '../../data/types';
+import type { Deployment, Job } from '../../data/types';
 import { href, param, setParams } from '../../location';
 import { diffLines } from '../../logic/editing/diff';
 import { time } from '../../logic/format';
@@ -15,10 +15,11 @@ import { Problem } from '../../parts/page';
 import { Action, Time } from '../../parts/small';
 import { to } from '../../router';
 import type { JobTabProps } from '../job';
+import { LastError } from '../shared/verdict';
 import { askToRevert, type VersionsAnswer } from './releases';
 import './versions.css';
 
-export default function JobVersions({ job }: JobTabProps) {
+export default function JobVersions({ job, row }: JobTabProps) {
   const { may } = useRights();
   const [naming, setNaming] = useState<number | undefined>();
   /** Each against this version; "" for the one before it. */
@@ -28,6 +29,12 @@ export default function JobVersions({ job }: JobTabProps) {
     { namespace: job.Namespace, diffs: true, diff_version: against },
     { topics: ['Job'], owner: job.ID },
   );
+  const deployments = useRead<Deployment[]>(
+    `/v1/job/${encodeURIComponent(job.ID)}/deployments`,
+    { namespace: job.Namespace },
+    { topics: ['Deployment'], owner: job.ID },
+  ).data;
+  const verdict = row?.job.Verdict;
   const revert = async (version: Job) => {
     if (await askToRevert(version, `Revert to version ${version.Version}?`, 'Revert')) {
       await revertJob(job, version.Version);
@@ -59,12 +66,16 @@ export default function JobVersions({ job }: JobTabProps) {
       <ol class="versions">
         {data.Versions.map((one, at) => {
           const diff = data.Diffs?.[at];
+          const judged = verdict?.JobVersion === one.Version && verdict;
+          const failed =
+            !one.Stable && deployments?.some((its) => its.JobVersion === one.Version && its.Status === 'failed');
           return (
             <li key={one.Version}>
               <div>
                 <b>Version {one.Version}</b>
                 {one.VersionTag && <span class="version-tag">{one.VersionTag.Name}</span>}
                 {one.Stable && <span class="good-word">stable</span>}
+                {failed && !judged && <span class="bad-word">its update failed</span>}
                 {one.Stop && <span class="dim">stopped</span>}
                 <span class="dim">
                   <Time at={time(one.SubmitTime)} />
@@ -91,6 +102,14 @@ export default function JobVersions({ job }: JobTabProps) {
                   </Action>
                 )}
               </div>
+              {judged && (
+                <p class="reasons bad">
+                  <span>
+                    <span class="bad-word">{judged.Word}</span> {judged.Reason}
+                  </span>
+                  <LastError verdict={judged} />
+                </p>
+              )}
               {naming === one.Version && (
                 <TagForm job={job} version={one} done={() => setNaming(undefined)} changed={refresh} />
               )}

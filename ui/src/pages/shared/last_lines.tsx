@@ -1,4 +1,5 @@
 // The last words of a task, in a few lines; errors before output.
+import type { ComponentChildren } from 'preact';
 import { useEffect, useState } from 'preact/hooks';
 import { open } from '../../data/client';
 import { useRights } from '../../data/rights';
@@ -30,9 +31,11 @@ interface LastLinesProps {
   well?: boolean;
   /** Read again when it is another: a task that was started anew has written more. */
   attempt?: number;
+  /** What is known without them. */
+  instead?: ComponentChildren;
 }
 
-export function LastLines({ namespace, alloc, task, count, well = false, attempt = 0 }: LastLinesProps) {
+export function LastLines({ namespace, alloc, task, count, well = false, attempt = 0, instead }: LastLinesProps) {
   const refused = useRights().may('read-logs', namespace);
   const [{ lines, type }, setFound] = useState<{ lines: string[]; type: string }>({ lines: [], type: '' });
   const [why, setWhy] = useState('');
@@ -63,7 +66,7 @@ export function LastLines({ namespace, alloc, task, count, well = false, attempt
   }, [alloc, task, count, well, refused, attempt]);
   return (
     <div class="last-lines">
-      {lines.length ? <pre>{lines.join('\n')}</pre> : <span class="dim">{why}</span>}
+      {lines.length ? <pre>{lines.join('\n')}</pre> : instead || <span class="dim">{why}</span>}
       {lines.length > 0 && <a href={href(to.logs(alloc, task, type))}>Whole log</a>}
     </div>
   );

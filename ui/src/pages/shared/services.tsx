@@ -2,17 +2,20 @@
 
 import { useRead } from '../../data/read';
 import { useRights } from '../../data/rights';
-import { type ServiceRow, serviceStatus } from '../../data/services';
+import type { ServiceRow } from '../../data/services';
 import type { CheckQueryResult, NodeListStub, PublishedPorts, ServiceRegistration } from '../../data/types';
 import { href } from '../../location';
 import { short } from '../../logic/format';
 import { isRoute, publishedAt } from '../../logic/published';
+import { statusOf } from '../../logic/status';
 import { CountBar } from '../../parts/bar';
 import { copyText } from '../../parts/copy';
 import { Section } from '../../parts/page';
 import { StatusText } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
 import { to } from '../../router';
+import { CheckHistory } from './check_history';
+import { Advice } from './verdict';
 import './services.css';
 
 const ADDRESSES_SHOWN = 2;
@@ -39,8 +42,8 @@ export function serviceColumns(
       id: 'status',
       title: 'Status',
       width: '13%',
-      sort: (one) => one.healthy / one.instances.length,
-      cell: (one) => <StatusText status={serviceStatus(one)} reason={false} />,
+      sort: (one) => one.Verdict?.Rank ?? 0,
+      cell: (one) => <StatusText status={statusOf(one)} reason={false} />,
     },
     {
       id: 'instances',
@@ -185,6 +188,7 @@ export function ServiceDetails({ service }: { service: ServiceRow }) {
   const failing = service.instances.filter((one) => one.Unhealthy);
   return (
     <>
+      <Advice verdict={service.Verdict} />
       {failing.length > 0 && (
         <Section
           title="Failing checks"
@@ -217,7 +221,7 @@ export function ServiceDetails({ service }: { service: ServiceRow }) {
 function FailingChecks({ instance }: { instance: ServiceRegistration }) {
   const { data, error } = useRead<Record<string, CheckQueryResult>>(
     `/v1/client/allocation/${instance.AllocID}/checks`,
-    {},
+    { history: true },
     { every: 5000 },
   );
   const checks = Object.values(data ?? {}).filter(
@@ -233,6 +237,7 @@ function FailingChecks({ instance }: { instance: ServiceRegistration }) {
           <span key={one.ID} class="failing-check">
             <b>{one.Check}</b> {one.Status === 'pending' ? 'has not answered yet' : ''}
             {one.StatusCode ? ` answered ${one.StatusCode}` : ''}
+            <CheckHistory check={one} />
             {one.Output && <code>{one.Output.trim()}</code>}
           </span>
         ))}

@@ -1,9 +1,10 @@
-// CPU, memory and disk of nodes: what is reserved of what there is. The same columns wherever nodes or groups of them are listed.
-import type { NodeUsage } from '../../data/types';
+// CPU, memory and disk: what is used, reserved, and there. The same columns wherever jobs, allocations, nodes or groups of them are listed.
+import type { NodeUsage, Use } from '../../data/types';
 import { megabytes, megahertz } from '../../logic/format';
-import { UsageBar } from '../../parts/bar';
+import { UsageBar, UsedBar } from '../../parts/bar';
 import type { Column } from '../../parts/table';
 
+/** Of nodes: what is reserved of what there is. */
 export function usageColumns<T>(of: (row: T) => NodeUsage | null): Column<T>[] {
   const column = (
     id: string,
@@ -30,4 +31,49 @@ export function usageColumns<T>(of: (row: T) => NodeUsage | null): Column<T>[] {
     column('memory', 'Memory', 'MemoryMB', megabytes),
     column('disk', 'Disk', 'DiskMB', megabytes),
   ];
+}
+
+type Amounts = Record<'CPU' | 'MemoryMB', number>;
+
+export interface Using {
+  /** Undefined while nothing is measured. */
+  Used?: Amounts | undefined;
+  Reserved?: Amounts | undefined;
+  /** Of a node. */
+  Total?: Amounts;
+}
+
+/** Of a node that did not answer nothing is known, which is not nothing used. */
+export const measured = (one: Use): Using => (one.Measured || one.Used.MemoryMB ? one : { ...one, Used: undefined });
+
+/** Used and reserved, each to sort by. A bar tells how much of its reservation something uses, or of a node all that it has. */
+export function usedColumns<T>(of: (row: T) => Using | undefined, more: Partial<Column<T>> = {}): Column<T>[] {
+  const both = (id: string, name: string, what: keyof Amounts, format: (value: number) => string): Column<T>[] => [
+    {
+      id: `${id}-used`,
+      title: `${name} used`,
+      width: '136px',
+      sort: (row) => of(row)?.Used?.[what] ?? -1,
+      descending: true,
+      cell: (row) => {
+        const { Used, Reserved, Total } = of(row) ?? {};
+        const whole = Total?.[what] || Reserved?.[what];
+        return Used && !!whole && <UsedBar name={name} used={Used[what]} whole={whole} format={format} />;
+      },
+    },
+    {
+      id,
+      title: `${name} reserved`,
+      width: '144px',
+      sort: (row) => of(row)?.Reserved?.[what] ?? 0,
+      descending: true,
+      wideOnly: true,
+      cell: (row) => {
+        const reserved = of(row)?.Reserved?.[what];
+        return !!reserved && <span class="number">{format(reserved)}</span>;
+      },
+      ...more,
+    },
+  ];
+  return [...both('cpu', 'CPU', 'CPU', megahertz), ...both('memory', 'Memory', 'MemoryMB', megabytes)];
 }

@@ -4,9 +4,9 @@ import { href } from '../../../location';
 import { duration, exact, plural, time } from '../../../logic/format';
 import { gridRows, type RunWithSteps, rowsOfInterest } from '../../../logic/runs/run_grid';
 import { stepStatus } from '../../../logic/runs/steps';
+import { runStatus } from '../../../logic/status';
 import { Action, now, Sign } from '../../../parts/small';
 import { narrow } from '../../../parts/table';
-import { runStatus } from './run_status';
 import { RunBars } from './runs';
 import './run_grid.css';
 

@@ -13,7 +13,6 @@ import {
   copies,
   firstOfInterest,
   type Run,
-  runState,
   type Step,
   stepStatus,
   withRestarts,
@@ -68,7 +67,7 @@ export default function RunView({ job, allocations, version = '' }: RunViewProps
         aside={
           <span class="row">
             {!begun && 'of each run'}
-            {saysState && <StatusText status={runState(run)} />}
+            {saysState && <StatusText status={stepStatus(run)} />}
             {begun && (
               <span>
                 began <Time at={time(run.Began)} />, {goes ? 'for' : 'took'} {took(run)}

@@ -2,10 +2,10 @@
 import type { JobRun } from '../../../data/types';
 import { href } from '../../../location';
 import { duration, launchOf, time } from '../../../logic/format';
+import { runStatus } from '../../../logic/status';
 import { jobName, now, runTime, StatusText, Time } from '../../../parts/small';
 import type { Column } from '../../../parts/table';
 import { to } from '../../../router';
-import { runStatus } from './run_status';
 import './runs.css';
 
 const lasted = (run: JobRun): number => (run.StartTime ? (time(run.EndTime) || now.value) - time(run.StartTime) : 0);
@@ -20,7 +20,7 @@ export function runColumns(several: boolean, linkOf = toJob): Column<JobRun>[] {
     {
       id: 'run',
       title: 'Run',
-      width: several ? '28%' : '20%',
+      width: several ? '24%' : '184px',
       sort: (one) => one.ID,
       cell: (one) => (
         <a href={href(linkOf(one))} title={one.ID}>
@@ -35,8 +35,8 @@ export function runColumns(several: boolean, linkOf = toJob): Column<JobRun>[] {
     {
       id: 'result',
       title: 'Result',
-      width: '17%',
-      sort: (one) => one.Status,
+      width: several ? '17%' : '28%',
+      sort: (one) => one.Verdict?.Rank ?? 0,
       cell: (one) => <StatusText status={runStatus(one)} />,
     },
     {

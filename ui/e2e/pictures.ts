@@ -1,0 +1,65 @@
+// Makes the pictures of docs/web-interface.md anew: `ui/check pictures`.
+import { rmSync, statSync } from 'node:fs';
+import { join } from 'node:path';
+import { expect, test } from 'vitest';
+import type { Overview } from '../src/data/types';
+import { Agent, closeBrowser, visit } from './agent';
+import { openShop } from './shop';
+
+const BYTES_MAX = 150_000;
+const HOUR_NS = 3.6e12;
+
+/** Nobody waits a day for a picture: the only run of each job is shown as runs over the night. */
+function overNight(overview: Overview): Overview {
+  for (const strip of overview.Runs ?? []) {
+    const ago = strip.Failed ? [6.5] : [22, 19, 16, 13, 10, 7, 4, 1];
+    strip.Total = ago.length;
+    strip.Runs = ago.flatMap((hours) =>
+      (strip.Runs ?? []).map((run) => ({
+        ...run,
+        StartTime: run.StartTime - hours * HOUR_NS,
+        EndTime: run.EndTime - (hours - 0.3) * HOUR_NS,
+      })),
+    );
+  }
+  return overview;
+}
+
+test('pictures of the manual', async () => {
+  const agent = await Agent.start();
+  try {
+    await agent.nodeReady();
+    await openShop(agent);
+    rmSync(`${agent.folder}/health`);
+    const { page } = await visit(`${agent.url}/ui/jobs`, {
+      viewport: { width: 1440, height: 860 },
+      colorScheme: 'light',
+    });
+    const picture = async (name: string, part = page.locator('html'), clip = false) => {
+      const path = join(import.meta.dirname, `../../docs/images/${name}.png`);
+      await (clip ? part : page).screenshot({ path });
+      expect(statSync(path).size).toBeLessThan(BYTES_MAX);
+    };
+    await page.route('**/v1/overview?*', async (route) =>
+      route.fulfill({ json: overNight(await (await route.fetch()).json()) }),
+    );
+    await page.goto(`${agent.url}/ui/`);
+    for (const text of ['unhealthy', 'Who uses what', 'live'])
+      await page.getByText(text, { exact: true }).first().waitFor();
+    await picture('overview');
+
+    await page.keyboard.press('Control+k');
+    await page.getByRole('combobox').fill('roll back image');
+    await page.getByRole('option', { name: /image-proxy/ }).waitFor();
+    await picture('commands', page.getByRole('dialog'), true);
+
+    await page.setViewportSize({ width: 1024, height: 520 });
+    await page.emulateMedia({ colorScheme: 'dark' });
+    await page.goto(`${agent.url}/ui/jobs/image-proxy@default`);
+    for (const text of ['Whole log', 'live']) await page.getByText(text, { exact: true }).waitFor();
+    await picture('job');
+  } finally {
+    await closeBrowser();
+    await agent.stop();
+  }
+});

@@ -1,0 +1,81 @@
+// When a volume was last backed up and verified, and what keeps that from working.
+import { attempt } from '../../data/actions';
+import { api } from '../../data/client';
+import { useRead } from '../../data/read';
+import { useRights } from '../../data/rights';
+import { href } from '../../location';
+import { bytes, time } from '../../logic/format';
+import { cronWords } from '../../logic/runs/cron';
+import { Section } from '../../parts/page';
+import { Pairs } from '../../parts/pairs';
+import { Action, Sign, Time } from '../../parts/small';
+import { to } from '../../router';
+
+/** Of `volume/backup/NAME`. */
+interface BackupState {
+  Schedule: string;
+  TimeZone: string;
+  NextBackupTime: number;
+  LastBackupTime: number;
+  LastVerifyTime: number;
+  SizeBytes: number;
+  Problem: string;
+  RunningJobID: string;
+  KeySaved: boolean;
+}
+
+const BACKUPS_MS = 5000;
+
+/** `name`: of a host volume, which has a `node`; else the id of a CSI volume. */
+export function Backups({ name, namespace, node }: { name: string; namespace: string; node?: string }) {
+  const url = `/v1/volume/backup/${encodeURIComponent(name)}`;
+  const query = { namespace, type: node ? 'host' : 'csi', node_id: node };
+  const { data, refresh } = useRead<BackupState>(url, query, { every: BACKUPS_MS });
+  const refused = useRights().may('submit-job', namespace);
+  if (!data) {
+    return null;
+  }
+  const begin = () =>
+    attempt(`Starting a backup of ${name}`, `A backup of ${name} has begun`, () =>
+      api(url, { method: 'PUT', query, body: {} }),
+    ).then(refresh);
+  return (
+    <Section
+      title="Backups"
+      aside={data.Schedule ? `${cronWords(data.Schedule)}, ${data.TimeZone || 'UTC'}` : 'no schedule'}
+      tools={
+        data.RunningJobID ? (
+          <a href={href(to.job(data.RunningJobID, namespace))}>One is under way</a>
+        ) : (
+          <Action refused={refused} onClick={() => void begin()}>
+            Back up now
+          </Action>
+        )
+      }
+    >
+      {data.Problem && (
+        <p>
+          <Sign tone="bad" /> {data.Problem}
+        </p>
+      )}
+      <Pairs
+        values={{
+          'Last backup': (
+            <>
+              <Time at={time(data.LastBackupTime)} never="never" />
+              {data.SizeBytes > 0 && `, ${bytes(data.SizeBytes)}`}
+            </>
+          ),
+          'Last verified': <Time at={time(data.LastVerifyTime)} never="never" />,
+          ...(data.NextBackupTime > 0 && { 'Next backup': <Time at={time(data.NextBackupTime)} /> }),
+        }}
+      />
+      {data.LastBackupTime > 0 && !data.KeySaved && (
+        <p>
+          <Sign tone="wait" /> Without this cluster, backups can be read only with their key. Keep a copy of it:{' '}
+          <code>nomad-lite operator store key</code>
+        </p>
+      )}
+    </Section>
+  );
+}
