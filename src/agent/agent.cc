@@ -93,6 +93,7 @@ Result<void> add_server_block(ServerOptions& o, const Config& c, bool dev) {
         }
         o.root_key_rotation_threshold = *threshold;
     }
+    NL_TRY(o.images, image_settings(*c.server, c.client ? &*c.client : nullptr));
     o.gossip_key = c.server->encrypt.value_or("");
     NL_TRY(o.introduction, introduction_of(c));
     o.scheduler_config = first_scheduler_config(c);

@@ -15,6 +15,7 @@
 // a watch.
 
 #include "api/access/login_memory.h"
+#include "api/images/image_call.h"
 #include "api/out_of_line.h"
 #include "api/request.h"
 #include "base/bytes.h"
@@ -259,6 +260,7 @@ using AnyServerCall = std::variant<
     LogLogin,
     AskNotifications,
     AskPublishing,
+    AskImages,
     AskRegions,
     AwaitRegions,
     AskAutoscaler>;

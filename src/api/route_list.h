@@ -27,6 +27,7 @@
     ROWS(usage_routes)            \
     ROWS(job_routes)              \
     ROWS(namespace_routes)        \
+    ROWS(image_routes)            \
     ROWS(node_routes)             \
     ROWS(node_usage_routes)       \
     ROWS(allocation_routes)       \

@@ -269,7 +269,7 @@ Result<ParsedLine> parse_flags(
         if (spec == nullptr) {
             return std::unexpected(unknown_flag(specs, word.name));
         }
-        if (!word.has_value) {
+        if (!word.has_value && !spec->value_optional) {
             if (spec->kind == FlagKind::Bool) {
                 word.value = "true";
             } else if (i + 1 < words.size()) {

@@ -29,6 +29,8 @@ struct FlagSpec {
     std::string alias{};
     /// Read and checked, but not shown in the help page.
     bool hidden{false};
+    /// A text that may also stand alone, and is then "": a value has to follow "=".
+    bool value_optional{false};
 };
 
 FlagSpec bool_flag(std::string_view name, std::string_view help, std::string_view fallback = {});

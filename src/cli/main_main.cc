@@ -4,6 +4,7 @@
 #include "agent/agent_main.h"
 #include "agent/dns/names_process.h"
 #include "cli/program.h"
+#include "drivers/builtin/static_server.h"
 
 #include <string>
 #include <vector>
@@ -12,6 +13,9 @@ int main(int argc, char** argv) {
     if (argc == 3 && std::string(argv[1]) == nl::agent::kNamesProcess) {
         // Started by an agent, for itself.
         return nl::agent::run_names_process(argv[2]);
+    }
+    if (argc == 3 && std::string(argv[1]) == nl::drivers::kStaticProcess) {
+        return nl::drivers::run_static_process(argv[2]);
     }
     nl::cli::Environment environment = nl::cli::system_environment();
     environment.revision = nl::agent::revision();

@@ -339,6 +339,9 @@ public:
     /// What a running task uses, at once: from any thread, and may block for a moment.
     /// Errors: NotFound (it does not run).
     virtual Result<model::TaskResourceUsage> usage(const TaskId& id) = 0;
+    /// The id on the node of a running container's first process; as `usage`. 0 where the driver
+    /// cannot tell.
+    virtual Result<std::int64_t> container_process(const TaskId& /*id*/) { return 0; }
     /// Kills what is left of an instance and forgets it with its exit code. Ends as CallDone.
     virtual void destroy(const TaskId& id, Ticket ticket) = 0;
     /// Runs a program beside the running task. Unlike the other calls it may come from any thread

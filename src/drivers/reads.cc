@@ -4,6 +4,7 @@
 #include "drivers/files/task_paths.h"
 #include "protocol/node_calls.h"
 #include "protocol/output_calls.h"
+#include "protocol/port_calls.h"
 
 #include <dirent.h>
 #include <fcntl.h>
@@ -342,6 +343,11 @@ Result<void> Reads::run(Call& call) {
     const protocol::CallRequest& r = call.request;
     if (protocol::is_about_kept_outputs(r.method) || r.method == protocol::kOutputKeep) {
         return options_.outputs(r, [&](Bytes item) { return send(call, std::move(item)); });
+    }
+    if (r.method == protocol::kListeningPorts && options_.listening) {
+        NL_TRY(Bytes ports, options_.listening(r.alloc_id, r.task));
+        send(call, std::move(ports));
+        return {};
     }
     switch (r.method) {
         case protocol::CallMethod::UsageHistory:

@@ -61,6 +61,8 @@ public:
         std::function<std::string(const Uuid& alloc)> kept_logs{};
         /// Answers CallMethod::KeptLogs. Any thread.
         std::function<std::vector<protocol::KeptLogs>(const protocol::CallRequest&)> find_kept{};
+        /// Answers protocol::kListeningPorts. Any thread, and blocks.
+        std::function<Result<Bytes>(const Uuid& alloc, const std::string& task)> listening{};
     };
 
     explicit Reads(Options options);

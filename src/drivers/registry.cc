@@ -12,8 +12,8 @@ namespace nl::drivers {
 /// driver's own file. Errors: InvalidArgument.
 using AddDriver = Result<void>(DriverSetup& setup);
 
-AddDriver add_raw_exec, add_exec, add_java, add_http, add_wasm, add_qemu, add_docker, add_podman,
-    add_containerd, add_volume_backup, add_mock;
+AddDriver add_raw_exec, add_exec, add_java, add_http, add_static, add_wasm, add_qemu, add_docker,
+    add_podman, add_containerd, add_volume_backup, add_mock;
 
 namespace {
 
@@ -22,6 +22,7 @@ constexpr AddDriver* kDrivers[] = {
     add_exec,
     add_java,
     add_http,
+    add_static,
     add_wasm,
     add_qemu,
     add_docker,

@@ -130,6 +130,15 @@ struct HttpConfig {
     static constexpr std::array<std::string_view, 1> kRequired{"url"};
 };
 
+// ---- static
+
+struct StaticConfig {
+    std::string root{"local"};
+    std::string port;
+    std::string fallback;
+    NL_FIELDS(StaticConfig, (1, root), (2, port), (3, fallback))
+};
+
 // ---- wasm
 
 struct WasmConfig {

@@ -83,6 +83,7 @@ constexpr DriverEntry kDriverEntries[] = {
     {"exec", DriverIsolation::Files, options_of<ExecConfig>},
     {"java", DriverIsolation::Files, options_of<JavaConfig>},
     {"http", DriverIsolation::NoCommands, options_of<HttpConfig>, http_config_problem},
+    {"static", DriverIsolation::NoCommands, options_of<StaticConfig>},
     {"wasm", DriverIsolation::Files, options_of<WasmConfig>, wasm_config_problem},
     {"qemu", DriverIsolation::NoCommands, options_of<QemuConfig>},
     {"mock_driver", DriverIsolation::None, options_of<MockConfig>},

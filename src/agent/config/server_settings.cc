@@ -2,6 +2,7 @@
 
 #include "agent/autoscaling/autoscaler_settings.h"
 #include "agent/config/value_options.h"
+#include "agent/images/image_settings.h"
 #include "agent/membership/join_guard.h"
 
 #include <algorithm>
@@ -139,6 +140,7 @@ std::optional<model::AutopilotConfiguration> first_autopilot_config(const Config
 }
 
 Result<void> check_server(const ServerConfig& server) {
+    NL_TRY_VOID(image_settings(server, nullptr));
     if (!server.encrypt.value_or("").empty()) {
         NL_TRY_VOID(gossip_key(*server.encrypt));
     }

@@ -5,7 +5,10 @@
 #include "agent/http/http_sink.h"
 #include "agent/http/server_headers.h"
 #include "agent/http/traced_request.h"
+#include "agent/images/registry_front.h"
+#include "api/access/access.h"
 #include "api/task_api.h"
+#include "io/entropy.h"
 #include "io/log.h"
 #include "io/turns.h"
 
@@ -63,17 +66,29 @@ Result<void> HttpListeners::open(
         sink = trace_request(request, std::move(sink), begins);
         pump_.serve(std::move(request), std::move(sink));
     };
+    registry_ = std::make_shared<RegistryFront>(
+        c.data_dir.value_or("").empty()
+            ? fmt::format("/tmp/nomad-lite-uploads.{}", io::random_uuid())
+            : *c.data_dir + "/image-uploads"
+    );
+    o.limits.body_sink_for = std::bind_front(&RegistryFront::body_sink, registry_.get());
     const io::ShortTurns turns;
     NL_TRY(
         server_,
         io::http::HttpServer::start(
             std::move(o),
-            [this, answer](api::Request request, std::shared_ptr<io::http::Responder> responder) {
+            [this,
+             answer,
+             guard](api::Request request, std::shared_ptr<io::http::Responder> responder) {
                 const bool token = request.header("x-nomad-token").has_value() ||
                                    request.header("authorization").has_value();
                 (token ? requests_with_token_ : requests_without_token_)
                     .fetch_add(1, std::memory_order_relaxed);
                 io::log_debug("http", "request {} {}", request.method, request.path);
+                if (is_registry_path(request.path)) {
+                    answer_registry(std::move(request), std::move(responder), guard);
+                    return;
+                }
                 answer_client(
                     std::move(request), std::make_shared<HttpSink>(std::move(responder)), answer
                 );
@@ -92,6 +107,33 @@ void HttpListeners::answer_client(
     } else {
         answer(std::move(request), std::move(sink));
     }
+}
+
+void HttpListeners::answer_registry(
+    api::Request request, std::shared_ptr<io::http::Responder> responder, const HttpGuard& guard
+) {
+    if (auto refused = refuse_foreign(request, guard)) {
+        responder->respond(std::move(*refused));
+        return;
+    }
+    std::string token = basic_password(request);
+    if (token.empty()) {
+        token = api::token_of(request);
+    }
+    const auto serve = [this, token, peer = request.peer, name = request.tls_common_name](
+                           api::Request asked, std::shared_ptr<AnswerSink> sink
+                       ) {
+        if (!token.empty()) {
+            asked.headers.push_back({"x-nomad-token", token});
+        }
+        asked.peer = peer;
+        asked.tls_common_name = name;
+        answer_client(std::move(asked), std::move(sink), std::bind_front(&ApiPump::serve, &pump_));
+    };
+    ImageClient client{waiting_for(serve, [this] { return registry_->is_stopping(); })};
+    registry_->serve(
+        std::move(request), std::move(responder), std::move(client), guard.acl_enabled
+    );
 }
 
 Result<void> HttpListeners::open_task_api(const std::string& path) {
@@ -130,6 +172,7 @@ void HttpListeners::stop_task_api() {
 
 void HttpListeners::stop() {
     if (server_) {
+        registry_->stop();
         server_->stop(kLastAnswers);
         server_.reset();
     }

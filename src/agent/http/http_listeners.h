@@ -6,6 +6,7 @@
 #include "agent/audit/audit_door.h"
 #include "agent/config/config.h"
 #include "agent/http/api_pump.h"
+#include "agent/http/http_guard.h"
 #include "agent/metrics/telemetry.h"
 #include "io/http/server.h"
 
@@ -17,6 +18,8 @@
 #include <vector>
 
 namespace nl::agent {
+
+class RegistryFront;
 
 class HttpListeners {
 public:
@@ -49,10 +52,16 @@ private:
         api::Request request, std::shared_ptr<AnswerSink> sink, const ApiPump::Answer& answer
     );
 
+    /// A request of the registry protocol, whose questions are a client's like any other.
+    void answer_registry(
+        api::Request request, std::shared_ptr<io::http::Responder> responder, const HttpGuard& guard
+    );
+
     ApiPump& pump_;
     std::shared_ptr<AuditDoor> audit_;
     std::atomic<std::uint64_t> requests_with_token_{0};
     std::atomic<std::uint64_t> requests_without_token_{0};
+    std::shared_ptr<RegistryFront> registry_;
     std::unique_ptr<io::http::HttpServer> server_;
     /// Made with the first task.
     std::unique_ptr<io::http::HttpServer> task_api_;

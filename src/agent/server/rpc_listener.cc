@@ -80,6 +80,8 @@ void RpcListener::on_call(io::InboundCall call, const Responder& responder) {
         } else {
             responder->finish(no_leader());
         }
+    } else if (call.method == ImageHost::kMethod) {
+        parts_.images.answer_server(call, responder);
     } else if (call.method == SchedulerPool::kMethod && parts_.scheduling.pool() != nullptr) {
         parts_.scheduling.pool()->answer(call, responder);
     } else {

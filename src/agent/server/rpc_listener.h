@@ -5,6 +5,7 @@
 
 #include "agent/consensus/consensus.h"
 #include "agent/http/api_pump.h"
+#include "agent/images/image_host.h"
 #include "agent/leader/leading.h"
 #include "agent/leader/scheduling.h"
 #include "agent/membership/join_admission.h"
@@ -29,6 +30,7 @@ public:
         Joining& joining;
         MemberCare& members;
         Leading& leading;
+        ImageHost& images;
     };
 
     explicit RpcListener(Parts parts) : parts_(parts), policy_(parts.options.peer_policy()) {}

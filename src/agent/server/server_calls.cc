@@ -48,6 +48,8 @@ void ServerCalls::answer(api::WaitServer call, ServerReply done) {
             work();
             done({});
         });
+    } else if (auto* images = std::get_if<api::AskImages>(&call.call)) {
+        parts_.images.answer(std::move(*images), std::move(done));
     } else if (const auto* schedulers = std::get_if<api::SetSchedulers>(&call.call)) {
         parts_.scheduling.limit(*schedulers, std::move(done));
     } else if (const auto* join = std::get_if<api::JoinServers>(&call.call)) {
@@ -170,7 +172,11 @@ void ServerCalls::collect_garbage(const ServerReply& done) {
     work.post = [this](std::function<void()> task) {
         parts_.leader_loop.must_post(std::move(task));
     };
-    work.done = reply_with_result(done);
+    work.done = [this, reply = reply_with_result(done)](Result<void> result) {
+        // Images go with the last job that named them.
+        parts_.images.sweep_soon();
+        reply(std::move(result));
+    };
     std::make_shared<GarbageRun>(parts_.options.leader.gc, std::move(work))->round();
 }
 

@@ -7,6 +7,7 @@
 #include "agent/consensus/consensus.h"
 #include "agent/consensus/snapshot_files.h"
 #include "agent/http/login_host.h"
+#include "agent/images/image_host.h"
 #include "agent/leader/keyring_care.h"
 #include "agent/leader/leading.h"
 #include "agent/leader/scheduling.h"
@@ -32,6 +33,7 @@ public:
         MemberCare& members;
         Leading& leading;
         SnapshotFiles& snapshots;
+        ImageHost& images;
     };
 
     explicit ServerCalls(Parts parts) : parts_(parts) {}

@@ -69,6 +69,7 @@ ServerHost::ServerHost(
            members_}
       ),
       snapshots_({options_, chores_, *keyring_, consensus_, keyring_care_}),
+      images_({options_, *peers_, chores_, consensus_, contexts_}),
       calls_(
           {options_,
            leader_loop_,
@@ -81,11 +82,20 @@ ServerHost::ServerHost(
            joining_,
            members_,
            leading_,
-           snapshots_}
+           snapshots_,
+           images_}
       ),
       backend_({*peers_, events_, consensus_, contexts_, regions_, leading_, calls_}),
       listener_(
-          {options_, *admission_, consensus_, scheduling_, regions_, joining_, members_, leading_}
+          {options_,
+           *admission_,
+           consensus_,
+           scheduling_,
+           regions_,
+           joining_,
+           members_,
+           leading_,
+           images_}
       ) {}
 
 ServerHost::~ServerHost() {
@@ -132,6 +142,7 @@ Result<void> ServerHost::start(std::string http_address, ApiPump& pump) {
     admission_->start();
     leader_loop_.start();
     chores_.start();
+    images_.start();
     const auto handle = [this](server::LeaderEvent event) {
         leading_.duties().handle(std::move(event));
     };
@@ -190,6 +201,7 @@ void ServerHost::stop() {
     // Whoever hands work to the leader's loop or proposes.
     scheduling_.stop();
     chores_.stop();
+    images_.stop();
     calls_.stop();
     keyring_->stop();
     leading_.stop();

@@ -10,6 +10,7 @@
 #include "agent/consensus/consensus.h"
 #include "agent/consensus/event_history.h"
 #include "agent/consensus/snapshot_files.h"
+#include "agent/images/image_host.h"
 #include "agent/leader/keyring_care.h"
 #include "agent/leader/leading.h"
 #include "agent/leader/scheduling.h"
@@ -89,6 +90,7 @@ private:
     MemberCare members_;
     Leading leading_;
     SnapshotFiles snapshots_;
+    ImageHost images_;
     ServerCalls calls_;
     ServerBackend backend_;
     RpcListener listener_;

@@ -2,6 +2,7 @@
 // What a server is started with. Its parts read it; nobody changes it.
 
 #include "agent/autoscaling/autoscaler_settings.h"
+#include "agent/images/image_settings.h"
 #include "agent/membership/node_introduction.h"
 #include "agent/membership/peer_roles.h"
 #include "agent/notifications/receiver_settings.h"
@@ -58,6 +59,7 @@ struct ServerOptions {
     /// Who is told of failures.
     std::vector<ReceiverSettings> receivers;
     AutoscalerSettings autoscaler;
+    ImageSettings images;
     /// RPC addresses of the members, whenever they change; on the replica's thread.
     std::function<void(std::vector<std::string>)> on_members;
 

@@ -13,6 +13,7 @@
 #include "model/answers/client_stats.h"
 #include "model/service_registration.h"
 #include "protocol/node_calls.h"
+#include "protocol/port_calls.h"
 #include "wire/json.h"
 
 #include <charconv>
@@ -444,6 +445,17 @@ Outcome alloc_stats(const Request& request, const PathValues& path, const Contex
     return answer_one<model::AllocResourceUsage>(std::move(call));
 }
 
+Outcome alloc_ports(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(auto call, alloc_call(protocol::kListeningPorts, path[0], context));
+    call.request.task = text_param(request, "task");
+    return ask_node(std::move(call), [](const Context&, const NodeAnswered& answered) -> Outcome {
+        if (!answered.items) {
+            return error_response(answered.items.error());
+        }
+        return json_response(answered.items->empty() ? "[]" : answered.items->front());
+    });
+}
+
 /// The last answers of its services' checks, by their ids.
 Outcome alloc_checks(const Request& request, const PathValues& path, const Context& context) {
     NL_TRY(const bool history, flag(request, "history"));
@@ -602,6 +614,9 @@ constexpr Route kClientRoutes[] = {
      "What an allocation uses.",
      alloc_stats,
      {.answer = "AllocResourceUsage", .timer = "client_allocations.stats"}},
+    {{kGet, "/v1/client/allocation/{alloc}/ports", Where::Server, "alloc:read-job", "task"},
+     "The TCP ports at which the container of a task listens.",
+     alloc_ports},
     {{kGet, "/v1/client/allocation/{alloc}/checks", Where::Server, "alloc:read-job", "history"},
      "The checks of an allocation's services.",
      alloc_checks},

@@ -4,6 +4,7 @@
 #include "api/access/acl.h"
 #include "api/handling/body.h"
 #include "api/handling/params.h"
+#include "api/images/stored_images.h"
 #include "api/jobs/change_mode_default.h"
 #include "api/jobs/vault_use.h"
 #include "api/regions/elsewhere.h"
@@ -226,6 +227,9 @@ std::expected<Intake, Response> take_job(
     }
     Intake out;
     out.job = jobspec::to_job(*spec, admit_options(context));
+    const std::vector<std::string> image_problems =
+        context.state ? admit_images(out.job, context, purpose == IntakeFor::Registration)
+                      : std::vector<std::string>();
     if (jobspec::is_of_many_regions(out.job)) {
         auto copy = jobspec::region_copy(out.job, context.agent->region);
         if (copy) {
@@ -251,6 +255,7 @@ std::expected<Intake, Response> take_job(
         std::ranges::move(jobspec::ignored_settings(*spec), std::back_inserter(found.warnings));
     }
     out.errors = std::move(found.errors);
+    out.errors.insert(out.errors.end(), image_problems.begin(), image_problems.end());
     out.warnings = jobspec::warnings_text(found.warnings);
     out.warning_list = std::move(found.warnings);
     return out;

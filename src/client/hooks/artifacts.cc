@@ -49,6 +49,10 @@ private:
             fetch.insecure = artifact.getter_insecure;
             fetch.chown = artifact.chown;
             fetch.user = c.task.user;
+            if (fetch.source.starts_with("image::")) {
+                // Whatever the job says: it gets the images of its own namespace.
+                fetch.options["namespace"] = c.alloc.namespace_;
+            }
             point_to_outputs(fetch, c.alloc);
             work.emplace_back(std::move(fetch));
         }

@@ -1,5 +1,6 @@
 #include "drivers/artifacts/fetcher.h"
 
+#include "api/images/manifest.h"
 #include "drivers/artifacts/checksum.h"
 #include "drivers/artifacts/copy.h"
 #include "drivers/artifacts/download.h"
@@ -89,7 +90,8 @@ public:
 
     Result<void> run() {
         const bool is_output = work_.source.starts_with("from::");
-        if (!is_output) {
+        const bool is_image = work_.source.starts_with(api::kImageSource);
+        if (!is_output && !is_image) {
             NL_TRY(source_, parse_artifact_source(work_.source, work_.options));
         }
         const std::string alloc_dir = directory_.substr(0, directory_.rfind('/'));
@@ -104,7 +106,7 @@ public:
         }
         NL_TRY(const Staging staging, Staging::make(directory_));
         folder_ = staging.path();
-        NL_TRY_VOID(is_output ? fetch_outputs() : fetch());
+        NL_TRY_VOID(is_output ? fetch_outputs() : is_image ? fetch_image() : fetch());
         return work_.chown ? give_destination() : Result<void>{};
     }
 
@@ -116,6 +118,15 @@ private:
         const std::string tree = folder_ + "/tree";
         NL_TRY_VOID(options_.fetch_outputs(work_, tree, stop_));
         return place_tree(tree);
+    }
+
+    Result<void> fetch_image() {
+        if (!options_.fetch_image) {
+            return fail(ErrorCode::Unimplemented, "this node fetches no images");
+        }
+        return options_.fetch_image(work_, folder_, stop_, [this](const std::string& layer) {
+            return extract_archive(layer, "tar.gz", where_.base, where_.relative, "", extract_);
+        });
     }
 
     Result<void> fetch() {

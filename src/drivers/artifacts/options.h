@@ -48,6 +48,14 @@ struct ArtifactOptions {
         const std::function<std::optional<Error>()>& stop
     )>
         fetch_outputs{};
+    /// Hands over the layers of an image on the servers ("image::NAME"), as files in `folder`.
+    std::function<Result<void>(
+        const env::FetchArtifact& work,
+        const std::string& folder,
+        const std::function<std::optional<Error>()>& stop,
+        const std::function<Result<void>(const std::string& file)>& take
+    )>
+        fetch_image{};
 };
 
 /// The agent's own files of known hosts: where ssh looks for them, whatever HOME says, and where

@@ -229,6 +229,15 @@ void EngineDriver::destroy(const client::TaskId& id, Ticket ticket) {
     });
 }
 
+Result<std::int64_t> EngineDriver::container_process(const client::TaskId& id) {
+    NL_TRY(const std::string container, container_of(id));
+    NL_TRY(
+        const Value found,
+        engine_.call("GET", "/containers/" + container + "/json", {}, seconds(10), &stop_)
+    );
+    return int_at(found, {"State", "Pid"});
+}
+
 Result<model::TaskResourceUsage> EngineDriver::usage(const client::TaskId& id) {
     NL_TRY(const std::string container, container_of(id));
     NL_TRY(

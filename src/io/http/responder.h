@@ -40,7 +40,8 @@ public:
     /// The whole answer. Content-Length, Date, compression and the answer to HEAD are added here.
     virtual void respond(request::Response response) = 0;
 
-    /// Begins a body of unknown length (chunked); every `write` leaves at once.
+    /// Begins a body of unknown length (chunked), or of the Content-Length among `headers`; every
+    /// `write` leaves at once.
     virtual void start_stream(std::int64_t status, std::vector<request::NameValue> headers) = 0;
     /// False when the client is gone or its buffer is full; the bytes are then not taken. After a
     /// full buffer, on_writable's callback tells when to go on.

@@ -25,11 +25,17 @@ namespace nl::io::http {
 
 using Handler = std::function<void(request::Request, std::shared_ptr<Responder>)>;
 
+/// Takes the next bytes of a body. After an error the request is refused with it.
+using BodySink = std::function<Result<void>(BytesView)>;
+
 struct Limits {
     std::size_t header_bytes_max = 64 << 10;
     std::size_t body_bytes_max = 32 << 20;
     /// A larger (or smaller) body for some requests, by method and decoded path.
     std::function<std::size_t(std::string_view method, std::string_view path)> body_bytes_for;
+    /// Where the body of some requests goes as it arrives, whatever its size; the handler then gets
+    /// them without one. The path is as it was sent. An empty sink leaves the request as it is.
+    std::function<BodySink(std::string_view method, std::string_view path)> body_sink_for;
     /// Output waiting for one slow reader before `write` refuses.
     std::size_t stream_buffer_bytes_max = 1 << 20;
     std::size_t websocket_message_bytes_max = 1 << 20;
@@ -51,7 +57,8 @@ struct ServerOptions {
     /// "127.0.0.1:4646", "[::1]:0" (port 0: any free one), "unix:///run/x.sock".
     std::vector<std::string> addresses;
     int threads = 2;
-    /// How long to wait for a port that another process holds: the one before this may just be ending.
+    /// How long to wait for a port that another process holds: the one before this may just be
+    /// ending.
     Duration port_patience{};
     std::optional<TlsOptions> tls;
     Limits limits;

@@ -58,7 +58,12 @@ Result<void> NodeDrivers::open() {
 
 void NodeDrivers::perform(const client::DriverCall& call) {
     if (client::Driver* driver = registry_->find(call.driver)) {
-        client::perform(*driver, call);
+        const auto* start = std::get_if<client::CallStart>(&call.what);
+        if (start != nullptr && relay_.concerns(start->spec)) {
+            start_by_relay(*driver, start->spec, call.ticket);
+        } else {
+            client::perform(*driver, call);
+        }
         return;
     }
     // A job names a driver this agent does not carry: the call fails as a start would.
@@ -72,6 +77,17 @@ void NodeDrivers::perform(const client::DriverCall& call) {
         event.what = client::RecoverFailed{missing};
     }
     loop_->feed(std::move(event));
+}
+
+void NodeDrivers::start_by_relay(client::Driver& driver, client::TaskSpec task, Ticket ticket) {
+    if (const auto pointed = relay_.point_to_relay(task); !pointed) {
+        const bool may_pass = pointed.error().code == ErrorCode::Unavailable;
+        loop_->feed(
+            client::DriverEvent{ticket, task.id, client::StartFailed{pointed.error(), may_pass}}
+        );
+        return;
+    }
+    driver.start(task, ticket);
 }
 
 void NodeDrivers::note(const client::Fingerprinted& found) {

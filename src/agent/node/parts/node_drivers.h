@@ -6,6 +6,7 @@
 // Threads: open() and stop() are the owner's; whoever uses a driver has stopped before. The others
 // say their own.
 
+#include "agent/images/node_images.h"
 #include "agent/node/parts/node_loop.h"
 #include "agent/node/parts/node_names.h"
 #include "agent/node/parts/node_setup.h"
@@ -21,12 +22,15 @@ namespace nl::agent {
 class NodeDrivers {
 public:
     NodeDrivers(const NodeSetup& setup, NodeLoop& loop, NodeNames& names)
-        : setup_(&setup), loop_(&loop), names_(&names) {}
+        : setup_(&setup), loop_(&loop), names_(&names), relay_(setup) {}
 
     /// Errors: as Registry::open.
     Result<void> open();
     /// Tasks run on.
-    void stop() { registry_.reset(); }
+    void stop() {
+        registry_.reset();
+        relay_.stop();
+    }
 
     // On the loop.
 
@@ -41,9 +45,13 @@ public:
     std::vector<std::string> healthy() const;
 
 private:
+    /// Of a task whose image lies on the servers.
+    void start_by_relay(client::Driver& driver, client::TaskSpec task, Ticket ticket);
+
     const NodeSetup* setup_;
     NodeLoop* loop_;
     NodeNames* names_;
+    NodeImageRelay relay_;
     std::unique_ptr<drivers::Registry> registry_;
     mutable std::mutex mutex_;
     std::vector<std::string> healthy_;

@@ -1,6 +1,7 @@
 #include "agent/node/parts/node_storage.h"
 
 #include "agent/config/client_options.h"
+#include "agent/images/node_images.h"
 #include "agent/node/alloc_fetch.h"
 #include "agent/node/output_access.h"
 #include "io/clock.h"
@@ -46,6 +47,7 @@ drivers::ArtifactOptions NodeStorage::fetcher_options() {
     artifacts.fetch_outputs = [this](const auto& work, const auto& tree, const auto& ended) {
         return outputs_->fetch(work, tree, ended);
     };
+    artifacts.fetch_image = std::bind_front(fetch_image_layers, std::cref(*setup_));
     return artifacts;
 }
 

@@ -1,6 +1,8 @@
 #include "agent/node/parts/task_usage.h"
 
+#include "drivers/usage/listening_ports.h"
 #include "io/clock.h"
+#include "wire/value_json.h"
 
 #include <algorithm>
 #include <utility>
@@ -46,6 +48,26 @@ void add_up(model::ResourceUsage& sum, const model::ResourceUsage& task) {
 void TaskUsage::start() {
     measuring_.start();
     measuring_.run_at(io::now() + kUsageEvery, [this] { measure(); });
+}
+
+Result<Bytes> TaskUsage::listening(const Uuid& alloc, const std::string& task) const {
+    for (const auto& [id, driver_name] : tasks_->of(alloc).running) {
+        client::Driver* driver = drivers_->registry().find(driver_name);
+        if (id.task != task || driver == nullptr) {
+            continue;
+        }
+        NL_TRY(const std::int64_t process, driver->container_process(id));
+        if (process == 0) {
+            break;
+        }
+        NL_TRY(const auto ports, drivers::listening_ports(process));
+        Value::List out;
+        for (const drivers::ListeningPort& one : ports) {
+            out.emplace_back(ValueMap{{"Port", one.port}, {"Loopback", one.loopback}});
+        }
+        return wire::write_json(Value(std::move(out)));
+    }
+    return fail(ErrorCode::NotFound, "task \"{}\" runs in no container of docker or podman", task);
 }
 
 model::AllocResourceUsage TaskUsage::of(const Uuid& alloc, const std::string& task) const {

@@ -28,6 +28,8 @@ public:
 
     /// `task`: only that one; "" for all.
     model::AllocResourceUsage of(const Uuid& alloc, const std::string& task) const;
+    /// The answer to protocol::kListeningPorts. Errors: NotFound, FailedPrecondition.
+    Result<Bytes> listening(const Uuid& alloc, const std::string& task) const;
     /// Of the allocations with these ids, or of all that run, until `each` gives false.
     void tell_history(
         const std::vector<std::string>& ids, const std::function<bool(model::AllocUsage)>& each

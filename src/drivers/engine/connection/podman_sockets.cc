@@ -142,6 +142,10 @@ void PodmanSockets::destroy(const client::TaskId& id, Ticket ticket) {
     owner(id).destroy(id, ticket);
 }
 
+Result<std::int64_t> PodmanSockets::container_process(const client::TaskId& id) {
+    return owner(id).container_process(id);
+}
+
 Result<model::TaskResourceUsage> PodmanSockets::usage(const client::TaskId& id) {
     return owner(id).usage(id);
 }

@@ -11,6 +11,7 @@
 #include <boost/beast/http/status.hpp>
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <ctime>
 #include <utility>
 
@@ -255,6 +256,7 @@ void Connection::parse() {
             // The limit depends on the path, so it is set once the header is known.
             parser_->body_limit(boost::none);
             header_seen_ = false;
+            body_sink_ = nullptr;
             progress_ = 0;
             deadline_in(limits().header_timeout);
         }
@@ -266,6 +268,14 @@ void Connection::parse() {
             if (progress_ >= kProgressBytes) {
                 progress_ = 0;
                 deadline_in(limits().body_timeout);
+            }
+        }
+        if (body_sink_ && !parser_->get().body().empty()) {
+            const auto taken = body_sink_(parser_->get().body());
+            parser_->get().body().clear();
+            if (!taken) {
+                reject(507, taken.error().message, kRefusedBodyBytesMax);
+                return;
             }
         }
         if (ec == beast_http::error::need_more) {
@@ -322,6 +332,14 @@ void Connection::on_header() {
             const auto method = message.method_string();
             body_bytes_max_ = limits().body_bytes_for({method.data(), method.size()}, target->path);
         }
+    }
+    if (limits().body_sink_for) {
+        const std::string_view target(message.target().data(), message.target().size());
+        const auto method = message.method_string();
+        body_sink_ = limits().body_sink_for(
+            {method.data(), method.size()}, target.substr(0, target.find('?'))
+        );
+        body_bytes_max_ = body_sink_ ? SIZE_MAX : body_bytes_max_;
     }
     parser_->body_limit(body_bytes_max_);
     const auto expect = message[beast_http::field::expect];
@@ -739,8 +757,10 @@ void Connection::send_head(
         return;
     }
     state_ = State::Streaming;
-    chunked_ = !http10_ && !has_no_body(status);
-    if (!chunked_) {
+    const bool has_length =
+        std::ranges::count(fields, "Content-Length", &request::NameValue::name) > 0;
+    chunked_ = !http10_ && !has_no_body(status) && !has_length;
+    if (!chunked_ && !has_length) {
         // Without chunks the end of the connection is the end of the body.
         keep_alive_ = false;
     }

@@ -22,6 +22,19 @@ namespace nl::io::http::internal {
 
 using Strand = asio::strand<asio::io_context::executor_type>;
 
+/// As a string, without taking room for whatever length a client announces.
+struct RequestBody : boost::beast::http::string_body {
+    using Base = boost::beast::http::string_body::reader;
+    struct reader : Base {  // NOLINT(readability-identifier-naming): Beast's name
+        template <class Header>
+        reader(Header& header, value_type& body) : Base(header, body) {}
+        void init(const boost::optional<std::uint64_t>& length, ErrorCodeAsio& ec) {
+            constexpr std::uint64_t kReserveMax = 64 << 20;
+            Base::init(length && *length > kReserveMax ? boost::none : length, ec);
+        }
+    };
+};
+
 class Connection final : public std::enable_shared_from_this<Connection> {
 public:
     Connection(
@@ -43,14 +56,14 @@ public:
     /// Any thread: closes at once (`Now`) or as soon as no request is in progress.
     enum class Closing : unsigned char { Now, WhenIdle };
     void close_soon(Closing how);
-    /// Any thread: sends the whole answer from here if the connection waits for nothing else; false if
-    /// the strand has to.
+    /// Any thread: sends the whole answer from here if the connection waits for nothing else; false
+    /// if the strand has to.
     bool answer_from_here(std::uint64_t exchange, request::Response& response);
 
 private:
     friend class Exchange;
     enum class State : unsigned char { Handshake, Reading, Busy, Streaming, WebSocket, Lingering };
-    using Parser = boost::beast::http::request_parser<boost::beast::http::string_body>;
+    using Parser = boost::beast::http::request_parser<RequestBody>;
 
     // Reading.
     void read_more();
@@ -97,8 +110,8 @@ private:
     void set_on_close(std::uint64_t exchange, std::function<void()> callback);
     void set_on_writable(std::uint64_t exchange, std::function<void()> callback);
 
-    /// While nothing but the answer and the client's next bytes are awaited, whoever has the answer may
-    /// send it (answer_from_here): no other thread need be woken for it.
+    /// While nothing but the answer and the client's next bytes are awaited, whoever has the answer
+    /// may send it (answer_from_here): no other thread need be woken for it.
     void offer_answering();
     /// Before anything else that the strand does with the connection; takes note of such an answer.
     void end_offer();
@@ -134,6 +147,7 @@ private:
     bool input_held_ = false;
     std::unique_ptr<Parser> parser_;
     bool header_seen_ = false;
+    BodySink body_sink_;
     /// Body bytes since the deadline was last moved.
     std::size_t progress_ = 0;
 

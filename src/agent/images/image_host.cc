@@ -1,0 +1,395 @@
+#include "agent/images/image_host.h"
+
+#include "agent/images/layer_store.h"
+#include "api/handling/body.h"
+#include "api/images/stored_images.h"
+#include "io/entropy.h"
+#include "wire/value_json.h"
+
+#include <algorithm>
+#include <chrono>
+#include <filesystem>
+
+namespace nl::agent {
+namespace {
+
+/// Each may hold a piece.
+constexpr std::size_t kImageCallsMax = 256;
+constexpr Duration kLayerPieceWithin = seconds(60);
+constexpr Duration kLayersHeldWithin = minutes(30);
+constexpr std::chrono::milliseconds kImageAnswerLook{5};
+
+std::string layer_folder(const ServerOptions& options) {
+    return options.data_dir.empty() ? fmt::format("/tmp/nomad-lite-images.{}", io::random_uuid())
+                                    : options.path("images");
+}
+
+/// Names of files are made of these.
+bool names_only_layers(const api::AskImages& call) {
+    return call.op == api::ImageOp::Sweep ||
+           (!call.namespace_.empty() && !call.namespace_.contains('/') &&
+            !call.namespace_.starts_with('.') && call.offset >= 0 &&
+            (api::is_digest(call.digest) || !call.layers.empty()) &&
+            std::ranges::all_of(call.layers, api::is_digest, &api::ImageLayer::digest));
+}
+
+bool is_named_layer(const api::Context& context, const std::string& ns, const std::string& digest) {
+    const auto images = api::stored_images(context, ns);
+    return !images || std::ranges::any_of(*images, [&](const api::StoredImage& image) {
+        return std::ranges::count(image.manifest.layers, digest, &api::ImageLayer::digest) > 0;
+    });
+}
+
+Error no_room_for_images(std::int64_t used, std::int64_t limit, std::int64_t needed) {
+    const int shift = limit >> 30 > 0 ? 30 : limit >> 20 > 0 ? 20 : 10;
+    const auto shown = [shift](std::int64_t bytes) {
+        return static_cast<double>(bytes) / static_cast<double>(std::int64_t{1} << shift);
+    };
+    return {
+        ErrorCode::ResourceExhausted,
+        fmt::format(
+            "the servers have {:.1f} of {:.4g} {}iB of images; this one needs {:.1f}: stop jobs, "
+            "or "
+            "raise server {{ images {{ size }} }}",
+            shown(used),
+            shown(limit),
+            shift == 30   ? 'G'
+            : shift == 20 ? 'M'
+                          : 'K',
+            std::max(shown(needed), 0.1)
+        )
+    };
+}
+
+std::string architecture_in(const std::string& configuration_file) {
+    const auto text = read_file_part(configuration_file, 0, api::kImagePieceBytes);
+    const auto document = wire::parse_json(text.value_or(""));
+    const std::string said = document ? api::text_member(*document, "architecture") : "";
+    return said != "unknown" && api::is_image_tag(said) ? said : "";
+}
+
+}  // namespace
+
+ImageHost::ImageHost(Parts parts) : parts_(parts), files_(layer_folder(parts.options)) {}
+
+void ImageHost::start() {
+    sweep_later();
+}
+
+void ImageHost::stop() {
+    is_stopping_ = true;
+    calls_.stop();
+    copies_.stop();
+    sweeper_.stop();
+    if (parts_.options.data_dir.empty()) {
+        std::error_code ignored;
+        std::filesystem::remove_all(files_.folder(), ignored);
+    }
+}
+
+void ImageHost::answer(api::AskImages call, ServerReply done) {
+    run(std::move(call), [done = std::move(done)](Answer answer) {
+        api::ServerAnswered out;
+        if (answer) {
+            out.bytes = encode(*answer);
+        } else {
+            out.result = std::unexpected(std::move(answer.error()));
+        }
+        done(std::move(out));
+    });
+}
+
+void ImageHost::answer_server(
+    const io::InboundCall& call, std::shared_ptr<io::Responder> responder
+) {
+    auto asked = decode<api::AskImages>(call.request);
+    if (!asked || asked->op < api::ImageOp::Copy) {
+        responder->finish(fail(ErrorCode::InvalidArgument, "this call about images is not known"));
+        return;
+    }
+    run(std::move(*asked), [responder = std::move(responder)](Answer answer) {
+        if (answer) {
+            responder->answer({.kind = "answer", .id = 0, .data = encode(*answer)});
+        } else {
+            responder->finish(std::unexpected(std::move(answer.error())));
+        }
+    });
+}
+
+void ImageHost::run(api::AskImages call, std::function<void(Answer)> done) {
+    if (!names_only_layers(call)) {
+        done(fail(ErrorCode::InvalidArgument, "a layer is named by a namespace and a digest"));
+        return;
+    }
+    if (is_stopping_ || !parts_.consensus.is_running() || waiting_ >= kImageCallsMax) {
+        done(fail(ErrorCode::Unavailable, "this server takes no calls about images just now"));
+        return;
+    }
+    if (call.op == api::ImageOp::Sweep) {
+        if (!is_sweeping_.exchange(true)) {
+            sweeper_.post([this, least = Index{static_cast<std::uint64_t>(call.offset)}] {
+                static_cast<void>(sweep_files(least, true));
+                is_sweeping_ = false;
+            });
+        }
+        done(api::ImageAnswer{});
+        return;
+    }
+    ++waiting_;
+    drivers::Workers& workers = call.op == api::ImageOp::Copy ? copies_ : calls_;
+    workers.post([this, asked = std::move(call), done = std::move(done)] {
+        done(is_stopping_ ? fail(ErrorCode::Unavailable, "this server stops") : carry_out(asked));
+        --waiting_;
+    });
+}
+
+ImageHost::Answer ImageHost::carry_out(const api::AskImages& call) {
+    const std::string key = api::image_key(call.namespace_, call.digest);
+    api::ImageAnswer out;
+    switch (call.op) {
+        case api::ImageOp::Read:
+        case api::ImageOp::Copy: {
+            auto size = files_.use(key);
+            // Every push asks for layers that nobody has.
+            if (!size && call.op == api::ImageOp::Read &&
+                is_named_layer(parts_.contexts.make(), call.namespace_, call.digest)) {
+                size = hold(call.namespace_, call.digest);
+            }
+            if (!size) {
+                return fail(
+                    ErrorCode::NotFound, "no server that answers has the layer {}", call.digest
+                );
+            }
+            out.size = *size;
+            const std::int64_t count = std::min(call.size, api::kImagePieceBytes);
+            NL_TRY(out.data, read_file_part(files_.path(key), call.offset, count));
+            return out;
+        }
+        case api::ImageOp::Write:
+            return write(call);
+        case api::ImageOp::Replicate:
+            return replicate(call);
+        case api::ImageOp::Hold:
+            for (const api::ImageLayer& layer : call.layers) {
+                NL_TRY_VOID(hold(call.namespace_, layer.digest));
+            }
+            return out;
+        case api::ImageOp::Sweep:
+            break;
+    }
+    return fail(ErrorCode::Unimplemented, "this call about images is not known");
+}
+
+// ---- pushes
+
+ImageHost::Answer ImageHost::write(const api::AskImages& call) {
+    if (call.offset == 0 && !check_room(call)) {
+        NL_TRY_VOID(remove_expired());
+        NL_TRY_VOID(sweep_files({}, false));
+        NL_TRY_VOID(check_room(call));
+    }
+    NL_TRY_VOID(files_.append(call.upload, call.offset, call.data));
+    const std::int64_t size = call.offset + std::ssize(call.data);
+    if (size == call.size) {
+        NL_TRY_VOID(files_.finish(call.upload, api::image_key(call.namespace_, call.digest)));
+    }
+    return api::ImageAnswer{.size = size};
+}
+
+Result<void> ImageHost::check_room(const api::AskImages& call) {
+    // Layers that no manifest names yet count too, or they could fill the disk.
+    Map<std::int64_t> sizes;
+    for (const LayerFiles::File& file : files_.list()) {
+        sizes[file.key] = file.size;
+    }
+    NL_TRY(const auto images, api::stored_images(parts_.contexts.make()));
+    for (const api::StoredImage& image : images) {
+        for (const api::ImageLayer& layer : image.manifest.layers) {
+            sizes[api::image_key(image.namespace_, layer.digest)] = layer.size;
+        }
+    }
+    sizes.erase(api::image_key(call.namespace_, call.digest));
+    std::int64_t used = 0;
+    for (const auto& [key, size] : sizes) {
+        used += size;
+    }
+    const std::int64_t limit = parts_.options.images.size;
+    if (call.size > limit - used) {
+        return std::unexpected(no_room_for_images(used, limit, call.size));
+    }
+    return {};
+}
+
+ImageHost::Answer ImageHost::replicate(const api::AskImages& call) {
+    const auto key_of = [&](const api::ImageLayer& layer) {
+        return api::image_key(call.namespace_, layer.digest);
+    };
+    for (const api::ImageLayer& layer : call.layers) {
+        NL_TRY(const std::int64_t size, hold(call.namespace_, layer.digest));
+        if (size != layer.size) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "the layer {} has {} bytes, and the manifest says {}",
+                layer.digest,
+                size,
+                layer.size
+            );
+        }
+    }
+    const api::Context context = parts_.contexts.make();
+    NL_TRY(const LayerStore store, open_store(context));
+    const api::ImageAnswer out{
+        .architecture = architecture_in(files_.path(key_of(call.layers.front()))),
+        .store = store.identity
+    };
+    if (!store.objects) {
+        NL_TRY_VOID(copy_to_majority(call));
+        return out;
+    }
+    NL_TRY(const auto images, api::stored_images(context, call.namespace_));
+    std::set<std::string> there;
+    for (const api::StoredImage& image : images) {
+        for (const api::ImageLayer& layer : image.manifest.layers) {
+            if (image.store == store.identity) {
+                there.insert(layer.digest);
+            }
+        }
+    }
+    for (const api::ImageLayer& layer : call.layers) {
+        if (there.insert(layer.digest).second) {
+            const std::string key = key_of(layer);
+            const auto put = store.objects->put_file(
+                store.prefix + key, files_.path(key), {}, [](const io::S3Upload&) {}
+            );
+            if (!put) {
+                return fail(
+                    ErrorCode::Unavailable, "the store takes no layer: {}", put.error().message
+                );
+            }
+        }
+    }
+    return out;
+}
+
+Result<void> ImageHost::copy_to_majority(api::AskImages call) {
+    call.op = api::ImageOp::Hold;
+    const api::ClusterView cluster = parts_.contexts.make().cluster;
+    Map<std::future<Result<Bytes>>> asked;
+    for (const api::Peer& peer : cluster.peers) {
+        if (peer.id != cluster.self && peer.voter) {
+            asked[peer.address] = ask_server(peer.address, call, kLayersHeldWithin);
+        }
+    }
+    const std::size_t voters = asked.size() + 1;
+    std::size_t holders = 1;
+    std::string problems;
+    while (2 * holders <= voters && !asked.empty() && !is_stopping_) {
+        for (auto at = asked.begin(); at != asked.end();) {
+            if (at->second.wait_for(kImageAnswerLook) != std::future_status::ready) {
+                ++at;
+                continue;
+            }
+            if (const auto held = at->second.get()) {
+                ++holders;
+            } else {
+                problems += fmt::format("; {}: {}", at->first, held.error().message);
+            }
+            at = asked.erase(at);
+        }
+    }
+    if (2 * holders <= voters) {
+        return fail(
+            ErrorCode::Unavailable,
+            "only {} of {} servers took the image's layers{}",
+            holders,
+            voters,
+            problems
+        );
+    }
+    return {};
+}
+
+// ---- what is missing here
+
+Result<std::int64_t> ImageHost::hold(const std::string& ns, const std::string& digest) {
+    const std::string key = api::image_key(ns, digest);
+    const std::scoped_lock lock(fetching_[std::hash<std::string>()(key) % fetching_.size()]);
+    if (const auto size = files_.use(key)) {
+        return size;
+    }
+    const std::string upload = io::random_uuid().str();
+    Error last{ErrorCode::NotFound, fmt::format("no server that answers has the layer {}", digest)};
+    const auto keep = [&](const Result<void>& fetched) {
+        const auto kept = fetched ? files_.finish(upload, key) : fetched;
+        files_.abandon(upload);
+        if (!kept && kept.error().code == ErrorCode::ResourceExhausted) {
+            last = kept.error();
+        }
+        return kept.has_value();
+    };
+    api::Context context = parts_.contexts.make();
+    std::vector<api::Peer>& peers = context.cluster.peers;
+    // The leader has what was just pushed.
+    std::ranges::stable_sort(peers, {}, [&](const api::Peer& peer) {
+        return std::pair(peer.id != context.cluster.leader, !peer.alive);
+    });
+    const api::AskImages copy{
+        .op = api::ImageOp::Copy, .namespace_ = ns, .digest = digest, .size = api::kImagePieceBytes
+    };
+    for (const api::Peer& peer : peers) {
+        if (peer.id != context.cluster.self &&
+            keep(fetch_from_server(peer.address, copy, upload))) {
+            return files_.use(key);
+        }
+    }
+    if (const auto store = open_store(context); store && store->objects) {
+        std::int64_t offset = 0;
+        const auto take = [&](BytesView piece) {
+            const std::int64_t at = std::exchange(offset, offset + std::ssize(piece));
+            return files_.append(upload, at, piece).has_value();
+        };
+        if (keep(store->objects->get(store->prefix + key, take))) {
+            return files_.use(key);
+        }
+    }
+    return std::unexpected(std::move(last));
+}
+
+Result<void> ImageHost::fetch_from_server(
+    const std::string& address, api::AskImages call, const std::string& upload
+) {
+    while (!is_stopping_) {
+        auto asked = ask_server(address, call, kLayerPieceWithin);
+        while (asked.wait_for(kImageAnswerLook) != std::future_status::ready) {
+            if (is_stopping_) {
+                return fail(ErrorCode::Cancelled, "this server stops");
+            }
+        }
+        NL_TRY(const Bytes bytes, asked.get());
+        NL_TRY(const api::ImageAnswer piece, decode<api::ImageAnswer>(bytes));
+        NL_TRY_VOID(files_.append(upload, call.offset, piece.data));
+        call.offset += std::ssize(piece.data);
+        if (call.offset >= piece.size || piece.data.empty()) {
+            return {};
+        }
+    }
+    return fail(ErrorCode::Cancelled, "this server stops");
+}
+
+std::future<Result<Bytes>> ImageHost::ask_server(
+    const std::string& address, const api::AskImages& call, Duration timeout
+) {
+    const auto answer = std::make_shared<std::promise<Result<Bytes>>>();
+    auto out = answer->get_future();
+    parts_.peers.call_unary(
+        {.address = address, .method = kMethod, .request = encode(call), .timeout = timeout},
+        [answer](Result<Bytes> bytes) { answer->set_value(std::move(bytes)); }
+    );
+    return out;
+}
+
+Result<LayerStore> ImageHost::open_store(const api::Context& context) {
+    return open_layer_store(context, parts_.options.images, [this] { return is_stopping_.load(); });
+}
+
+}  // namespace nl::agent

@@ -1,0 +1,324 @@
+// Routes of the images that the servers keep. Ours, beside Nomad's. The registry protocol below
+// /v2/ is translated into these (agent/images/registry_front.h), so that access, forwarding and the
+// audit log are those of every other route.
+#include "api/access/access.h"
+#include "api/access/keyring.h"
+#include "api/handling/params.h"
+#include "api/handling/writing.h"
+#include "api/images/stored_images.h"
+#include "api/routes.h"
+#include "api/status.h"
+#include "base/codec.h"
+#include "wire/value_json.h"
+
+#include <algorithm>
+#include <charconv>
+
+namespace nl::api {
+namespace {
+
+constexpr std::size_t kTagsOfImageMax = 100;
+/// Of a push that meets others of the same manifest.
+constexpr int kImageWriteTries = 5;
+
+Response image_json(ValueMap members) {
+    return json_response(wire::write_json(Value(std::move(members))));
+}
+
+Response image_refusal(const Error& error) {
+    // Clients take the usual 429 for a reason to try again.
+    constexpr std::int64_t kInsufficientStorage = 507;
+    return error.code == ErrorCode::ResourceExhausted
+               ? text_response(kInsufficientStorage, error.message)
+               : error_response(error);
+}
+
+Result<std::int64_t> byte_count_param(const Request& request, std::string_view name) {
+    const std::string text = text_param(request, name);
+    std::int64_t value = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+    if (!text.empty() && (error != std::errc() || end != text.data() + text.size() || value < 0)) {
+        return fail(ErrorCode::InvalidArgument, "{} must be a number of bytes", name);
+    }
+    return value;
+}
+
+Result<std::string> image_namespace(const Request& request, const Context& context) {
+    std::string ns = namespace_of(request);
+    if (context.state.namespace_(ns) == nullptr) {
+        return fail(ErrorCode::NotFound, "namespace \"{}\" does not exist", ns);
+    }
+    return ns;
+}
+
+Result<AskImages> layer_call(
+    ImageOp op, const Request& request, const PathValues& path, const Context& context
+) {
+    AskImages call{.op = op, .digest = path.values.back()};
+    if (!is_digest(call.digest)) {
+        return fail(ErrorCode::InvalidArgument, "\"{}\" is no sha256 digest", call.digest);
+    }
+    NL_TRY(call.namespace_, image_namespace(request, context));
+    NL_TRY(call.offset, byte_count_param(request, "offset"));
+    return call;
+}
+
+Outcome ask_images(AskImages call, std::function<Outcome(const Context&, ImageAnswer)> then) {
+    return ask_servers(
+        {std::move(call)},
+        [then = std::move(then)](const Context& c, const ServerAnswered& answered) -> Outcome {
+            if (!answered.result) {
+                return image_refusal(answered.result.error());
+            }
+            NL_TRY(ImageAnswer answer, decode<ImageAnswer>(answered.bytes));
+            return then(c, std::move(answer));
+        }
+    );
+}
+
+Outcome answer_layer_size(const Context&, const ImageAnswer& answer) {
+    return image_json({{"Size", answer.size}});
+}
+
+// ---- layers
+
+Outcome get_layer(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(AskImages call, layer_call(ImageOp::Read, request, path, context));
+    return ask_images(std::move(call), answer_layer_size);
+}
+
+Outcome get_layer_piece(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(AskImages call, layer_call(ImageOp::Read, request, path, context));
+    call.size = kImagePieceBytes;
+    return ask_images(std::move(call), [](const Context&, ImageAnswer answer) -> Outcome {
+        return Response{
+            200, {{"Content-Type", "application/octet-stream"}}, std::move(answer.data)
+        };
+    });
+}
+
+Outcome begin_layer_upload(const Request& request, const PathValues&, const Context& context) {
+    NL_TRY_VOID(image_namespace(request, context));
+    return image_json({{"ID", new_id(context).str()}});
+}
+
+Outcome put_layer_piece(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(AskImages call, layer_call(ImageOp::Write, request, path, context));
+    NL_TRY(call.size, byte_count_param(request, "size"));
+    const auto upload = Uuid::parse(text_param(request, "upload"));
+    if (!upload || std::ssize(request.body) > std::min(kImagePieceBytes, call.size - call.offset)) {
+        return text_response(
+            400,
+            fmt::format(
+                "a piece needs the id of its upload, ends within its size, and has {} bytes at "
+                "most",
+                kImagePieceBytes
+            )
+        );
+    }
+    call.upload = upload->str();
+    call.data = request.body;
+    return ask_images(std::move(call), answer_layer_size);
+}
+
+// ---- manifests
+
+/// The image that was given the tag last; null for none.
+const StoredImage* image_with_tag(const std::vector<StoredImage>& all, const std::string& tag) {
+    const StoredImage* found = nullptr;
+    for (const StoredImage& image : all) {
+        const auto at = image.tags.find(tag);
+        if (at != image.tags.end() && (found == nullptr || found->tags.at(tag) < at->second)) {
+            found = &image;
+        }
+    }
+    return found;
+}
+
+Value::List image_texts(const std::vector<std::string>& texts) {
+    return {texts.begin(), texts.end()};
+}
+
+Response shown_manifest(const StoredImage& image) {
+    return image_json({
+        {"Digest", image.digest},
+        {"MediaType", image.manifest.media_type},
+        {"Architectures", image_texts(image.architectures)},
+        {"Manifest", image.text},
+    });
+}
+
+Outcome get_manifest(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(const std::string ns, image_namespace(request, context));
+    const std::string& reference = path.values.back();
+    if (is_digest(reference)) {
+        NL_TRY(const StoredImage image, stored_image(context, ns, reference));
+        return shown_manifest(image);
+    }
+    NL_TRY(const auto all, stored_images(context, ns));
+    const std::string tag = fmt::format("{}:{}", text_param(request, "name"), reference);
+    if (const StoredImage* image = image_with_tag(all, tag)) {
+        return shown_manifest(*image);
+    }
+    return text_response(
+        404, fmt::format("the servers have no image {} in namespace \"{}\"", tag, ns)
+    );
+}
+
+/// `tag` is "NAME:TAG" or "".
+Outcome write_image(StoredImage image, std::string tag, int tries, const Context& context) {
+    const policy::RootKey* key = active_key(context);
+    if (key == nullptr) {
+        return await_key(context, [image, tag, tries](const Context& c) {
+            return write_image(image, tag, tries, c);
+        });
+    }
+    auto before = stored_image(context, image.namespace_, image.digest);
+    if (!before && before.error().code != ErrorCode::NotFound) {
+        return error_response(before.error());
+    }
+    image.tags = before ? std::move(before->tags) : Map<WallTime>();
+    image.index = before ? before->index : Index{};
+    image.pushed = context.wall;
+    if (!tag.empty()) {
+        image.tags[tag] = context.wall;
+    }
+    if (image.tags.size() > kTagsOfImageMax) {
+        return text_response(400, fmt::format("an image may have {} tags", kTagsOfImageMax));
+    }
+    return propose(
+        store_image_command(image, *key, context),
+        context,
+        [image](const Context&, const Applied&) -> Outcome { return shown_manifest(image); },
+        [image, tag, tries](const Context& c, const Applied& applied) -> Outcome {
+            const Error& error = applied.result.error();
+            return error.code == ErrorCode::Conflict && tries > 1
+                       ? write_image(image, tag, tries - 1, c)
+                       : image_refusal(error);
+        }
+    );
+}
+
+Outcome put_manifest(const Request& request, const PathValues& path, const Context& context) {
+    StoredImage image;
+    NL_TRY(image.namespace_, image_namespace(request, context));
+    NL_TRY(image.manifest, parse_manifest(request.body));
+    image.text = request.body;
+    image.digest = digest_of(image.text);
+    const std::string name = text_param(request, "name");
+    if (!is_image_name(name) || (path[0] != image.digest && !is_image_tag(path[0]))) {
+        return text_response(
+            400, "a manifest is stored under a name in lower case, with a tag or its own digest"
+        );
+    }
+    std::string tag = path[0] == image.digest ? "" : fmt::format("{}:{}", name, path[0]);
+    if (image.manifest.layers.empty()) {
+        for (const std::string& child : image.manifest.manifests) {
+            NL_TRY_VOID(stored_image(context, image.namespace_, child));
+        }
+        image.architectures = image.manifest.architectures;
+        return write_image(std::move(image), std::move(tag), kImageWriteTries, context);
+    }
+    AskImages call{
+        .op = ImageOp::Replicate, .namespace_ = image.namespace_, .layers = image.manifest.layers
+    };
+    return ask_images(std::move(call), [image, tag](const Context& c, const ImageAnswer& answer) {
+        StoredImage whole = image;
+        whole.store = answer.store;
+        if (!answer.architecture.empty()) {
+            whole.architectures = {answer.architecture};
+        }
+        return write_image(std::move(whole), tag, kImageWriteTries, c);
+    });
+}
+
+Outcome list_images(const Request& request, const PathValues&, const Context& context) {
+    NL_TRY(const std::string ns, image_namespace(request, context));
+    NL_TRY(const auto all, stored_images(context, ns));
+    const std::set<std::string> in_use = images_in_use(context.state);
+    Value::List out;
+    for (const StoredImage& image : all) {
+        Value::List tags;
+        for (const auto& [tag, given] : image.tags) {
+            if (image_with_tag(all, tag) == &image) {
+                tags.emplace_back(tag);
+            }
+        }
+        std::int64_t size = 0;
+        for (const ImageLayer& layer : image.manifest.layers) {
+            size += layer.size;
+        }
+        out.emplace_back(ValueMap{
+            {"Namespace", ns},
+            {"Digest", image.digest},
+            {"Tags", std::move(tags)},
+            {"Architectures", image_texts(image.architectures)},
+            {"Size", size},
+            {"Pushed", to_rfc3339(image.pushed)},
+            {"InUse", in_use.contains(image_key(ns, image.digest))},
+        });
+    }
+    return json_response(wire::write_json(Value(std::move(out))));
+}
+
+// ---- for nodes
+
+/// A node reads in the namespaces in which it has something to run.
+bool node_may_read_images(const Request& request, const PathValues& path, const Context& context) {
+    const auto node = Uuid::parse(path[0]);
+    const std::string ns = namespace_of(request);
+    if (node) {
+        for (const state::AllocView alloc : context.state.allocs_of_node(*node)) {
+            if (alloc.namespace_() == ns && !alloc.client_terminal()) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+template <Handler kRead>
+Outcome node_reads_image(const Request& request, const PathValues& path, const Context& context) {
+    return node_may_read_images(request, path, context) ? kRead(request, path, context) : denied();
+}
+
+constexpr Route kImageRoutes[] = {
+    {{kGet, "/v1/images", Where::Server, "ns:read-job", ""},
+     "The images that the servers keep for a namespace.",
+     list_images},
+    {{kGet, "/v1/image/manifest/{reference}", Where::Server, "ns:read-job|ns:submit-job", "name"},
+     "The manifest of an image, by its digest or a tag.",
+     get_manifest},
+    {{kPut, "/v1/image/manifest/{reference}", Where::Leader, "ns:submit-job", "name"},
+     "Makes an image of layers that were sent, once most servers have them.",
+     put_manifest},
+    {{kGet, "/v1/image/layer/{digest}", Where::Server, "ns:read-job|ns:submit-job", ""},
+     "The size of a layer, if the servers have it.",
+     get_layer},
+    {{kGet, "/v1/image/content/{digest}", Where::Server, "ns:read-job", "offset"},
+     "A piece of a layer.",
+     get_layer_piece},
+    {{kPut, "/v1/image/upload", Where::Leader, "ns:submit-job", ""},
+     "An id for the upload of a layer.",
+     begin_layer_upload},
+    {{kPut, "/v1/image/content/{digest}", Where::Leader, "ns:submit-job", "upload offset size"},
+     "The next piece of such an upload.",
+     put_layer_piece},
+    {{kGet, "/v1/node/{node}/image/manifest/{reference}", Where::Server, "own-node", "name"},
+     "The manifest of an image, for a node.",
+     node_reads_image<get_manifest>},
+    {{kGet, "/v1/node/{node}/image/layer/{digest}", Where::Server, "own-node", ""},
+     "The size of a layer, for a node.",
+     node_reads_image<get_layer>},
+    {{kGet, "/v1/node/{node}/image/content/{digest}", Where::Server, "own-node", "offset"},
+     "A piece of a layer, for a node.",
+     node_reads_image<get_layer_piece>},
+};
+
+}  // namespace
+
+std::span<const Route> image_routes() {
+    return kImageRoutes;
+}
+
+}  // namespace nl::api

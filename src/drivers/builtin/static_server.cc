@@ -1,0 +1,288 @@
+#include "drivers/builtin/static_server.h"
+
+#include "base/codec.h"
+#include "base/letters.h"
+#include "base/strings.h"
+#include "drivers/files/task_paths.h"
+#include "io/http/byte_range.h"
+#include "io/http/server.h"
+#include "io/http/url.h"
+
+#include <fcntl.h>
+#include <grp.h>
+#include <sys/prctl.h>
+#include <sys/stat.h>
+
+#include <algorithm>
+#include <atomic>
+#include <cerrno>
+#include <csignal>
+#include <cstdio>
+#include <cstring>
+#include <mutex>
+
+namespace nl::drivers {
+namespace {
+
+/// Up to this size a file is sent in one piece, and compressed if it is text.
+constexpr std::int64_t kWholeFileBytesMax = 1 << 20;
+constexpr std::int64_t kFileSliceBytes = 128 << 10;
+constexpr Duration kLastDownloads = seconds(3);
+
+constexpr std::pair<std::string_view, const char*> kContentTypes[] = {
+    {"html", "text/html; charset=utf-8"},
+    {"htm", "text/html; charset=utf-8"},
+    {"css", "text/css; charset=utf-8"},
+    {"js", "text/javascript; charset=utf-8"},
+    {"mjs", "text/javascript; charset=utf-8"},
+    {"txt", "text/plain; charset=utf-8"},
+    {"md", "text/markdown; charset=utf-8"},
+    {"csv", "text/csv; charset=utf-8"},
+    {"ics", "text/calendar; charset=utf-8"},
+    {"vtt", "text/vtt; charset=utf-8"},
+    {"json", "application/json"},
+    {"map", "application/json"},
+    {"webmanifest", "application/manifest+json"},
+    {"xml", "application/xml"},
+    {"rss", "application/rss+xml"},
+    {"atom", "application/atom+xml"},
+    {"wasm", "application/wasm"},
+    {"pdf", "application/pdf"},
+    {"zip", "application/zip"},
+    {"gz", "application/gzip"},
+    {"svg", "image/svg+xml"},
+    {"png", "image/png"},
+    {"jpg", "image/jpeg"},
+    {"jpeg", "image/jpeg"},
+    {"gif", "image/gif"},
+    {"webp", "image/webp"},
+    {"avif", "image/avif"},
+    {"ico", "image/x-icon"},
+    {"woff", "font/woff"},
+    {"woff2", "font/woff2"},
+    {"ttf", "font/ttf"},
+    {"otf", "font/otf"},
+    {"mp3", "audio/mpeg"},
+    {"ogg", "audio/ogg"},
+    {"wav", "audio/wav"},
+    {"mp4", "video/mp4"},
+    {"webm", "video/webm"},
+};
+
+const char* content_type_of(std::string_view name) {
+    const std::string ending = lower_case(name.substr(name.rfind('.') + 1));
+    for (const auto& [known, type] : kContentTypes) {
+        if (known == ending) {
+            return type;
+        }
+    }
+    return "application/octet-stream";
+}
+
+/// Names that begin with a dot are not for visitors, but for the one that RFC 8615 reserves.
+bool is_public_path(std::string_view path) {
+    return !path.contains('\0') &&
+           std::ranges::none_of(strings::split(path, "/"), [](std::string_view part) {
+               return part.starts_with('.') && part != ".well-known";
+           });
+}
+
+struct SiteFile {
+    std::string name;
+    std::shared_ptr<FileHandle> handle;
+    struct stat status{};
+
+    bool is_file() const { return handle && S_ISREG(status.st_mode); }
+    Bytes read(std::int64_t offset, std::int64_t count) const {
+        Bytes out(static_cast<std::size_t>(count), '\0');
+        const ssize_t got = ::pread(handle->get(), out.data(), out.size(), offset);
+        out.resize(got < 0 ? 0 : static_cast<std::size_t>(got));
+        return out;
+    }
+};
+
+/// Below the working directory, which is the site's.
+SiteFile open_site_file(std::string name) {
+    SiteFile out{std::move(name), nullptr, {}};
+    const auto opened =
+        open_beneath(".", out.name.empty() ? "." : out.name, O_RDONLY | O_NONBLOCK, 0);
+    if (opened) {
+        out.handle = std::make_shared<FileHandle>(*opened);
+        ::fstat(*opened, &out.status);
+    }
+    return out;
+}
+
+/// A large file, as fast as its reader takes it. On the connection's thread.
+struct SiteDownload {
+    SiteFile file;
+    std::int64_t offset{};
+    std::int64_t end{};
+    std::shared_ptr<io::http::Responder> responder;
+
+    void go_on() {
+        while (responder && offset < end) {
+            Bytes slice = file.read(offset, std::min(kFileSliceBytes, end - offset));
+            const std::int64_t count = std::ssize(slice);
+            if (count == 0) {
+                std::exchange(responder, nullptr)->abort();
+            } else if (!responder->write(std::move(slice))) {
+                return;
+            }
+            offset += count;
+        }
+        if (responder) {
+            std::exchange(responder, nullptr)->end();
+        }
+    }
+};
+
+void send_site_file(
+    const request::Request& request,
+    const std::shared_ptr<io::http::Responder>& responder,
+    SiteFile file,
+    bool is_found
+) {
+    const std::int64_t size = file.status.st_size;
+    const std::string tag = fmt::format(
+        "\"{:x}-{:x}.{:x}\"", size, file.status.st_mtim.tv_sec, file.status.st_mtim.tv_nsec
+    );
+    const bool takes_range = is_found && request.header("if-range").value_or(tag) == tag;
+    io::http::ByteRange range =
+        io::http::byte_range(takes_range ? request.header("range").value_or("") : "", size);
+    std::vector<request::NameValue>& headers = range.headers;
+    // Browsers ask again each time, so that a new version shows at once.
+    headers.push_back({"Cache-Control", "no-cache"});
+    headers.push_back({"ETag", tag});
+    if (is_found && request.header("if-none-match").value_or("").contains(tag)) {
+        responder->respond({304, {{"ETag", tag}}, {}});
+        return;
+    }
+    headers.push_back({"Content-Type", content_type_of(file.name)});
+    headers.push_back({"X-Content-Type-Options", "nosniff"});
+    const std::int64_t status = is_found ? range.status : 404;
+    if (range.status != 206 && range.count <= kWholeFileBytesMax) {
+        responder->respond({status, std::move(headers), file.read(0, range.count)});
+        return;
+    }
+    headers.push_back({"Content-Length", std::to_string(range.count)});
+    responder->start_stream(status, std::move(headers));
+    const std::int64_t count = request.method == "HEAD" ? 0 : range.count;
+    const auto download = std::make_shared<SiteDownload>(
+        SiteDownload{std::move(file), range.first, range.first + count, responder}
+    );
+    responder->on_writable([download] { download->go_on(); });
+    download->go_on();
+}
+
+request::Response site_text(std::int64_t status, const char* text) {
+    return {status, {{"Content-Type", "text/plain; charset=utf-8"}}, text};
+}
+
+void serve_site(
+    const StaticSite& site,
+    const request::Request& request,
+    const std::shared_ptr<io::http::Responder>& responder
+) {
+    if (request.method != "GET" && request.method != "HEAD") {
+        request::Response refused = site_text(405, "only GET and HEAD\n");
+        refused.headers.push_back({"Allow", "GET, HEAD"});
+        responder->respond(std::move(refused));
+        return;
+    }
+    const std::string path(strings::trim(request.path, "/"));
+    SiteFile file = is_public_path(path) ? open_site_file(path) : SiteFile{};
+    if (file.handle && S_ISDIR(file.status.st_mode)) {
+        file = open_site_file(path.empty() ? "index.html" : path + "/index.html");
+        if (file.is_file() && !request.path.ends_with('/')) {
+            // Relative, since a proxy in front may have taken a part of the path away.
+            const std::string to = fmt::format(
+                "./{}/{}{}",
+                io::http::percent_encode(path.substr(path.rfind('/') + 1)),
+                request.query.empty() ? "" : "?",
+                io::http::encode_query(request.query)
+            );
+            responder->respond({301, {{"Location", to}}, {}});
+            return;
+        }
+    }
+    if (!file.is_file() && is_public_path(path) && !path.empty()) {
+        file = open_site_file(path + ".html");
+    }
+    if (!file.is_file() && !site.fallback.empty()) {
+        file = open_site_file(std::string(strings::trim_left(site.fallback, "/")));
+    }
+    const bool is_found = file.is_file();
+    if (!is_found) {
+        file = open_site_file("404.html");
+    }
+    if (file.is_file()) {
+        send_site_file(request, responder, std::move(file), is_found);
+    } else {
+        responder->respond(site_text(404, "not found\n"));
+    }
+}
+
+Result<void> run_site(const std::string& argument) {
+    NL_TRY(const Bytes bytes, base64_decode(argument));
+    NL_TRY(const StaticSite site, decode<StaticSite>(bytes));
+    const auto opened =
+        open_beneath(site.base, site.root.empty() ? "." : site.root, O_RDONLY | O_DIRECTORY, 0);
+    const FileHandle root(opened.value_or(-1));
+    if (!root || ::fchdir(root.get()) != 0) {
+        return fail(
+            ErrorCode::NotFound, "root: {}", opened ? std::strerror(errno) : opened.error().message
+        );
+    }
+    sigset_t ends;
+    sigemptyset(&ends);
+    sigaddset(&ends, SIGTERM);
+    sigaddset(&ends, SIGINT);
+    ::pthread_sigmask(SIG_BLOCK, &ends, nullptr);
+    static_cast<void>(std::signal(SIGPIPE, SIG_IGN));
+
+    io::http::ServerOptions options;
+    options.addresses = {site.address};
+    options.threads = 1;
+    // All visitors come from the same proxy.
+    options.limits.connections_per_client_max = 0;
+    options.limits.body_bytes_max = 64 << 10;
+    options.limits.stream_buffer_bytes_max = 4 * kFileSliceBytes;
+    std::atomic<bool> has_own_rights{false};
+    NL_TRY(
+        const auto server,
+        io::http::HttpServer::start(
+            std::move(options),
+            [&](const request::Request& request, const std::shared_ptr<io::http::Responder>& to) {
+                if (has_own_rights) {
+                    serve_site(site, request, to);
+                } else {
+                    to->respond(site_text(503, "starting\n"));
+                }
+            }
+        )
+    );
+    if (site.uid >= 0 &&
+        (::setgroups(0, nullptr) != 0 || ::setgid(static_cast<gid_t>(site.gid)) != 0 ||
+         ::setuid(static_cast<uid_t>(site.uid)) != 0)) {
+        return fail(ErrorCode::PermissionDenied, "user {}: {}", site.uid, std::strerror(errno));
+    }
+    has_own_rights = true;
+    int signal = 0;
+    ::sigwait(&ends, &signal);
+    server->stop(kLastDownloads);
+    return {};
+}
+
+}  // namespace
+
+int run_static_process(const std::string& argument) {
+    ::prctl(PR_SET_NAME, "nomad-static");
+    const auto served = run_site(argument);
+    if (!served) {
+        static_cast<void>(std::fprintf(stderr, "%s\n", served.error().message.c_str()));
+    }
+    return served ? 0 : 1;
+}
+
+}  // namespace nl::drivers
