@@ -3,6 +3,22 @@ nl_module(cli os BRIEF_OPTIMISING
   DEPS base hcl expr model wire jobspec compose io agent
   LIBS nl_io_http
   TEST_DEPS)
+
+# `install` writes the same service files as the packages hold.
+set(unit_file ${CMAKE_SOURCE_DIR}/packaging/nomad-lite.service.in)
+set(script_file ${CMAKE_SOURCE_DIR}/packaging/nomad-lite.openrc.in)
+set_property(DIRECTORY APPEND PROPERTY CMAKE_CONFIGURE_DEPENDS ${unit_file} ${script_file})
+file(READ ${unit_file} unit_text)
+file(READ ${script_file} script_text)
+set(service_files ${CMAKE_CURRENT_BINARY_DIR}/service_files.cc)
+file(CONFIGURE OUTPUT ${service_files} @ONLY CONTENT [[namespace nl::cli {
+extern const char* const kSystemdUnit = R"END(@unit_text@)END";
+extern const char* const kOpenRcScript = R"END(@script_text@)END";
+}
+]])
+target_sources(nl_cli PRIVATE ${service_files})
+set_source_files_properties(${service_files} PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)
+
 if(NOT NL_CLI_NO_BINARY)
   add_executable(nomad-lite main_main.cc)
   nl_warnings(nomad-lite)

@@ -27,8 +27,8 @@ constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_v
     {"acl token", "Work with ACL tokens"},
     {"alloc", "Look at allocations and act on them"},
     {"bench", "Put load on a cluster"},
-    {"cluster",
-     "Rebalance nodes; look at the batch queue's servers, hand over leadership, drain one"},
+    {"cluster", "Invite machines, rebalance nodes; look at the batch queue's servers and steer them"
+    },
     {"config", "Check configurations"},
     {"completion", "Print shell completion scripts"},
     {"deployment", "Look at deployments and steer them"},

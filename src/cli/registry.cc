@@ -45,6 +45,7 @@ Registry make_registry() {
 
     // cluster/
     NL_COMMANDS(add_cluster_commands);
+    NL_COMMANDS(add_cluster_invite_commands);
     NL_COMMANDS(add_cluster_rebalance_commands);
     NL_COMMANDS(add_deployment_commands);
     NL_COMMANDS(add_enterprise_commands);
@@ -57,6 +58,9 @@ Registry make_registry() {
     NL_COMMANDS(add_server_commands);
     NL_COMMANDS(add_service_commands);
     NL_COMMANDS(add_status_commands);
+
+    // install/
+    NL_COMMANDS(add_install_commands);
 
     // job/
     NL_COMMANDS(add_fmt_commands);

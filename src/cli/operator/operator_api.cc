@@ -58,8 +58,7 @@ std::unique_ptr<Api> api_of_url(const Context& context, std::string& path) {
     if (path.starts_with('/') || !names_host) {
         return nullptr;
     }
-    auto [options, settings] = connection_of(context);
-    options.address = settings.address = path.substr(0, slash);
+    auto [options, settings] = connection_of(context, path.substr(0, slash));
     path.erase(0, slash);
     auto http = context.env().connect_http(options);
     return http ? std::make_unique<Api>(std::move(*http), std::move(settings)) : nullptr;

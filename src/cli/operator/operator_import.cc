@@ -51,7 +51,6 @@ bool is_wanted(const TransferPiece& piece, const std::vector<std::string>& only)
 }
 
 Result<std::unique_ptr<Api>> open_source(const Context& context) {
-    Connection connection = connection_of(context);
     const auto setting = [&](std::string_view flag, std::string& value) {
         if (const std::string given = context.text(flag); !given.empty()) {
             value = given;
@@ -59,9 +58,11 @@ Result<std::unique_ptr<Api>> open_source(const Context& context) {
     };
     const std::string consul = context.text("from-consul");
     // CONSUL_HTTP_ADDR is usually written without a scheme.
-    connection.http.address = consul.empty()
-                                  ? context.text("from")
-                                  : (consul.contains("://") ? consul : "http://" + consul);
+    const std::string address = consul.empty()
+                                    ? context.text("from")
+                                    : (consul.contains("://") ? consul : "http://" + consul);
+    Connection connection = connection_of(context, address);
+    connection.http.address = address;
     setting("from-ca-cert", connection.http.ca_cert);
     setting("from-client-cert", connection.http.client_cert);
     setting("from-client-key", connection.http.client_key);

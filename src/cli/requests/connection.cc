@@ -1,6 +1,7 @@
 #include "cli/requests/connection.h"
 
 #include "base/bytes.h"
+#include "cli/requests/local_agent.h"
 
 namespace nl::cli {
 namespace {
@@ -13,7 +14,7 @@ bool is_on(const std::optional<std::string>& value) {
 
 }  // namespace
 
-Connection connection_of(const Context& context) {
+Connection connection_of(const Context& context, const std::string& address) {
     const Environment& env = context.env();
     const auto setting = [&](std::string_view flag, const std::string& variable) {
         const std::string given = context.text(flag);
@@ -21,7 +22,7 @@ Connection connection_of(const Context& context) {
     };
     Connection out;
     out.http = {
-        .address = setting("address", "NOMAD_ADDR"),
+        .address = address.empty() ? setting("address", "NOMAD_ADDR") : address,
         .ca_cert = setting("ca-cert", "NOMAD_CACERT"),
         .ca_path = setting("ca-path", "NOMAD_CAPATH"),
         .client_cert = setting("client-cert", "NOMAD_CLIENT_CERT"),
@@ -29,16 +30,18 @@ Connection connection_of(const Context& context) {
         .tls_server_name = setting("tls-server-name", "NOMAD_TLS_SERVER_NAME"),
         .tls_skip_verify = context.on("tls-skip-verify") || is_on(env.variable("NOMAD_SKIP_VERIFY"))
     };
-    if (out.http.address.empty()) {
-        out.http.address = kDefaultAddress;
-    }
     out.api = {
-        .address = out.http.address,
+        .address = {},
         .region = setting("region", "NOMAD_REGION"),
         .namespace_ = setting("namespace", "NOMAD_NAMESPACE"),
         .token = setting("token", "NOMAD_TOKEN"),
         .basic_auth = env.variable("NOMAD_HTTP_AUTH").value_or("")
     };
+    use_local_agent(env, out);
+    if (out.http.address.empty()) {
+        out.http.address = kDefaultAddress;
+    }
+    out.api.address = out.http.address;
     return out;
 }
 

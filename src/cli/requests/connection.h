@@ -11,6 +11,7 @@ struct Connection {
     HttpOptions http;
     ApiSettings api;
 };
-Connection connection_of(const Context& context);
+/// `address`, unless it is empty, goes before flags and variables.
+Connection connection_of(const Context& context, const std::string& address = {});
 
 }  // namespace nl::cli

@@ -1,0 +1,315 @@
+// install, uninstall: the program sets itself up as a service, and takes that back. The scripts of
+// the packages call the same commands with -package.
+#include "agent/managed_tls/managed_settings.h"
+#include "cli/install/first_config.h"
+#include "cli/install/invited.h"
+#include "cli/install/program_files.h"
+#include "cli/install/purge.h"
+#include "cli/install/service_user.h"
+#include "cli/install/system_service.h"
+#include "cli/requests/local_agent.h"
+#include "io/files.h"
+#include "supervisor/launch.h"
+
+namespace nl::cli {
+namespace {
+
+/// OpenRC does not wait for a service to be ready.
+constexpr Duration kAgentReadyWithin = seconds(60);
+constexpr Duration kAgentReadyPoll = milliseconds(100);
+
+/// Writes the configuration where there is none. True: the machine is new to its cluster.
+Result<bool> configure_agent(const Machine& machine, const FoundConfig& found, bool is_upgrade) {
+    const Context& context = machine.context();
+    FirstConfig wanted;
+    wanted.node = !context.on("no-node");
+    wanted.advertise = context.text("advertise");
+    if (context.flags().given("certificate-ttl")) {
+        wanted.certificate_ttl = context.flags().duration("certificate-ttl");
+    }
+    if (context.flags().given("join")) {
+        NL_TRY_VOID(take_invitation(machine, found, wanted));
+        return true;
+    }
+    // A service that has run with these files may get the rest from flags of its own.
+    if (found.has_own || found.is_foreign || (found.has_files && is_upgrade)) {
+        if (!wanted.node || !wanted.advertise.empty() || wanted.certificate_ttl) {
+            context.line(
+                "-no-node, -advertise and -certificate-ttl change no configuration that is there"
+            );
+        }
+        context.line("Kept the configuration in {}", machine.at(kConfigFolder));
+        return false;
+    }
+    NL_TRY(const std::string text, first_config_text(machine, wanted, found.others));
+    NL_TRY_VOID(machine.make_folder(kInstalledData, 0711));
+    NL_TRY_VOID(machine.make_folder(kInstalledClusterFiles));
+    NL_TRY_VOID(machine.put(kFirstConfig, text));
+    return true;
+}
+
+/// Returns whom the agent runs as, "" for root.
+Result<std::string> settle_owners(
+    const Machine& machine, const agent::Config& config, bool is_new
+) {
+    const agent::ClusterFiles files{machine.at(kInstalledClusterFiles)};
+    if (!config.managed_tls || agent::cluster_files(config).directory != files.directory) {
+        return "";
+    }
+    make_service_user(machine);
+    if (is_new && is_server(config)) {
+        NL_TRY(const std::string caller, share_admin_token(machine));
+        machine.context().line(
+            "The administrator's token is in {}, for root{} and the group {}",
+            files.token(),
+            caller.empty() ? "" : ", " + caller,
+            kServiceUser
+        );
+    }
+    const bool was_users = data_is_service_users(machine);
+    const bool is_users = !is_node(config) && (is_new || was_users);
+    if (!is_users && !was_users) {
+        return "";
+    }
+    NL_TRY(const bool given, give_data(machine, is_users));
+    return is_users && given ? kServiceUser : "";
+}
+
+void warn_of_limits(const Machine& machine, const agent::Config& config) {
+    const Context& context = machine.context();
+    if (const auto checked = agent::check_config(config); !checked) {
+        context.error(
+            "An agent does not start with this configuration: {}", checked.error().message
+        );
+    } else if (!is_node(config)) {
+        return;
+    } else if (const auto fit = supervisor::check_kernel(); !fit) {
+        context.error(
+            "No tasks run here: {}. As a server and for commands this machine is fine.",
+            fit.error().message
+        );
+    } else if (machine.is_real() && !machine.has_tool("runc") && !machine.has_tool("crun")) {
+        context.error("The driver exec needs runc or crun: install one, and restart the agent.");
+    }
+}
+
+Result<void> start_agent(
+    const Machine& machine, const SystemService& service, const agent::Config& config
+) {
+    const Context& context = machine.context();
+    const bool was_running = service.is_running();
+    Result<void> started = service.restart();
+    const WallTime end = context.env().now() + kAgentReadyWithin;
+    while (started && config.managed_tls && !io::exists(agent::cluster_files(config).address())) {
+        started = context.env().now() < end ? started : failure("it does not answer");
+        context.env().sleep(kAgentReadyPoll);
+    }
+    if (!started) {
+        return failure(
+            "the agent did not start: {}. `{}` says why",
+            started.error().message,
+            service.log_command()
+        );
+    }
+    context.line("{}", was_running ? "Restarted the agent; its tasks ran on" : "Started the agent");
+    return {};
+}
+
+/// Starts or restarts the agent as far as that is wanted and possible, and says what is left to do.
+Result<void> bring_up(
+    const Machine& machine, const SystemService& service, const agent::Config& config, bool changed
+) {
+    const Context& context = machine.context();
+    const bool runs = service.is_running();
+    // A package starts nothing: the machine may be meant to join a cluster, or to become an image.
+    if (context.on("no-start") || (context.on("package") && !runs)) {
+        context.line(
+            "{}",
+            runs ? "The agent was not restarted"
+                 : "The agent is not started: `nomad-lite install` does that, or the line of an "
+                   "invitation"
+        );
+        return {};
+    }
+    if (!runs && service.nomad_is_running()) {
+        context.line("The agent is not started: stop the service nomad, and run this command again"
+        );
+        return {};
+    }
+    NL_TRY_VOID(context.on("package") ? Result<void>() : service.enable());
+    if (!service.has_manager()) {
+        context.line(
+            "No service manager runs here. Start the agent, or restart it, yourself:\n"
+            "    {} agent -config {}",
+            machine.program(),
+            machine.at(kConfigFolder)
+        );
+    } else if (changed || !runs) {
+        return start_agent(machine, service, config);
+    } else {
+        context.line("The agent runs, and nothing has changed for it");
+    }
+    return {};
+}
+
+void tell_next_steps(const Machine& machine, const agent::Config& config) {
+    const Context& context = machine.context();
+    if (!is_server(config)) {
+        context.line("\nThis machine is a node: `nomad-lite node status` on a server shows it.");
+        return;
+    }
+    context.line(
+        "\nThis machine is a server{}, with TLS and access control. Commands here need no "
+        "settings:\n"
+        "    nomad-lite server members\n"
+        "    nomad-lite ui -authenticate     opens the web page, logged in (-show-url prints the "
+        "link)\n"
+        "    nomad-lite cluster invite       prints the line with which another machine joins\n"
+        "A browser warns until it trusts the cluster's authority, {}",
+        is_node(config) && supervisor::check_kernel() ? " and a node" : "",
+        agent::cluster_files(config).authority()
+    );
+}
+
+Result<void> install_on(const Machine& machine) {
+    const Context& context = machine.context();
+    const SystemService service(machine);
+    const bool by_package = context.on("package");
+    const auto found = find_config(machine);
+    if (!found) {
+        // Before anything changes: an agent that runs would not come back.
+        const std::string why = fmt::format(
+            "the agent is left as it is, since its configuration in {} has a mistake: {}",
+            machine.at(kConfigFolder),
+            found.error().message
+        );
+        if (!by_package) {
+            return failure("{}", why);
+        }
+        context.error("nomad-lite: {}", why);
+        return {};
+    }
+    const bool is_upgrade = machine.is_packaged() || service.is_installed();
+    NL_TRY(const bool is_new, configure_agent(machine, *found, is_upgrade));
+    NL_TRY(const FoundConfig now, find_config(machine));
+    const agent::Config& config = now.whole;
+    NL_TRY(const std::string user, settle_owners(machine, config, is_new));
+    NL_TRY(const bool other_program, install_program(machine));
+    NL_TRY(const bool other_service, service.install(user));
+    warn_of_limits(machine, config);
+    const bool has_run = config.managed_tls && io::exists(agent::cluster_files(config).identity());
+    NL_TRY_VOID(
+        bring_up(machine, service, config, is_new || other_program || other_service || by_package)
+    );
+    if (config.managed_tls && !by_package && (is_new || !has_run)) {
+        tell_next_steps(machine, config);
+    }
+    return {};
+}
+
+Result<int> run_install(Context& context) {
+    const auto given = [&](const char* flag) { return !context.text(flag).empty(); };
+    if (context.flags().given("join") != given("pin") || given("join") != given("token") ||
+        given("pin") != given("token")) {
+        return context.usage_error(
+            "-join, -pin and -token go together: copy the whole line that `cluster invite` printed"
+        );
+    }
+    NL_TRY(const Machine machine, Machine::open(context));
+    NL_TRY_VOID_OR(install_on(machine), "Error installing");
+    return 0;
+}
+
+Result<void> uninstall_from(const Machine& machine) {
+    const Context& context = machine.context();
+    const SystemService service(machine);
+    const bool purges = context.on("purge");
+    NL_TRY_VOID(purges ? check_no_tasks(machine) : Result<void>());
+    NL_TRY_VOID(service.stop());
+    if (purges) {
+        NL_TRY_VOID(check_no_tasks(machine));
+        NL_TRY_VOID(purge_data(machine));
+        NL_TRY_VOID(has_own_config(machine) ? machine.remove(kFirstConfig) : Result<void>());
+        NL_TRY_VOID(machine.remove(kFirstConfig + std::string(".before")));
+        NL_TRY_VOID(machine.remove(kConfigFolder));
+        remove_service_user(machine);
+    }
+    NL_TRY_VOID(service.uninstall());
+    NL_TRY_VOID(uninstall_program(machine));
+    // An agent that was killed has left it, and commands would go on looking for that agent.
+    if (service.has_manager()) {
+        NL_TRY_VOID(machine.remove(agent::ClusterFiles{kInstalledClusterFiles}.address()));
+    }
+    if (machine.has(kConfigFolder)) {
+        context.line(
+            "Kept {}{}",
+            machine.at(kConfigFolder),
+            purges ? ", whose files `install` did not write, and any data that they name"
+                   : " and the data; tasks that ran still run. `install` takes all of it up again"
+        );
+    }
+    if (machine.has(kPackagedUnit) && !context.on("package")) {
+        context.line(
+            "The package nomad-lite is still there: remove it with the package manager, or start "
+            "its agent with `systemctl enable --now nomad-lite`"
+        );
+    }
+    return {};
+}
+
+Result<int> run_uninstall(Context& context) {
+    NL_TRY(const Machine machine, Machine::open(context));
+    NL_TRY_VOID_OR(uninstall_from(machine), "Error uninstalling");
+    return 0;
+}
+
+std::vector<FlagSpec> machine_flags() {
+    FlagSpec package = bool_flag("package", "Called by a package's scripts.");
+    package.hidden = true;
+    return {
+        text_flag("root", "A folder that stands for /, to try it out; also NOMAD_LITE_ROOT."),
+        package
+    };
+}
+
+}  // namespace
+
+void add_install_commands(Registry& registry) {
+    registry.add("install", "Set this machine up as a server or node, or upgrade it", run_install)
+        .help(
+            "Copies this program to /usr/local/bin and starts it as a service of systemd or "
+            "OpenRC. "
+            "Without a\n"
+            "configuration in /etc/nomad.d it writes one: for a new cluster with TLS and access "
+            "control, or for\n"
+            "the cluster whose `cluster invite` printed -join, -pin and -token.\n\n"
+            "Run from a newer file, it upgrades: configuration and data stay, and tasks run on."
+        )
+        .example("install")
+        .example("install -no-node -advertise 10.0.0.5")
+        .text_flag("join", "Address of a server of the cluster to join.")
+        .text_flag("pin", "Fingerprint of that cluster's certificate authority.")
+        .text_flag("token", "Token of the invitation.")
+        .text_flag("advertise", "Address under which other machines reach this one.")
+        .duration_flag("certificate-ttl", "How long certificates live; 90 days unless it is given.")
+        .bool_flag("no-node", "A server that runs no tasks, and not as root.")
+        .bool_flag("no-start", "Neither enable nor start the service.")
+        .flags(machine_flags())
+        .family(Family::Local);
+
+    registry.add("uninstall", "Take back what install has set up", run_uninstall)
+        .help(
+            "Stops the agent and removes service and program. Configuration and data stay, and "
+            "tasks run on:\n"
+            "drain the node first if they are to end."
+        )
+        .example("uninstall")
+        .bool_flag(
+            "purge",
+            "Also delete /var/lib/nomad-lite, the configuration that install wrote, and the user."
+        )
+        .flags(machine_flags())
+        .family(Family::Local);
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,125 @@
+#include "cli/install/machine.h"
+
+#include "cli/requests/local_agent.h"
+#include "io/files.h"
+
+#include <spawn.h>
+#include <sys/stat.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+
+namespace nl::cli {
+
+std::string find_system_tool(const Machine& machine, std::string_view name) {
+    for (const char* folder :
+         {"/usr/local/sbin", "/usr/local/bin", "/usr/sbin", "/usr/bin", "/sbin", "/bin"}) {
+        if (std::string path = machine.at(fmt::format("{}/{}", folder, name)); io::exists(path)) {
+            return path;
+        }
+    }
+    return "";
+}
+
+Result<Machine> Machine::open(const Context& context) {
+    std::string root = context.text("root");
+    root = root.empty() ? context.env().variable(kRootVariable).value_or("") : root;
+    std::error_code ignored;
+    if (!root.empty()) {
+        root = std::filesystem::absolute(root, ignored).lexically_normal().string();
+        root.erase(root.find_last_not_of('/') + 1);
+    }
+    if (root.find_first_of(" \t\n\"'\\$%") != std::string::npos) {
+        return failure("The path of a root folder holds no spaces, quotes, \\, $ or %");
+    }
+    if (root.empty() && ::geteuid() != 0) {
+        return failure("This command changes the system: run it as root, or with sudo");
+    }
+    // Who installs does not decide who may run the program.
+    ::umask(022);
+    Machine out(context, std::move(root));
+    out.is_packaged_ =
+        context.on("package") ||
+        (out.has(kPackagedUnit) &&
+         std::filesystem::equivalent("/proc/self/exe", out.at(kPackagedProgram), ignored));
+    return out;
+}
+
+bool Machine::has(std::string_view path) const {
+    struct stat found{};
+    return ::lstat(at(path).c_str(), &found) == 0;
+}
+
+std::string Machine::target_of(std::string_view path) const {
+    std::error_code no_link;
+    return std::filesystem::read_symlink(at(path), no_link).string();
+}
+
+Result<void> Machine::make_folder(std::string_view path, unsigned mode) const {
+    NL_TRY_VOID(io::make_directories(at(path.substr(0, path.rfind('/'))), 0755));
+    return io::make_directories(at(path), mode);
+}
+
+Result<bool> Machine::put(std::string_view path, std::string_view content, unsigned mode) const {
+    if (const auto there = io::read_file(at(path), content.size()); there && *there == content) {
+        return false;
+    }
+    const bool replaces = has(path);
+    NL_TRY_VOID(make_folder(path.substr(0, path.rfind('/'))));
+    NL_TRY_VOID(io::write_file_atomic(at(path), content, mode));
+    context_->line("{} {}", replaces ? "Replaced" : "Wrote", at(path));
+    return true;
+}
+
+Result<void> Machine::link(std::string_view path, const std::string& target) const {
+    if (target_of(path) == target) {
+        return {};
+    }
+    NL_TRY_VOID(make_folder(path.substr(0, path.rfind('/'))));
+    ::unlink(at(path).c_str());
+    if (::symlink(target.c_str(), at(path).c_str()) != 0) {
+        return failure("cannot make the link {}: {}", at(path), std::strerror(errno));
+    }
+    context_->line("Linked {} to {}", at(path), target);
+    return {};
+}
+
+Result<void> Machine::remove(std::string_view path) const {
+    if (std::remove(at(path).c_str()) == 0) {
+        context_->line("Removed {}", at(path));
+    } else if (errno != ENOENT && errno != ENOTEMPTY) {
+        return failure("cannot remove {}: {}", at(path), std::strerror(errno));
+    }
+    return {};
+}
+
+bool Machine::has_tool(std::string_view name) const {
+    return is_real() && !find_system_tool(*this, name).empty();
+}
+
+Result<void> Machine::run(std::vector<std::string> words) const {
+    const std::string line = fmt::format("{}", fmt::join(words, " "));
+    const std::string path = has_tool(words[0]) ? find_system_tool(*this, words[0]) : "";
+    std::vector<char*> arguments;
+    for (std::string& word : words) {
+        arguments.push_back(word.data());
+    }
+    arguments.push_back(nullptr);
+    pid_t child = 0;
+    if (const int error =
+            ::posix_spawn(&child, path.c_str(), nullptr, nullptr, arguments.data(), ::environ)) {
+        return failure("cannot run `{}`: {}", line, std::strerror(error));
+    }
+    int status = 0;
+    while (::waitpid(child, &status, 0) < 0 && errno == EINTR) {
+    }
+    if (status != 0) {
+        return failure("`{}` failed", line);
+    }
+    return {};
+}
+
+}  // namespace nl::cli

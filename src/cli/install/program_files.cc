@@ -1,0 +1,107 @@
+#include "cli/install/program_files.h"
+
+#include "cli/completion.h"
+#include "io/files.h"
+
+#include <array>
+#include <utility>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::size_t kProgramBytesMax = std::size_t{2} << 30;
+constexpr const char* kOwnManPage = "/usr/local/share/man/man1/nomad-lite.1";
+constexpr const char* kPackagedManPage = "/usr/share/man/man1/nomad-lite.1.gz";
+constexpr const char* kOwnShortName = "/usr/local/bin/nomad";
+constexpr const char* kPackagedShortName = "/usr/bin/nomad";
+constexpr std::array<std::pair<const char*, const char*>, 3> kOwnCompletions{{
+    {"bash", "/usr/local/share/bash-completion/completions/nomad-lite"},
+    {"zsh", "/usr/local/share/zsh/site-functions/_nomad-lite"},
+    {"fish", "/usr/local/share/fish/vendor_completions.d/nomad-lite.fish"},
+}};
+
+Result<std::string> man_page_text(const Context& context) {
+    std::string text;
+    Environment kept = context.env();
+    kept.out = [&text](std::string_view more) { text += more; };
+    NL_TRY(Context printing, context.routed("man-page", {}, &kept));
+    printing.run();
+    return text;
+}
+
+Result<void> remove_short_name(const Machine& machine, const char* name) {
+    return machine.target_of(name) == "nomad-lite" ? machine.remove(name) : Result<void>();
+}
+
+Result<void> remove_own_program(const Machine& machine) {
+    NL_TRY_VOID(remove_short_name(machine, kOwnShortName));
+    for (const auto& [shell, path] : kOwnCompletions) {
+        NL_TRY_VOID(machine.remove(path));
+    }
+    NL_TRY_VOID(machine.remove(kOwnManPage));
+    return machine.remove(kOwnProgram);
+}
+
+Result<void> give_short_name(const Machine& machine) {
+    // It leaves a file of that name alone, such as that of HashiCorp's package.
+    if (machine.is_packaged() && machine.has_tool("update-alternatives")) {
+        std::vector<std::string> words{
+            "update-alternatives", "--install", kPackagedShortName, "nomad", kPackagedProgram, "50"
+        };
+        if (machine.has(kPackagedManPage)) {
+            words.insert(
+                words.end(),
+                {"--slave", "/usr/share/man/man1/nomad.1.gz", "nomad.1.gz", kPackagedManPage}
+            );
+        }
+        if (const auto given = machine.run(std::move(words)); !given) {
+            machine.context().line("The name nomad is not given: {}", given.error().message);
+        }
+        return {};
+    }
+    const char* name = machine.is_packaged() ? kPackagedShortName : kOwnShortName;
+    const std::string taken = find_system_tool(machine, "nomad");
+    const bool is_ours = machine.target_of(name) == "nomad-lite" ||
+                         (taken == machine.at(kPackagedShortName) &&
+                          machine.target_of("/etc/alternatives/nomad") == kPackagedProgram);
+    if (taken.empty() || is_ours) {
+        return machine.link(name, "nomad-lite");
+    }
+    machine.context().line("Left {} as it is: the name nomad is another program's", taken);
+    return {};
+}
+
+}  // namespace
+
+Result<bool> install_program(const Machine& machine) {
+    bool is_new = false;
+    if (machine.is_packaged()) {
+        // It would go before the package's.
+        is_new = machine.has(kOwnProgram);
+        NL_TRY_VOID(remove_own_program(machine));
+    } else {
+        NL_TRY(const Bytes program, io::read_file("/proc/self/exe", kProgramBytesMax));
+        NL_TRY(is_new, machine.put(kOwnProgram, program, 0755));
+        NL_TRY(const std::string page, man_page_text(machine.context()));
+        NL_TRY_VOID(machine.put(kOwnManPage, page));
+        for (const auto& [shell, path] : kOwnCompletions) {
+            NL_TRY_VOID(machine.put(path, completion_script(shell, "nomad-lite")));
+        }
+    }
+    NL_TRY_VOID(give_short_name(machine));
+    return is_new;
+}
+
+Result<void> uninstall_program(const Machine& machine) {
+    if (!machine.is_packaged()) {
+        return remove_own_program(machine);
+    }
+    if (machine.has_tool("update-alternatives") && machine.has("/etc/alternatives/nomad")) {
+        // It fails where the name was another program's, and then there is nothing to take back.
+        static_cast<void>(machine.run({"update-alternatives", "--remove", "nomad", kPackagedProgram}
+        ));
+    }
+    return remove_short_name(machine, kPackagedShortName);
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,118 @@
+#include "cli/install/purge.h"
+
+#include "cli/requests/local_agent.h"
+#include "io/files.h"
+
+#include <sys/mount.h>
+
+#include <algorithm>
+#include <filesystem>
+#include <ranges>
+#include <sstream>
+
+namespace nl::cli {
+namespace {
+
+struct MountEntry {
+    /// What of its file system is seen, and where.
+    std::string source;
+    std::string point;
+};
+
+std::vector<MountEntry> mounts_of(const std::string& process) {
+    std::istringstream lines(io::read_file("/proc/" + process + "/mountinfo").value_or(""));
+    std::vector<MountEntry> out;
+    for (std::string line; std::getline(lines, line);) {
+        std::string skipped;
+        MountEntry one;
+        std::istringstream(line) >> skipped >> skipped >> skipped >> one.source >> one.point;
+        out.push_back(std::move(one));
+    }
+    return out;
+}
+
+std::vector<std::string> mount_points_below(const std::string& folder) {
+    std::vector<std::string> out;
+    for (MountEntry& one : mounts_of("self")) {
+        if (one.point.starts_with(folder + "/")) {
+            out.push_back(std::move(one.point));
+        }
+    }
+    return out;
+}
+
+/// What names the allocation if the process is a task, whatever its driver: its control groups,
+/// its working directory, and what a container sees as /alloc.
+std::string places_of_process(const std::string& process) {
+    std::error_code ended;
+    std::string out = io::read_file("/proc/" + process + "/cgroup").value_or("") +
+                      std::filesystem::read_symlink("/proc/" + process + "/cwd", ended).string();
+    for (const MountEntry& one : mounts_of(process)) {
+        out += one.point == "/alloc" ? one.source : "";
+    }
+    return out;
+}
+
+}  // namespace
+
+Result<void> check_no_tasks(const Machine& machine) {
+    auto allocations = io::list_directory(machine.at(kInstalledData) + "/alloc")
+                           .value_or(std::vector<std::string>());
+    std::erase_if(allocations, [](const std::string& name) { return !Uuid::parse(name); });
+    if (allocations.empty()) {
+        return {};
+    }
+    NL_TRY(const auto entries, io::list_directory("/proc"));
+    for (const std::string& process : entries) {
+        if (process.find_first_not_of("0123456789") != std::string::npos) {
+            continue;
+        }
+        const std::string places = places_of_process(process);
+        const auto used = std::ranges::find_if(allocations, [&](const std::string& id) {
+            return places.contains(id);
+        });
+        if (used != allocations.end()) {
+            return failure(
+                "tasks still run here (process {} of allocation {}), so nothing is removed: stop "
+                "their jobs, or run `nomad-lite node drain -self -enable`",
+                process,
+                used->substr(0, 8)
+            );
+        }
+    }
+    return {};
+}
+
+Result<void> purge_data(const Machine& machine) {
+    std::error_code error;
+    const std::string data = std::filesystem::canonical(machine.at(kInstalledData), error).string();
+    if (error) {
+        return {};
+    }
+    const Value told =
+        parse_json(io::read_file(data + "/addresses.json").value_or("")).value_or(Value());
+    if (const std::int64_t pid = Doc(told)["pid"].integer();
+        io::read_file(fmt::format("/proc/{}/comm", pid)).value_or("").starts_with("nomad")) {
+        return failure("an agent still uses {} (process {}): stop it first", data, pid);
+    }
+    // Deleting would go through them, into volumes and folders of the host.
+    const std::vector<std::string> mounted = mount_points_below(data);
+    for (const std::string& point : std::views::reverse(mounted)) {
+        ::umount2(point.c_str(), MNT_DETACH | UMOUNT_NOFOLLOW);
+    }
+    if (const auto left = mount_points_below(data); !left.empty()) {
+        return failure("{} is still mounted, so {} is not deleted", left.front(), data);
+    }
+    NL_TRY(const auto names, io::list_directory(data));
+    for (const std::string& name : names) {
+        if (std::filesystem::remove_all(data + "/" + name, error); error) {
+            return failure("cannot delete {}/{}: {}", data, name, error.message());
+        }
+    }
+    // It stays, empty, where it is a disk of its own.
+    std::filesystem::remove(data, error);
+    machine.context().line("Deleted the data in {}", data);
+    return {};
+}
+
+}  // namespace nl::cli

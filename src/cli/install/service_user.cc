@@ -1,0 +1,142 @@
+#include "cli/install/service_user.h"
+
+#include "agent/managed_tls/managed_settings.h"
+#include "cli/requests/local_agent.h"
+
+#include <fcntl.h>
+#include <pwd.h>
+#include <sys/stat.h>
+#include <unistd.h>
+
+#include <array>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <optional>
+
+namespace nl::cli {
+namespace {
+
+struct SystemAccount {
+    uid_t user{0};
+    gid_t group{0};
+};
+
+std::optional<SystemAccount> find_account(const Machine& machine, const std::string& name) {
+    std::array<char, 16'384> texts{};
+    passwd entry{};
+    passwd* found = nullptr;
+    if (machine.is_real() && !name.empty()) {
+        ::getpwnam_r(name.c_str(), &entry, texts.data(), texts.size(), &found);
+    }
+    return found == nullptr ? std::nullopt
+                            : std::optional(SystemAccount{entry.pw_uid, entry.pw_gid});
+}
+
+Result<void> add_account(const Machine& machine) {
+    const std::string found = find_system_tool(machine, "nologin");
+    const std::string shell = found.empty() ? "/bin/false" : found;
+    if (machine.has_tool("useradd")) {
+        return machine.run(
+            {"useradd", "-r", "-U", "-M", "-d", kInstalledData, "-s", shell, kServiceUser}
+        );
+    }
+    if (!machine.has_tool("adduser") || !machine.has_tool("addgroup")) {
+        return failure("there is neither useradd nor adduser");
+    }
+    // Those of BusyBox.
+    NL_TRY_VOID(machine.run({"addgroup", "-S", kServiceUser}));
+    return machine.run(
+        {"adduser",
+         "-S",
+         "-D",
+         "-H",
+         "-h",
+         "/var/empty",
+         "-s",
+         shell,
+         "-G",
+         kServiceUser,
+         kServiceUser}
+    );
+}
+
+Result<void> change_owner(const std::string& path, SystemAccount to) {
+    if (::lchown(path.c_str(), to.user, to.group) != 0 && errno != ENOENT) {
+        return failure("cannot change the owner of {}: {}", path, std::strerror(errno));
+    }
+    return {};
+}
+
+}  // namespace
+
+void make_service_user(const Machine& machine) {
+    if (!machine.is_real() || find_account(machine, kServiceUser)) {
+        return;
+    }
+    if (const auto made = add_account(machine)) {
+        machine.context().line("Made the user and the group {}", kServiceUser);
+    } else {
+        machine.context().line("Made no user {}: {}", kServiceUser, made.error().message);
+    }
+}
+
+void remove_service_user(const Machine& machine) {
+    if (find_account(machine, kServiceUser) &&
+        machine.run({machine.has_tool("userdel") ? "userdel" : "deluser", kServiceUser})) {
+        machine.context().line("Removed the user {}", kServiceUser);
+    }
+}
+
+Result<std::string> share_admin_token(const Machine& machine) {
+    const std::string path = agent::ClusterFiles{machine.at(kInstalledClusterFiles)}.token();
+    const std::string caller = machine.context().env().variable("SUDO_USER").value_or("");
+    const auto owner = find_account(machine, caller);
+    const auto service = find_account(machine, kServiceUser);
+    const int file = ::open(path.c_str(), O_WRONLY | O_CREAT | O_NOFOLLOW | O_CLOEXEC, 0600);
+    // The group writes too: that is how an agent that is not root fills it.
+    const bool shared = file >= 0 &&
+                        (!service || (::fchown(file, static_cast<uid_t>(-1), service->group) == 0 &&
+                                      ::fchmod(file, 0660) == 0)) &&
+                        (!owner || ::fchown(file, owner->user, static_cast<gid_t>(-1)) == 0);
+    const int error = errno;
+    if (file >= 0) {
+        ::close(file);
+    }
+    if (!shared) {
+        return failure("cannot write {}: {}", path, std::strerror(error));
+    }
+    return owner && owner->user != 0 ? caller : "";
+}
+
+bool data_is_service_users(const Machine& machine) {
+    const auto service = find_account(machine, kServiceUser);
+    struct stat data{};
+    return service && ::stat(kInstalledData, &data) == 0 && data.st_uid == service->user;
+}
+
+Result<bool> give_data(const Machine& machine, bool to_service_user) {
+    const auto to = to_service_user ? find_account(machine, kServiceUser) : SystemAccount{};
+    if (!to) {
+        return false;
+    }
+    const std::string token = agent::ClusterFiles{kInstalledClusterFiles}.token();
+    NL_TRY_VOID(change_owner(kInstalledData, *to));
+    for (const std::string& folder :
+         {std::string(kInstalledClusterFiles), kInstalledData + std::string("/server")}) {
+        NL_TRY_VOID(change_owner(folder, *to));
+        std::error_code error;
+        // That user may have put a link there.
+        if (std::filesystem::is_symlink(folder, error)) {
+            continue;
+        }
+        for (std::filesystem::recursive_directory_iterator at(folder, error), end;
+             !error && at != end;
+             at.increment(error)) {
+            NL_TRY_VOID(at->path() == token ? Result<void>() : change_owner(at->path(), *to));
+        }
+    }
+    return true;
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,167 @@
+#include "cli/install/system_service.h"
+
+namespace nl::cli {
+namespace {
+
+constexpr const char* kUnitName = "nomad-lite.service";
+constexpr const char* kOwnUnit = "/etc/systemd/system/nomad-lite.service";
+constexpr const char* kUnitEnabled =
+    "/etc/systemd/system/multi-user.target.wants/nomad-lite.service";
+constexpr const char* kUnitAdditions = "/etc/systemd/system/nomad-lite.service.d";
+constexpr const char* kUnitUser = "/etc/systemd/system/nomad-lite.service.d/nomad-lite-user.conf";
+constexpr const char* kOwnUnitAlias = "/etc/systemd/system/nomad.service";
+constexpr const char* kPackagedUnitAlias = "/usr/lib/systemd/system/nomad.service";
+constexpr const char* kInitScript = "/etc/init.d/nomad-lite";
+constexpr const char* kInitEnabled = "/etc/runlevels/default/nomad-lite";
+
+void replace_all_in(std::string& text, std::string_view what, const std::string& by) {
+    for (std::size_t at = text.find(what); at != text.npos; at = text.find(what, at + by.size())) {
+        text.replace(at, what.size(), by);
+    }
+}
+
+/// Whether a unit of that name is there which is not this one.
+bool has_nomad_unit(const Machine& machine) {
+    for (const char* path :
+         {kOwnUnitAlias, kPackagedUnitAlias, "/lib/systemd/system/nomad.service"}) {
+        if (machine.has(path) && machine.target_of(path) != kUnitName) {
+            return true;
+        }
+    }
+    return false;
+}
+
+Result<void> remove_unit_alias(const Machine& machine, const char* path) {
+    return machine.target_of(path) == kUnitName ? machine.remove(path) : Result<void>();
+}
+
+}  // namespace
+
+SystemService::SystemService(const Machine& machine)
+    : machine_(&machine),
+      is_openrc_(
+          !machine.has("/run/systemd/system") && !find_system_tool(machine, "openrc-run").empty()
+      ) {}
+
+bool SystemService::is_installed() const {
+    return machine_->has(kOwnUnit) || machine_->has(kInitScript) ||
+           (!machine_->is_packaged() && machine_->has(kPackagedUnit));
+}
+
+bool SystemService::has_manager() const {
+    return machine_->is_real() &&
+           machine_->has(is_openrc_ ? "/run/openrc/softlevel" : "/run/systemd/system");
+}
+
+bool SystemService::is_running() const {
+    if (!has_manager()) {
+        return false;
+    }
+    return is_openrc_ ? machine_->has("/run/openrc/started/nomad-lite")
+                      : machine_->run({"systemctl", "is-active", "--quiet", kUnitName}).has_value();
+}
+
+bool SystemService::nomad_is_running() const {
+    if (!has_manager()) {
+        return false;
+    }
+    return is_openrc_ ? machine_->has("/run/openrc/started/nomad")
+                      : has_nomad_unit(*machine_) &&
+                            machine_->run({"systemctl", "is-active", "--quiet", "nomad.service"});
+}
+
+std::string SystemService::log_command() const {
+    return is_openrc_ ? "tail /var/log/nomad-lite.log" : "journalctl -u nomad-lite";
+}
+
+std::string SystemService::filled(std::string text) const {
+    replace_all_in(text, "@CMAKE_INSTALL_PREFIX@/bin/nomad-lite", machine_->program());
+    replace_all_in(text, kConfigFolder, machine_->at(kConfigFolder));
+    return text;
+}
+
+Result<bool> SystemService::install(const std::string& user) const {
+    if (!is_openrc_) {
+        return install_unit(user);
+    }
+    std::string script = filled(kOpenRcScript);
+    replace_all_in(script, "@USER@", user.empty() ? "root" : user);
+    return machine_->put(kInitScript, script, 0755);
+}
+
+Result<bool> SystemService::install_unit(const std::string& user) const {
+    const Machine& machine = *machine_;
+    bool is_new = false;
+    if (!machine.is_packaged()) {
+        NL_TRY(is_new, machine.put(kOwnUnit, filled(kSystemdUnit)));
+    } else if (const auto own = machine.context().env().read_file(machine.at(kOwnUnit));
+               own && own->contains(kOwnProgram)) {
+        // Of a program that the package takes the place of. Any other there is the administrator's.
+        NL_TRY_VOID(remove_unit_alias(machine, kOwnUnitAlias));
+        NL_TRY_VOID(machine.remove(kOwnUnit));
+        NL_TRY_VOID(machine.has(kUnitEnabled) ? enable() : Result<void>());
+    }
+    if (!has_nomad_unit(machine)) {
+        NL_TRY_VOID(
+            machine.link(machine.is_packaged() ? kPackagedUnitAlias : kOwnUnitAlias, kUnitName)
+        );
+    }
+    if (user.empty()) {
+        is_new = is_new || machine.has(kUnitUser);
+        NL_TRY_VOID(machine.remove(kUnitUser));
+    } else {
+        NL_TRY(const bool is_other, machine.put(kUnitUser, "[Service]\nUser=" + user + "\n"));
+        is_new = is_new || is_other;
+    }
+    if (has_manager()) {
+        NL_TRY_VOID(machine.run({"systemctl", "daemon-reload"}));
+    }
+    return is_new;
+}
+
+// The links that `systemctl enable` and `rc-update add` make; these work without a manager too.
+Result<void> SystemService::enable() const {
+    if (is_openrc_) {
+        return machine_->link(kInitEnabled, machine_->at(kInitScript));
+    }
+    return machine_->link(
+        kUnitEnabled, machine_->at(machine_->has(kOwnUnit) ? kOwnUnit : kPackagedUnit)
+    );
+}
+
+Result<void> SystemService::restart() const {
+    return is_openrc_ ? machine_->run({"rc-service", "--quiet", "nomad-lite", "restart"})
+                      : machine_->run({"systemctl", "restart", kUnitName});
+}
+
+Result<void> SystemService::stop() const {
+    // Also one that fails and is started again and again, which does not count as running.
+    if (!has_manager() || !(is_openrc_ ? machine_->has(kInitScript)
+                                       : machine_->has(kOwnUnit) || machine_->has(kPackagedUnit))) {
+        return {};
+    }
+    const bool was_running = is_running();
+    NL_TRY_VOID(
+        is_openrc_ ? machine_->run({"rc-service", "--quiet", "nomad-lite", "stop"})
+                   : machine_->run({"systemctl", "stop", kUnitName})
+    );
+    if (was_running) {
+        machine_->context().line("Stopped the agent");
+    }
+    return {};
+}
+
+Result<void> SystemService::uninstall() const {
+    const Machine& machine = *machine_;
+    for (const char* path : {kInitEnabled, kInitScript, kUnitEnabled, kUnitUser, kUnitAdditions}) {
+        NL_TRY_VOID(machine.remove(path));
+    }
+    NL_TRY_VOID(
+        remove_unit_alias(machine, machine.is_packaged() ? kPackagedUnitAlias : kOwnUnitAlias)
+    );
+    NL_TRY_VOID(machine.is_packaged() ? Result<void>() : machine.remove(kOwnUnit));
+    return has_manager() && !is_openrc_ ? machine.run({"systemctl", "daemon-reload"})
+                                        : Result<void>();
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,20 @@
+#pragma once
+// The agent that `install` has set up on this machine, as commands find it without being told.
+
+#include "cli/environment.h"
+#include "cli/requests/connection.h"
+
+#include <string>
+
+namespace nl::cli {
+
+inline constexpr const char* kInstalledData = "/var/lib/nomad-lite";
+inline constexpr const char* kInstalledClusterFiles = "/var/lib/nomad-lite/cluster";
+/// Names a folder that stands for "/": for tests and trials.
+inline constexpr const char* kRootVariable = "NOMAD_LITE_ROOT";
+
+/// Fills in what is missing of address, authority and token, if that agent runs and `to` names no
+/// other. Its token is sent to no other address, and to none whose certificate is not checked.
+void use_local_agent(const Environment& env, Connection& to);
+
+}  // namespace nl::cli
