@@ -88,6 +88,11 @@ Config with_managed_tls(Config config) {
         tls.ca_file = files.authority();
         tls.cert_file = tls.key_file = files.identity();
         config.acl.ensure().enabled = true;
+        // A server that publishes reads the certificates of names with the token that it has.
+        if (config.server && config.server->enabled == true && config.client &&
+            !config.client->publish.empty()) {
+            config.client->publish.try_emplace("token_file", files.token());
+        }
     }
     return config;
 }
