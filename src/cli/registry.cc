@@ -108,6 +108,9 @@ Registry make_registry() {
     NL_COMMANDS(add_operator_snapshot_state_commands);
     NL_COMMANDS(add_snapshot_agent_commands);
 
+    // top/
+    NL_COMMANDS(add_top_commands);
+
     // var/
     NL_COMMANDS(add_var_commands);
     NL_COMMANDS(add_var_put_commands);

@@ -1,5 +1,6 @@
 #include "agent/metrics/cluster_metrics.h"
 
+#include "server/verdicts/verdicts.h"
 #include "state/queries/quotas.h"
 
 #include <algorithm>
@@ -138,6 +139,54 @@ void add_quotas(
     }
 }
 
+/// How many jobs and nodes have each verdict, and which of them need attention.
+void add_verdicts(api::Metrics& metrics, const api::Context& context, const std::string& host) {
+    constexpr std::size_t kProblemSeriesMax = 1000;
+    std::map<std::pair<std::string_view, std::string>, std::int64_t> counts;
+    std::size_t problems = 0;
+    const auto count = [&](std::string_view kind,
+                           const std::string& ns,
+                           const std::string& name,
+                           const model::Verdict& verdict) {
+        ++counts[{kind, verdict.word}];
+        if (verdict.problem && problems++ < kProblemSeriesMax) {
+            metrics.gauges.push_back(
+                {.name = "nomad.nomad.verdict.problem",
+                 .labels =
+                     {{"host", host},
+                      {"kind", std::string(kind)},
+                      {"namespace", ns},
+                      {"name", name},
+                      {"verdict", verdict.word},
+                      {"cause", verdict.cause}},
+                 .value = 1}
+            );
+        }
+    };
+    for (const model::Node& node : context.state.nodes()) {
+        count("node", "", node.name, server::node_verdict(node));
+    }
+    for (const state::JobRow& row : context.state.jobs()) {
+        if (const model::Job& job = *row.job; server::has_own_verdict(context.state, job)) {
+            count(
+                "job", job.namespace_, job.id, server::job_verdict(context.state, job, context.wall)
+            );
+        }
+    }
+    for (const auto& [key, value] : counts) {
+        metrics.gauges.push_back(
+            {.name = "nomad.nomad.verdict.count",
+             .labels = {{"host", host}, {"kind", std::string(key.first)}, {"verdict", key.second}},
+             .value = static_cast<double>(value)}
+        );
+    }
+    metrics.gauges.push_back(
+        {.name = "nomad.nomad.verdict.problems",
+         .labels = {{"host", host}},
+         .value = static_cast<double>(problems)}
+    );
+}
+
 }  // namespace
 
 void add_cluster_metrics(api::Metrics& metrics, ServerHost& server, const std::string& host) {
@@ -162,6 +211,7 @@ void add_cluster_metrics(api::Metrics& metrics, ServerHost& server, const std::s
         "nomad.nomad.autopilot.failure_tolerance",
         std::max<std::int64_t>(0, alive - (voters / 2 + 1))
     );
+    add_verdicts(metrics, context, host);
     add_quotas(metrics, context.state, context.agent->region, host);
     if (server.leading().status().blocked > 0) {
         add_blocked(metrics, context.state, host);

@@ -26,17 +26,18 @@ using OnSubject = std::function<void(Subject)>;
 constexpr std::size_t kProblemsMax = 100;
 constexpr std::int64_t kRunHoursMax = 31 * 24;
 
-/// Children are told of by their parent, as long as there is one.
 void judge_jobs(
     const Context& c,
     const std::string& ns,
     const std::string& prefix,
+    bool with_children,
     ShownVerdicts& verdicts,
     const OnSubject& each
 ) {
     for (const auto& row : ns == kAllNamespaces ? c.state.jobs() : c.state.jobs(ns, prefix)) {
         const model::Job& job = *row.job;
-        if (job.id.starts_with(prefix) && server::has_own_verdict(c.state, job) &&
+        if (job.id.starts_with(prefix) &&
+            (with_children || server::has_own_verdict(c.state, job)) &&
             visible(c, ns, {policy::ObjectKind::Job, job.namespace_})) {
             each({"job", job.namespace_, job.id, job.name, verdicts.of_job(job)});
         }
@@ -103,6 +104,7 @@ struct WantedSubjects {
     std::string kind;
     std::string ns;
     bool only_problems = false;
+    bool with_children = false;
 };
 
 Result<Look> list_subjects(
@@ -121,7 +123,7 @@ Result<Look> list_subjects(
     } else if (wanted.kind == "service") {
         judge_services(c, wanted.ns, options.prefix, verdicts, add);
     } else {
-        judge_jobs(c, wanted.ns, options.prefix, verdicts, add);
+        judge_jobs(c, wanted.ns, options.prefix, wanted.with_children, verdicts, add);
     }
     std::vector<Subject> taken;
     for (Subject& one : all) {
@@ -147,6 +149,7 @@ Result<Look> list_subjects(
 Outcome verdict_list(const Request& request, const PathValues&, const Context& context) {
     WantedSubjects wanted{.kind = text_param(request, "kind"), .ns = namespace_of(request)};
     NL_TRY(wanted.only_problems, flag(request, "problems"));
+    NL_TRY(wanted.with_children, flag(request, "children"));
     if (!wanted.kind.empty() && wanted.kind != "job" && wanted.kind != "node" &&
         wanted.kind != "service") {
         return fail(
@@ -174,7 +177,7 @@ Result<Look> look_over(const Context& c, const std::string& ns, Duration runs_wi
             problems.push_back(std::move(one));
         }
     };
-    judge_jobs(c, ns, "", verdicts, add);
+    judge_jobs(c, ns, "", false, verdicts, add);
     if (may_see_nodes(c)) {
         judge_nodes(c, "", add);
     }
@@ -253,7 +256,7 @@ constexpr Route kVerdictRoutes[] = {
      "What needs attention and why, and what ran of late.",
      cluster_overview,
      {.answer = "Overview"}},
-    {{kGet, "/v1/verdicts", Where::Server, "ns:read-job|node:read", "kind problems"},
+    {{kGet, "/v1/verdicts", Where::Server, "ns:read-job|node:read", "kind problems children"},
      "Jobs, nodes or services with their verdicts, the worst first.",
      verdict_list,
      {.answer = "[]Subject"}},

@@ -1,5 +1,6 @@
 #include "cli/context.h"
 #include "cli/output/page_link.h"
+#include "cli/output/verdict_view.h"
 #include "cli/requests/lookup.h"
 
 #include <algorithm>
@@ -43,7 +44,7 @@ std::string_view route(std::string_view context) {
 int run_other(Context& context, std::string_view path, const std::vector<std::string>& arguments) {
     const Command* command = context.registry().find(path);
     std::vector<std::string> words = context.general_words();
-    for (const char* flag : {"verbose", "ui"}) {
+    for (const char* flag : {"verbose", "verdict", "ui"}) {
         const bool taken = std::ranges::any_of(command->flags, [&](const FlagSpec& spec) {
             return spec.name == flag;
         });
@@ -110,6 +111,7 @@ void add_status_commands(Registry& registry) {
         .example("status")
         .example("status 5a1c")
         .flag(verbose_flag())
+        .flag(verdict_flag())
         .flag(page_flag());
 }
 

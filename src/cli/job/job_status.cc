@@ -5,6 +5,7 @@
 #include "cli/follow/rollout_view.h"
 #include "cli/output/page_link.h"
 #include "cli/output/tables.h"
+#include "cli/output/verdict_view.h"
 #include "cli/requests/lookup.h"
 #include "cli/runs/run_view.h"
 
@@ -72,6 +73,7 @@ public:
             add_next_launch(pairs);
         }
         context_.ui().line(key_values(pairs));
+        show_verdict(context_, api_, "job", id());
         if (context_.on("explain")) {
             return explain();
         }
@@ -429,7 +431,9 @@ Result<int> list_jobs(Context& context, Api& api) {
     } else if (context.wants_object()) {
         return print_status_objects(context, api, jobs);
     } else {
-        context.ui().line(job_table(context, jobs, api.settings().namespace_ == "*"));
+        show_with_verdicts(context, api, "job", jobs, [&](const Value::List& judged) {
+            return job_table(context, judged, api.settings().namespace_ == "*");
+        });
     }
     show_page_link(context, api, "/jobs", "View and manage Nomad jobs");
     return 0;
@@ -475,6 +479,7 @@ void add_job_status_commands(Registry& registry) {
         )
         .bool_flag("all-allocs", "Show the allocations of earlier jobs of that id as well.")
         .bool_flag("verbose", "Show whole ids and evaluations.")
+        .flag(verdict_flag())
         .flag(page_flag())
         .flags(object_flags())
         .help_path("status");

@@ -1,6 +1,7 @@
 #include "cli/context.h"
 #include "cli/output/page_link.h"
 #include "cli/output/tables.h"
+#include "cli/output/verdict_view.h"
 #include "cli/requests/lookup.h"
 
 #include <algorithm>
@@ -103,6 +104,7 @@ public:
             add_volumes(short_pairs);
             short_pairs.emplace_back("Drivers", usable_drivers(node_));
             context_.ui().line(key_values(short_pairs));
+            show_verdict(context_, api_, "node", id);
         } else {
             show_details(id);
         }
@@ -136,6 +138,7 @@ private:
             basic.emplace_back("Driver Status", healthy_drivers(node_));
         }
         context_.ui().line(key_values(basic));
+        show_verdict(context_, api_, "node", id);
         if (verbose_) {
             show_volumes();
             show_drivers();
@@ -425,7 +428,9 @@ Result<int> list_nodes(Context& context, Api& api) {
             columns.running.emplace(id, fmt::format("{}", running));
         }
     }
-    context.ui().line(node_table(context, nodes, columns));
+    show_with_verdicts(context, api, "node", nodes, [&](const Value::List& judged) {
+        return node_table(context, judged, columns);
+    });
     context.tell_next_page(next);
     show_page_link(context, api, "/clients", "View and manage Nomad clients");
     return 0;
@@ -466,6 +471,7 @@ void add_node_status_commands(Registry& registry) {
         .bool_flag("short", "Only the node and its allocations.")
         .bool_flag("verbose", "Show whole ids, drivers, attributes.")
         .bool_flag("stats", "Show each CPU and each disk by itself.")
+        .flag(verdict_flag())
         .bool_flag("os", "Show the operating systems.")
         .bool_flag("quiet", "Only the whole ids.")
         .bool_flag("allocs", "Count each node's running allocations.")

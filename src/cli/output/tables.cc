@@ -1,5 +1,6 @@
 #include "cli/output/tables.h"
 
+#include "cli/output/verdict_view.h"
 #include "cli/requests/lookup.h"
 
 #include <algorithm>
@@ -39,6 +40,10 @@ std::string job_table(const Context& context, const Value::List& jobs, bool with
     if (with_namespace) {
         rows[0].insert(rows[0].begin() + 1, "Namespace");
     }
+    const bool judged = has_verdicts(jobs);
+    if (judged) {
+        rows[0].emplace_back("Verdict");
+    }
     for (const Value& item : jobs) {
         const Doc job(item);
         Row row{job["ID"].text()};
@@ -49,6 +54,9 @@ std::string job_table(const Context& context, const Value::List& jobs, bool with
         row.push_back(job["Priority"].text());
         row.push_back(job_status_word(job));
         row.push_back(context.time(job["SubmitTime"]));
+        if (judged) {
+            row.push_back(job["Verdict"].text());
+        }
         rows.push_back(std::move(row));
     }
     return table(rows);
@@ -145,6 +153,9 @@ std::string node_table(
     };
     if (!columns.running.empty()) {
         shown.push_back({"Running Allocs", "ID", running});
+    }
+    if (has_verdicts(nodes)) {
+        shown.push_back({"Verdict", "Verdict"});
     }
     return table_of(nodes, shown);
 }

@@ -1,13 +1,14 @@
 #include "server/notifications/notices.h"
 
-#include "model/allocation/end_reason.h"
 #include "model/runs/steps.h"
 #include "server/backups/backup_jobs.h"
 #include "server/notifications/cluster_news.h"
+#include "server/verdicts/verdicts.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace nl::server {
@@ -31,8 +32,42 @@ bool goes_on(const model::Deployment& deployment) {
            deployment.status != model::DeploymentStatus::Cancelled;
 }
 
-Notice of_alloc(const state::AllocView& alloc) {
-    const std::string reason = model::end_reason(alloc.task_states());
+/// Whether its job's verdict is worth a look. What fails in a deployment is told when that fails.
+bool has_failing_check(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    if (alloc.row().task_states.is_uneventful() || alloc.terminal()) {
+        return false;
+    }
+    const model::Deployment* deployment = snapshot.deployment(alloc.deployment_id());
+    if (deployment != nullptr && goes_on(*deployment)) {
+        return false;
+    }
+    return std::ranges::any_of(alloc.task_states(), [](const auto& task) {
+        const auto& trouble = task.second.trouble;
+        return trouble && std::ranges::any_of(trouble->checks, [](const auto& check) {
+                   return check.ended.is_zero();
+               });
+    });
+}
+
+Notice with_advice(Notice notice, const model::Verdict& verdict) {
+    notice.last_error = verdict.last_error;
+    notice.help = verdict.help;
+    return notice;
+}
+
+/// With what the verdict of its job says, while that is about the same version.
+Notice with_job_advice(
+    Notice notice, std::uint64_t version, const state::Snapshot& snapshot, WallTime now
+) {
+    const auto job = snapshot.job(notice.namespace_, notice.job_id);
+    const model::Verdict verdict =
+        job != nullptr ? job_verdict(snapshot, *job, now) : model::Verdict{};
+    const bool is_about_it =
+        job != nullptr && verdict.job_version.value_or(job->version) == version;
+    return is_about_it ? with_advice(std::move(notice), verdict) : notice;
+}
+
+Notice of_alloc(const state::AllocView& alloc, const model::Verdict& verdict) {
     return {
         .kind = NoticeKind::JobFailed,
         .namespace_ = alloc.namespace_(),
@@ -43,7 +78,7 @@ Notice of_alloc(const state::AllocView& alloc) {
             quoted_job(alloc.namespace_(), alloc.job_id()),
             alloc.node_name(),
             alloc.task_group(),
-            because(reason.empty() ? alloc.client_description() : std::string_view(reason))
+            because(verdict.reason)
         ),
         .index = {},
         .time = {}
@@ -165,6 +200,18 @@ std::optional<NoticeKind> parse_notice_kind(std::string_view name) {
 void NoticeFinder::begin(const state::Snapshot& snapshot) {
     deployments_.clear();
     runs_.clear();
+    unhealthy_.clear();
+    for (const state::AllocView alloc : snapshot.allocs()) {
+        if (!has_failing_check(snapshot, alloc)) {
+            continue;
+        }
+        if (const std::pair key{alloc.namespace_(), alloc.job_id()}; !unhealthy_.contains(key)) {
+            const auto job = snapshot.job(key.first, key.second);
+            unhealthy_[key] = job != nullptr
+                                  ? job_verdict(snapshot, *job, WallTime{alloc.modify_time()}).since
+                                  : 0;
+        }
+    }
     for (const model::Deployment& deployment : snapshot.deployments()) {
         if (goes_on(deployment)) {
             deployments_.insert(deployment.id);
@@ -184,12 +231,54 @@ std::vector<Notice> NoticeFinder::find(
     for (const state::Effects& one : effects) {
         const std::size_t before = out.size();
         find_in(one, snapshot, out);
+        find_unhealthy(one, snapshot, out);
         for (std::size_t i = before; i < out.size(); ++i) {
             out[i].index = one.index;
             out[i].time = one.time;
         }
     }
     return out;
+}
+
+void NoticeFinder::find_unhealthy(
+    const state::Effects& effects, const state::Snapshot& snapshot, std::vector<Notice>& out
+) {
+    std::set<std::pair<std::string, std::string>> jobs;
+    for (const state::AllocChange& change : effects.allocs) {
+        const auto alloc = change.created ? std::nullopt : snapshot.alloc(change.id);
+        if (alloc && has_failing_check(snapshot, *alloc)) {
+            jobs.emplace(alloc->namespace_(), alloc->job_id());
+        }
+    }
+    for (const auto& key : jobs) {
+        const auto job = snapshot.job(key.first, key.second);
+        const model::Verdict verdict =
+            job != nullptr ? job_verdict(snapshot, *job, effects.time) : model::Verdict{};
+        if ((verdict.word != "unhealthy" && verdict.word != "degraded") ||
+            std::exchange(unhealthy_[key], verdict.since) == verdict.since) {
+            continue;
+        }
+        out.push_back(with_advice(
+            {.kind = NoticeKind::JobUnhealthy,
+             .namespace_ = job->namespace_,
+             .job_id = job->id,
+             .object = verdict.alloc_id.str(),
+             .text = fmt::format(
+                 "{} is {}{}",
+                 quoted_job(job->namespace_, job->id),
+                 verdict.word,
+                 because(verdict.reason)
+             ),
+             .index = {},
+             .time = {}},
+            verdict
+        ));
+    }
+    for (const Change& change : effects.changes) {
+        if (change.table == TableId::Jobs && change.kind == Change::Kind::Delete) {
+            unhealthy_.erase({change.namespace_, change.key});
+        }
+    }
 }
 
 void NoticeFinder::find_in(
@@ -205,7 +294,8 @@ void NoticeFinder::find_in(
         // A workflow's steps may fail and go on; how its run ends is told.
         const auto alloc = snapshot.alloc(change.id);
         if (alloc && !model::is_workflow(alloc->job())) {
-            out.push_back(of_alloc(*alloc));
+            const model::Verdict verdict = failure_verdict(snapshot, *alloc);
+            out.push_back(with_advice(of_alloc(*alloc, verdict), verdict));
         }
     }
     find_unplaced_backups(effects, snapshot, out);
@@ -215,7 +305,7 @@ void NoticeFinder::find_in(
                              change.after == model::NodeStatus::Disconnected;
         if (node != nullptr && !change.deleted && !change.created && is_gone &&
             change.before != change.after && node->status == change.after) {
-            out.push_back(of_node(*node));
+            out.push_back(with_advice(of_node(*node), node_verdict(*node)));
         }
     }
     for (const Change& change : effects.changes) {
@@ -226,7 +316,9 @@ void NoticeFinder::find_in(
             } else if (deployments_.erase(change.id) + (change.kind == Change::Kind::Create) > 0 &&
                        deployment != nullptr &&
                        deployment->status == model::DeploymentStatus::Failed) {
-                out.push_back(of_deployment(*deployment));
+                out.push_back(with_job_advice(
+                    of_deployment(*deployment), deployment->job_version, snapshot, effects.time
+                ));
             }
         } else if (change.table == TableId::Runs) {
             const model::Run* run = snapshot.run(change.id);
@@ -234,7 +326,9 @@ void NoticeFinder::find_in(
                 runs_.insert(change.id);
             } else if (runs_.erase(change.id) + (change.kind == Change::Kind::Create) > 0 &&
                        run != nullptr) {
-                out.push_back(of_run(*run));
+                out.push_back(
+                    with_job_advice(of_run(*run), run->job_version, snapshot, effects.time)
+                );
             }
         }
     }

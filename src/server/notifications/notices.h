@@ -9,6 +9,7 @@
 #include "state/snapshot.h"
 
 #include <array>
+#include <map>
 #include <optional>
 #include <string>
 #include <string_view>
@@ -32,6 +33,8 @@ enum class NoticeKind : unsigned char {
     CertificateExpires,
     /// Asked for by an operator.
     Test,
+    /// A job's checks fail outside a deployment.
+    JobUnhealthy,
 };
 
 struct NoticeKindName {
@@ -40,8 +43,9 @@ struct NoticeKindName {
     /// "2 jobs failed": what several of a kind are called.
     std::string_view many;
 };
-inline constexpr std::array<NoticeKindName, 8> kNoticeKinds{{
+inline constexpr std::array<NoticeKindName, 9> kNoticeKinds{{
     {NoticeKind::JobFailed, "job-failed", "job failures"},
+    {NoticeKind::JobUnhealthy, "job-unhealthy", "reports of failing checks"},
     {NoticeKind::DeploymentFailed, "deployment-failed", "failed deployments"},
     {NoticeKind::RolloutFailed, "rollout-failed", "stopped rollouts of changed files"},
     {NoticeKind::RunFinished, "run-finished", "finished workflow runs"},
@@ -65,6 +69,9 @@ struct Notice {
     /// Of the state that has it; zero for what no command caused.
     Index index;
     WallTime time;
+    /// Of its verdict (server/verdicts/verdicts.h); "" for none.
+    std::string last_error{};
+    std::string help{};
 };
 
 class NoticeFinder {
@@ -80,7 +87,12 @@ private:
     void find_in(
         const state::Effects& effects, const state::Snapshot& snapshot, std::vector<Notice>& out
     );
+    void find_unhealthy(
+        const state::Effects& effects, const state::Snapshot& snapshot, std::vector<Notice>& out
+    );
 
+    /// By namespace and job, since when it was unhealthy when that was last told.
+    std::map<std::pair<std::string, std::string>, std::int64_t> unhealthy_;
     // Deployments and runs that go on: effects do not tell what they were before.
     std::unordered_set<Uuid> deployments_;
     std::unordered_set<Uuid> runs_;

@@ -51,6 +51,11 @@ std::string default_text(const Notification& n) {
     for (const Notice& notice : n.notices) {
         out +=
             fmt::format("{}  {}\n", to_rfc3339(notice.time), clipped(notice.text, kNoticeBytesMax));
+        out +=
+            notice.last_error.empty() ? "" : fmt::format("  Last error: {}\n", notice.last_error);
+        out += notice.help.empty()
+                   ? ""
+                   : fmt::format("  Help: {}\n", clipped(notice.help, kNoticeBytesMax));
     }
     if (n.count > n.notices.size()) {
         out +=
@@ -96,7 +101,9 @@ Value::Map values_of(const Notification& n, const std::string& region) {
             {"time", to_rfc3339(notice.time)},
             {"namespace", notice.namespace_},
             {"job", notice.job_id},
-            {"object", notice.object}
+            {"object", notice.object},
+            {"last_error", notice.last_error},
+            {"help", clipped(notice.help, kNoticeBytesMax)}
         });
     }
     return {

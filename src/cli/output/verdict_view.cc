@@ -1,0 +1,139 @@
+#include "cli/output/verdict_view.h"
+
+#include "cli/output/one_line.h"
+
+#include <algorithm>
+#include <map>
+#include <vector>
+
+namespace nl::cli {
+namespace {
+
+/// Problems that are told below a list; `top` has more.
+constexpr std::size_t kProblemsTold = 10;
+constexpr std::size_t kVerdictLineMax = 1000;
+
+bool shows_verdicts(const Context& context) {
+    return context.env().out_is_terminal || context.on("verdict");
+}
+
+/// Reason, last error and help, as far as there are any.
+Pairs verdict_details(Doc verdict) {
+    Pairs out;
+    for (const auto& [title, field] :
+         {std::pair("Reason", "Reason"),
+          std::pair("Last Error", "LastError"),
+          std::pair("Help", "Help")}) {
+        if (const std::string text = verdict[field].text(); !text.empty()) {
+            out.emplace_back(title, one_line(text, kVerdictLineMax));
+        }
+    }
+    return out;
+}
+
+/// `web: failing since 3m ago: …`, and below it what else is known.
+std::string problem_lines(const Context& context, const std::string& name, Doc verdict) {
+    std::string out = fmt::format(
+        "{}: {} since {}",
+        one_line(name, kVerdictLineMax),
+        verdict["Word"].text(),
+        context.ago(verdict["Since"])
+    );
+    for (const auto& [title, text] : verdict_details(verdict)) {
+        out += title == "Reason" ? ": " + text : fmt::format("\n  {}: {}", title, text);
+    }
+    return out;
+}
+
+}  // namespace
+
+FlagSpec verdict_flag() {
+    return bool_flag(
+        "verdict", "Show how it is doing, and why, also where the output is no terminal."
+    );
+}
+
+bool has_verdicts(const Value::List& objects) {
+    return std::ranges::any_of(objects, [](Doc one) { return !one["Verdict"].is_null(); });
+}
+
+std::string in_tone(const Ui& ui, Doc verdict, std::string_view text) {
+    const std::string tone = verdict["Tone"].text();
+    return tone == "bad"    ? ui.red(text)
+           : tone == "wait" ? ui.yellow(text)
+           : tone == "busy" ? ui.cyan(text)
+           : tone == "good" ? ui.green(text)
+                            : std::string(text);
+}
+
+void show_verdict(const Context& context, Api& api, std::string_view noun, const std::string& id) {
+    const auto answer = api.get({noun, id, "verdict"});
+    const Doc verdict = answer ? Doc(*answer) : Doc();
+    if (verdict["Word"].text().empty()) {
+        return;
+    }
+    if (!shows_verdicts(context)) {
+        if (verdict["Problem"].flag()) {
+            context.ui().warn(problem_lines(context, fmt::format("This {}", noun), verdict));
+        }
+        return;
+    }
+    Pairs pairs{
+        {"Verdict", in_tone(context.ui(), verdict, verdict["Word"].text())},
+        {"Since",
+         fmt::format("{} ({})", context.time(verdict["Since"]), context.ago(verdict["Since"]))}
+    };
+    std::ranges::move(verdict_details(verdict), std::back_inserter(pairs));
+    context.line("");
+    context.ui().line(key_values(pairs));
+}
+
+void show_with_verdicts(
+    const Context& context,
+    Api& api,
+    std::string_view noun,
+    Value::List objects,
+    const std::function<std::string(const Value::List&)>& make_table
+) {
+    const bool shown = shows_verdicts(context);
+    Query query{{"kind", std::string(noun)}};
+    query.emplace_back(shown ? "children" : "problems", "true");
+    const auto answer = api.get({"verdicts"}, std::move(query));
+    const Value::List& subjects = (answer ? Doc(*answer) : Doc()).list();
+    const auto key = [](Doc one) { return std::pair(one["Namespace"].text(), one["ID"].text()); };
+    std::map<std::pair<std::string, std::string>, Value*> listed;
+    for (Value& object : objects) {
+        listed.emplace(key(object), &object);
+    }
+    std::vector<std::string> problems;
+    for (const Doc subject : subjects) {
+        const auto found = listed.find(key(subject));
+        if (found == listed.end() || found->second->as_map() == nullptr) {
+            continue;
+        }
+        const Doc verdict = subject["Verdict"];
+        if (shown) {
+            found->second->as_map()->emplace(
+                "Verdict", in_tone(context.ui(), verdict, verdict["Word"].text())
+            );
+        }
+        // A run's trouble is told by its parent, until a later run has succeeded.
+        if (verdict["Problem"].flag() && Doc(*found->second)["ParentID"].text().empty()) {
+            problems.push_back(problem_lines(context, subject["Name"].text(), verdict));
+        }
+    }
+    context.ui().line(make_table(objects));
+    if (problems.size() > kProblemsTold) {
+        const std::size_t more = problems.size() - kProblemsTold;
+        problems.resize(kProblemsTold);
+        problems.push_back(fmt::format("And {} more: {} top", more, context.program()));
+    }
+    if (!problems.empty() && shown) {
+        context.ui().section("Needs Attention");
+        context.ui().line(join(problems, "\n"));
+    } else if (!problems.empty()) {
+        context.ui().warn(join(problems, "\n"));
+    }
+}
+
+}  // namespace nl::cli

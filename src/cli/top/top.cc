@@ -1,0 +1,357 @@
+// `top`: the overview in a terminal. Its keys run this program's other commands, so that logs,
+// restarts and shells behave as they do when they are typed.
+#include "cli/alloc/terminal.h"
+#include "cli/context.h"
+#include "cli/output/one_line.h"
+#include "cli/top/top_feed.h"
+#include "cli/top/top_screen.h"
+
+#include <poll.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <csignal>
+#include <cstring>
+
+namespace nl::cli {
+namespace {
+
+using Words = std::vector<std::string>;
+
+constexpr int kKeyWaitMs = 100;
+constexpr Duration kIntervalMin = milliseconds(200);
+constexpr int kBySignal = 128;
+constexpr int kPageEntries = 10;
+/// Of output that is no terminal's.
+constexpr int kPlainColumns = 160;
+constexpr std::string_view kTopKeys =
+    "j/k move  enter status  l logs  r restart  s shell  c/m by cpu/memory  q quit";
+
+volatile std::sig_atomic_t top_is_to_end = 0;
+
+/// The terminal's second screen, without cursor and wrapping, for as long as this lives.
+class FullScreen {
+public:
+    FullScreen(const Ui& ui, const TerminalAccess& terminal) : ui_(ui), raw_(terminal.raw_mode()) {
+        ui_.raw("\x1b[?1049h\x1b[?25l\x1b[?7l");
+    }
+    FullScreen(const FullScreen&) = delete;
+    FullScreen& operator=(const FullScreen&) = delete;
+    ~FullScreen() { ui_.raw("\x1b[?7h\x1b[?25h\x1b[?1049l"); }
+
+private:
+    const Ui& ui_;
+    std::shared_ptr<void> raw_;
+};
+
+/// "" if no key comes for a moment; nothing when the terminal is gone.
+std::optional<std::string> typed_keys(const TerminalAccess& terminal) {
+    pollfd input{.fd = STDIN_FILENO, .events = POLLIN, .revents = 0};
+    ::poll(&input, 1, kKeyWaitMs);
+    return top_is_to_end != 0 ? std::nullopt : terminal.read_available();
+}
+
+/// Takes one key off the front: a byte, or a control sequence such as an arrow's (ECMA-48).
+std::string_view take_key(std::string_view& keys) {
+    std::size_t length = 1;
+    if (keys.starts_with("\x1b[") || keys.starts_with("\x1bO")) {
+        const auto* const last =
+            std::find_if(keys.begin() + 2, keys.end(), [](char c) { return c >= '@'; });
+        length = std::min(static_cast<std::size_t>(last - keys.begin()) + 1, keys.size());
+    }
+    const std::string_view key = keys.substr(0, length);
+    keys.remove_prefix(length);
+    return key;
+}
+
+/// Runs this program with these words on the same terminal. Ctrl-C ends that and not `top`.
+/// Its exit code as a shell tells it.
+Result<int> run_beside(const std::string& program, Words words) {
+    words.insert(words.begin(), program);
+    std::vector<char*> arguments;
+    for (std::string& word : words) {
+        arguments.push_back(word.data());
+    }
+    arguments.push_back(nullptr);
+    // A handler, unlike SIG_IGN, is not inherited.
+    const auto before = std::signal(SIGINT, [](int) {});
+    pid_t child = 0;
+    const int failed =
+        ::posix_spawn(&child, "/proc/self/exe", nullptr, nullptr, arguments.data(), environ);
+    int status = 0;
+    while (failed == 0 && ::waitpid(child, &status, 0) < 0 && errno == EINTR) {
+    }
+    std::signal(SIGINT, before);
+    if (failed != 0) {
+        return failure("cannot run {}: {}", program, std::strerror(failed));
+    }
+    return WIFSIGNALED(status) ? kBySignal + WTERMSIG(status) : WEXITSTATUS(status);
+}
+
+class Top {
+public:
+    Top(Context& context, Api& api, const TopAnswers& first) : context_(context), api_(api) {
+        take(first);
+    }
+
+    int run(std::unique_ptr<Api> own, Duration every) {
+        for (const int number : {SIGTERM, SIGHUP, SIGINT}) {
+            std::signal(number, [](int) { top_is_to_end = 1; });
+        }
+        TopFeed feed(std::move(own), every);
+        full_.emplace(context_.ui(), terminal_);
+        for (bool goes_on = true; goes_on;) {
+            if (auto answers = feed.take(); answers && *answers) {
+                take(**answers);
+            } else if (answers) {
+                trouble_ = answers->error().message;
+            }
+            draw();
+            const auto typed = typed_keys(terminal_);
+            goes_on = typed.has_value();
+            for (std::string_view keys = goes_on ? std::string_view(*typed) : "";
+                 goes_on && !keys.empty();) {
+                goes_on = on_key(take_key(keys));
+            }
+        }
+        // The terminal is the user's again before a last request is waited for.
+        full_.reset();
+        for (const int number : {SIGTERM, SIGHUP, SIGINT}) {
+            std::signal(number, SIG_DFL);
+        }
+        return 0;
+    }
+
+private:
+    void take(const TopAnswers& answers) {
+        screen_.update(answers);
+        heard_ = context_.env().now();
+        trouble_.clear();
+        is_stale_ = true;
+    }
+
+    std::string footer(std::size_t width) const {
+        const Ui& ui = context_.ui();
+        if (to_restart_) {
+            return ui.yellow(one_line(
+                fmt::format(
+                    "Restart all allocations of {}, one after another? [y/N]", to_restart_->name
+                ),
+                width
+            ));
+        }
+        if (!note_.empty()) {
+            return ui.yellow(one_line(note_, width));
+        }
+        if (!trouble_.empty()) {
+            return ui.red(one_line(
+                fmt::format(
+                    "As of {}; asking again: {}",
+                    time_distance(heard_, context_.env().now()),
+                    trouble_
+                ),
+                width
+            ));
+        }
+        return one_line(kTopKeys, width);
+    }
+
+    void draw() {
+        TerminalSize size = terminal_.size();
+        size = size.rows > 0 && size.columns > 0 ? size : TerminalSize{24, 80};
+        const WallTime now = context_.env().now();
+        if (!is_stale_ && size == size_ && now < drawn_ + seconds(1)) {
+            return;
+        }
+        is_stale_ = false;
+        size_ = size;
+        drawn_ = now;
+        std::string text = "\x1b[H";
+        for (const std::string& line :
+             screen_.lines(context_.ui(), {std::max(size.rows - 1, 1), size.columns}, now)) {
+            text += "\x1b[2K" + line + "\r\n";
+        }
+        text += fmt::format(
+            "\x1b[J\x1b[{};1H{}", size.rows, footer(static_cast<std::size_t>(size.columns))
+        );
+        context_.ui().raw(text);
+    }
+
+    /// False ends it.
+    bool on_key(std::string_view key) {
+        is_stale_ = true;
+        note_.clear();
+        if (const auto job = std::exchange(to_restart_, std::nullopt)) {
+            if (key == "y") {
+                leave_for(
+                    *job, {"job", "restart"}, {"-yes", "-on-error=fail", "--", job->id}, true
+                );
+            }
+        } else if (key == "q" || key == "\x03") {
+            return false;
+        } else if (key == "j" || key == "\x1b[B" || key == "\x1bOB") {
+            screen_.move(1);
+        } else if (key == "k" || key == "\x1b[A" || key == "\x1bOA") {
+            screen_.move(-1);
+        } else if (key == "\x1b[6~" || key == "\x1b[5~") {
+            screen_.move(key == "\x1b[6~" ? kPageEntries : -kPageEntries);
+        } else if (key == "c" || key == "m") {
+            screen_.order_by(key == "c" ? TopScreen::Order::Cpu : TopScreen::Order::Memory);
+        } else if (screen_.selected() != nullptr && std::string_view("\r\nlrs").contains(key)) {
+            // Whatever happens to it meanwhile, the user comes back to the same line.
+            screen_.move(0);
+            act(key.front(), TopEntry(*screen_.selected()));
+        }
+        return true;
+    }
+
+    void act(char key, const TopEntry& entry) {
+        const bool is_node = entry.kind == "node";
+        if (key == '\r' || key == '\n') {
+            leave_for(entry, {entry.kind, "status"}, {"--", entry.id}, true);
+        } else if (is_node && key == 'l') {
+            leave_for(entry, {"monitor"}, {"-node-id=" + entry.id}, true);
+        } else if (is_node) {
+            note_ = "Restarts and shells are for jobs: select one.";
+        } else if (key == 'r') {
+            to_restart_ = entry;
+        } else if (const auto task = task_of(entry, key == 's'); !task) {
+            note_ = task.error().message;
+        } else if (key == 'l') {
+            leave_for(
+                entry,
+                {"alloc", "logs"},
+                {"-f", "-tail", "-n=50", "-task=" + task->second, task->first},
+                true
+            );
+        } else {
+            leave_for(
+                entry, {"alloc", "exec"}, {"-task=" + task->second, task->first, "/bin/sh"}, false
+            );
+        }
+    }
+
+    /// The allocation and task that the verdict is about, else the newest that there is.
+    Result<std::pair<std::string, std::string>> task_of(const TopEntry& job, bool must_run) {
+        const Doc verdict(job.verdict);
+        const std::pair blamed{verdict["AllocID"].text(), verdict["Task"].text()};
+        if (!must_run && !blamed.second.empty()) {
+            return blamed;
+        }
+        const Query of_job{{"namespace", job.namespace_}};
+        Query newest = of_job;
+        newest.emplace_back("per_page", "1");
+        const Value runs = api_.get({"job", job.id, "runs"}, newest).value_or(Value());
+        const std::string id = Doc(runs).at(0)["ID"].text_or(job.id);
+        NL_TRY(const Value allocs, api_.get_newest_first({"job", id, "allocations"}, of_job));
+        std::pair<std::string, std::string> best;
+        int best_score = 0;
+        for (const Doc alloc : Doc(allocs).list()) {
+            for (const auto& [name, task] : alloc["TaskStates"].map()) {
+                const std::pair found{alloc["ID"].text(), name};
+                const bool runs_now = Doc(task)["State"].text() == "running";
+                const int score = runs_now ? (found == blamed ? 3 : 2) : (must_run ? 0 : 1);
+                if (score > best_score) {
+                    best_score = score;
+                    best = found;
+                }
+            }
+        }
+        if (best_score == 0) {
+            return failure("No task of {} {}.", job.name, must_run ? "runs" : "has started");
+        }
+        return best;
+    }
+
+    /// Gives the screen to a command. `is_read`: what it prints stays until a key is pressed.
+    void leave_for(const TopEntry& entry, Words command, const Words& rest, bool is_read) {
+        full_.reset();
+        context_.line(
+            "\n$ {} {} {}",
+            context_.program(),
+            join(command, " "),
+            one_line(join(rest, " "), kPlainColumns)
+        );
+        std::ranges::copy(context_.general_words(), std::back_inserter(command));
+        if (!entry.namespace_.empty()) {
+            command.push_back("-namespace=" + entry.namespace_);
+        }
+        std::ranges::copy(rest, std::back_inserter(command));
+        const Result<int> code = run_beside(context_.program(), std::move(command));
+        if (!code) {
+            note_ = code.error().message;
+        } else if (*code != kBySignal + SIGINT && (is_read || *code != 0)) {
+            const auto raw = terminal_.raw_mode();
+            context_.ui().raw("\r\nPress a key to go back.\r\n");
+            while (typed_keys(terminal_) == "") {
+            }
+        }
+        full_.emplace(context_.ui(), terminal_);
+    }
+
+    Context& context_;
+    Api& api_;
+    TerminalAccess terminal_ = system_terminal();
+    std::optional<FullScreen> full_;
+    TopScreen screen_;
+    /// When the servers last answered, and why they do not now.
+    WallTime heard_;
+    std::string trouble_;
+    /// The answer to the last key.
+    std::string note_;
+    /// The job whose restart is being asked about.
+    std::optional<TopEntry> to_restart_;
+    /// What is on the screen.
+    bool is_stale_ = true;
+    TerminalSize size_;
+    WallTime drawn_;
+};
+
+Result<int> run_top(Context& context, Api& api) {
+    const Duration every = context.flags().duration("interval");
+    if (every < kIntervalMin) {
+        return context.usage_error(
+            fmt::format("-interval must be at least {}", to_string(kIntervalMin))
+        );
+    }
+    if (api.settings().namespace_.empty()) {
+        api.use_namespace("*");
+    }
+    NL_TRY_OR(const TopAnswers first, ask_for_top(api), "Error querying the overview");
+    const Environment& env = context.env();
+    if (context.on("once") || !env.out_is_terminal || !env.in_is_terminal) {
+        TopScreen screen;
+        screen.update(first);
+        const int columns = env.out_is_terminal ? system_terminal().size().columns : 0;
+        context.ui().line(join(
+            screen.lines(context.ui(), {0, columns > 0 ? columns : kPlainColumns}, env.now()), "\n"
+        ));
+        return 0;
+    }
+    NL_TRY(std::unique_ptr<Api> own, context.open_api());
+    own->use_namespace(api.settings().namespace_);
+    return Top(context, api, first).run(std::move(own), every);
+}
+
+}  // namespace
+
+void add_top_commands(Registry& registry) {
+    registry.add("top", "Show what is wrong and who uses what, live", run_top)
+        .help(
+            "Shows what needs attention, with its reason, the task's last error line and what "
+            "would help; then jobs and nodes by the cpu or memory that they use, beside what is "
+            "reserved. All namespaces are shown unless one is chosen.\n\n"
+            "Keys: j and k or the arrows select; enter shows the status; l follows the logs until "
+            "Ctrl-C; r restarts the job after a question; s opens a shell in its task; c and m "
+            "sort by cpu and memory; q ends."
+        )
+        .example("top")
+        .example("top -once -namespace shop")
+        .bool_flag("once", "Print it once and end, as where the output is no terminal.")
+        .duration_flag("interval", "Time between two looks.", "2s");
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,58 @@
+#include "cli/top/top_feed.h"
+
+#include <chrono>
+#include <utility>
+
+namespace nl::cli {
+
+Result<TopAnswers> ask_for_top(Api& api) {
+    // The worst ones; more jobs than these show what they use, without their word.
+    const std::string verdicts_max = "5000";
+    TopAnswers out;
+    NL_TRY(out.overview, api.get({"overview"}, {{"hours", "0"}}));
+    out.jobs =
+        api.get({"verdicts"}, {{"kind", "job"}, {"per_page", verdicts_max}}).value_or(Value());
+    if (!Doc(out.overview)["Nodes"].map().empty()) {
+        out.nodes =
+            api.get({"verdicts"}, {{"kind", "node"}, {"per_page", verdicts_max}}).value_or(Value());
+    }
+    out.usage = api.get({"usage"}).value_or(Value());
+    return out;
+}
+
+TopFeed::TopFeed(std::unique_ptr<Api> api, Duration every)
+    : api_(std::move(api)), every_(every), thread_([this] { run(); }) {}
+
+TopFeed::~TopFeed() {
+    {
+        const std::lock_guard lock(mutex_);
+        stopping_ = true;
+    }
+    changed_.notify_all();
+    thread_.join();
+}
+
+std::optional<Result<TopAnswers>> TopFeed::take() {
+    const std::lock_guard lock(mutex_);
+    changed_.notify_all();
+    return std::exchange(latest_, std::nullopt);
+}
+
+void TopFeed::run() {
+    std::unique_lock lock(mutex_);
+    while (!changed_.wait_for(lock, std::chrono::nanoseconds(every_.ns), [this] {
+        return stopping_;
+    })) {
+        // Nobody looks while a shell or a log has the screen.
+        changed_.wait(lock, [this] { return stopping_ || !latest_; });
+        if (stopping_) {
+            return;
+        }
+        lock.unlock();
+        Result<TopAnswers> answers = ask_for_top(*api_);
+        lock.lock();
+        latest_ = std::move(answers);
+    }
+}
+
+}  // namespace nl::cli

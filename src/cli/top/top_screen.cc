@@ -1,0 +1,349 @@
+#include "cli/top/top_screen.h"
+
+#include "base/strings.h"
+#include "cli/output/one_line.h"
+#include "cli/output/verdict_view.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <tuple>
+
+namespace nl::cli {
+namespace {
+
+/// Of the mark before the selected line.
+constexpr std::size_t kMarkWidth = 2;
+constexpr std::size_t kWordWidth = 15;
+/// Lines that one text of a problem is wrapped to.
+constexpr std::size_t kWrappedMax = 3;
+constexpr std::size_t kNarrowest = 20;
+
+std::string fitted(std::string_view text, std::size_t width) {
+    std::string out = one_line(text, width);
+    return out.append(width - std::min(width, visible_width(out)), ' ');
+}
+
+/// Broken between words; the last line is cut.
+std::vector<std::string> wrapped(std::string_view text, std::size_t width) {
+    std::vector<std::string> out(1);
+    for (const std::string_view word : strings::split(text, " ")) {
+        const bool fits = visible_width(out.back()) + 1 + visible_width(word) <= width;
+        if (!fits && !out.back().empty() && out.size() < kWrappedMax) {
+            out.emplace_back();
+        }
+        out.back() += fmt::format("{}{}", out.back().empty() ? "" : " ", word);
+    }
+    for (std::string& line : out) {
+        line = one_line(line, width);
+    }
+    return out;
+}
+
+std::string shown_name(const TopEntry& entry) {
+    const bool is_plain = entry.namespace_.empty() || entry.namespace_ == "default";
+    return is_plain ? entry.name : fmt::format("{}/{}", entry.namespace_, entry.name);
+}
+
+TopEntry top_entry(std::string kind, Doc subject) {
+    return {
+        .kind = std::move(kind),
+        .namespace_ = subject["Namespace"].text(),
+        .id = subject["ID"].text(),
+        .name = subject["Name"].text(),
+        .verdict = subject["Verdict"].value(),
+        .use = {}
+    };
+}
+
+/// All that use something, and those others that are not over.
+std::vector<TopEntry> with_uses(const std::string& kind, Doc subjects, Doc uses) {
+    std::map<std::pair<std::string, std::string>, TopEntry> all;
+    for (const Doc subject : subjects.list()) {
+        TopEntry entry = top_entry(kind, subject);
+        all.emplace(std::pair(entry.namespace_, entry.id), entry);
+    }
+    for (const Doc use : uses.list()) {
+        const TopEntry entry = top_entry(kind, use);
+        all.try_emplace({entry.namespace_, entry.id}, entry).first->second.use = use.value();
+    }
+    std::vector<TopEntry> out;
+    for (auto& [key, entry] : all) {
+        if (!entry.use.is_null() || Doc(entry.verdict)["Tone"].text() != "off") {
+            out.push_back(std::move(entry));
+        }
+    }
+    return out;
+}
+
+/// "120/500": used of reserved; of a node "120/500/4000", with all that it has.
+std::string amounts(Doc use, std::string_view field, bool of_node) {
+    if (use.is_null()) {
+        return "-";
+    }
+    const std::string used = use["Measured"].flag() ? use["Used"][field].integer_text() : "?";
+    const std::string both = fmt::format("{}/{}", used, use["Reserved"][field].integer());
+    return of_node ? fmt::format("{}/{}", both, use["Total"][field].integer()) : both;
+}
+
+std::int64_t sum_of_counts(Doc counts) {
+    std::int64_t sum = 0;
+    for (const auto& [word, count] : counts.map()) {
+        sum += Doc(count).integer();
+    }
+    return sum;
+}
+
+/// Shares the room out: a part that needs less than the others get leaves them the rest.
+std::array<std::size_t, 3> shares_of(const std::array<std::size_t, 3>& needs, std::size_t room) {
+    constexpr std::array<std::size_t, 3> kWeights{3, 2, 1};
+    std::array<std::size_t, 3> out{};
+    for (bool gave = true; gave;) {
+        gave = false;
+        for (std::size_t i = 0; i < out.size(); ++i) {
+            const std::size_t more = std::min({kWeights[i], needs[i] - out[i], room});
+            out[i] += more;
+            room -= more;
+            gave = gave || more > 0;
+        }
+    }
+    return out;
+}
+
+}  // namespace
+
+void TopScreen::update(const TopAnswers& answers) {
+    const std::optional<TopEntry> before =
+        selected() != nullptr ? std::optional(*selected()) : std::nullopt;
+    const Doc overview(answers.overview);
+    parts_[kProblems].clear();
+    for (const Doc subject : overview["Problems"].list()) {
+        parts_[kProblems].push_back(top_entry(subject["Kind"].text(), subject));
+    }
+    parts_[kJobs] = with_uses("job", answers.jobs, Doc(answers.usage)["Jobs"]);
+    parts_[kNodes] = with_uses("node", answers.nodes, Doc(answers.usage)["Nodes"]);
+    problems_total_ = overview["ProblemsTotal"].integer();
+    jobs_total_ = sum_of_counts(overview["Jobs"]);
+    nodes_total_ = sum_of_counts(overview["Nodes"]);
+    sort_and_reselect(before);
+}
+
+void TopScreen::order_by(Order order) {
+    order_ = order;
+    sort_and_reselect(selected() != nullptr ? std::optional(*selected()) : std::nullopt);
+}
+
+void TopScreen::sort_and_reselect(const std::optional<TopEntry>& before) {
+    const char* field = order_ == Order::Cpu ? "CPU" : "MemoryMB";
+    for (const Part part : {kJobs, kNodes}) {
+        std::ranges::sort(parts_[part], {}, [field](const TopEntry& entry) {
+            const Doc use(entry.use);
+            return std::tuple(
+                -use["Used"][field].integer(),
+                -use["Reserved"][field].integer(),
+                std::string_view(entry.name),
+                std::string_view(entry.namespace_)
+            );
+        });
+    }
+    // In its own part first: a problem that is over is found among the jobs or nodes.
+    for (std::size_t i = 0; chosen_ && before && i < kParts; ++i) {
+        const std::size_t part = (part_ + i) % kParts;
+        const auto found = std::ranges::find_if(parts_[part], [&](const TopEntry& entry) {
+            return entry.kind == before->kind && entry.namespace_ == before->namespace_ &&
+                   entry.id == before->id;
+        });
+        if (found != parts_[part].end()) {
+            part_ = part;
+            at_ = static_cast<std::size_t>(found - parts_[part].begin());
+            return;
+        }
+    }
+    at_ = 0;
+    for (part_ = kProblems; part_ < kNodes && parts_[part_].empty();) {
+        ++part_;
+    }
+}
+
+void TopScreen::move(int entries) {
+    auto place = static_cast<std::ptrdiff_t>(at_) + entries;
+    std::ptrdiff_t count = 0;
+    for (std::size_t part = 0; part < kParts; ++part) {
+        place += part < part_ ? std::ssize(parts_[part]) : 0;
+        count += std::ssize(parts_[part]);
+    }
+    if (count == 0) {
+        return;
+    }
+    chosen_ = true;
+    at_ = static_cast<std::size_t>(std::clamp<std::ptrdiff_t>(place, 0, count - 1));
+    for (part_ = kProblems; at_ >= parts_[part_].size(); ++part_) {
+        at_ -= parts_[part_].size();
+    }
+}
+
+const TopEntry* TopScreen::selected() const {
+    return at_ < parts_[part_].size() ? &parts_[part_][at_] : nullptr;
+}
+
+std::string TopScreen::headline(const Ui& ui) const {
+    const auto some = [](std::int64_t count, std::string_view noun) {
+        return fmt::format("{} {}{}", count, noun, count == 1 ? "" : "s");
+    };
+    const std::string state = problems_total_ == 0 || parts_[kProblems].empty()
+                                  ? ui.green("Nothing needs attention")
+                                  : in_tone(
+                                        ui,
+                                        parts_[kProblems].front().verdict,
+                                        fmt::format(
+                                            "{} need{} attention",
+                                            some(problems_total_, "thing"),
+                                            problems_total_ == 1 ? "s" : ""
+                                        )
+                                    );
+    return fmt::format(
+        "{}   {}, {}", ui.bold(state), some(jobs_total_, "job"), some(nodes_total_, "node")
+    );
+}
+
+TopScreen::Drawn TopScreen::draw_problems(const Ui& ui, std::size_t width, WallTime now) const {
+    Drawn out{.title = "PROBLEMS", .entries = {}};
+    for (const TopEntry& entry : parts_[kProblems]) {
+        const Doc verdict(entry.verdict);
+        const std::string word = verdict["Word"].text();
+        const std::string since =
+            " since " + time_distance(std::min(read_time(verdict["Since"]), now), now);
+        const std::size_t rest = width - std::min(width - 1, word.size() + since.size() + 2);
+        const std::string name = (entry.kind == "node" ? "node " : "") + shown_name(entry);
+        auto& lines = out.entries.emplace_back();
+        lines.push_back(fmt::format(
+            "{}  {}{}", ui.bold(one_line(name, rest)), in_tone(ui, verdict, word), since
+        ));
+        for (const auto& [field, lead] :
+             {std::pair("Reason", "  "),
+              std::pair("LastError", "  wrote: "),
+              std::pair("Help", "  help:  ")}) {
+            const std::string text = verdict[field].text();
+            std::string before = lead;
+            for (const std::string& line :
+                 text.empty() ? std::vector<std::string>() : wrapped(text, width - before.size())) {
+                lines.push_back(before + line);
+                before.assign(before.size(), ' ');
+            }
+        }
+    }
+    return out;
+}
+
+TopScreen::Drawn TopScreen::draw_uses(const Ui& ui, Part part, std::size_t width) const {
+    const bool of_nodes = part == kNodes;
+    const std::string_view legend = of_nodes ? "use/res/all" : "use/res";
+    const auto title = [&](std::string_view name, Order order) {
+        return fmt::format("{}{} {}", order == order_ ? "*" : "", name, legend);
+    };
+    std::vector<std::array<std::string, 3>> numbers{
+        {"ALLOCS", title("MHz", Order::Cpu), title("MiB", Order::Memory)}
+    };
+    std::size_t longest = std::string_view("NODES").size();
+    for (const TopEntry& entry : parts_[part]) {
+        const Doc use(entry.use);
+        numbers.push_back(
+            {use["Allocs"].integer_text(),
+             amounts(use, "CPU", of_nodes),
+             amounts(use, "MemoryMB", of_nodes)}
+        );
+        longest = std::max(longest, visible_width(shown_name(entry)));
+    }
+    std::array<std::size_t, 3> widths{};
+    for (const auto& row : numbers) {
+        for (std::size_t i = 0; i < row.size(); ++i) {
+            widths[i] = std::max(widths[i], row[i].size() + 2);
+        }
+    }
+    constexpr std::size_t kNameMin = 8;
+    const std::size_t fixed = kWordWidth + 2 + widths[0] + widths[1] + widths[2];
+    const std::size_t name_width =
+        std::min(longest, std::max(kNameMin, width - std::min(width, fixed)));
+    const auto line =
+        [&](const std::string& name, Doc verdict, const std::string& word, std::size_t row) {
+            const auto& [allocs, cpu, memory] = numbers[row];
+            const std::string right = fmt::format(
+                "{:>{}}{:>{}}{:>{}}", allocs, widths[0], cpu, widths[1], memory, widths[2]
+            );
+            const std::size_t left = name_width + 2 + kWordWidth;
+            return fmt::format(
+                "{}  {}{}",
+                fitted(name, name_width),
+                in_tone(ui, verdict, fitted(word, kWordWidth)),
+                width > left ? one_line(right, width - left) : ""
+            );
+        };
+    Drawn out{.title = line(of_nodes ? "NODES" : "JOBS", Doc(), "VERDICT", 0), .entries = {}};
+    for (const TopEntry& entry : parts_[part]) {
+        const Doc verdict(entry.verdict);
+        out.entries.push_back(
+            {line(shown_name(entry), verdict, verdict["Word"].text(), out.entries.size() + 1)}
+        );
+    }
+    return out;
+}
+
+/// `room` lines of the entries, among them the selected one; the last says how many more there are.
+void TopScreen::add_part(
+    Part part, const Drawn& drawn, std::size_t room, bool marks, std::vector<std::string>& out
+) const {
+    const auto& entries = drawn.entries;
+    std::size_t all = 0;
+    for (const auto& entry : entries) {
+        all += entry.size();
+    }
+    const bool is_cut = all > room && room > 1;
+    room -= is_cut ? 1 : 0;
+    std::size_t first = part == part_ ? std::min(at_, entries.size() - 1) : 0;
+    for (std::size_t used = entries[first].size();
+         first > 0 && used + entries[first - 1].size() <= room;) {
+        used += entries[--first].size();
+    }
+    std::size_t next = first;
+    for (; next < entries.size() && room > 0 && (next == first || entries[next].size() <= room);
+         ++next) {
+        for (std::size_t i = 0; i < entries[next].size() && room > 0; ++i, --room) {
+            const bool is_selected = marks && part == part_ && next == at_ && i == 0;
+            out.push_back((is_selected ? "> " : "  ") + entries[next][i]);
+        }
+    }
+    if (is_cut && next - first < entries.size()) {
+        out.push_back(fmt::format("  ({} more)", entries.size() - (next - first)));
+    }
+}
+
+std::vector<std::string> TopScreen::lines(const Ui& ui, TerminalSize size, WallTime now) const {
+    const std::size_t width =
+        std::max(static_cast<std::size_t>(std::max(size.columns, 0)), kNarrowest) - kMarkWidth;
+    const std::array<Drawn, kParts> drawn{
+        draw_problems(ui, width, now), draw_uses(ui, kJobs, width), draw_uses(ui, kNodes, width)
+    };
+    std::array<std::size_t, kParts> needs{};
+    // The headline, and an empty line and a title for each part.
+    std::size_t fixed = 1;
+    for (std::size_t part = 0; part < kParts; ++part) {
+        for (const auto& entry : drawn[part].entries) {
+            needs[part] += entry.size();
+        }
+        fixed += needs[part] > 0 ? 2U : 0U;
+    }
+    const auto rows = static_cast<std::size_t>(std::max(size.rows, 0));
+    const auto room = rows == 0 ? needs : shares_of(needs, rows - std::min(rows, fixed));
+    std::vector<std::string> out{headline(ui)};
+    for (const Part part : {kProblems, kJobs, kNodes}) {
+        if (room[part] > 0) {
+            out.emplace_back();
+            out.push_back("  " + ui.bold(drawn[part].title));
+            add_part(part, drawn[part], room[part], rows > 0, out);
+        }
+    }
+    return out;
+}
+
+}  // namespace nl::cli
