@@ -62,6 +62,9 @@ Registry make_registry() {
     // install/
     NL_COMMANDS(add_install_commands);
 
+    // deploy/
+    NL_COMMANDS(add_deploy_commands);
+
     // job/
     NL_COMMANDS(add_fmt_commands);
     NL_COMMANDS(add_job_change_commands);

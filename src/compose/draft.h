@@ -22,6 +22,7 @@ struct PublishedPort {
     std::int64_t inside{};
     /// Only on the node's own 127.0.0.1.
     bool loopback{};
+    std::string service{};
 };
 
 /// What the docker plugin's configuration on the nodes has to allow.
@@ -43,6 +44,8 @@ struct Draft {
     /// What the logs of all containers may take on disk.
     std::int64_t log_megabytes{};
     std::vector<Secret> secrets;
+    /// Nothing unless somebody builds the images (Request::deploy).
+    std::optional<std::vector<Build>> builds{};
 
     template <class... Args>
     void note(const Node& node, fmt::format_string<Args...> format, Args&&... args) {

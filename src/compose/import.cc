@@ -1,15 +1,18 @@
 #include "compose/import.h"
 
 #include "base/check.h"
+#include "base/letters.h"
 #include "compose/draft.h"
 #include "compose/hcl_text.h"
 #include "compose/keys.h"
+#include "compose/publishing.h"
 #include "compose/services/order.h"
 #include "compose/services/service.h"
 #include "hcl/syntax/format.h"
 #include "jobspec/capabilities.h"
 
 #include <algorithm>
+#include <array>
 #include <set>
 
 namespace nl::compose {
@@ -55,11 +58,92 @@ void add_policies(const Draft& draft, bool ends, HclBody& group) {
         HclBody& update = group.block("update");
         update.set("healthy_deadline", "\"15m\" # images are pulled first");
         update.set_text("progress_deadline", "20m");
+        if (draft.builds) {
+            // Two versions can share neither a fixed port nor a database's files.
+            set_replacement(
+                update,
+                !draft.needs.volumes &&
+                    std::ranges::all_of(
+                        draft.ports, [](const auto& port) { return port.host == 0; }
+                    )
+            );
+        }
     }
     const std::int64_t disk = draft.log_megabytes + kRoomForFiles;
-    if (disk > kUsualDisk) {
-        group.block("ephemeral_disk").set("size", fmt::format("{}", disk));
+    const bool stays = draft.builds && draft.needs.volumes;
+    if (disk > kUsualDisk || stays) {
+        HclBody& block = group.block("ephemeral_disk");
+        block.set("size", fmt::format("{}", std::max(disk, kUsualDisk)));
+        if (stays) {
+            block.set("sticky", "true # a new version runs on the node that has the volumes");
+        }
     }
+}
+
+/// The port that visitors are meant to reach; null if the project has none.
+Result<PublishedPort*> web_port(Draft& draft, const Deployment& wanted) {
+    constexpr std::array<std::int64_t, 9> kWebPorts{
+        80, 8080, 8000, 3000, 5000, 4000, 8081, 8888, 9000
+    };
+    const auto likelihood = [&](const PublishedPort& port) {
+        if (wanted.port) {
+            return port.inside == *wanted.port                  ? 2
+                   : port.host == *wanted.port && port.host > 0 ? 1
+                                                                : 0;
+        }
+        const bool is_built = std::ranges::count(*draft.builds, port.service, &Build::service) > 0;
+        const bool is_usual =
+            std::ranges::count(kWebPorts, port.inside) + std::ranges::count(kWebPorts, port.host) >
+            0;
+        return (port.host == kWebPorts.front() ? 4 : 0) + (is_usual ? 2 : 0) + (is_built ? 1 : 0);
+    };
+    const auto best = std::ranges::max_element(draft.ports, {}, likelihood);
+    if (best != draft.ports.end() && likelihood(*best) > 0) {
+        return &*best;
+    }
+    if (wanted.port.value_or(0) > 0 || !wanted.host.empty()) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "{}: which service answers requests? Give it ports, and name the one in its container "
+            "with -port",
+            draft.project.sources.front().name
+        );
+    }
+    return nullptr;
+}
+
+/// Before the group's ports are written: one that is published needs no fixed number.
+Result<HclBody> web_service(Draft& draft, const Deployment& wanted) {
+    HclBody out;
+    NL_TRY(PublishedPort* const port, web_port(draft, wanted));
+    if (port == nullptr) {
+        return out;
+    }
+    std::string name = lower_case(draft.project.name);
+    std::ranges::replace_if(name, [](char c) { return c == '_' || c == '.'; }, '-');
+    const std::string host =
+        !wanted.host.empty() || wanted.domain.empty() ? wanted.host : name + "." + wanted.domain;
+    if (!host.empty()) {
+        port->host = 0;
+        port->loopback = false;
+    }
+    add_web_service(out, name, port->label, host, wanted.health);
+    return out;
+}
+
+/// The file's first lines, and what `deploy` needs to know.
+std::string describe_builds(const Draft& draft, const std::vector<Step>& steps, Import& out) {
+    out.builds = *draft.builds;
+    for (const Step& step : steps) {
+        const bool is_built =
+            std::ranges::count(out.builds, step.service->name, &Build::service) > 0;
+        out.services.push_back(step.service->name + (is_built ? " (built)" : ""));
+    }
+    std::vector<std::string> variables;
+    for (const Build& build : out.builds) {
+        variables.push_back(build.variable);
+    }
+    return image_variables_text(variables);
 }
 
 /// The nodes' settings that the job can't do without.
@@ -146,7 +230,8 @@ Result<Import> import_project(const Request& request, const World& world) {
         .ports = {},
         .needs = {},
         .log_megabytes = 0,
-        .secrets = {}
+        .secrets = {},
+        .builds = request.deploy ? std::optional(std::vector<Build>()) : std::nullopt
     };
     NL_TRY_VOID(check_names(draft));
     const std::set<std::string, std::less<>> once(request.once.begin(), request.once.end());
@@ -181,14 +266,20 @@ Result<Import> import_project(const Request& request, const World& world) {
     }
     HclBody& group = job.block("group", {project.name});
     add_constraints(draft.needs, group);
+    NL_TRY(
+        HclBody service, request.deploy && !ends ? web_service(draft, *request.deploy) : HclBody()
+    );
     add_ports(draft, group);
+    group.append(std::move(service));
     add_policies(draft, ends, group);
     group.append(std::move(tasks));
 
     hcl::Diagnostics mistakes;
-    std::string text = hcl::format(file.str(), 0, mistakes);
+    Import out{project.name, "", notes.lines(project.sources), draft.secrets};
+    const std::string head = request.deploy ? describe_builds(draft, steps, out) : "";
+    out.job = hcl::format(head + file.str(), 0, mistakes);
     NL_ASSERT(!mistakes.has_errors());
-    return Import{project.name, std::move(text), notes.lines(project.sources), draft.secrets};
+    return out;
 }
 
 }  // namespace nl::compose

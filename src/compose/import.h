@@ -21,6 +21,21 @@ struct Secret {
     std::optional<std::string> value;
 };
 
+/// How the image of a service is made.
+struct Build {
+    std::string service{};
+    /// Of the job; it takes the image's name.
+    std::string variable{};
+    /// A folder, or the address of a repository.
+    std::string context{};
+    bool is_remote{};
+    std::string dockerfile{};
+    /// In place of that file.
+    std::string inline_dockerfile{};
+    /// Further words for `docker build`.
+    std::vector<std::string> flags{};
+};
+
 struct Import {
     /// The job's name.
     std::string name;
@@ -30,6 +45,9 @@ struct Import {
     /// `file:line: ` before it.
     std::vector<std::string> notes;
     std::vector<Secret> secrets;
+    /// Only with Request::deploy. The services as "web (built)", "db".
+    std::vector<Build> builds{};
+    std::vector<std::string> services{};
 };
 
 /// Errors: NotFound, InvalidArgument: `file:line: ...`, what compose itself would refuse.

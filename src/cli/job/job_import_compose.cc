@@ -1,5 +1,7 @@
 // `job import compose`: compose files to a job file (src/compose), printed, written or run at once.
 
+#include "cli/job/job_import_compose.h"
+
 #include "cli/command.h"
 #include "cli/context.h"
 #include "cli/environment.h"
@@ -49,19 +51,6 @@ std::optional<std::vector<std::string>> files_below(const std::string& folder, s
     return error ? std::nullopt : std::optional(std::move(out));
 }
 
-compose::World world_of(const Environment& environment) {
-    std::error_code error;
-    return {
-        .read = environment.read_file,
-        .look = [&environment](const std::string& path) { return kind_of(environment, path); },
-        .files_below = files_below,
-        .variable = [&environment](std::string_view name
-                    ) { return environment.variable(std::string(name)); },
-        .working_directory = fs::current_path(error).string(),
-        .home_directory = environment.variable("HOME").value_or("/root")
-    };
-}
-
 /// Text of the job file that `job run` reads under its name, though it was never written.
 Result<int> run_job(const Context& context, const compose::Import& made) {
     const std::string name = made.name + ".nomad.hcl";
@@ -78,8 +67,53 @@ Result<int> run_job(const Context& context, const compose::Import& made) {
     return inner.run();
 }
 
-/// Passwords go into the job's variable, beside what is there.
-Result<void> keep_secrets(Context& context, const compose::Import& made) {
+Result<int> run_import(Context& context) {
+    std::vector<std::string> files = context.flags().list("f");
+    files.insert(files.end(), context.arguments().begin(), context.arguments().end());
+    const compose::Request request{
+        .files = std::move(files),
+        .name = context.text("name"),
+        .profiles = context.flags().list("profile"),
+        .env_files = context.flags().list("env-file"),
+        .once = context.flags().list("once")
+    };
+    NL_TRY(const auto made, compose::import_project(request, compose_world(context.env())));
+    for (const std::string& note : made.notes) {
+        context.ui().warn(note);
+    }
+    std::string text = made.job;
+    if (context.on("json")) {
+        NL_TRY(const auto job, context.env().parse_job({.source = text, .filename = made.name}));
+        text = write_json(Value(Value::Map{{"Job", job.job}}), JsonStyle::Indented) + "\n";
+    }
+    if (const std::string path = context.text("output"); !path.empty()) {
+        NL_TRY_VOID_OR(context.env().write_file(path, text), "Failed to write '{}'", path);
+    } else if (!context.on("run")) {
+        context.env().out(text);
+    }
+    if (!context.on("run")) {
+        return 0;
+    }
+    NL_TRY_VOID(keep_compose_secrets(context, made));
+    return run_job(context, made);
+}
+
+}  // namespace
+
+compose::World compose_world(const Environment& environment) {
+    std::error_code error;
+    return {
+        .read = environment.read_file,
+        .look = [&environment](const std::string& path) { return kind_of(environment, path); },
+        .files_below = files_below,
+        .variable = [&environment](std::string_view name
+                    ) { return environment.variable(std::string(name)); },
+        .working_directory = fs::current_path(error).string(),
+        .home_directory = environment.variable("HOME").value_or("/root")
+    };
+}
+
+Result<void> keep_compose_secrets(Context& context, const compose::Import& made) {
     Value::Map items;
     for (const compose::Secret& secret : made.secrets) {
         if (secret.value) {
@@ -113,39 +147,6 @@ Result<void> keep_secrets(Context& context, const compose::Import& made) {
     );
     return {};
 }
-
-Result<int> run_import(Context& context) {
-    std::vector<std::string> files = context.flags().list("f");
-    files.insert(files.end(), context.arguments().begin(), context.arguments().end());
-    const compose::Request request{
-        .files = std::move(files),
-        .name = context.text("name"),
-        .profiles = context.flags().list("profile"),
-        .env_files = context.flags().list("env-file"),
-        .once = context.flags().list("once")
-    };
-    NL_TRY(const auto made, compose::import_project(request, world_of(context.env())));
-    for (const std::string& note : made.notes) {
-        context.ui().warn(note);
-    }
-    std::string text = made.job;
-    if (context.on("json")) {
-        NL_TRY(const auto job, context.env().parse_job({.source = text, .filename = made.name}));
-        text = write_json(Value(Value::Map{{"Job", job.job}}), JsonStyle::Indented) + "\n";
-    }
-    if (const std::string path = context.text("output"); !path.empty()) {
-        NL_TRY_VOID_OR(context.env().write_file(path, text), "Failed to write '{}'", path);
-    } else if (!context.on("run")) {
-        context.env().out(text);
-    }
-    if (!context.on("run")) {
-        return 0;
-    }
-    NL_TRY_VOID(keep_secrets(context, made));
-    return run_job(context, made);
-}
-
-}  // namespace
 
 void add_job_import_compose_commands(Registry& registry) {
     registry.add("job import compose", "Turn a compose file into a job file", run_import)

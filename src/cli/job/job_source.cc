@@ -50,11 +50,16 @@ Result<Value> from_hcl(const Context& context, JobText text) {
     const std::string name = text.filename;
     auto parsed = context.env().parse_job(text);
     if (!parsed) {
+        const bool lacks_image = parsed.error().message.contains("Unset variable \"image") &&
+                                 text.source.contains("nomad-lite deploy");
         return fail(
             ErrorCode::InvalidArgument,
-            "Error parsing job file from {}:\n{}",
+            "Error parsing job file from {}:\n{}{}",
             name,
-            parsed.error().message
+            parsed.error().message,
+            lacks_image
+                ? "\nnomad-lite deploy -no-build runs this file with the image that runs now"
+                : ""
         );
     }
     for (const std::string& warning : parsed->warnings) {

@@ -2,6 +2,7 @@
 
 #include "compose/words.h"
 
+#include <algorithm>
 #include <array>
 
 namespace nl::compose {
@@ -70,33 +71,43 @@ std::string secret_flag(const Draft& draft, const Node& used) {
     );
 }
 
-std::string command_for(const Draft& draft, const Node& build, const std::string& image) {
-    std::string line = "docker build -t " + shell_word(image);
-    const auto add = [&](std::string_view flag, std::string_view value) {
-        line += fmt::format(" {} {}", flag, shell_word(value));
+/// `is_run`: by `deploy`, which gives the image its own names, and a build nothing of its
+/// environment that the file does not spell out.
+Build build_of(const Draft& draft, const Node& build, bool is_run) {
+    Build out;
+    const auto add = [&](const char* flag, std::string value) {
+        out.flags.insert(out.flags.end(), {flag, std::move(value)});
     };
     const std::string written = build.text_at("context").empty() ? "." : build.text_at("context");
-    std::string context = is_remote(written) ? written : draft.path(build, written);
-    context = context.empty() ? "." : context;
-    if (const std::string file = build.text_at("dockerfile"); !file.empty()) {
-        const bool is_whole = file.starts_with('/') || context == "." || is_remote(written);
-        add("-f", is_whole ? file : context + "/" + file);
-    }
+    out.is_remote = is_remote(written);
+    out.context = out.is_remote ? written : draft.path(build, written);
+    out.context = out.context.empty() ? "." : out.context;
+    const std::string file =
+        build.text_at("dockerfile").empty() && is_run ? "Dockerfile" : build.text_at("dockerfile");
+    const bool is_whole =
+        file.empty() || file.starts_with('/') || out.context == "." || out.is_remote;
+    out.dockerfile = is_whole ? file : out.context + "/" + file;
+    out.inline_dockerfile = build.text_at("dockerfile_inline");
     for (const Flag& one : kTexts) {
         if (const std::string text = build.text_at(one.word); !text.empty()) {
             add(one.flag, text);
         }
     }
     for (const Flag& one : kSwitches) {
-        line += is_true(build.find(one.word)) ? fmt::format(" {}", one.flag) : "";
+        if (is_true(build.find(one.word))) {
+            out.flags.emplace_back(one.flag);
+        }
     }
     for (const Flag& one : kMany) {
-        const Node* many = build.find(one.word);
+        const std::string_view word = one.word;
+        const Node* many = is_run && word == "tags" ? nullptr : build.find(word);
         if (many != nullptr && many->kind == Node::Kind::Text) {
             add(one.flag, many->text);
         }
         for (const Node& item : many == nullptr ? std::vector<Node>{} : many->items) {
-            add(one.flag, one_of_many(item));
+            if (!is_run || word != "args" || one_of_many(item).contains('=')) {
+                add(one.flag, one_of_many(item));
+            }
         }
     }
     const Node* secrets = build.find("secrets");
@@ -106,10 +117,46 @@ std::string command_for(const Draft& draft, const Node& build, const std::string
     if (is_true(build.find("privileged"))) {
         add("--allow", "security.insecure");
     }
-    return line + " " + shell_word(context);
+    return out;
+}
+
+std::string command_for(const Draft& draft, const Node& node, const std::string& image) {
+    const Build build = build_of(draft, node, false);
+    std::string line = "docker build -t " + shell_word(image);
+    if (!build.dockerfile.empty()) {
+        line += " -f " + shell_word(build.dockerfile);
+    }
+    for (const std::string& word : build.flags) {
+        line += " " + shell_word(word);
+    }
+    return line + " " + shell_word(build.context);
 }
 
 }  // namespace
+
+std::string image_variable(Draft& draft, const Node& service) {
+    const Node* node = service.find("build");
+    // Another service may build the image that this one only names.
+    const Node* builder = &service;
+    for (const Node& other : draft.project.root.find("services")->items) {
+        if (node == nullptr && !service.text_at("image").empty() &&
+            other.text_at("image") == service.text_at("image")) {
+            builder = &other;
+            node = other.find("build");
+        }
+    }
+    if (!draft.builds || node == nullptr) {
+        return "";
+    }
+    std::string variable = "image_" + builder->name;
+    std::ranges::replace(variable, '.', '_');
+    if (std::ranges::count(*draft.builds, variable, &Build::variable) == 0) {
+        Build& build = draft.builds->emplace_back(build_of(draft, *node, true));
+        build.service = builder->name;
+        build.variable = variable;
+    }
+    return variable;
+}
 
 std::string image_of(Draft& draft, const Node& service) {
     const Node* build = service.find("build");

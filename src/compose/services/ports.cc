@@ -119,7 +119,8 @@ private:
                 .label = "",
                 .host = chosen ? 0 : host->first + i,
                 .inside = inside->first + i,
-                .loopback = is_loopback(written.address)
+                .loopback = is_loopback(written.address),
+                .service = service_.name
             };
             // One for TCP and one for UDP are one: both are let through.
             const bool known = std::ranges::any_of(own_, [&](const PublishedPort& other) {

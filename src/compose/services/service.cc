@@ -167,7 +167,8 @@ private:
     }
 
     Result<void> add_container(HclBody& config) {
-        const std::string image = image_of(draft_, service_);
+        const std::string variable = image_variable(draft_, service_);
+        const std::string image = variable.empty() ? image_of(draft_, service_) : variable;
         if (image.empty()) {
             return draft_.wrong(
                 service_,
@@ -178,7 +179,7 @@ private:
                     : ", and a job can't ask a provider of compose's"
             );
         }
-        config.set_text("image", image);
+        config.set("image", variable.empty() ? hcl_text(image) : "var." + variable);
         const std::string policy = service_.text_at("pull_policy");
         constexpr std::array<std::string_view, 5> kWhereMissing{
             "", "missing", "if_not_present", "build", "never"

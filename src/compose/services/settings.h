@@ -7,10 +7,23 @@
 #include "compose/reading/interpolate.h"
 #include "compose/reading/world.h"
 
+#include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
 namespace nl::compose {
+
+/// What `nomad-lite deploy` wants beyond the import: the images that the project builds are
+/// variables of the job, and its web service is checked and published.
+struct Deployment {
+    /// Its host name, else the project's name below `domain`; neither leaves its ports as they are.
+    std::string host{};
+    std::string domain{};
+    /// In its container; 0: there is no web service. Nothing: the likeliest.
+    std::optional<std::int64_t> port{};
+    std::string health{"/"};
+};
 
 struct Request {
     /// Later files change earlier ones. None: COMPOSE_FILE, or the usual names in the working
@@ -24,6 +37,7 @@ struct Request {
     std::vector<std::string> env_files;
     /// Services that run to their end, beyond those that show it.
     std::vector<std::string> once;
+    std::optional<Deployment> deploy{};
 };
 
 struct Settings {

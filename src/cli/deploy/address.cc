@@ -1,0 +1,223 @@
+#include "cli/deploy/address.h"
+
+#include "acme/names.h"
+
+#include <algorithm>
+#include <set>
+
+namespace nl::cli {
+namespace {
+
+constexpr Duration kCertificateWithin = seconds(60);
+constexpr Duration kCertificateLook = milliseconds(250);
+/// Until the publishing nodes have heard of a certificate.
+constexpr Duration kCertificateSpreads = seconds(1);
+constexpr Duration kReplacedGoneWithin = seconds(10);
+
+struct PublishedPlace {
+    bool is_published{};
+    /// "": any name.
+    std::string host;
+    std::string path;
+    /// The service that is published, else the first with a port.
+    std::string service;
+};
+
+PublishedPlace published_place(Doc job) {
+    std::vector<Doc> services;
+    for (const Value& group : job["TaskGroups"].list()) {
+        services.insert(
+            services.end(),
+            Doc(group)["Services"].list().begin(),
+            Doc(group)["Services"].list().end()
+        );
+        for (const Value& task : Doc(group)["Tasks"].list()) {
+            services.insert(
+                services.end(),
+                Doc(task)["Services"].list().begin(),
+                Doc(task)["Services"].list().end()
+            );
+        }
+    }
+    PublishedPlace out;
+    for (const Doc service : services) {
+        if (out.service.empty() && !service["PortLabel"].text().empty()) {
+            out.service = service["Name"].text();
+        }
+        for (const Value& item : service["Publish"].list()) {
+            const Doc publish(item);
+            for (const Value& host : publish["Hosts"].list()) {
+                if (!Doc(host).text().contains('*')) {
+                    return {
+                        true, Doc(host).text(), publish["Path"].text_or("/"), service["Name"].text()
+                    };
+                }
+            }
+            if (!out.is_published && publish["Port"].integer() == 0) {
+                out = {true, "", publish["Path"].text_or("/"), service["Name"].text()};
+            }
+        }
+    }
+    return out;
+}
+
+Value publishing_of(Api& api, const std::string& host) {
+    return api.get({"services", "publishing"}, {{"name", host}}).value_or(Value());
+}
+
+bool is_certified(const Context& context, Doc publishing) {
+    return parse_rfc3339(publishing["Names"].at(0)["NotAfter"].text()).value_or(WallTime{}) >
+           context.env().now();
+}
+
+/// That of an instance of the job's version; "" for none.
+std::string instance_address(
+    const Context& context, Api& api, Doc job, const std::string& service, bool waits
+) {
+    const std::string id = job["ID"].text();
+    const WallTime end = context.env().now() + (waits ? kReplacedGoneWithin : Duration{});
+    while (true) {
+        const Value allocs = api.get({"job", id, "allocations"}).value_or(Value());
+        const Value services = api.get({"job", id, "services"}).value_or(Value());
+        std::string address;
+        bool has_others = false;
+        for (const Value& item : Doc(services).list()) {
+            const Doc one(item);
+            const bool is_new = std::ranges::any_of(Doc(allocs).list(), [&](Doc alloc) {
+                return alloc["ID"].text() == one["AllocID"].text() &&
+                       alloc["DesiredStatus"].text() == "run" &&
+                       alloc["JobVersion"].integer() == job["Version"].integer();
+            });
+            has_others = has_others || !is_new;
+            if (const std::string host = one["Address"].text();
+                is_new && one["ServiceName"].text() == service) {
+                address = fmt::format(
+                    "http://{}:{}/",
+                    host.contains(':') ? "[" + host + "]" : host,
+                    one["Port"].integer()
+                );
+            }
+        }
+        if ((!has_others && !address.empty()) || context.env().now() >= end) {
+            return address;
+        }
+        context.env().sleep(kCertificateLook);
+    }
+}
+
+/// Says what became of it.
+bool await_certificate(const Context& context, Api& api, const std::string& host, bool is_news) {
+    const WallTime begun = context.env().now();
+    std::string told;
+    while (true) {
+        const Value publishing = publishing_of(api, host);
+        const Doc name = Doc(publishing)["Names"].at(0);
+        if (is_certified(context, publishing)) {
+            if (is_news && !name["Authority"].text().empty()) {
+                tell_progress(
+                    context,
+                    fmt::format(
+                        "{}: certificate from {} after {:.0f} s, until {}.",
+                        host,
+                        name["Authority"].text(),
+                        (context.env().now() - begun).seconds(),
+                        day_words(parse_rfc3339(name["NotAfter"].text()).value_or(WallTime{}))
+                    )
+                );
+                context.env().sleep(kCertificateSpreads);
+            }
+            return true;
+        }
+        if (!acme::can_be_ordered(host)) {
+            return false;
+        }
+        if (!publishing.is_null() && !Doc(publishing)["Certificates"].flag()) {
+            tell_progress(
+                context, "certificates are not ordered yet: nomad-lite operator publishing apply"
+            );
+            return false;
+        }
+        if (const std::string problem = last_lines(name["Problem"].text(), 3);
+            !problem.empty() && problem != told) {
+            tell_progress(context, told = problem);
+        }
+        if (context.env().now() - begun >= kCertificateWithin) {
+            tell_progress(
+                context,
+                fmt::format(
+                    "{} has no certificate yet. More: nomad-lite operator publishing status", host
+                )
+            );
+            return false;
+        }
+        context.env().sleep(kCertificateLook);
+    }
+}
+
+std::string published_address(
+    const PublishedPlace& place, bool is_secure, const Value::List& ports
+) {
+    const bool is_usual =
+        ports.empty() || std::ranges::count(ports, Value(is_secure ? 443 : 80)) > 0;
+    return fmt::format(
+        "{}://{}{}{}",
+        is_secure ? "https" : "http",
+        place.host,
+        is_usual ? "" : ":" + Doc(ports.front()).integer_text(),
+        place.path
+    );
+}
+
+}  // namespace
+
+std::string publishing_domain(Api& api) {
+    return Doc(api.get({"services", "publishing"}).value_or(Value()))["Domain"].text();
+}
+
+bool has_certificate(const Context& context, Api& api, Doc job) {
+    const std::string host = published_place(job).host;
+    return !host.empty() && is_certified(context, publishing_of(api, host));
+}
+
+void tell_address(
+    const Context& context, Api& api, const JobFile& file, Doc job, bool had_certificate, bool waits
+) {
+    const PublishedPlace place = published_place(job);
+    if (place.service.empty()) {
+        return;
+    }
+    std::string address = instance_address(context, api, job, place.service, waits);
+    const std::string until_then = address.empty() ? "" : " Until then: " + address;
+    const Value ports = api.get({"services", "published"}).value_or(Value());
+    const Value::List& http = Doc(ports)["HTTP"].list();
+    const Value::List& https = Doc(ports)["HTTPS"].list();
+    if (http.empty() && https.empty()) {
+        tell_progress(
+            context,
+            "no node publishes services: add client { publish { http = \"0.0.0.0:80\" https = "
+            "\"0.0.0.0:443\" } } to one." +
+                until_then
+        );
+    } else if (place.host.empty()) {
+        tell_progress(
+            context,
+            fmt::format(
+                "{} has no host name: write one into publish {{ hosts }} in {}.{}",
+                job["ID"].text(),
+                file.place_of("publish"),
+                until_then
+            )
+        );
+    } else if (!https.empty() &&
+               (waits ? await_certificate(context, api, place.host, !had_certificate)
+                      : had_certificate)) {
+        address = published_address(place, true, https);
+    } else if (!http.empty()) {
+        address = published_address(place, false, http);
+    }
+    if (!address.empty()) {
+        context.ui().line(address);
+    }
+}
+
+}  // namespace nl::cli

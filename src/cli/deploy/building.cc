@@ -1,0 +1,292 @@
+#include "cli/deploy/building.h"
+
+#include "agent/images/layer_files.h"
+#include "agent/images/registry_front.h"
+#include "base/strings.h"
+#include "cli/deploy/folder_files.h"
+#include "cli/deploy/words.h"
+#include "drivers/processes/run_program.h"
+#include "io/entropy.h"
+#include "io/files.h"
+
+#include <fcntl.h>
+#include <spawn.h>
+#include <sys/wait.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <cstring>
+#include <mutex>
+
+namespace nl::cli {
+namespace {
+
+constexpr Duration kBuilderAnswersWithin = seconds(30);
+constexpr std::size_t kBuildLinesShown = 20;
+constexpr std::int64_t kBuildLogBytesRead = 64 << 10;
+
+struct ImageBuilder {
+    std::string name;
+    /// With what it needs in its environment, and the words that build.
+    std::vector<std::string> build;
+    std::vector<std::string> push;
+};
+
+/// "" if the command succeeds, else why not.
+std::string builder_problem(const std::vector<std::string>& words) {
+    const auto ran = drivers::run_program(words, kBuilderAnswersWithin);
+    return !ran                  ? ran.error().message
+           : ran->exit_code == 0 ? ""
+                                 : "(" + last_lines(ran->output, 1) + ")";
+}
+
+/// As a shell would find it.
+std::string program_on_path(const Context& context, const std::string& name) {
+    const std::string path =
+        context.env().variable("PATH").value_or("/usr/local/bin:/usr/bin:/bin");
+    for (const std::string_view folder : strings::split(path, ":")) {
+        const std::string file = fmt::format("{}/{}", folder, name);
+        if (!folder.empty() && ::access(file.c_str(), X_OK) == 0) {
+            return file;
+        }
+    }
+    return "";
+}
+
+Result<ImageBuilder> find_builder(const Context& context) {
+    std::vector<std::string> problems;
+    for (const std::string name : {"docker", "podman", "buildah"}) {
+        const std::string program = program_on_path(context, name);
+        const std::string problem =
+            program.empty() ? "is not installed"
+                            : builder_problem({program, name == "docker" ? "version" : "info"});
+        if (!problem.empty()) {
+            problems.push_back(name + " " + problem);
+        } else if (name != "docker") {
+            return ImageBuilder{
+                name, {program, "build", "--layers"}, {program, "push", "--tls-verify=false"}
+            };
+        } else if (context.env().variable("DOCKER_BUILDKIT") != "0" &&
+                   builder_problem({program, "buildx", "version"}).empty()) {
+            // Records of the build would give the same image another digest each time.
+            return ImageBuilder{
+                name,
+                {"/usr/bin/env", "BUILDX_NO_DEFAULT_ATTESTATIONS=1", program, "build", "--load"},
+                {program, "push"}
+            };
+        } else {
+            return ImageBuilder{
+                name,
+                {"/usr/bin/env", "DOCKER_BUILDKIT=0", program, "build", "--force-rm"},
+                {program, "push"}
+            };
+        }
+    }
+    return failure(
+        "a Dockerfile needs docker, podman or buildah here, and none answers: {}",
+        fmt::join(problems, "; ")
+    );
+}
+
+/// Its exit code; all that it says is in `log`. It stays in this process's group, and so ends with
+/// it at Ctrl-C.
+Result<int> run_with_log(
+    std::vector<std::string> words, const std::vector<std::string>& more, const std::string& log
+) {
+    words.insert(words.end(), more.begin(), more.end());
+    std::vector<char*> argv;
+    for (std::string& word : words) {
+        argv.push_back(word.data());
+    }
+    argv.push_back(nullptr);
+    posix_spawn_file_actions_t files;
+    ::posix_spawn_file_actions_init(&files);
+    ::posix_spawn_file_actions_addopen(&files, STDIN_FILENO, "/dev/null", O_RDONLY, 0);
+    ::posix_spawn_file_actions_addopen(
+        &files, STDOUT_FILENO, log.c_str(), O_WRONLY | O_CREAT | O_TRUNC, 0600
+    );
+    ::posix_spawn_file_actions_adddup2(&files, STDOUT_FILENO, STDERR_FILENO);
+    pid_t process = 0;
+    const int error = ::posix_spawn(&process, argv[0], &files, nullptr, argv.data(), environ);
+    ::posix_spawn_file_actions_destroy(&files);
+    if (error != 0) {
+        return failure("{} cannot be started: {}", words.front(), std::strerror(error));
+    }
+    int status = 0;
+    while (::waitpid(process, &status, 0) < 0 && errno == EINTR) {
+    }
+    constexpr int kBySignal = 128;
+    return WIFEXITED(status) ? WEXITSTATUS(status) : kBySignal + WTERMSIG(status);
+}
+
+std::string end_of_log(const std::string& log, std::size_t lines) {
+    const std::int64_t from =
+        std::max<std::int64_t>(agent::size_of_file(log).value_or(0) - kBuildLogBytesRead, 0);
+    return last_lines(agent::read_file_part(log, from, kBuildLogBytesRead).value_or(""), lines);
+}
+
+/// A registry on this machine for one push. It acts with the user's token, so it answers only below
+/// a name that others on the machine cannot guess.
+class PushRelay {
+public:
+    PushRelay(const agent::ImageClient& client, const std::string& folder)
+        : client_(client), front_(folder + "/uploads") {}
+
+    /// What the names of images begin with that are pushed here.
+    Result<std::string> open() {
+        const std::string secret = hex_encode(io::random_bytes(16));
+        io::http::ServerOptions options;
+        options.addresses = {"127.0.0.1:0"};
+        options.limits.body_sink_for = std::bind_front(&agent::RegistryFront::body_sink, &front_);
+        const auto serve = [this,
+                            secret](api::Request request, std::shared_ptr<io::http::Responder> to) {
+            if (request.path == "/v2/" || request.path.starts_with("/v2/" + secret + "/")) {
+                front_.serve(
+                    std::move(request), std::move(to), {std::bind_front(&PushRelay::pass_on, this)}
+                );
+            } else {
+                to->respond({404, {}, {}});
+            }
+        };
+        NL_TRY(server_, io::http::HttpServer::start(std::move(options), serve));
+        return fmt::format("{}/{}/", server_->addresses().front(), secret);
+    }
+    /// Afterwards the members below may be read.
+    void close() {
+        server_.reset();
+        front_.stop();
+    }
+
+    /// Bytes that travelled, by digest.
+    Map<std::int64_t> sent;
+    /// The servers' last refusal, in their own words.
+    std::string refusal;
+    /// Of the last manifest, which is the whole image's.
+    std::string digest;
+    std::vector<std::string> layers;
+
+private:
+    Result<api::Response> pass_on(api::Request request) {
+        const std::scoped_lock lock(mutex_);
+        for (api::NameValue& parameter : request.query) {
+            parameter.value = parameter.name == "namespace" ? client_.namespace_ : parameter.value;
+        }
+        const bool writes = request.method == "PUT";
+        const bool is_manifest = writes && request.path.contains("/manifest/");
+        const std::string manifest = is_manifest ? request.body : "";
+        const std::string last = request.path.substr(request.path.rfind('/') + 1);
+        const std::int64_t size = std::ssize(request.body);
+        auto answer = client_.ask(std::move(request));
+        if (!answer || (writes && answer->status != 200)) {
+            refusal = answer ? answer->body : answer.error().message;
+        } else if (const auto parsed = api::parse_manifest(manifest)) {
+            digest = api::digest_of(manifest);
+            for (std::size_t i = 1; i < parsed->layers.size(); ++i) {
+                layers.push_back(parsed->layers[i].digest);
+            }
+        } else if (writes) {
+            sent[last] += size;
+        }
+        return answer;
+    }
+
+    const agent::ImageClient& client_;
+    std::mutex mutex_;
+    agent::RegistryFront front_;
+    std::unique_ptr<io::http::HttpServer> server_;
+};
+
+/// The builder gets a copy, since none can be told to leave out more than .dockerignore says.
+Result<std::string> build_context(const compose::Build& build, const std::string& scratch) {
+    if (build.is_remote) {
+        return build.context;
+    }
+    auto rules = io::read_file(build.dockerfile + ".dockerignore");
+    for (const char* name : {"/.containerignore", "/.dockerignore"}) {
+        rules = rules ? rules : io::read_file(build.context + name);
+    }
+    NL_TRY(const auto entries, list_folder(build.context, "", IgnoreRules(rules.value_or(""))));
+    const std::string copy = scratch + "/context";
+    NL_TRY_VOID(io::make_directories(copy, 0755));
+    NL_TRY_VOID(copy_entries(build.context, entries, copy));
+    return copy;
+}
+
+/// The words after "build", but for tags.
+Result<std::vector<std::string>> build_arguments(
+    const compose::Build& build, const std::string& scratch
+) {
+    NL_TRY(const std::string folder, build_context(build, scratch));
+    std::string dockerfile = build.dockerfile;
+    if (!build.inline_dockerfile.empty()) {
+        dockerfile = scratch + "/Dockerfile";
+        NL_TRY_VOID(io::write_file_atomic(dockerfile, build.inline_dockerfile));
+    } else if (const std::string inside =
+                   folder + dockerfile.substr(std::min(build.context.size(), dockerfile.size()));
+               dockerfile.starts_with(build.context + "/") && io::exists(inside)) {
+        // One from outside gets a new name in the context each time, which `COPY . .` would see.
+        dockerfile = inside;
+    }
+    std::vector<std::string> words = build.flags;
+    words.insert(words.end(), {"-f", dockerfile, folder});
+    return words;
+}
+
+std::string sent_words(const PushRelay& relay) {
+    std::int64_t bytes = 0;
+    for (const auto& [digest, size] : relay.sent) {
+        bytes += size;
+    }
+    const auto count = std::ranges::count_if(relay.layers, [&](const std::string& digest) {
+        return relay.sent.contains(digest);
+    });
+    return fmt::format("Sent {} of {} layers, {}.", count, relay.layers.size(), size_words(bytes));
+}
+
+}  // namespace
+
+Result<agent::ShownManifest> build_and_send(
+    const Context& context,
+    const compose::Build& build,
+    const std::string& name,
+    const agent::ImageClient& client
+) {
+    NL_TRY(const ScratchFolder scratch, ScratchFolder::make());
+    NL_TRY(std::vector<std::string> arguments, build_arguments(build, scratch.path()));
+    NL_TRY(const ImageBuilder builder, find_builder(context));
+    PushRelay relay(client, scratch.path());
+    NL_TRY(const std::string registry, relay.open());
+    const std::string tag = registry + name;
+    // The second name stays, and with it the builder's cache for the next time.
+    arguments.insert(arguments.begin(), {"-t", tag, "-t", "localhost/nomad-lite/" + name});
+
+    const std::string log = scratch.path() + "/log";
+    const WallTime begun = context.env().now();
+    context.env().err(fmt::format(
+        "Building {} ...", build.service.empty() ? "with " + builder.name : build.service
+    ));
+    NL_TRY(const int built, run_with_log(builder.build, arguments, log));
+    if (built != 0) {
+        tell_progress(context, "\n" + end_of_log(log, kBuildLinesShown));
+        return failure("the build failed (exit code {})", built);
+    }
+    context.env().err(fmt::format(" {:.0f} s.", (context.env().now() - begun).seconds()));
+    NL_TRY(const int pushed, run_with_log(builder.push, {tag}, log));
+    static_cast<void>(run_with_log({builder.push.front(), "rmi"}, {tag}, "/dev/null"));
+    relay.close();
+    if (pushed != 0 || relay.digest.empty()) {
+        tell_progress(context, "");
+        if (!relay.refusal.empty()) {
+            return failure("{}", relay.refusal);
+        }
+        return failure(
+            "{} could not push to this command, which it must reach at 127.0.0.1: {}",
+            builder.name,
+            end_of_log(log, 1)
+        );
+    }
+    tell_progress(context, " " + sent_words(relay));
+    return client.manifest(name, relay.digest);
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,198 @@
+#include "cli/deploy/folder_files.h"
+
+#include "agent/images/layer_files.h"
+#include "base/strings.h"
+#include "cli/result.h"
+#include "io/files.h"
+
+#include <fnmatch.h>
+#include <stdlib.h>
+
+#include <algorithm>
+#include <cerrno>
+#include <cstring>
+#include <filesystem>
+#include <span>
+#include <utility>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::size_t kFolderEntriesMax = 200'000;
+constexpr std::int64_t kFirstLineBytes = 128;
+
+using PathParts = std::span<const std::string_view>;
+
+/// Whether the pattern fits the path or a folder above it. "**" is any number of folders.
+bool fits_path(PathParts pattern, PathParts path) {
+    if (pattern.empty() || path.empty()) {
+        return pattern.empty();
+    }
+    if (pattern[0] == "**") {
+        return fits_path(pattern.subspan(1), path) || fits_path(pattern, path.subspan(1));
+    }
+    const bool fits =
+        ::fnmatch(std::string(pattern[0]).c_str(), std::string(path[0]).c_str(), 0) == 0;
+    // "**.log" is at any depth, too.
+    return (fits && fits_path(pattern.subspan(1), path.subspan(1))) ||
+           (pattern[0].starts_with("**") && fits_path(pattern, path.subspan(1)));
+}
+
+bool never_travels(std::string_view name) {
+    return name == ".env" || name == ".git" || name.ends_with(kJobFileEnding);
+}
+
+Result<void> refuse_private_key(const std::string& file, const std::string& shown) {
+    NL_TRY(const Bytes head, agent::read_file_part(file, 0, kFirstLineBytes));
+    const std::string_view line = strings::split(strings::trim_left(head), "\n", 2).front();
+    if ((line.starts_with("-----BEGIN ") && line.contains("PRIVATE KEY")) ||
+        line.starts_with("PuTTY-User-Key-File-")) {
+        return failure(
+            "{} is a private key, and whoever gets the image could read it: name it in "
+            ".dockerignore, and give it to the job with nomad-lite var put",
+            shown
+        );
+    }
+    return {};
+}
+
+Result<void> add_folder_entries(
+    const std::string& folder,
+    const std::string& below,
+    const IgnoreRules& rules,
+    std::vector<FolderEntry>& out
+) {
+    namespace fs = std::filesystem;
+    NL_TRY(const auto names, io::list_directory(folder + "/" + below));
+    for (const std::string& name : names) {
+        const std::string path = below.empty() ? name : below + "/" + name;
+        const std::string file = folder + "/" + path;
+        const bool is_taken = !rules.ignores(path);
+        if (never_travels(name) || (!is_taken && !rules.has_exceptions())) {
+            continue;
+        }
+        std::error_code error;
+        const fs::file_status status = fs::symlink_status(file, error);
+        if (fs::is_directory(status)) {
+            out.push_back({path, FolderEntry::Kind::Folder});
+            const std::size_t count = out.size();
+            const auto added = add_folder_entries(folder, path, rules, out);
+            if (!is_taken && out.size() == count) {
+                out.pop_back();
+            } else if (!added) {
+                return added;
+            }
+        } else if (is_taken && fs::is_symlink(status)) {
+            out.push_back({path, FolderEntry::Kind::Link, 0, false, fs::read_symlink(file, error)});
+        } else if (is_taken && fs::is_regular_file(status)) {
+            NL_TRY_VOID(refuse_private_key(file, path));
+            NL_TRY(const std::int64_t size, agent::size_of_file(file));
+            const bool runs = (status.permissions() & fs::perms::owner_exec) != fs::perms::none;
+            out.push_back({path, FolderEntry::Kind::File, size, runs});
+        }
+        if (out.size() > kFolderEntriesMax) {
+            return failure(
+                "the folder has more than {} files: name what is not needed in .dockerignore",
+                kFolderEntriesMax
+            );
+        }
+    }
+    return {};
+}
+
+}  // namespace
+
+IgnoreRules::IgnoreRules(std::string_view text) {
+    for (std::string_view line : strings::split(text, "\n")) {
+        line = strings::trim(line);
+        const bool is_exception = line.starts_with('!');
+        if (line.empty() || line.starts_with('#')) {
+            continue;
+        }
+        const std::string clean =
+            strings::clean_path(strings::trim(line.substr(is_exception ? 1 : 0)));
+        rules_.push_back({std::string(strings::trim_left(clean, "/")), is_exception});
+    }
+}
+
+bool IgnoreRules::ignores(std::string_view path) const {
+    const auto parts = strings::split(path, "/");
+    bool is_ignored = false;
+    for (const Rule& rule : rules_) {
+        if (fits_path(strings::split(rule.pattern, "/"), parts)) {
+            is_ignored = !rule.is_exception;
+        }
+    }
+    return is_ignored;
+}
+
+bool IgnoreRules::has_exceptions() const {
+    return std::ranges::any_of(rules_, &Rule::is_exception);
+}
+
+Result<std::vector<FolderEntry>> list_folder(
+    const std::string& folder, const std::string& below, const IgnoreRules& rules
+) {
+    std::vector<FolderEntry> out;
+    NL_TRY_VOID(add_folder_entries(folder, below, rules, out));
+    return out;
+}
+
+Result<void> copy_entries(
+    const std::string& folder, const std::vector<FolderEntry>& entries, const std::string& to
+) {
+    namespace fs = std::filesystem;
+    for (const FolderEntry& entry : entries) {
+        const std::string from = folder + "/" + entry.path;
+        const std::string copy = to + "/" + entry.path;
+        std::error_code error;
+        if (entry.kind == FolderEntry::Kind::Folder) {
+            if (fs::create_directory(copy, error)) {
+                fs::permissions(
+                    copy, fs::status(from, error).permissions() | fs::perms::owner_all, error
+                );
+            }
+        } else if (entry.kind == FolderEntry::Kind::Link) {
+            fs::create_symlink(entry.target, copy, error);
+        } else if (fs::create_hard_link(from, copy, error); error) {
+            fs::copy_file(from, copy, error);
+        }
+        if (error) {
+            return failure("{} cannot be copied to {}: {}", entry.path, to, error.message());
+        }
+    }
+    return {};
+}
+
+Result<ScratchFolder> ScratchFolder::make() {
+    std::error_code error;
+    const std::string base = std::filesystem::temp_directory_path(error);
+    std::string path = (error ? "/tmp" : base) + "/nomad-lite-deploy.XXXXXX";
+    if (::mkdtemp(path.data()) == nullptr) {
+        return failure("{} cannot be made: {}", path, std::strerror(errno));
+    }
+    return ScratchFolder(std::move(path));
+}
+
+ScratchFolder::ScratchFolder(ScratchFolder&& other) noexcept
+    : path_(std::exchange(other.path_, {})) {}
+
+ScratchFolder::~ScratchFolder() {
+    std::error_code ignored;
+    if (!path_.empty()) {
+        std::filesystem::remove_all(path_, ignored);
+    }
+}
+
+WorkingIn::WorkingIn(const std::string& folder) {
+    std::error_code ignored;
+    before_ = std::filesystem::current_path(ignored);
+    std::filesystem::current_path(folder, ignored);
+}
+
+WorkingIn::~WorkingIn() {
+    std::error_code ignored;
+    std::filesystem::current_path(before_, ignored);
+}
+
+}  // namespace nl::cli

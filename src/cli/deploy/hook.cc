@@ -1,0 +1,132 @@
+#include "cli/deploy/hook.h"
+
+#include "cli/deploy/words.h"
+#include "cli/requests/connection.h"
+#include "compose/words.h"
+#include "io/files.h"
+
+#include <filesystem>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::string_view kHookMark = "# Written by `nomad-lite deploy -hook`";
+constexpr std::string_view kHookSettings = "nomad-lite.env";
+
+/// After the lines that set `program`, `name` and `ttl`, and the function `deploy`.
+constexpr std::string_view kHookBody = R"sh(
+repository=$(cd "$(git rev-parse --git-dir)" && pwd) || exit 1
+unset GIT_DIR
+. "$repository/hooks/nomad-lite.env"
+main=$(git --git-dir="$repository" symbolic-ref HEAD)
+work=$(mktemp -d) || exit 1
+trap 'rm -rf "$work"' EXIT
+trap 'exit 1' HUP INT PIPE TERM
+
+check_out() {
+  rm -rf "${work:?}/$name" "$work/.index" && mkdir "$work/$name" &&
+    GIT_INDEX_FILE="$work/.index" git -C "$work/$name" --git-dir="$repository" --work-tree=. read-tree --reset -u "$1"
+}
+
+status=0
+while read -r old new ref; do
+  case $ref in refs/heads/*) branch=${ref#refs/heads/} ;; *) continue ;; esac
+  case $new in
+    *[!0]*)
+      if [ "$ref" = "$main" ]; then
+        check_out "$new" && deploy
+      else
+        git --git-dir="$repository" show-ref -q --verify "$main" ||
+          echo "$branch is a preview, since this repository's HEAD is ${main#refs/heads/}. To change that, here: git symbolic-ref HEAD $ref"
+        check_out "$new" && deploy -preview="$branch" -ttl="$ttl"
+      fi ;;
+    *) [ "$ref" = "$main" ] || { check_out "$old" && deploy -preview="$branch" -ttl=0; } ;;
+  esac </dev/null || status=1
+done
+exit $status
+)sh";
+
+/// A push comes without the environment of whoever wrote the hook.
+std::string hook_settings(const Context& context) {
+    const auto [http, api] = connection_of(context);
+    const auto whole = [](const std::string& path) {
+        std::error_code ignored;
+        return path.empty() ? path : std::filesystem::absolute(path, ignored).string();
+    };
+    const auto given = [&](const char* flag, const char* variable) {
+        return context.flags().given(flag) || context.env().variable(variable).has_value();
+    };
+    // What this machine's own agent tells every command is not copied: it may change.
+    const bool is_named = given("address", "NOMAD_ADDR");
+    const std::pair<const char*, std::string> settings[] = {
+        {"NOMAD_ADDR", is_named ? http.address : ""},
+        {"NOMAD_CACERT", is_named ? whole(http.ca_cert) : ""},
+        {"NOMAD_CAPATH", whole(http.ca_path)},
+        {"NOMAD_CLIENT_CERT", whole(http.client_cert)},
+        {"NOMAD_CLIENT_KEY", whole(http.client_key)},
+        {"NOMAD_TLS_SERVER_NAME", http.tls_server_name},
+        {"NOMAD_SKIP_VERIFY", http.tls_skip_verify ? "true" : ""},
+        {"NOMAD_REGION", api.region},
+        {"NOMAD_NAMESPACE", api.namespace_},
+        {"NOMAD_TOKEN", given("token", "NOMAD_TOKEN") ? api.token : ""},
+        {"NOMAD_HTTP_AUTH", api.basic_auth},
+        {"DOCKER_HOST", context.env().variable("DOCKER_HOST").value_or("")},
+    };
+    std::string text = "# How post-receive reaches the cluster.\n";
+    for (const auto& [name, value] : settings) {
+        text +=
+            value.empty() ? "" : fmt::format("export {}={}\n", name, compose::shell_word(value));
+    }
+    return text;
+}
+
+}  // namespace
+
+Result<void> write_hook(const Context& context, const std::string& repository) {
+    if (!io::exists(repository + "/HEAD") || !io::exists(repository + "/objects")) {
+        return failure("{0} is no bare git repository. Make one: git init --bare {0}", repository);
+    }
+    const std::string hooks = repository + "/hooks/";
+    const std::string file = hooks + "post-receive";
+    if (const auto there = io::read_file(file); there && !there->contains(kHookMark)) {
+        return failure(
+            "{} is there already, and was not written by this command: move it away first", file
+        );
+    }
+    std::error_code ignored;
+    std::filesystem::path folder = std::filesystem::canonical(repository, ignored);
+    folder = folder.filename() == ".git" ? folder.parent_path() : folder;
+    const std::string name = context.flags().given("name")  ? context.text("name")
+                             : folder.extension() == ".git" ? folder.stem().string()
+                                                            : folder.filename().string();
+    const std::string job_file = context.text("file");
+    const std::string script = fmt::format(
+        "#!/bin/sh\n{}: deploys the branch that HEAD names, and others as previews.\n"
+        "program={}\nname={}\nttl={}\n"
+        "deploy() {{ (cd \"$work/$name\" && \"$program\" deploy{}{} \"$@\"); }}\n{}",
+        kHookMark,
+        compose::shell_word(std::filesystem::read_symlink("/proc/self/exe", ignored).string()),
+        compose::shell_word(as_label(name).empty() ? "app" : as_label(name)),
+        to_string(context.flags().duration("ttl")),
+        job_file.empty() ? "" : " -file " + compose::shell_word(job_file),
+        context.on("compose") ? " -compose" : "",
+        kHookBody
+    );
+    NL_TRY_VOID(io::make_directories(hooks, 0755));
+    NL_TRY_VOID(
+        io::write_file_atomic(hooks + std::string(kHookSettings), hook_settings(context), 0600)
+    );
+    NL_TRY_VOID(io::write_file_atomic(file, script, 0755));
+    tell_progress(
+        context,
+        fmt::format(
+            "Wrote {}, and beside it {} with the way to the cluster. A push now deploys; other "
+            "branches than HEAD become previews.",
+            file,
+            kHookSettings
+        )
+    );
+    return {};
+}
+
+}  // namespace nl::cli

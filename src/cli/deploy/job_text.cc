@@ -1,0 +1,146 @@
+// The job file that `deploy` writes: plain HCL, short enough to be read.
+
+#include "base/check.h"
+#include "cli/deploy/application.h"
+#include "compose/hcl_text.h"
+#include "compose/publishing.h"
+#include "compose/words.h"
+#include "hcl/syntax/format.h"
+
+namespace nl::cli {
+namespace {
+
+using compose::HclBody;
+
+/// By the job's id and not by its name in this file: a preview has secrets of its own.
+constexpr const char* kSecretsTemplate =
+    R"(template { # secrets: nomad-lite var put nomad/jobs/NAME NAME=value
+destination = "secrets/env"
+env = true
+CHANGE_MODE
+data = <<-END
+          {{ $own := printf "nomad/jobs/%s" JOB_ID }}{{ if nomadVarExists $own }}{{ range $name, $value := nomadVar $own }}{{ $name }}={{ $value | toJSON }}
+          {{ end }}{{ end }}
+          END
+}
+)";
+
+std::string secrets_template(const Wishes& wishes) {
+    const bool is_periodic = !wishes.schedule.empty();
+    std::string text = kSecretsTemplate;
+    const auto fill = [&text](std::string_view mark, const std::string& with) {
+        text.replace(text.find(mark), mark.size(), with);
+    };
+    fill("JOB_ID", is_periodic ? "(env \"NOMAD_JOB_PARENT_ID\")" : "(env \"NOMAD_JOB_ID\")");
+    fill("CHANGE_MODE", is_periodic ? "change_mode = \"noop\"" : "change_mode = \"rollout\"");
+    fill("NAME", wishes.name);
+    return text;
+}
+
+void set_command(const Application& application, HclBody& config) {
+    const std::string& line = application.command;
+    auto words = compose::split_words(line).value_or(std::vector<std::string>());
+    const bool is_one_command = line.find_first_of(";&|()\n") == std::string::npos &&
+                                !words.empty() && !words.front().contains('=');
+    if (!is_one_command || line.find_first_of("$<>*?`~") != std::string::npos) {
+        // With exec the program itself hears that it is to end.
+        words = {"/bin/sh", "-c", is_one_command ? "exec " + line : line};
+    } else if (application.kind == Application::Kind::Program && words.front().contains('/') &&
+               !words.front().starts_with('/')) {
+        words.front() = "local/" + words.front().substr(words.front().starts_with("./") ? 2 : 0);
+    }
+    config.set_text("command", words.front());
+    config.set_list("args", {words.begin() + 1, words.end()});
+}
+
+void add_application_task(const Application& application, bool listens, HclBody& task) {
+    const bool is_container = application.kind == Application::Kind::Container;
+    const bool is_site = application.kind == Application::Kind::Site;
+    task.set_text("driver", is_container ? "docker" : is_site ? "static" : "exec");
+    HclBody& config = task.block("config");
+    if (is_container) {
+        config.set("image", "var.image");
+        config.set_list(
+            "ports", listens ? std::vector<std::string>{"http"} : std::vector<std::string>{}
+        );
+    } else {
+        HclBody& artifact = task.block("artifact");
+        artifact.set("source", "\"image::${var.image}\"");
+        artifact.set_text("destination", "local");
+    }
+    if (is_site) {
+        config.set_text("root", application.root.empty() ? "local" : "local/" + application.root);
+        config.set_text("port", "http");
+        config.comment("fallback = \"index.html\" # for a single-page application");
+        HclBody& resources = task.block("resources");
+        resources.set("cpu", "50");
+        resources.set("memory", "64");
+        return;
+    }
+    if (!application.command.empty()) {
+        set_command(application, config);
+    }
+    if (!is_container) {
+        config.set_text("work_dir", "/local");
+    }
+    if (listens) {
+        task.block("env").set(
+            "PORT",
+            is_container ? fmt::format("\"{}\"", application.port) : "\"${NOMAD_PORT_http}\""
+        );
+    }
+}
+
+void add_application_service(
+    const Application& application, const Wishes& wishes, bool listens, HclBody& group
+) {
+    const bool is_fixed =
+        application.kind != Application::Kind::Container && wishes.port.value_or(0) > 0;
+    if (listens) {
+        HclBody& port = group.block("network").block("port", {"http"});
+        if (is_fixed) {
+            port.set("static", fmt::format("{}", *wishes.port));
+        } else if (application.port > 0) {
+            port.set("to", fmt::format("{} # {}", application.port, application.port_source));
+        }
+        compose::add_web_service(group, wishes.name, "http", wishes.host, wishes.health);
+    }
+    compose::set_replacement(group.block("update"), listens && !is_fixed);
+}
+
+}  // namespace
+
+std::string job_file_text(const Application& application, const Wishes& wishes) {
+    constexpr std::string_view kSecretsMark = "# SECRETS\n";
+    const bool is_periodic = !wishes.schedule.empty();
+    const bool is_site = application.kind == Application::Kind::Site;
+    const bool listens = !is_periodic && (is_site || wishes.port != 0);
+    HclBody file;
+    HclBody& job = file.block("job", {wishes.name});
+    if (is_periodic) {
+        job.set_text("type", "batch");
+        HclBody& periodic = job.block("periodic");
+        periodic.set_list("crons", {wishes.schedule});
+        periodic.set_text("time_zone", "UTC");
+        periodic.set("prohibit_overlap", "true");
+    }
+    const std::string part = listens ? "web" : "main";
+    HclBody& group = job.block("group", {part});
+    if (!is_periodic) {
+        add_application_service(application, wishes, listens, group);
+    }
+    HclBody& task = group.block("task", {part});
+    add_application_task(application, listens, task);
+    task.comment("SECRETS");
+
+    std::string text = file.str();
+    text.replace(
+        text.rfind(kSecretsMark), kSecretsMark.size(), is_site ? "" : secrets_template(wishes)
+    );
+    hcl::Diagnostics mistakes;
+    text = hcl::format(compose::image_variables_text({"image"}) + text, 0, mistakes);
+    NL_ASSERT(!mistakes.has_errors());
+    return text;
+}
+
+}  // namespace nl::cli

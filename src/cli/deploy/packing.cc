@@ -1,0 +1,210 @@
+#include "cli/deploy/packing.h"
+
+#include "agent/images/layer_files.h"
+#include "cli/deploy/words.h"
+#include "drivers/artifacts/extract.h"
+#include "io/files.h"
+
+#include <archive.h>
+#include <archive_entry.h>
+#include <elf.h>
+
+#include <cstring>
+#include <map>
+#include <set>
+
+namespace nl::cli {
+namespace {
+
+// Large files have layers of their own, so that they do not travel with a change to a small one.
+// Together they are fewer than the 127 that engines take.
+constexpr std::int64_t kLargeFileBytes = 64 << 10;
+constexpr std::uint32_t kSmallFileLayers = 64;
+constexpr std::uint32_t kLargeFileLayers = 48;
+
+using ArchiveWriter = std::unique_ptr<archive, decltype(&archive_write_free)>;
+using ArchiveEntry = std::unique_ptr<archive_entry, decltype(&archive_entry_free)>;
+
+std::uint32_t layer_number(const FolderEntry& entry) {
+    const std::uint32_t hash = crc32c(entry.path);
+    return entry.size < kLargeFileBytes ? hash % kSmallFileLayers
+                                        : kSmallFileLayers + hash % kLargeFileLayers;
+}
+
+std::unexpected<Error> packing_failure(archive* writer, const std::string& path) {
+    const char* said = archive_error_string(writer);
+    return failure(
+        "{} cannot be packed: {}", path, said == nullptr ? "it has changed meanwhile" : said
+    );
+}
+
+Result<void> copy_into(archive* writer, const std::string& file, std::int64_t size) {
+    for (std::int64_t at = 0; at < size; at += api::kImagePieceBytes) {
+        const std::int64_t count = std::min(api::kImagePieceBytes, size - at);
+        NL_TRY(const Bytes piece, agent::read_file_part(file, at, count));
+        if (archive_write_data(writer, piece.data(), piece.size()) != count) {
+            return packing_failure(writer, file);
+        }
+    }
+    return {};
+}
+
+/// Without owners and times.
+Result<void> write_tar(
+    const std::string& folder,
+    const std::vector<const FolderEntry*>& entries,
+    const std::string& tar
+) {
+    const ArchiveWriter writer(archive_write_new(), archive_write_free);
+    archive_write_set_format_gnutar(writer.get());
+    archive_write_set_bytes_in_last_block(writer.get(), 1);
+    if (archive_write_open_filename(writer.get(), tar.c_str()) != ARCHIVE_OK) {
+        return packing_failure(writer.get(), tar);
+    }
+    for (const FolderEntry* entry : entries) {
+        const bool is_file = entry->kind == FolderEntry::Kind::File;
+        const bool is_link = entry->kind == FolderEntry::Kind::Link;
+        const ArchiveEntry header(archive_entry_new(), archive_entry_free);
+        archive_entry_set_pathname(header.get(), entry->path.c_str());
+        archive_entry_set_mode(
+            header.get(),
+            is_file ? S_IFREG | (entry->is_program ? 0755 : 0644)
+                    : (is_link ? S_IFLNK : S_IFDIR) | 0755
+        );
+        archive_entry_set_size(header.get(), entry->size);
+        if (is_link) {
+            archive_entry_set_symlink(header.get(), entry->target.c_str());
+        }
+        if (archive_write_header(writer.get(), header.get()) < ARCHIVE_WARN) {
+            return packing_failure(writer.get(), entry->path);
+        }
+        NL_TRY_VOID(copy_into(writer.get(), folder + "/" + entry->path, entry->size));
+    }
+    return archive_write_close(writer.get()) == ARCHIVE_OK ? Result<void>()
+                                                           : packing_failure(writer.get(), tar);
+}
+
+Result<void> write_gzip(const std::string& file, const std::string& to) {
+    NL_TRY(const std::int64_t size, agent::size_of_file(file));
+    const ArchiveWriter writer(archive_write_new(), archive_write_free);
+    archive_write_set_format_raw(writer.get());
+    archive_write_add_filter_gzip(writer.get());
+    archive_write_set_filter_option(writer.get(), "gzip", "timestamp", nullptr);
+    archive_write_set_bytes_in_last_block(writer.get(), 1);
+    const ArchiveEntry header(archive_entry_new(), archive_entry_free);
+    archive_entry_set_mode(header.get(), S_IFREG);
+    if (archive_write_open_filename(writer.get(), to.c_str()) != ARCHIVE_OK ||
+        archive_write_header(writer.get(), header.get()) != ARCHIVE_OK) {
+        return packing_failure(writer.get(), to);
+    }
+    NL_TRY_VOID(copy_into(writer.get(), file, size));
+    return archive_write_close(writer.get()) == ARCHIVE_OK ? Result<void>()
+                                                           : packing_failure(writer.get(), to);
+}
+
+std::string architecture_of_programs(
+    const std::string& folder, const std::vector<FolderEntry>& entries
+) {
+    const std::map<int, const char*> known{
+        {EM_X86_64, "amd64"}, {EM_AARCH64, "arm64"}, {EM_RISCV, "riscv64"}
+    };
+    std::set<std::string> found;
+    for (const FolderEntry& entry : entries) {
+        Elf64_Ehdr header{};
+        const Bytes head =
+            entry.is_program
+                ? agent::read_file_part(folder + "/" + entry.path, 0, sizeof header).value_or("")
+                : "";
+        if (head.size() == sizeof header && head.starts_with(ELFMAG)) {
+            std::memcpy(&header, head.data(), sizeof header);
+            found.insert(known.contains(header.e_machine) ? known.at(header.e_machine) : "");
+        }
+    }
+    return found.size() == 1 ? *found.begin() : "";
+}
+
+/// Sends files, and counts what travelled.
+struct LayerSender {
+    const agent::ImageClient& client;
+    std::int64_t sent{};
+
+    /// Its descriptor for a manifest.
+    Result<Value> send(const std::string& file, const char* media_type) {
+        NL_TRY(const std::string digest, agent::digest_of_file(file));
+        NL_TRY(const std::int64_t size, agent::size_of_file(file));
+        NL_TRY(const bool has_travelled, client.send_layer(digest, file));
+        sent += has_travelled ? size : 0;
+        return Value::Map{{"mediaType", media_type}, {"digest", digest}, {"size", size}};
+    }
+};
+
+}  // namespace
+
+Result<SentImage> pack_and_send(
+    const std::string& folder,
+    const std::vector<FolderEntry>& entries,
+    bool runs,
+    const std::string& name,
+    const agent::ImageClient& client
+) {
+    std::map<std::uint32_t, std::vector<const FolderEntry*>> groups;
+    std::int64_t files = 0;
+    std::int64_t bytes = 0;
+    for (const FolderEntry& entry : entries) {
+        if (entry.kind == FolderEntry::Kind::Link &&
+            !drivers::link_stays_inside(entry.path, entry.target)) {
+            return failure(
+                "{} is a link to {}, which a node does not get: put the file there, or name the "
+                "link in .dockerignore",
+                entry.path,
+                entry.target
+            );
+        }
+        groups[layer_number(entry)].push_back(&entry);
+        files += entry.kind == FolderEntry::Kind::Folder ? 0 : 1;
+        bytes += entry.size;
+    }
+    NL_TRY(const ScratchFolder scratch, ScratchFolder::make());
+    const std::string plain = scratch.path() + "/plain";
+    const std::string packed = scratch.path() + "/packed";
+    LayerSender sender{client};
+    Value::List layers;
+    Value::List contents;
+    for (const auto& [number, group] : groups) {
+        NL_TRY_VOID(write_tar(folder, group, plain));
+        NL_TRY_VOID(write_gzip(plain, packed));
+        NL_TRY(contents.emplace_back(), agent::digest_of_file(plain));
+        NL_TRY(
+            layers.emplace_back(),
+            sender.send(packed, "application/vnd.oci.image.layer.v1.tar+gzip")
+        );
+    }
+    const std::string architecture = runs ? architecture_of_programs(folder, entries) : "";
+    const Value::Map configuration{
+        {"architecture", architecture.empty() ? "unknown" : architecture},
+        {"os", "linux"},
+        {"rootfs", Value::Map{{"type", "layers"}, {"diff_ids", std::move(contents)}}},
+    };
+    NL_TRY_VOID(io::write_file_atomic(plain, write_json(configuration, JsonStyle::Compact)));
+    NL_TRY(Value config, sender.send(plain, "application/vnd.oci.image.config.v1+json"));
+    const Value::Map manifest{
+        {"schemaVersion", 2},
+        {"mediaType", std::string(api::kOciManifest)},
+        {"config", std::move(config)},
+        {"layers", std::move(layers)},
+    };
+    SentImage out;
+    NL_TRY(
+        out.manifest, client.put_manifest(name, "latest", write_json(manifest, JsonStyle::Compact))
+    );
+    out.words = fmt::format(
+        "Packed {} file{}, {}; sent {}.",
+        files,
+        files == 1 ? "" : "s",
+        size_words(bytes),
+        size_words(sender.sent)
+    );
+    return out;
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,270 @@
+#include "cli/deploy/preview.h"
+
+#include "base/strings.h"
+#include "cli/deploy/words.h"
+
+#include <algorithm>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::size_t kHostLabelMax = 63;
+/// So that "nomad/jobs/ID" is a variable's path.
+constexpr std::size_t kPreviewIdMax = 117;
+
+/// The objects in a list, to be changed; a block that stands alone is one.
+std::vector<Value::Map*> objects_in(Value::Map& parent, std::string_view key) {
+    std::vector<Value::Map*> out;
+    const auto at = parent.find(key);
+    if (at != parent.end() && at->second.as_map() != nullptr) {
+        out.push_back(at->second.as_map());
+    } else if (at != parent.end() && at->second.as_list() != nullptr) {
+        for (Value& item : *at->second.as_list()) {
+            if (item.as_map() != nullptr) {
+                out.push_back(item.as_map());
+            }
+        }
+    }
+    return out;
+}
+
+Doc field_of(const Value::Map& object, std::string_view key) {
+    const auto at = object.find(key);
+    return at == object.end() ? Doc() : Doc(at->second);
+}
+
+class PreviewMaker {
+public:
+    PreviewMaker(std::string job, std::string id, std::string host)
+        : job_(std::move(job)), id_(std::move(id)), host_(std::move(host)) {}
+
+    Result<void> change(Value::Map& job) {
+        for (Value::Map* group : objects_in(job, "TaskGroups")) {
+            change_services(*group);
+            for (Value::Map* task : objects_in(*group, "Tasks")) {
+                change_services(*task);
+            }
+        }
+        for (Value::Map* group : objects_in(job, "TaskGroups")) {
+            NL_TRY_VOID(change_group(*group));
+        }
+        return {};
+    }
+
+private:
+    /// Services of one name share their requests, so each gets another.
+    void change_services(Value::Map& owner) {
+        for (Value::Map* service : objects_in(owner, "Services")) {
+            const std::string name = field_of(*service, "Name").text();
+            // Those without one, or with ${JOB} in it, are named after the job already.
+            if (!name.empty() && !name.contains("${JOB}") && !name.contains("${BASE}")) {
+                const std::string whole = name == job_ ? id_ : id_ + "-" + name;
+                services_[name] =
+                    whole.size() <= kHostLabelMax
+                        ? whole
+                        : fmt::format(
+                              "{}-{:08x}", as_label(whole, kHostLabelMax - 9), crc32c(whole)
+                          );
+                (*service)["Name"] = services_[name];
+            }
+            Value::List kept;
+            for (Value::Map* publish : objects_in(*service, "Publish")) {
+                if (takes_host(*publish)) {
+                    (*publish)["Hosts"] = Value::List{Value(host_)};
+                    kept.emplace_back(*publish);
+                }
+            }
+            (*service)["Publish"] = std::move(kept);
+            // Load balancers read them, and would send it the job's own visitors.
+            service->erase("Tags");
+            service->erase("CanaryTags");
+        }
+    }
+
+    /// The preview's one name stands for the first that the job has, with all its paths.
+    bool takes_host(const Value::Map& publish) {
+        if (host_.empty() || field_of(publish, "Port").integer() != 0) {
+            return false;
+        }
+        const Value::List& hosts = field_of(publish, "Hosts").list();
+        if (!first_host_) {
+            first_host_ = hosts.empty() ? Value() : hosts.front();
+        }
+        return hosts.empty() ? first_host_->is_null() : std::ranges::count(hosts, *first_host_) > 0;
+    }
+
+    Result<void> change_group(Value::Map& group) {
+        if (field_of(group, "Count").integer() > 1) {
+            group["Count"] = 1;
+        }
+        group.erase("Scaling");
+        for (Value::Map* update : objects_in(group, "Update")) {
+            if (field_of(*update, "Canary").integer() > 1) {
+                (*update)["Canary"] = 1;
+            }
+        }
+        const auto tasks = objects_in(group, "Tasks");
+        const bool has_containers = std::ranges::all_of(tasks, [](const Value::Map* task) {
+            return field_of(*task, "Config")["image"].text() != "";
+        });
+        free_ports(group, has_containers);
+        for (Value::Map* task : tasks) {
+            for (Value::Map* resources : objects_in(*task, "Resources")) {
+                free_ports(*resources, false);
+            }
+            change_texts(*task);
+            for (Value::Map* config : objects_in(*task, "Config")) {
+                change_container_volumes(*config);
+            }
+            NL_TRY_VOID(replace_volume_mounts(*task, field_of(group, "Volumes")));
+        }
+        for (Value::Map* volumes : objects_in(group, "Volumes")) {
+            std::erase_if(*volumes, [](const auto& entry) {
+                return !Doc(entry.second)["ReadOnly"].flag();
+            });
+        }
+        return {};
+    }
+
+    static void free_ports(Value::Map& owner, bool are_mapped) {
+        for (Value::Map* network : objects_in(owner, "Networks")) {
+            const std::string mode = field_of(*network, "Mode").text();
+            Value::List ports = field_of(*network, "DynamicPorts").list();
+            for (Value::Map* port : objects_in(*network, "ReservedPorts")) {
+                if ((are_mapped || (!mode.empty() && mode != "host")) &&
+                    field_of(*port, "To").integer() == 0) {
+                    (*port)["To"] = field_of(*port, "Value").integer();
+                }
+                (*port)["Value"] = 0;
+                ports.emplace_back(*port);
+            }
+            (*network)["DynamicPorts"] = std::move(ports);
+            network->erase("ReservedPorts");
+        }
+    }
+
+    /// Where templates and secrets name the job's variables and services.
+    void change_texts(Value::Map& task) const {
+        const std::string from = "nomad/jobs/" + job_;
+        const std::string to = "nomad/jobs/" + id_;
+        for (Value::Map* one : objects_in(task, "Templates")) {
+            std::string text = field_of(*one, "EmbeddedTmpl").text();
+            for (const char* end : {"\"", "`", "/"}) {
+                text = strings::replace_all(text, from + end, to + end);
+            }
+            for (const auto& [before, after] : services_) {
+                text = strings::replace_all(
+                    text, fmt::format("ervice \"{}\"", before), fmt::format("ervice \"{}\"", after)
+                );
+            }
+            (*one)["EmbeddedTmpl"] = std::move(text);
+        }
+        for (Value::Map* secret : objects_in(task, "Secrets")) {
+            const std::string path = field_of(*secret, "Path").text();
+            if (path == from || path.starts_with(from + "/")) {
+                (*secret)["Path"] = to + path.substr(from.size());
+            }
+        }
+    }
+
+    /// A folder of the allocation, as a container's task names it.
+    static std::string own_folder(std::string_view name) {
+        return "../alloc/data/" + as_label(name);
+    }
+
+    void change_container_volumes(Value::Map& config) const {
+        for (const char* key : {"mount", "mounts"}) {
+            for (Value::Map* mount : objects_in(config, key)) {
+                const std::string source = field_of(*mount, "source").text();
+                const std::string type = field_of(*mount, "type").text_or("volume");
+                if (type == "volume" && !source.empty()) {
+                    (*mount)["source"] = id_ + "_" + source;
+                    // They could lead to the job's own data.
+                    mount->erase("volume_options");
+                } else if (type == "bind" && source.starts_with('/') &&
+                           !field_of(*mount, "readonly").flag()) {
+                    (*mount)["type"] = "volume";
+                    (*mount)["source"] = id_ + "_" + as_label(source);
+                    mount->erase("bind_options");
+                }
+            }
+        }
+        const bool are_named = !field_of(config, "volume_driver").text().empty();
+        Value::List volumes;
+        for (const Value& volume : field_of(config, "volumes").list()) {
+            const std::string text = Doc(volume).text();
+            const auto parts = strings::split(text, ":");
+            const bool is_written =
+                parts.size() < 3 || std::ranges::count(strings::split(parts[2], ","), "ro") == 0;
+            volumes.emplace_back(
+                text.starts_with('/')
+                    ? (is_written ? own_folder(parts[0]) + text.substr(parts[0].size()) : text)
+                : are_named ? id_ + "_" + text
+                            : text
+            );
+        }
+        if (!volumes.empty()) {
+            config["volumes"] = std::move(volumes);
+        }
+    }
+
+    static Result<void> replace_volume_mounts(Value::Map& task, Doc volumes) {
+        Value::List kept;
+        for (const Value::Map* mount : objects_in(task, "VolumeMounts")) {
+            const std::string name = field_of(*mount, "Volume").text();
+            if (volumes[name]["ReadOnly"].flag()) {
+                kept.emplace_back(*mount);
+                continue;
+            }
+            const std::string driver = field_of(task, "Driver").text();
+            if (driver != "docker" && driver != "podman") {
+                return failure(
+                    "a preview must not write to the volume {}, and with the driver {} it cannot "
+                    "get "
+                    "another: use -file with a job that has none",
+                    name,
+                    driver
+                );
+            }
+            for (Value::Map* config : objects_in(task, "Config")) {
+                Value::List binds = field_of(*config, "volumes").list();
+                binds.emplace_back(own_folder(name) + ":" + field_of(*mount, "Destination").text());
+                (*config)["volumes"] = std::move(binds);
+            }
+        }
+        task["VolumeMounts"] = std::move(kept);
+        return {};
+    }
+
+    std::string job_;
+    std::string id_;
+    std::string host_;
+    std::optional<Value> first_host_;
+    StringMap services_;
+};
+
+}  // namespace
+
+std::string preview_id(std::string_view job, std::string_view branch) {
+    return as_label(fmt::format("{}-{}", job, branch), kPreviewIdMax);
+}
+
+Result<Value> preview_job(
+    Value job, const std::string& id, const std::string& domain, Duration ttl
+) {
+    const std::string original = Doc(job)["ID"].text();
+    Value::Map& fields = *job.as_map();
+    Value::Map meta = Doc(job)["Meta"].map();
+    meta[kPreviewOf] = original;
+    fields["Meta"] = std::move(meta);
+    fields["ID"] = id;
+    fields["Name"] = id;
+    fields["TTL"] = ttl.ns;
+    PreviewMaker maker(
+        original, id, domain.empty() ? "" : as_label(id, kHostLabelMax) + "." + domain
+    );
+    NL_TRY_VOID(maker.change(fields));
+    return job;
+}
+
+}  // namespace nl::cli

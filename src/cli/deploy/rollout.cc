@@ -1,0 +1,446 @@
+#include "cli/deploy/rollout.h"
+
+#include "cli/follow/failure.h"
+
+#include <algorithm>
+#include <set>
+
+namespace nl::cli {
+namespace {
+
+constexpr Duration kRolloutLook = milliseconds(150);
+/// How long a version may wait for a node, listen at another port than its file says, or refuse its
+/// check.
+constexpr Duration kRolloutPatience = seconds(10);
+/// For servers that choose a new leader.
+constexpr Duration kServersAwayMax = seconds(30);
+constexpr std::int64_t kRestartsMax = 3;
+constexpr std::size_t kTaskLinesShown = 20;
+
+bool is_wanted_and_runs(Doc alloc) {
+    return alloc["ClientStatus"].text() == "running" && alloc["DesiredStatus"].text() == "run";
+}
+
+std::string why_unplaced(Doc groups) {
+    std::set<std::string> reasons;
+    for (const auto& [group, metric] : groups.map()) {
+        for (const char* kind : {"ConstraintFiltered", "DimensionExhausted"}) {
+            for (const auto& [reason, count] : Doc(metric)[kind].map()) {
+                reasons.insert(reason);
+            }
+        }
+        if (!Doc(metric)["QuotaExhausted"].list().empty()) {
+            reasons.insert("quota");
+        }
+    }
+    return reasons.empty() ? "no node is ready" : fmt::format("{}", fmt::join(reasons, ", "));
+}
+
+class VersionFollower {
+public:
+    VersionFollower(
+        const Context& context, Api& api, const JobFile& file, const DeployedVersion& deployed
+    )
+        : context_(context), api_(api), file_(file), deployed_(deployed), begun_(now()) {}
+
+    Result<void> follow() {
+        WallTime answered = now();
+        while (true) {
+            if (const auto read = read_state()) {
+                answered = now();
+                NL_TRY(const bool has_ended, look());
+                if (has_ended) {
+                    return {};
+                }
+            } else if (read.error().code == ErrorCode::PermissionDenied ||
+                       read.error().code == ErrorCode::NotFound ||
+                       now() - answered > kServersAwayMax) {
+                return failure_of(
+                    read.error(), "the version is registered, but cannot be followed"
+                );
+            }
+            context_.env().sleep(now() - begun_ < kRolloutPatience ? kRolloutLook : seconds(1));
+        }
+    }
+
+private:
+    WallTime now() const { return context_.env().now(); }
+
+    /// Whether `what` has been so for that long; `holds` says whether it is now.
+    bool has_lasted(const std::string& what, bool holds, Duration time) {
+        if (!holds) {
+            since_.erase(what);
+            return false;
+        }
+        return now() - since_.try_emplace(what, now()).first->second >= time;
+    }
+
+    Result<void> read_state() {
+        // First: once an evaluation has ended, the rest shows what it made.
+        NL_TRY(evaluations_, api_.get_newest_first({"job", deployed_.job, "evaluations"}));
+        NL_TRY(job_, api_.get({"job", deployed_.job}));
+        NL_TRY(
+            const Value deployments, api_.get_newest_first({"job", deployed_.job, "deployments"})
+        );
+        const auto& all = Doc(deployments).list();
+        const auto own = std::ranges::find(all, deployed_.version, [](Doc one) {
+            return one["JobVersion"].integer();
+        });
+        deployment_ = own == all.end() ? Value() : *own;
+        NL_TRY(const Value allocs, api_.get({"job", deployed_.job, "allocations"}));
+        allocs_.clear();
+        for (const Value& alloc : Doc(allocs).list()) {
+            if (Doc(alloc)["JobVersion"].integer() == deployed_.version) {
+                allocs_.push_back(alloc);
+            }
+        }
+        return {};
+    }
+
+    Result<bool> look() {
+        const Doc deployment(deployment_);
+        const std::string status = deployment["Status"].text();
+        if (status == "successful" || status == "paused" || awaits_promotion()) {
+            return tell_healthy(status);
+        }
+        for (const Value& alloc : allocs_) {
+            if (const std::string problem = problem_of(alloc); !problem.empty()) {
+                return give_up(problem);
+            }
+        }
+        if (status == "failed" || status == "cancelled") {
+            return failure(
+                "version {} did not come up: {}",
+                deployed_.version,
+                deployment["StatusDescription"].text()
+            );
+        }
+        if (Doc(job_)["Version"].integer() != deployed_.version) {
+            return failure("version {} was replaced by somebody else's", deployed_.version);
+        }
+        const auto& evaluations = Doc(evaluations_).list();
+        const auto any_is = [&](std::string_view wanted) {
+            return std::ranges::any_of(evaluations, [&](Doc one) {
+                return one["Status"].text() == wanted && read_time(one["WaitUntil"]).is_zero();
+            });
+        };
+        const bool is_idle = deployment.is_null() && !any_is("pending");
+        const auto unplaced = std::ranges::find_if(evaluations, [&](Doc one) {
+            return !one["FailedTGAllocs"].map().empty() &&
+                   (any_is("blocked") ||
+                    (is_idle && allocs_.empty() && one["ID"].text() == deployed_.evaluation));
+        });
+        if (has_lasted("unplaced", unplaced != evaluations.end(), kRolloutPatience)) {
+            return no_place(why_unplaced(Doc(*unplaced)["FailedTGAllocs"]));
+        }
+        // Without an update block there is no deployment, and nobody judges health.
+        if (is_idle && unplaced == evaluations.end() &&
+            std::ranges::none_of(allocs_, [](Doc alloc) {
+                return alloc["ClientStatus"].text() == "pending";
+            })) {
+            tell_progress(
+                context_,
+                fmt::format(
+                    "{}: {} started after {}.",
+                    title(),
+                    allocs_.size(),
+                    seconds_words(now() - begun_)
+                )
+            );
+            return true;
+        }
+        return false;
+    }
+
+    std::string title() const {
+        return fmt::format("{}, version {}", deployed_.job, deployed_.version);
+    }
+
+    bool awaits_promotion() const {
+        bool is_manual = false;
+        for (const auto& [name, item] : Doc(deployment_)["TaskGroups"].map()) {
+            const Doc group(item);
+            if (group["DesiredCanaries"].integer() > 0 && !group["Promoted"].flag()) {
+                if (group["HealthyAllocs"].integer() < group["DesiredCanaries"].integer()) {
+                    return false;
+                }
+                is_manual = is_manual || !group["AutoPromote"].flag();
+            }
+        }
+        return is_manual && Doc(deployment_)["Status"].text() == "running";
+    }
+
+    bool tell_healthy(const std::string& status) const {
+        std::int64_t healthy = 0;
+        std::int64_t desired = 0;
+        for (const auto& [name, group] : Doc(deployment_)["TaskGroups"].map()) {
+            healthy += Doc(group)["HealthyAllocs"].integer();
+            desired += Doc(group)["DesiredTotal"].integer();
+        }
+        const std::string next = status == "successful"
+                                     ? ""
+                                     : fmt::format(
+                                           " The rest waits for: nomad-lite deployment {} {}",
+                                           status == "paused" ? "resume" : "promote",
+                                           short_id(Doc(deployment_)["ID"].text(), IdLength::Short)
+                                       );
+        tell_progress(
+            context_,
+            fmt::format(
+                "{}: {} of {} healthy after {}.{}",
+                title(),
+                healthy,
+                desired,
+                seconds_words(now() - begun_),
+                next
+            )
+        );
+        return true;
+    }
+
+    std::unexpected<Error> no_place(const std::string& why) const {
+        const auto running = running_version(api_, deployed_.job, deployed_.version);
+        const bool has_canaries =
+            std::ranges::any_of(Doc(deployment_)["TaskGroups"].map(), [](const auto& group) {
+                return Doc(group.second)["DesiredCanaries"].integer() > 0;
+            });
+        if (running && has_canaries) {
+            return fail(
+                ErrorCode::ResourceExhausted,
+                "no node takes one more instance beside the {} that run{} ({}): add a node, or "
+                "write canary = 0 in {}",
+                running->count,
+                running->count == 1 ? "s" : "",
+                why,
+                file_.place_of("canary")
+            );
+        }
+        return fail(
+            ErrorCode::ResourceExhausted,
+            "no node takes {0} ({1}); it starts when one does. More: nomad-lite explain {0}",
+            deployed_.job,
+            why
+        );
+    }
+
+    /// So that the servers go back at once, and not only at their deadline.
+    std::unexpected<Error> give_up(const std::string& problem) {
+        if (Doc(deployment_)["Status"].text() == "running") {
+            static_cast<void>(api_.put({"deployment", "fail", Doc(deployment_)["ID"].text()}));
+        }
+        return failure("{}", problem);
+    }
+
+    // ---- what is wrong with an allocation; "" for nothing yet
+
+    std::string problem_of(Doc alloc) {
+        const Doc healthy = alloc["DeploymentStatus"]["Healthy"];
+        if (healthy.flag()) {
+            return "";
+        }
+        const bool is_lost = !healthy.is_null() || alloc["ClientStatus"].text() == "failed";
+        if (const auto failed = first_failure(alloc)) {
+            const Doc task = alloc["TaskStates"][failed->task];
+            if (is_lost || task["Restarts"].integer() >= kRestartsMax) {
+                tell_last_words(failed->allocation, failed->task);
+                return fmt::format(
+                    "task {} failed ({})", failed->task, last_lines(failed->text, 3)
+                );
+            }
+            if (task["State"].text() != "running") {
+                tell_once(fmt::format(
+                    "{} failed ({}), and is started again.",
+                    failed->task,
+                    last_lines(failed->text, 3)
+                ));
+                return "";
+            }
+        }
+        const std::string id = alloc["ID"].text();
+        const bool is_slow = has_lasted("runs " + id, is_wanted_and_runs(alloc), seconds(2));
+        return is_slow || is_lost ? problem_of_checks(alloc, is_lost) : "";
+    }
+
+    std::string problem_of_checks(Doc alloc, bool is_lost) {
+        const std::string id = alloc["ID"].text();
+        const Value checks = api_.get({"client", "allocation", id, "checks"}).value_or(Value());
+        const auto& all = Doc(checks).map();
+        const auto failing = std::ranges::find_if(all, [](const auto& entry) {
+            return Doc(entry.second)["Status"].text() == "failure";
+        });
+        if (failing == all.end()) {
+            return is_lost
+                       ? fmt::format(
+                             "it did not become healthy. More: nomad-lite explain {}", deployed_.job
+                         )
+                       : "";
+        }
+        const Doc check(failing->second);
+        const std::int64_t code = check["StatusCode"].integer();
+        const std::string other_port = code == 0 ? wrong_port(alloc, check["Service"].text()) : "";
+        if (has_lasted(
+                "port " + id, !other_port.empty(), is_lost ? Duration{} : kRolloutPatience
+            )) {
+            return other_port;
+        }
+        const std::string said =
+            code == 0
+                ? fmt::format(
+                      "the check of {} fails: {}",
+                      check["Service"].text(),
+                      last_lines(check["Output"].text(), 1)
+                  )
+                : fmt::format(
+                      "the check of {} is answered with status {}", check["Service"].text(), code
+                  );
+        // A server error, or no answer at all, may be that of a program that is still starting.
+        const bool is_wrong_path = code >= 400 && code < 500;
+        if (is_lost || has_lasted("path " + id, is_wrong_path, kRolloutPatience)) {
+            for (const auto& [task, state] : alloc["TaskStates"].map()) {
+                tell_last_words(id, task);
+            }
+            return is_wrong_path
+                       ? fmt::format("{}. Change \"path\" in {}", said, file_.place_of("path"))
+                       : said;
+        }
+        if (has_lasted("fails " + id, true, kRolloutPatience) && other_port.empty()) {
+            tell_once(fmt::format(
+                "Still waiting: {}. It has to listen on 0.0.0.0, at the port in $PORT.", said
+            ));
+        }
+        return "";
+    }
+
+    /// Of the port that the service has; "" unless a container listens elsewhere.
+    std::string wrong_port(Doc alloc, const std::string& service) {
+        for (const Value& item : Doc(job_)["TaskGroups"].list()) {
+            const Doc group(item);
+            for (const Value& task : group["Tasks"].list()) {
+                for (const Doc owner : {group, Doc(task)}) {
+                    for (const Value& one : owner["Services"].list()) {
+                        const Value label = Doc(one)["PortLabel"].value();
+                        if (group["Name"].text() == alloc["TaskGroup"].text() &&
+                            Doc(one)["Name"].text() == service &&
+                            std::ranges::count(Doc(task)["Config"]["ports"].list(), label) > 0) {
+                            return compare_ports(
+                                alloc,
+                                Doc(task)["Name"].text(),
+                                inner_port(group, Doc(label).text())
+                            );
+                        }
+                    }
+                }
+            }
+        }
+        return "";
+    }
+
+    static std::int64_t inner_port(Doc group, const std::string& label) {
+        for (const char* kind : {"DynamicPorts", "ReservedPorts"}) {
+            for (const Value& port : group["Networks"].at(0)[kind].list()) {
+                if (Doc(port)["Label"].text() == label) {
+                    const std::int64_t to = Doc(port)["To"].integer();
+                    return to > 0 ? to : Doc(port)["Value"].integer();
+                }
+            }
+        }
+        return 0;
+    }
+
+    std::string compare_ports(Doc alloc, const std::string& task, std::int64_t wanted) {
+        const Value found =
+            api_.get(
+                    {"client", "allocation", alloc["ID"].text(), "ports"}, {{"task", task}}
+            ).value_or(Value());
+        std::set<std::int64_t> open;
+        bool is_inside_only = false;
+        for (const Value& item : Doc(found).list()) {
+            const std::int64_t port = Doc(item)["Port"].integer();
+            if (!Doc(item)["Loopback"].flag()) {
+                open.insert(port);
+            }
+            is_inside_only = is_inside_only || port == wanted;
+        }
+        if (wanted == 0 || open.contains(wanted) || (open.empty() && !is_inside_only)) {
+            return "";
+        }
+        if (is_inside_only) {
+            return fmt::format(
+                "port {} is open in the container, but only at its own 127.0.0.1. Let the program "
+                "listen on 0.0.0.0",
+                wanted
+            );
+        }
+        return fmt::format(
+            "nothing listens on port {} in the container; port{} {} {} open. Change \"to\" in {}",
+            wanted,
+            open.size() == 1 ? "" : "s",
+            fmt::join(open, ", "),
+            open.size() == 1 ? "is" : "are",
+            file_.place_of("to", std::to_string(wanted))
+        );
+    }
+
+    void tell_last_words(const std::string& alloc, const std::string& task) {
+        for (const char* type : {"stdout", "stderr"}) {
+            const auto text = api_.get_text(
+                {"client", "fs", "logs", alloc},
+                {{"task", task},
+                 {"type", type},
+                 {"origin", "end"},
+                 {"offset", "4096"},
+                 {"plain", "true"}}
+            );
+            if (const std::string lines = last_lines(text.value_or(""), kTaskLinesShown);
+                !lines.empty()) {
+                tell_progress(context_, lines);
+            }
+        }
+    }
+
+    void tell_once(const std::string& line) {
+        if (told_.insert(line.substr(0, line.find_first_of("(:"))).second) {
+            tell_progress(context_, line);
+        }
+    }
+
+    const Context& context_;
+    Api& api_;
+    const JobFile& file_;
+    const DeployedVersion& deployed_;
+    WallTime begun_;
+    Value job_;
+    Value evaluations_;
+    /// Null while the version has none.
+    Value deployment_;
+    Value::List allocs_;
+    Map<WallTime> since_;
+    std::set<std::string> told_;
+};
+
+}  // namespace
+
+std::optional<RunningVersion> running_version(
+    Api& api, const std::string& job, std::optional<std::int64_t> except
+) {
+    const Value allocs = api.get({"job", job, "allocations"}).value_or(Value());
+    std::optional<RunningVersion> out;
+    for (const Value& item : Doc(allocs).list()) {
+        const Doc alloc(item);
+        const std::int64_t version = alloc["JobVersion"].integer();
+        const Doc deployed = alloc["DeploymentStatus"];
+        if (is_wanted_and_runs(alloc) && version != except &&
+            (deployed.is_null() || deployed["Healthy"].flag())) {
+            out = {out ? std::min(out->version, version) : version, out ? out->count + 1 : 1};
+        }
+    }
+    return out;
+}
+
+Result<void> follow_version(
+    const Context& context, Api& api, const JobFile& file, const DeployedVersion& deployed
+) {
+    return VersionFollower(context, api, file, deployed).follow();
+}
+
+}  // namespace nl::cli

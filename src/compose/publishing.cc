@@ -1,0 +1,53 @@
+#include "compose/publishing.h"
+
+#include "base/format.h"
+
+namespace nl::compose {
+
+std::string image_variables_text(const std::vector<std::string>& variables) {
+    if (variables.empty()) {
+        return "# Written by `nomad-lite deploy`, which changes nothing here.\n";
+    }
+    std::string out = fmt::format(
+        "# Written by `nomad-lite deploy`, which fills in `{}` and changes nothing else here.\n",
+        fmt::join(variables, "`, `")
+    );
+    for (const std::string& name : variables) {
+        out += fmt::format("variable \"{}\" {{}}\n", name);
+    }
+    return out + "\n";
+}
+
+void add_web_service(
+    HclBody& group,
+    const std::string& name,
+    const std::string& port,
+    const std::string& host,
+    const std::string& health
+) {
+    HclBody& service = group.block("service");
+    service.set_text("name", name);
+    service.set_text("port", port);
+    service.set_text("provider", "nomad");
+    if (host.empty()) {
+        service.comment("publish { hosts = [\"www.example.org\"] }");
+    } else {
+        service.block("publish").set_list("hosts", {host});
+    }
+    HclBody& check = service.block("check");
+    check.set_text("type", "http");
+    check.set_text("path", health);
+    check.set_text("interval", "2s");
+    check.set_text("timeout", "2s");
+}
+
+void set_replacement(HclBody& update, bool overlaps) {
+    if (overlaps) {
+        update.set("canary", "1 # the new one is healthy before the old one goes");
+        update.set("auto_promote", "true");
+    }
+    update.set("auto_revert", "true");
+    update.set_text("min_healthy_time", "1s");
+}
+
+}  // namespace nl::compose
