@@ -48,6 +48,7 @@ nl_libraries_of(nomad-lite-http nl_http_modules)
 nl_link_statically(nomad-lite-http-static nomad-lite-http ${nl_http_modules})
 nl_libraries_of(nomad-lite nl_modules)
 nl_link_statically(nomad-lite-static nomad-lite ${nl_modules})
+add_custom_command(TARGET nomad-lite-static POST_BUILD COMMAND ${CMAKE_COMMAND} -E create_symlink nomad-lite ${CMAKE_BINARY_DIR}/static/nomad)
 
 # These take the place of the modules' own: the http driver's program must be static too, and the time zones are the newest.
 set(nl_http_program ${CMAKE_SOURCE_DIR}/src/drivers/builtin/http_program.cc)

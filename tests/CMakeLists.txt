@@ -4,6 +4,9 @@ if(NOT EXISTS ${NL_PYTHON})
   set(NL_PYTHON python3)
 endif()
 
+# The program of the end-to-end tests; .ci/run names the static one, which is what users get.
+set(NL_TESTED_PROGRAM ${CMAKE_BINARY_DIR}/bin/nomad-lite CACHE FILEPATH "The program that end-to-end tests run")
+
 foreach(name include_order testing_map config_keys doc_paths)
   add_test(NAME build/${name} COMMAND ${NL_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/build/${name}_test.py)
   set_tests_properties(build/${name} PROPERTIES LABELS build TIMEOUT 60)
@@ -20,7 +23,7 @@ foreach(file IN LISTS e2e)
   add_test(NAME e2e/${name}
     COMMAND ${CMAKE_BINARY_DIR}/venv/bin/python -m pytest -q -x -p no:cacheprovider ${file})
   set_tests_properties(e2e/${name} PROPERTIES LABELS e2e FIXTURES_REQUIRED venv TIMEOUT 900
-    ENVIRONMENT "NOMAD_LITE=${CMAKE_BINARY_DIR}/bin/nomad-lite;PYTHONDONTWRITEBYTECODE=1")
+    ENVIRONMENT "NOMAD_LITE=${NL_TESTED_PROGRAM};PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
 # Builds Prometheus the first time.

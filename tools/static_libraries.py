@@ -32,7 +32,7 @@ class Library:
 # Debian's libcurl.a needs Kerberos, of which there is no archive. Mail is for notifications. Authorities are OpenSSL's (src/static_link).
 CURL = ("BUILD_CURL_EXE=OFF", "CURL_USE_OPENSSL=ON", "USE_NGHTTP2=ON", "CURL_BROTLI=ON", "CURL_ZSTD=ON", "CURL_USE_LIBSSH2=OFF",
         "USE_LIBIDN2=OFF", "CURL_USE_LIBPSL=OFF", "CURL_CA_BUNDLE=none", "CURL_CA_PATH=none", "CURL_CA_FALLBACK=ON",
-        *(f"CURL_DISABLE_{name}=ON" for name in "DICT FILE FTP GOPHER IMAP LDAP LDAPS MQTT POP3 RTSP SMB TELNET TFTP".split()))
+        *(f"CURL_DISABLE_{name}=ON" for name in ("DICT", "FILE", "FTP", "GOPHER", "IMAP", "LDAP", "LDAPS", "MQTT", "POP3", "RTSP", "SMB", "TELNET", "TFTP")))
 LIBRARIES = (
     Library("libc6-dev", "LGPL-2.1-or-later"),
     Library("libstdc++-12-dev", "GPL-3.0-or-later WITH GCC-exception-3.1"),
@@ -67,8 +67,8 @@ LIBRARIES = (
     Library("nettle-dev", "LGPL-3.0-or-later", ("nettle",)),
     Library("zlib1g-dev", "Zlib", ("z",)),
 )
-# CMake looks for these when it configures the project for another architecture; nothing of them is in the program.
-TO_CONFIGURE = ("protobuf-compiler-grpc", "libgtest-dev", "libgmock-dev")
+# Not in the program: what CMake looks for when it configures for another architecture, and the texts of common licences.
+FURTHER = ("protobuf-compiler-grpc", "libgtest-dev", "libgmock-dev", "base-files")
 
 
 def run(*command: str | Path, cwd: Path | None = None) -> str:
@@ -130,7 +130,7 @@ def prepare(architecture: str) -> Path:
     folder = ROOT / "build" / "static" / architecture
     apt = private_apt(folder / "apt", architecture)
     run(*apt, "update")
-    wanted = [*(library.package for library in LIBRARIES), *TO_CONFIGURE]
+    wanted = [*(library.package for library in LIBRARIES), *FURTHER]
     versions = dict(re.findall(r"^Inst (\S+) \((\S+)", run(*apt, "--simulate", "install", *wanted), re.M))
     made_of = repr((sorted(versions.items()), LIBRARIES))
     stamp = folder / "made-of"

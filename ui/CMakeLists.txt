@@ -2,7 +2,7 @@
 foreach(kind unit e2e)
   add_test(NAME ui/${kind} COMMAND ${CMAKE_CURRENT_SOURCE_DIR}/check ${kind})
   set_tests_properties(ui/${kind} PROPERTIES SKIP_RETURN_CODE 77 TIMEOUT 900
-    ENVIRONMENT "NL_UI=${NL_UI};NOMAD_LITE=${CMAKE_BINARY_DIR}/bin/nomad-lite")
+    ENVIRONMENT "NL_UI=${NL_UI};NOMAD_LITE=${NL_TESTED_PROGRAM}")
 endforeach()
 set_tests_properties(ui/unit PROPERTIES LABELS unit PROCESSORS 2)
 # The longest test, with two browsers at a time: it begins first.
