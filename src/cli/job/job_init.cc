@@ -1,5 +1,7 @@
+#include "base/strings.h"
 #include "cli/context.h"
 #include "cli/help.h"
+#include "cli/requests/local_agent.h"
 
 #include <algorithm>
 
@@ -230,6 +232,15 @@ Result<std::string> read_template(Context& context, const std::string& name) {
     return text.text();
 }
 
+/// The agent that `install` sets up has raw_exec off, so there the example would wait for ever.
+std::string with_local_driver(const std::string& example, const Environment& env) {
+    Connection installed;
+    use_local_agent(env, installed);
+    return installed.http.address.empty()
+               ? example
+               : strings::replace_all(example, "= \"raw_exec\"", "= \"exec\"");
+}
+
 Result<int> run_job_init(Context& context) {
     if (context.on("list-templates")) {
         return list_templates(context);
@@ -243,6 +254,7 @@ Result<int> run_job_init(Context& context) {
     if (context.on("connect") && context.on("short")) {
         text = without_comments(text);
     }
+    text = with_local_driver(text, context.env());
     if (const std::string name = context.text("template"); !name.empty()) {
         NL_TRY(text, read_template(context, name));
     }

@@ -143,7 +143,7 @@ max = required: the longest wait
     artifact {
       source = "https://files.example.org/app.tar.gz"
     }
-source = required: `https://`, `git::`, `hg::`, `s3::` or `gcs::`
+source = required: `https://`, `git::`, `hg::`, `s3::` or `gcs::`; `from::STEP` for outputs of a step; `image::` for what `deploy` sent
 destination: where it goes in the task's folder
 mode: `any`, `file` or `dir`
 options: such as `checksum = "sha256:..."`, `ref` and `archive`

@@ -220,6 +220,7 @@ RUNS = {
     "docs/cli.md": {
         "before": INSTALLED + "touch ~/.bashrc\n",
         "sentences": ("nomad-lite job run -help", "nomad-lite -autocomplete-install", "nomad-lite completion bash"),
+        "after": "nomad-lite job init\nnomad-lite job run -detach example.nomad.hcl\nuntil nomad-lite job allocs example | grep running; do sleep 0.1; done",
     },
     "docs/updates.md": {"before": CHECKOUT + INSTALLED},
     "docs/workflows.md": {"before": INSTALLED + DAILY},
