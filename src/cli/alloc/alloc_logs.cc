@@ -220,7 +220,7 @@ Result<int> run_alloc_logs(Context& context) {
     wish.follow = context.on("f");
     set_tail(context, wish);
     const bool chosen = context.on("stderr") || context.on("stdout");
-    if (!chosen && wish.follow && !wish.tail) {
+    if (!chosen && wish.follow && (!wish.tail || context.on("both"))) {
         return follow_both(context, *api, alloc, wish);
     }
     const char* type = context.on("stderr") ? "stderr" : "stdout";
@@ -250,6 +250,7 @@ void add_alloc_logs_commands(Registry& registry) {
         .bool_flag("f", "Follow the output as it is written.")
         .bool_flag("stderr", "Standard error only.")
         .bool_flag("stdout", "Standard output only.")
+        .bool_flag("both", "With -f and -tail: both outputs, not only standard output.")
         .bool_flag("tail", "Only the end: 10 lines, or what -n or -c say.")
         .integer_flag("n", "Only the last so many lines.")
         .integer_flag("c", "Only the last so many bytes.")

@@ -224,7 +224,7 @@ private:
             leave_for(
                 entry,
                 {"alloc", "logs"},
-                {"-f", "-tail", "-n=50", "-task=" + task->second, task->first},
+                {"-f", "-both", "-n=50", "-task=" + task->second, task->first},
                 true
             );
         } else {
