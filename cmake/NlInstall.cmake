@@ -21,7 +21,6 @@ install(FILES ${nl_installed}/nomad-lite.bash DESTINATION share/bash-completion/
 install(FILES ${nl_installed}/_nomad-lite DESTINATION share/zsh/vendor-completions)
 install(FILES ${nl_installed}/nomad-lite.fish DESTINATION share/fish/vendor_completions.d)
 install(FILES ${nl_installed}/nomad-lite.service DESTINATION lib/systemd/system)
-install(FILES packaging/nomad.hcl DESTINATION share/nomad-lite)
 install(DIRECTORY packaging/monitoring DESTINATION share/nomad-lite)
 install(FILES LICENSE README.md ARCHITECTURE.md CONTRIBUTING.md CHANGELOG.md DESTINATION share/doc/nomad-lite)
 install(DIRECTORY docs examples DESTINATION share/doc/nomad-lite)
