@@ -4,6 +4,7 @@
 #include "io/clock.h"
 #include "io/storage/snapshot_archive.h"
 #include "server/replica/saved_state.h"
+#include "state/queries/csi.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -116,6 +117,8 @@ Result<Bytes> SnapshotFiles::restorable(const api::RestoreSnapshot& call) const 
         for ([[maybe_unused]] const auto& variable : state.variables_of_key(id)) {
             ++variables;
         }
+        // Their secrets are kept as variables are.
+        variables += state::csi_volumes_of_key(state, id);
     }
     if (variables > 0 && !call.force) {
         return fail(

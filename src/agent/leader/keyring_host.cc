@@ -6,8 +6,10 @@
 #include "io/key_generation.h"
 #include "io/log.h"
 #include "server/nodes/identities.h"
+#include "state/commands/csi.h"
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
+#include "state/queries/csi.h"
 
 #include <algorithm>
 #include <filesystem>
@@ -67,6 +69,40 @@ bool is_wrapped_for_any(const state::RootKeyRow& row, const std::vector<Bytes>& 
     });
 }
 
+/// The same as below for the secrets of CSI volumes.
+void add_volume_reencryptions(
+    std::vector<state::Command>& out,
+    const state::Snapshot& snapshot,
+    const policy::RootKey& from,
+    const policy::RootKey& to,
+    WallTime wall
+) {
+    for (const model::CSIVolume& volume : snapshot.csi_volumes()) {
+        if (volume.kept.key_id != from.id || out.size() >= KeyringHost::kRekeyRound) {
+            continue;
+        }
+        const state::VariableRow row = state::secrets_row(volume);
+        const auto plain =
+            policy::open_variable(from, volume.namespace_, row.meta.path, row.data.bytes);
+        if (!plain) {
+            io::log_error(
+                "keyring",
+                "the secrets of volume {} of namespace {} cannot be encrypted anew: {}",
+                volume.id,
+                volume.namespace_,
+                plain.error().message
+            );
+            continue;
+        }
+        commands::CsiVolumePut command{volume, volume.modify_index};
+        command.volume.kept.key_id = to.id;
+        command.volume.kept.secrets.bytes = policy::seal_variable(
+            to, volume.namespace_, row.meta.path, *plain, io::random_bytes(policy::kEntropyBytes)
+        );
+        out.push_back(state::make_command(command, wall));
+    }
+}
+
 /// Variables under keys that are being replaced go under `to`, as far as the round has room.
 void add_reencryptions(
     std::vector<state::Command>& out,
@@ -80,6 +116,7 @@ void add_reencryptions(
         if (row.meta.state != "rekeying" || from == nullptr) {
             continue;
         }
+        add_volume_reencryptions(out, snapshot, *from, to, wall);
         for (const state::VariableRow& variable : snapshot.variables_of_key(row.meta.key_id)) {
             if (out.size() >= KeyringHost::kRekeyRound) {
                 return;
@@ -370,7 +407,8 @@ std::vector<state::Command> KeyringHost::care(
             meta.state = "active";
         }
         const auto users = snapshot.variables_of_key(meta.key_id);
-        const bool unused = users.begin() == users.end();
+        const bool unused =
+            users.begin() == users.end() && state::csi_volumes_of_key(snapshot, meta.key_id) == 0;
         if (meta.state == "rekeying" && unused) {
             meta.state = "inactive";
         }

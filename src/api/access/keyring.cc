@@ -13,6 +13,7 @@
 #include "policy/identity.h"
 #include "server/nodes/identities.h"
 #include "state/commands/records.h"
+#include "state/queries/csi.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 
@@ -98,6 +99,14 @@ std::string uses_of(const Context& context, const state::RootKeyRow& key) {
             key.meta.state == "rekeying"
                 ? "all are being encrypted anew, so try again in a moment"
                 : "`operator root keyring rotate -now -full` encrypts all anew"
+        );
+    }
+    if (const std::size_t volumes = state::csi_volumes_of_key(context.state, key.meta.key_id)) {
+        out += fmt::format(
+            "; the secrets of {} CSI volume{} are encrypted with it: `operator root keyring rotate "
+            "-now -full` encrypts all anew",
+            volumes,
+            volumes == 1 ? "" : "s"
         );
     }
     std::size_t allocs = 0;

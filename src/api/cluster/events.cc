@@ -8,8 +8,10 @@
 #include "api/routes.h"
 #include "api/runs/run_info.h"
 #include "api/status.h"
+#include "api/volumes/csi_volumes.h"
 #include "model/csi.h"
 #include "model/host_volume.h"
+#include "state/queries/csi.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 
@@ -224,14 +226,15 @@ void tell_of_resources(const state::Change& change, const state::Snapshot& state
             if (volume == nullptr) {
                 return wrapped("Volume", "null");
             }
-            model::CSIVolume shown = *volume;
-            shown.secrets.clear();
-            return wrapped("Volume", wire::to_json(shown));
+            return wrapped("Volume", csi_volume_json(*volume, state));
         });
     } else if (change.table == TableId::CsiPlugins) {
         out.topic = "CSIPlugin";
         out.add_owner(change.key);
-        out.show("Plugin", state.csi_plugin(change.key));
+        out.make_payload([&] {
+            const auto plugin = state::csi_plugin(state, change.key);
+            return wrapped("Plugin", plugin ? wire::to_json(*plugin) : "null");
+        });
     }
 }
 

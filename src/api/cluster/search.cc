@@ -13,6 +13,7 @@
 #include "model/host_volume.h"
 #include "server/verdicts/verdict_table.h"
 #include "server/verdicts/verdicts.h"
+#include "state/queries/csi.h"
 #include "wire/value_json.h"
 
 #include <array>
@@ -183,7 +184,9 @@ Matches search_in(
             return visible(c, ns, {kind, row.namespace_}) ? named(row.id) : std::nullopt;
         });
     } else if (context_name == "plugins") {
-        collect(out, c.state.csi_plugins(prefix), [&](const auto& row) { return named(row.id); });
+        collect(out, state::csi_plugins(c.state), [&](const auto& row) {
+            return named(row.first);
+        });
     } else if (context_name == "volumes") {
         const auto range =
             ns == kAllNamespaces ? c.state.csi_volumes() : c.state.csi_volumes(ns, prefix);
@@ -327,8 +330,8 @@ public:
                 }
             });
         } else if (context_name == "plugins") {
-            scan(context_name, c_.state.csi_plugins(), [this](const model::CSIPlugin& row) {
-                consider("plugins", row.id, {});
+            scan(context_name, state::csi_plugins(c_.state), [this](const auto& row) {
+                consider("plugins", row.first, {});
             });
         } else if (context_name == "vars") {
             scan(context_name, c_.state.variables(), [this](const state::VariableRow& row) {

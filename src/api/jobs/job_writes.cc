@@ -12,6 +12,7 @@
 #include "api/regions/region_jobs.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "api/volumes/csi_volumes.h"
 #include "model/answers/job_answers.h"
 #include "state/commands/alloc.h"
 #include "state/commands/eval.h"
@@ -338,7 +339,9 @@ Outcome deregister(const Request& request, const PathValues& path, const Context
     return propose(
         command,
         context,
-        [eval_id](const Context& c, const Applied& applied) -> Outcome {
+        [eval_id, warning = csi_stop_warning(*job, context.state)](
+            const Context& c, const Applied& applied
+        ) -> Outcome {
             model::JobDeregisterResponse out;
             // Of two that purge a job at the same time the log decides who did: the evaluation of
             // the other was stored without a job.
@@ -349,7 +352,11 @@ Outcome deregister(const Request& request, const PathValues& path, const Context
             out.eval_id = eval_id;
             out.eval_create_index = applied.index;
             out.job_modify_index = applied.index;
-            return write_envelope(wire::to_json(out), applied.index);
+            std::string json = wire::to_json(out);
+            if (!warning.empty()) {
+                json.insert(json.size() - 1, ",\"Warnings\":" + json_quote(warning));
+            }
+            return write_envelope(std::move(json), applied.index);
         }
     );
 }

@@ -1,72 +1,35 @@
-// Routes of CSI volumes, their snapshots and plugins. A plugin is what nodes report of it; a volume
-// is refused while no node reports its plugin.
+// Reading CSI volumes and plugins, and the list of all their routes. A plugin is what nodes report
+// of it and jobs ask for (state/queries/csi.h).
 #include "api/volumes/csi_volumes.h"
 
 #include "api/access/access.h"
-#include "api/access/sentinel_admission.h"
-#include "api/handling/body.h"
+#include "api/allocations/task_messages.h"
 #include "api/handling/named.h"
 #include "api/handling/params.h"
-#include "api/handling/writing.h"
-#include "api/routes.h"
+#include "api/route_list.h"
 #include "api/status.h"
-#include "model/csi.h"
-#include "state/commands/records.h"
+#include "model/csi_use.h"
+#include "server/volumes/claim_rules.h"
+#include "state/queries/csi.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <map>
+#include <utility>
 
 namespace nl::api {
 namespace {
 
-using policy::bit;
-using policy::Capability;
-
-// ---- plugins, as the nodes report them
-
-using Plugins = std::map<std::string, model::CSIPlugin>;
-
-void add_report(
-    Plugins& all, const model::Node& node, const model::CSIInfo& info, bool controller
-) {
-    model::CSIPlugin& plugin = all[info.plugin_id];
-    plugin.id = info.plugin_id;
-    plugin.provider = info.provider;
-    plugin.version = info.provider_version;
-    plugin.controller_required = plugin.controller_required || info.requires_controller_plugin;
-    plugin.create_index = plugin.create_index == Index{}
-                              ? node.create_index
-                              : std::min(plugin.create_index, node.create_index);
-    plugin.modify_index = std::max(plugin.modify_index, node.modify_index);
-    auto& expected = controller ? plugin.controllers_expected : plugin.nodes_expected;
-    auto& healthy = controller ? plugin.controllers_healthy : plugin.nodes_healthy;
-    ++expected;
-    healthy += info.healthy && node.status == model::NodeStatus::Ready ? 1 : 0;
-    (controller ? plugin.controllers : plugin.nodes)[node.id.str()] = info;
+model::AllocListStub listed_alloc(const state::AllocView& alloc) {
+    model::AllocListStub stub = alloc.stub();
+    stub.allocated_resources.reset();
+    fill_display_messages(stub.task_states);
+    return stub;
 }
 
-Plugins plugins_of(const state::Snapshot& state) {
-    Plugins all;
-    for (const model::Node& node : state.nodes()) {
-        for (const auto& [id, info] : node.csi_controller_plugins) {
-            add_report(all, node, info, true);
-        }
-        for (const auto& [id, info] : node.csi_node_plugins) {
-            add_report(all, node, info, false);
-        }
-    }
-    return all;
-}
-
-std::optional<model::CSIPlugin> plugin_of(const state::Snapshot& state, const std::string& id) {
-    Plugins all = plugins_of(state);
-    const auto found = all.find(id);
-    return found == all.end() ? std::nullopt : std::optional(std::move(found->second));
-}
+// ---- plugins
 
 model::CSIPluginListStub plugin_stub(const model::CSIPlugin& plugin) {
     model::CSIPluginListStub stub;
@@ -82,12 +45,19 @@ model::CSIPluginListStub plugin_stub(const model::CSIPlugin& plugin) {
     return stub;
 }
 
+/// Jobs make plugins known, and say how many instances are expected.
+Look plugin_look(Look look, const Context& c) {
+    look.index = c.state.table_index({TableId::CsiPlugins, TableId::Jobs});
+    look.keys = {state::watch_table(TableId::CsiPlugins), state::watch_table(TableId::Jobs)};
+    return look;
+}
+
 Outcome list_plugins(const Request& request, const PathValues&, const Context& context) {
     if (const auto type = request.param("type"); type != "csi") {
         return type ? empty_response() : json_response("[]");
     }
     return read(request, context, [](const Context& c, const ReadOptions& options) -> Result<Look> {
-        const Plugins all = plugins_of(c.state);
+        const Map<model::CSIPlugin> all = state::csi_plugins(c.state);
         std::vector<const model::CSIPlugin*> rows;
         for (const auto& [id, plugin] : all) {
             if (id.starts_with(options.prefix)) {
@@ -95,56 +65,67 @@ Outcome list_plugins(const Request& request, const PathValues&, const Context& c
             }
         }
         const auto id_of = [](const model::CSIPlugin& row) { return row.id; };
-        return of_table(list_named(rows, options, id_of, plugin_stub), c, TableId::Nodes);
+        NL_TRY(Look look, list_named(rows, options, id_of, plugin_stub));
+        return plugin_look(std::move(look), c);
+    });
+}
+
+bool runs_plugin(const model::TaskGroup& group, const std::string& id) {
+    return std::ranges::any_of(group.tasks, [&](const model::Task& task) {
+        return task.csi_plugin_config && task.csi_plugin_config->id == id;
     });
 }
 
 Result<Look> get_plugin(const Context& c, const Query& query) {
-    auto plugin = plugin_of(c.state, query.id);
+    auto plugin = state::csi_plugin(c.state, query.id);
     if (!plugin) {
-        return missing(c, TableId::Nodes, "plugin not found");
+        return plugin_look(missing(c, TableId::CsiPlugins, "plugin not found"), c);
     }
-    // Of the plugin's allocations those that the caller may see.
-    for (const auto* reports : {&plugin->controllers, &plugin->nodes}) {
-        for (const auto& [node, info] : *reports) {
-            const auto alloc_id = Uuid::parse(info.alloc_id);
-            const auto alloc = alloc_id ? c.state.alloc(*alloc_id) : std::nullopt;
-            if (alloc && may_see(c, {policy::ObjectKind::Allocation, alloc->namespace_()})) {
-                plugin->allocations.push_back(alloc->stub());
+    // Also those that have not become healthy: their logs say why.
+    for (const state::JobRow& row : c.state.jobs()) {
+        const model::Job& job = *row.job;
+        const auto has_it = [&](const auto& group) { return runs_plugin(group, query.id); };
+        if (std::ranges::none_of(job.task_groups, has_it) ||
+            !may_see(c, {policy::ObjectKind::Allocation, job.namespace_})) {
+            continue;
+        }
+        for (const state::AllocView alloc : c.state.allocs_of_job(job.namespace_, job.id)) {
+            const bool has_failed = alloc.client_status() == model::AllocClientStatus::Failed &&
+                                    !alloc.server_terminal();
+            if (has_it(alloc.group()) && (!alloc.client_terminal() || has_failed)) {
+                plugin->allocations.push_back(listed_alloc(alloc));
             }
         }
     }
-    return Look{
-        json_response(wire::to_json(*plugin)),
-        plugin->modify_index,
-        {state::watch_table(TableId::Nodes)},
-        {}
-    };
+    return plugin_look({json_response(wire::to_json(*plugin)), {}, {}, {}}, c);
 }
 
 // ---- volumes
 
-/// The volume with what its plugin says now; secrets stay here.
-model::CSIVolume shown(const model::CSIVolume& volume, const state::Snapshot& state) {
-    model::CSIVolume out = volume;
-    out.secrets.clear();
-    if (const auto plugin = plugin_of(state, volume.plugin_id)) {
-        out.provider = plugin->provider;
-        out.provider_version = plugin->version;
-        out.controller_required = plugin->controller_required;
-        out.controllers_healthy = plugin->controllers_healthy;
-        out.controllers_expected = plugin->controllers_expected;
-        out.nodes_healthy = plugin->nodes_healthy;
-        out.nodes_expected = plugin->nodes_expected;
-        out.schedulable = plugin->nodes_healthy > 0 &&
-                          (!plugin->controller_required || plugin->controllers_healthy > 0);
-    } else {
-        out.schedulable = false;
-    }
+/// With what its plugin says now.
+model::CSIVolume shown_volume(
+    const model::CSIVolume& volume, const Map<model::CSIPlugin>& plugins
+) {
+    const auto found = plugins.find(volume.plugin_id);
+    const model::CSIPlugin none;
+    const model::CSIPlugin& plugin = found != plugins.end() ? found->second : none;
+    model::CSIVolume out = model::redacted(volume);
+    out.provider = plugin.provider;
+    out.provider_version = plugin.version;
+    out.controller_required = plugin.controller_required;
+    out.controllers_healthy = plugin.controllers_healthy;
+    out.controllers_expected = plugin.controllers_expected;
+    out.nodes_healthy = plugin.nodes_healthy;
+    out.nodes_expected = plugin.nodes_expected;
+    out.schedulable =
+        plugin.nodes_healthy > 0 && (!plugin.controller_required || plugin.controllers_healthy > 0);
     return out;
 }
 
-model::CSIVolListStub volume_stub(const model::CSIVolume& row) {
+model::CSIVolListStub volume_stub(
+    const model::CSIVolume& volume, const Map<model::CSIPlugin>& plugins
+) {
+    const model::CSIVolume row = shown_volume(volume, plugins);
     model::CSIVolListStub stub;
     stub.id = row.id;
     stub.namespace_ = row.namespace_;
@@ -153,8 +134,9 @@ model::CSIVolListStub volume_stub(const model::CSIVolume& row) {
     stub.topologies = row.topologies;
     stub.access_mode = row.access_mode;
     stub.attachment_mode = row.attachment_mode;
-    stub.current_readers = static_cast<std::int64_t>(row.read_allocs.size());
-    stub.current_writers = static_cast<std::int64_t>(row.write_allocs.size());
+    stub.current_readers =
+        std::ranges::count(volume.kept.claims, true, &model::CSIClaim::read_only);
+    stub.current_writers = std::ssize(volume.kept.claims) - stub.current_readers;
     stub.schedulable = row.schedulable;
     stub.plugin_id = row.plugin_id;
     stub.provider = row.provider;
@@ -171,26 +153,58 @@ model::CSIVolListStub volume_stub(const model::CSIVolume& row) {
     return stub;
 }
 
-bool is_on_node(const model::CSIVolume& volume, std::string_view node) {
-    const auto on = [&](const auto& entry) { return entry.second.node_id.str() == node; };
-    return std::ranges::any_of(volume.read_allocs, on) ||
-           std::ranges::any_of(volume.write_allocs, on);
+/// Who holds a volume, since when, what is being tried, and what a person can do.
+struct CSIClaimStatus {
+    Uuid alloc_id;
+    std::string job_id;
+    Uuid node_id;
+    std::string node_name;
+    /// read or write.
+    std::string mode;
+    std::string state;
+    /// Nanoseconds since the Unix epoch.
+    std::int64_t since{};
+    std::string doing;
+    std::string problem;
+    std::string advice;
+    NL_FIELDS(
+        CSIClaimStatus,
+        (1, alloc_id),
+        (2, job_id),
+        (3, node_id),
+        (4, node_name),
+        (5, mode),
+        (6, state),
+        (7, since),
+        (8, doing),
+        (9, problem),
+        (10, advice)
+    )
+};
+
+CSIClaimStatus claim_status(
+    const state::Snapshot& state, const model::CSIVolume& volume, const model::CSIClaim& claim
+) {
+    server::ClaimWords words = server::claim_words(state, volume, claim);
+    const bool is_tried = !words.doing.empty();
+    return {
+        .alloc_id = claim.alloc_id,
+        .job_id = claim.job_id,
+        .node_id = claim.node_id,
+        .node_name = claim.node_name,
+        .mode = claim.read_only ? "read" : "write",
+        .state = std::move(words.state),
+        .since = claim.since.unix_ns,
+        .doing = std::move(words.doing),
+        .problem = is_tried ? claim.problem : "",
+        .advice = std::move(words.advice)
+    };
 }
 
-std::string secretless_json(const model::CSIVolume& volume, const state::Snapshot& state) {
-    model::CSIVolume out = shown(volume, state);
-    std::vector<model::AllocListStub> users;
-    for (auto* claims : {&out.read_allocs, &out.write_allocs}) {
-        for (const auto& [id, claim] : *claims) {
-            if (const auto alloc = state.alloc(claim.id)) {
-                users.push_back(alloc->stub());
-            }
-        }
-        claims->clear();
-    }
-    std::string json = wire::to_json(out);
-    json.pop_back();
-    return json + ",\"Allocations\":" + (users.empty() ? "[]" : wire::to_json(users)) + "}";
+bool is_on_node(const model::CSIVolume& volume, std::string_view node) {
+    return std::ranges::any_of(volume.kept.claims, [&](const model::CSIClaim& claim) {
+        return claim.node_id.str() == node;
+    });
 }
 
 Result<Look> get_csi_volume(const Context& c, const Query& query) {
@@ -198,247 +212,74 @@ Result<Look> get_csi_volume(const Context& c, const Query& query) {
     if (row == nullptr) {
         return missing(c, TableId::CsiVolumes, "volume not found");
     }
-    return Look{
-        json_response(secretless_json(*row, c.state)),
-        row->modify_index,
-        {watch_list(TableId::CsiVolumes, query.ns), state::watch_table(TableId::Nodes)},
+    Look look{
+        json_response(csi_volume_json(*row, c.state)),
+        std::max(row->modify_index, c.state.table_index(TableId::CsiPlugins)),
+        {watch_list(TableId::CsiVolumes, query.ns), state::watch_table(TableId::CsiPlugins)},
         {}
     };
-}
-
-std::string problems_of(const model::CSIVolume& volume) {
-    std::string out;
-    const auto add = [&out](std::string_view text) {
-        out += fmt::format("{}{}", out.empty() ? "" : ", ", text);
-    };
-    if (volume.id.empty()) {
-        add("missing volume id");
-    }
-    if (volume.plugin_id.empty()) {
-        add("missing plugin id");
-    }
-    if (!volume.snapshot_id.empty() && !volume.clone_id.empty()) {
-        add("only one of snapshot_id and clone_id is allowed");
-    }
-    if (volume.requested_capabilities.empty()) {
-        add("must include at least one capability block");
-    }
-    return out.empty() ? out : "validation: " + out;
-}
-
-std::string no_plugin(std::string_view id) {
-    return fmt::format("no CSI plugin named: {} could be found", id);
-}
-
-/// The volumes of the body, checked, or why not.
-std::expected<std::vector<model::CSIVolume>, Response> read_volumes(
-    const Request& request, const PathValues& path, const Context& context
-) {
-    const auto body = body_object(request);
-    if (!body) {
-        return std::unexpected(error_response(body.error()));
-    }
-    const Value* given = member(*body, "Volumes");
-    const Value::List* list = given != nullptr ? given->as_list() : nullptr;
-    if (list == nullptr || list->empty()) {
-        return std::unexpected(text_response(500, "missing volume definition"));
-    }
-    std::vector<model::CSIVolume> out;
-    for (const Value& one : *list) {
-        auto volume = wire::from_value<model::CSIVolume>(one);
-        if (!volume) {
-            return std::unexpected(error_response(volume.error()));
+    for (const model::CSIClaim& claim : row->kept.claims) {
+        if (const auto alloc = c.state.alloc(claim.alloc_id)) {
+            look.index = std::max(look.index, alloc->modify_index());
+            look.keys.push_back(state::watch_row(TableId::Allocs, claim.alloc_id));
         }
-        if (!path.values.empty() && volume->id != path[0]) {
-            return std::unexpected(text_response(400, "Volume ID does not match request path"));
-        }
-        volume->namespace_ =
-            volume->namespace_.empty() ? namespace_of(request) : volume->namespace_;
-        if (!may(context, volume->namespace_, Capability::CsiWriteVolume)) {
-            return std::unexpected(denied(bit(Capability::CsiWriteVolume), volume->namespace_));
-        }
-        if (context.state.namespace_(volume->namespace_) == nullptr) {
-            return std::unexpected(
-                text_response(500, fmt::format("nonexistent namespace \"{}\"", volume->namespace_))
-            );
-        }
-        if (auto problems = problems_of(*volume); !problems.empty()) {
-            return std::unexpected(text_response(500, std::move(problems)));
-        }
-        out.push_back(std::move(*volume));
     }
-    return out;
-}
-
-Outcome store(const Request& request, const PathValues& path, const Context& context) {
-    if (!path.values.empty() && path[0].find('/') != std::string::npos) {
-        return text_response(404, "resource not found");
-    }
-    NL_TRY(auto volumes, read_volumes(request, path, context));
-    // What the body says besides the volumes; that it is an object was seen above.
-    const auto body = body_object(request);
-    const bool overrides = body && bool_member(*body, "PolicyOverride");
-    std::vector<std::string> warnings;
-    commands::CsiVolumeUpsert command;
-    for (model::CSIVolume& volume : volumes) {
-        const auto plugin = plugin_of(context.state, volume.plugin_id);
-        if (!plugin) {
-            return text_response(500, no_plugin(volume.plugin_id));
-        }
-        const auto* old = context.state.csi_volume(volume.namespace_, volume.id);
-        if (old != nullptr &&
-            (old->plugin_id != volume.plugin_id || old->external_id != volume.external_id)) {
-            return text_response(500, fmt::format("volume exists: {}", volume.id));
-        }
-        NL_TRY(const auto& admitted, admit_csi_volume(volume, old, overrides, context));
-        warnings.insert(warnings.end(), admitted.begin(), admitted.end());
-        if (old != nullptr) {
-            volume.read_allocs = old->read_allocs;
-            volume.write_allocs = old->write_allocs;
-        }
-        volume.create_time = old != nullptr ? old->create_time : context.wall.unix_ns;
-        volume.modify_time = context.wall.unix_ns;
-        command.rows.push_back(volume);
-    }
-    return propose(
-        command,
-        context,
-        [rows = command.rows,
-         told = with_warnings("", warnings)](const Context& c, const Applied& applied) -> Outcome {
-            std::vector<model::CSIVolume> stored;
-            for (const model::CSIVolume& row : rows) {
-                if (const auto* found = c.state.csi_volume(row.namespace_, row.id)) {
-                    stored.push_back(shown(*found, c.state));
-                }
-            }
-            std::string out = "{\"Volumes\":" + wire::to_json(stored) + ",\"Warnings\":";
-            wire::append_json_string(out, told);
-            return write_response(out + "}", applied.index);
-        }
-    );
-}
-
-/// Only a plugin's controller can make a volume, and nodes here run none.
-Outcome create(const Request& request, const PathValues& path, const Context& context) {
-    NL_TRY(const auto& volumes, read_volumes(request, path, context));
-    return text_response(500, no_plugin(volumes.front().plugin_id));
-}
-
-Outcome deregister(const Request& request, const PathValues& path, const Context& context) {
-    const auto force = bool_param(request, "force");
-    if (!force) {
-        return text_response(400, "invalid force value");
-    }
-    const std::string ns = namespace_of(request);
-    const auto* row = context.state.csi_volume(ns, path[0]);
-    if (row == nullptr) {
-        return text_response(500, fmt::format("volume not found: {}", path[0]));
-    }
-    const bool used = !row->read_allocs.empty() || !row->write_allocs.empty();
-    if (used && !force->value_or(false)) {
-        return text_response(500, fmt::format("volume in use: {}", path[0]));
-    }
-    commands::CsiVolumeDelete command;
-    command.names = {{ns, path[0]}};
-    return propose(command, context, answer_index);
-}
-
-Outcome remove_csi_volume(const Request& request, const PathValues& path, const Context& context) {
-    const auto* row = context.state.csi_volume(namespace_of(request), path[0]);
-    return row == nullptr ? text_response(500, fmt::format("volume not found: {}", path[0]))
-                          : text_response(500, no_plugin(row->plugin_id));
-}
-
-Outcome detach(const Request& request, const PathValues& path, const Context& context) {
-    const std::string node = text_param(request, "node");
-    if (node.empty()) {
-        return text_response(400, "detach requires node ID");
-    }
-    const auto* row = context.state.csi_volume(namespace_of(request), path[0]);
-    if (row == nullptr) {
-        return text_response(500, "no such volume");
-    }
-    model::CSIVolume freed = *row;
-    const auto on_node = [&](const auto& entry) { return entry.second.node_id.str() == node; };
-    std::erase_if(freed.read_allocs, on_node);
-    std::erase_if(freed.write_allocs, on_node);
-    commands::CsiVolumeUpsert command;
-    command.rows.push_back(std::move(freed));
-    return propose(command, context, answer_index);
-}
-
-/// What only a running plugin knows: the volumes and snapshots it keeps.
-Outcome ask_plugin(const Request&, const PathValues&, const Context&) {
-    // No volume's plugin runs here, whichever it is.
-    return text_response(500, "no such plugin");
-}
-
-Outcome create_snapshot(const Request& request, const PathValues&, const Context& context) {
-    NL_TRY(const auto& body, body_object(request));
-    const Value* given = member(body, "Snapshots");
-    const Value::List* list = given != nullptr ? given->as_list() : nullptr;
-    if (list == nullptr || list->empty()) {
-        // Nothing was asked for, and nothing is done.
-        Response none = write_envelope("{\"Snapshots\":null}", Index(0));
-        none.headers.push_back({"X-Nomad-KnownLeader", "false"});
-        none.headers.push_back({"X-Nomad-LastContact", "0"});
-        return none;
-    }
-    const std::string volume = text_member(list->front(), "SourceVolumeID");
-    const auto* row = context.state.csi_volume(namespace_of(request), volume);
-    return row == nullptr ? text_response(500, fmt::format("no such volume: {}", volume))
-                          : text_response(500, no_plugin(row->plugin_id));
-}
-
-Outcome delete_snapshot(const Request&, const PathValues&, const Context&) {
-    return text_response(500, "1 error occurred:\n\t* no such plugin\n\n");
+    return look;
 }
 
 constexpr Route kCsiVolumesRoutes[] = {
     {{kPut, "/v1/volumes", Where::Leader, "some-ns:csi-write-volume&plugin:read", ""},
      "Register CSI volumes.",
-     store},
+     register_csi_volumes},
     {{kGet,
       "/v1/volumes/external",
-      Where::Server,
+      Where::Leader,
       "ns:csi-list-volume",
       "plugin_id per_page next_token"},
      "Volumes a CSI plugin keeps.",
-     ask_plugin},
+     list_external_volumes},
     {{kGet,
       "/v1/volumes/snapshot",
-      Where::Server,
+      Where::Leader,
       "ns:csi-list-volume",
       "plugin_id per_page next_token"},
      "Snapshots a CSI plugin keeps.",
-     ask_plugin},
-    {{kPut, "/v1/volumes/snapshot", Where::Leader, "ns:csi-write-volume", ""},
+     list_csi_snapshots},
+    {{kPut, "/v1/volumes/snapshot", Where::Leader, "ns:csi-write-volume&plugin:read", ""},
      "Snapshot a CSI volume.",
-     create_snapshot},
-    {{kDelete, "/v1/volumes/snapshot", Where::Leader, "ns:csi-write-volume", "plugin_id snapshot_id"
-     },
+     create_csi_snapshots},
+    {{kDelete,
+      "/v1/volumes/snapshot",
+      Where::Leader,
+      "ns:csi-write-volume&plugin:read",
+      "plugin_id snapshot_id"},
      "Delete a snapshot of a CSI volume.",
-     delete_snapshot},
-    {{kPut, "/v1/volume/csi/{id}/create", Where::Leader, "some-ns:csi-write-volume", ""},
+     delete_csi_snapshot},
+    {{kPut, "/v1/volume/csi/{id}/create", Where::Leader, "some-ns:csi-write-volume&plugin:read", ""
+     },
      "Create a CSI volume.",
-     create},
-    {{kDelete, "/v1/volume/csi/{id}/delete", Where::Leader, "ns:csi-write-volume", ""},
+     create_csi_volumes},
+    {{kDelete, "/v1/volume/csi/{id}/delete", Where::Leader, "ns:csi-write-volume&plugin:read", ""},
      "Delete a CSI volume and what it holds.",
-     remove_csi_volume},
-    {{kDelete, "/v1/volume/csi/{id}/detach", Where::Leader, "ns:csi-mount-volume", "node"},
+     delete_csi_volume},
+    {{kDelete,
+      "/v1/volume/csi/{id}/detach",
+      Where::Leader,
+      "ns:csi-mount-volume&plugin:read",
+      "node"},
      "Detach a CSI volume from a node.",
-     detach},
+     detach_csi_volume},
     {{kGet, "/v1/volume/csi/{id*}", Where::Server, "ns:csi-read-volume", ""},
      "A CSI volume.",
      reads<get_csi_volume>,
      {.timer = "volume.get"}},
     {{kPut, "/v1/volume/csi/{id*}", Where::Leader, "some-ns:csi-write-volume&plugin:read", ""},
      "Register a CSI volume.",
-     store,
+     register_csi_volumes,
      {.timer = "volume.register"}},
-    {{kDelete, "/v1/volume/csi/{id*}", Where::Leader, "ns:csi-write-volume", "force"},
+    {{kDelete, "/v1/volume/csi/{id*}", Where::Leader, "ns:csi-write-volume&plugin:read", "force"},
      "Forget a CSI volume.",
-     deregister,
+     deregister_csi_volume,
      {.timer = "volume.deregister"}},
     {{kGet, "/v1/plugins", Where::Server, "plugin:list", "type"},
      "List CSI plugins.",
@@ -452,6 +293,49 @@ constexpr Route kCsiVolumesRoutes[] = {
 
 }  // namespace
 
+std::string csi_volume_json(const model::CSIVolume& volume, const state::Snapshot& state) {
+    Value json = wire::to_value(shown_volume(volume, state::csi_plugins(state, volume.plugin_id)));
+    Value::Map readers;
+    Value::Map writers;
+    Value::List allocations;
+    Value::List claims;
+    for (const model::CSIClaim& claim : volume.kept.claims) {
+        claims.push_back(wire::to_value(claim_status(state, volume, claim)));
+        if (!claim.job_id.empty()) {
+            (claim.read_only ? readers : writers).emplace(claim.alloc_id.str(), Value());
+        }
+        if (const auto alloc = state.alloc(claim.alloc_id)) {
+            allocations.push_back(wire::to_value(listed_alloc(*alloc)));
+        }
+    }
+    Value::Map& fields = *json.as_map();
+    fields.insert_or_assign("ReadAllocs", std::move(readers));
+    fields.insert_or_assign("WriteAllocs", std::move(writers));
+    fields.insert_or_assign("Allocations", std::move(allocations));
+    fields.insert_or_assign("Claims", std::move(claims));
+    return wire::write_json(json);
+}
+
+std::string csi_stop_warning(const model::Job& job, const state::Snapshot& state) {
+    if (job.stop || std::ranges::none_of(job.task_groups, model::runs_csi_plugin)) {
+        return "";
+    }
+    std::size_t used = 0;
+    for (const model::CSIVolume& volume : state.csi_volumes()) {
+        const auto serves = [&](const auto& group) { return runs_plugin(group, volume.plugin_id); };
+        used +=
+            !volume.kept.claims.empty() && std::ranges::any_of(job.task_groups, serves) ? 1U : 0U;
+    }
+    return used == 0 ? ""
+                     : fmt::format(
+                           "Job \"{}\" is the CSI plugin of {} volume{} in use, which cannot be "
+                           "unmounted or moved until the plugin runs again.",
+                           job.id,
+                           used,
+                           used == 1 ? "" : "s"
+                       );
+}
+
 Outcome list_csi_volumes(const Request& request, const Context& context) {
     return read(
         request,
@@ -461,6 +345,9 @@ Outcome list_csi_volumes(const Request& request, const Context& context) {
          node = text_param(request, "node_id")](
             const Context& c, const ReadOptions& options
         ) -> Result<Look> {
+            const Map<model::CSIPlugin> plugins = c.state.csi_volumes().empty()
+                                                      ? Map<model::CSIPlugin>()
+                                                      : state::csi_plugins(c.state);
             std::vector<const model::CSIVolume*> rows;
             for (const auto& row : c.state.csi_volumes()) {
                 if (visible(c, ns, {policy::ObjectKind::ListedCsiVolume, row.namespace_}) &&
@@ -476,11 +363,13 @@ Outcome list_csi_volumes(const Request& request, const Context& context) {
                     rows,
                     options,
                     [](const auto& row) { return row.namespace_ + "." + row.id; },
-                    [&](const auto& row) { return volume_stub(shown(row, c.state)); }
+                    [&](const auto& row) { return volume_stub(row, plugins); }
                 )
             );
-            look.index = c.state.table_index(TableId::CsiVolumes);
-            look.keys = {watch_list(TableId::CsiVolumes, ns)};
+            look.index = c.state.table_index({TableId::CsiVolumes, TableId::CsiPlugins});
+            look.keys = {
+                watch_list(TableId::CsiVolumes, ns), state::watch_table(TableId::CsiPlugins)
+            };
             return look;
         }
     );

@@ -52,6 +52,9 @@ Result<int> stop_one(Context& context, Api& api, const std::string& typed) {
         "Error deregistering job with id {} err",
         typed
     );
+    if (const std::string warnings = Doc(answer)["Warnings"].text(); !warnings.empty()) {
+        context.ui().warn(warnings);
+    }
     // A periodic or parameterized job leaves nothing to evaluate.
     const std::string evaluation = Doc(answer)["EvalID"].text();
     if (evaluation.empty()) {

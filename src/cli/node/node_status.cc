@@ -193,6 +193,28 @@ private:
                 context_.ui().line(table(*rows));
             }
         }
+        if (!csi_volumes(running_).empty()) {
+            show_csi_volumes();
+        }
+    }
+
+    void show_csi_volumes() const {
+        const Query query{{"type", "csi"}, {"node_id", node_["ID"].text()}, {"namespace", "*"}};
+        const Value volumes = api_.get({"volumes"}, query).value_or(Value());
+        if (Doc(volumes).list().empty()) {
+            return;
+        }
+        context_.ui().section("CSI Volumes");
+        context_.ui().line(table_of(
+            Doc(volumes).list(),
+            {{"ID", "ID"},
+             {"Name", "Name"},
+             {"Namespace", "Namespace"},
+             {"Plugin ID", "PluginID"},
+             {"Schedulable", "Schedulable", &Doc::flag_text},
+             {"Provider", "Provider"},
+             {"Access Mode", "AccessMode"}}
+        ));
     }
 
     void show_drivers() const {

@@ -1,23 +1,16 @@
-// Volumes, their claims, and CSI plugins.
+// Volumes and their claims, and the list of the commands of CSI plugins.
 #include "cli/backup/backup.h"
 #include "cli/context.h"
 #include "cli/objects.h"
 #include "cli/output/tables.h"
 #include "cli/requests/lookup.h"
+#include "cli/volume/csi.h"
 
 #include <algorithm>
 #include <utility>
 
 namespace nl::cli {
 namespace {
-
-std::string ratio(Doc one, const char* what) {
-    return fmt::format(
-        "{}/{}",
-        one[fmt::format("{}Healthy", what)].integer(),
-        one[fmt::format("{}Expected", what)].integer()
-    );
-}
 
 std::string volume_table(const Context& context, const Value::List& volumes, bool host) {
     if (host) {
@@ -65,7 +58,7 @@ Result<int> list_kind(Context& context, Api& api, const char* kind) {
         return context.print_object(found, host ? "[]HostVolumeStub" : "[]CSIVolumeListStub");
     }
     context.ui().line(volume_table(context, volumes, host));
-    return 0;
+    return !host && context.on("verbose") ? show_external_volumes(context, api) : 0;
 }
 
 void show_volume_details(const Context& context, Doc one, bool host) {
@@ -101,12 +94,13 @@ void show_volume_details(const Context& context, Doc one, bool host) {
         add("Nodes Expected", number("NodesExpected"));
         add("Access Mode", one["AccessMode"].text());
         add("Attachment Mode", one["AttachmentMode"].text());
-        add("Mount Options", one["MountOptions"]["FSType"].text());
+        add("Mount Options", mount_options_text(one["MountOptions"]));
     }
     context.ui().line(key_values(pairs));
     if (context.on("short")) {
         return;
     }
+    show_topologies(context, one);
     context.ui().section("Capabilities");
     context.ui().line(table_of(
         one["RequestedCapabilities"].list(),
@@ -114,6 +108,7 @@ void show_volume_details(const Context& context, Doc one, bool host) {
     ));
     context.ui().section("Allocations");
     context.ui().line(allocation_table(context, one["Allocations"].list()));
+    show_claims(context, one);
 }
 
 /// The volume of that kind whose id (of host volumes also whose name) begins so.
@@ -216,12 +211,17 @@ Headers secrets_header(const Context& context) {
 }
 
 Result<int> remove(
-    Context& context, const std::string& path, Query query, const std::string& done
+    Context& context,
+    const std::string& path,
+    Query query,
+    const std::string& done,
+    const char* doing = "deleting"
 ) {
     NL_TRY(const auto api, context.api());
     NL_TRY_VOID_OR(
         expect_ok(api->exchange("DELETE", path, std::move(query), {}, secrets_header(context))),
-        "Error deleting volume"
+        "Error {} volume",
+        doing
     );
     context.ui().line(done);
     return 0;
@@ -258,10 +258,39 @@ Result<std::string> whole_id(
     return failure("Prefix \"{}\" matched multiple {}:\n{}", typed, nouns, join(found, "\n"));
 }
 
-Result<int> delete_volume(Context& context) {
+/// The CSI volume that the first argument names, or the only one whose id begins so.
+Result<std::string> csi_id(Context& context, Api& api) {
+    const std::string typed = context.argument(0);
+    NL_TRY(const Value answer, api.get({"volumes"}, {{"type", "csi"}, {"prefix", typed}}));
+    std::vector<std::string> found;
+    for (const Doc item : Doc(answer).list()) {
+        found.push_back(item["ID"].text());
+    }
+    if (std::ranges::count(found, typed) > 0 || found.size() == 1) {
+        return found.size() == 1 ? found.front() : typed;
+    }
+    if (found.empty()) {
+        return failure("no volumes with prefix or ID \"{}\" found", typed);
+    }
+    return failure("Prefix \"{}\" matched multiple volumes:\n{}", typed, join(found, "\n"));
+}
+
+Result<int> delete_volume(Context& context, Api& api) {
     std::string id = context.argument(0);
     if (kind_of(context) == "host") {
         NL_TRY(id, whole_id(context, api_path({"volumes"}), "host", "volumes"));
+    } else {
+        NL_TRY_OR(
+            const std::string whole,
+            csi_id(context, api),
+            "Could not find existing CSI volume to delete"
+        );
+        // People choose these ids: "db" may be the beginning of another volume's.
+        if (whole != id) {
+            return failure(
+                "There is no volume \"{}\". To delete \"{}\", give its whole ID", id, whole
+            );
+        }
     }
     const Query query = context.query({{"force", "force"}});
     const std::string path = kind_of(context) == "host" ? api_path({"volume", "host", id})
@@ -269,24 +298,31 @@ Result<int> delete_volume(Context& context) {
     return remove(context, path, query, fmt::format("Successfully deleted volume \"{}\"!", id));
 }
 
-Result<int> deregister_volume(Context& context) {
-    const std::string id = context.argument(0);
+Result<int> deregister_volume(Context& context, Api& api) {
+    NL_TRY_OR(
+        const std::string id, csi_id(context, api), "Could not find existing volume to deregister"
+    );
     const Query query = context.query({{"force", "force"}});
     return remove(
         context,
         api_path({"volume", "csi", id}),
         query,
-        fmt::format("Successfully deregistered volume \"{}\"!", id)
+        fmt::format("Successfully deregistered volume \"{}\"!", id),
+        "deregistering"
     );
 }
 
 Result<int> detach_volume(Context& context, Api& api) {
     NL_TRY(const Value node, find_by_id(context, api, IdNoun::Node, context.argument(1)));
+    NL_TRY_OR(
+        const std::string id, csi_id(context, api), "Could not find existing volume to detach"
+    );
     return remove(
         context,
-        api_path({"volume", "csi", context.argument(0), "detach"}),
+        api_path({"volume", "csi", id, "detach"}),
         {{"node", Doc(node)["ID"].text()}},
-        fmt::format("Successfully detached volume \"{}\"!", context.argument(0))
+        fmt::format("Successfully detached volume \"{}\"!", id),
+        "detaching"
     );
 }
 
@@ -340,63 +376,6 @@ Result<int> delete_claim(Context& context) {
     );
 }
 
-Result<int> show_plugins(Context& context) {
-    if (!context.text("type").empty() && context.text("type") != "csi") {
-        return context.usage_error(fmt::format("Unsupported plugin type: {}", context.text("type"))
-        );
-    }
-    NL_TRY(const auto api, context.api());
-    const std::string id = context.argument(0);
-    if (!id.empty()) {
-        NL_TRY_OR(const Value answer, api->get({"plugin", "csi", id}), "Error querying plugin");
-        if (context.wants_object()) {
-            return context.print_object(answer, "CSIPlugin");
-        }
-        const Doc one(answer);
-        context.ui().line(key_values({
-            {"ID", one["ID"].text()},
-            {"Provider", one["Provider"].text()},
-            {"Version", one["Version"].text()},
-            {"Controllers Healthy/Expected", ratio(one, "Controllers")},
-            {"Nodes Healthy/Expected", ratio(one, "Nodes")},
-        }));
-        if (!context.on("short")) {
-            context.ui().section("Allocations");
-            const Value::List& allocs = one["Allocations"].list();
-            context.ui().line(
-                allocs.empty() ? std::string("No allocations placed")
-                               : allocation_table(context, allocs)
-            );
-        }
-        return 0;
-    }
-    NL_TRY_OR(
-        const Value answer, api->get({"plugins"}, {{"type", "csi"}}), "Error querying CSI plugins"
-    );
-    if (context.wants_object()) {
-        return context.print_object(answer, "[]CSIPluginListStub");
-    }
-    context.line("{}", context.ui().bold("Container Storage Interface"));
-    if (Doc(answer).list().empty()) {
-        context.ui().error("No CSI plugins");
-        return 0;
-    }
-    std::vector<Row> rows{
-        {"ID", "Provider", "Controllers Healthy/Expected", "Nodes Healthy/Expected"}
-    };
-    for (const Value& item : Doc(answer).list()) {
-        const Doc one(item);
-        rows.push_back(
-            {one["ID"].text(),
-             one["Provider"].text(),
-             ratio(one, "Controllers"),
-             ratio(one, "Nodes")}
-        );
-    }
-    context.ui().line(table(rows));
-    return 0;
-}
-
 FlagSpec secret_flag() {
     return list_flag("secret", "A secret for the plugin: key=value.");
 }
@@ -430,13 +409,16 @@ void add_volume_commands(Registry& registry) {
         .usage("[options] <id>")
         .help("Forgets a CSI volume without deleting it.")
         .example("volume deregister database")
-        .bool_flag("force", "Even if it is claimed.")
+        .bool_flag("force", "Even if allocations that have ended still have claims.")
         .flag(secret_flag());
 
     registry.add("volume detach", "Detach a CSI volume from a node", detach_volume)
         .usage("[options] <vol id> <node id>")
         .arguments(2, 2, "two arguments: <vol id> <node id>")
-        .help("Detaches a CSI volume from a node that does not use it any more.")
+        .help(
+            "Detaches a CSI volume from a node on which its allocations have ended, without "
+            "waiting for a node that is lost or cannot unmount it."
+        )
         .example("volume detach database 46f1")
         .flag(secret_flag());
 
@@ -458,7 +440,7 @@ void add_volume_commands(Registry& registry) {
         .bool_flag("y", "Do not ask.")
         .flag(secret_flag());
 
-    registry.add("plugin status", "List CSI plugins or show one", show_plugins)
+    registry.add("plugin status", "List CSI plugins or show one", show_csi_plugins)
         .usage("[options] [<plugin>]")
         .arguments(0, 1, "either no arguments or one: <plugin>")
         .help("Lists CSI plugins, or shows one.")

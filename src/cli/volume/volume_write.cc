@@ -3,6 +3,7 @@
 #include "cli/context.h"
 #include "cli/objects.h"
 #include "cli/text_file.h"
+#include "cli/volume/csi.h"
 #include "hcl/body.h"
 #include "hcl/syntax/json.h"
 
@@ -60,28 +61,6 @@ constexpr std::string_view kJsonExample = R"({
 }
 )";
 
-/// "10GiB", "500 MB" or a number of bytes.
-Result<std::int64_t> read_size(const std::string& text) {
-    double value = 0;
-    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
-    if (error != std::errc{} || value < 0) {
-        return fail(ErrorCode::InvalidArgument, "\"{}\" is no size", text);
-    }
-    std::string unit(end, static_cast<std::size_t>(text.data() + text.size() - end));
-    std::erase(unit, ' ');
-    constexpr std::string_view kLetters = "KMGTP";
-    const std::size_t power = unit.empty()
-                                  ? std::string_view::npos
-                                  : kLetters.find(static_cast<char>(std::toupper(unit[0])));
-    const double base = unit.size() > 1 && (unit[1] == 'i' || unit[1] == 'I') ? 1024 : 1000;
-    if (!unit.empty() && unit != "B" && unit != "b" && power == std::string_view::npos) {
-        return fail(ErrorCode::InvalidArgument, "\"{}\" is no size", text);
-    }
-    const double factor =
-        power == std::string_view::npos ? 1 : std::pow(base, static_cast<double>(power + 1));
-    return static_cast<std::int64_t>(value * factor);
-}
-
 /// A body as plain values: blocks become lists of maps under their type.
 Value::Map plain(
     const hcl::BodyView& body, const hcl::EvalContext& context, hcl::Diagnostics& found
@@ -94,7 +73,12 @@ Value::Map plain(
         {"parameters", 0},
         {"mount_options", 0},
         {"secrets", 0},
-        {"context", 0}
+        {"context", 0},
+        {"topology_request", 0, true},
+        {"required", 0, true},
+        {"preferred", 0, true},
+        {"topology", 0, true},
+        {"segments", 0, true}
     };
     const hcl::BodyContent content = body.read(shapes, context, found, made);
     Value::Map out;
@@ -170,8 +154,7 @@ constexpr std::array<std::string_view, 15> kKnown{
     "parameters"
 };
 
-/// The volume as the API takes it. `backup` gets its schedule of backups, which goes by itself.
-Result<Value> read_volume(Context& context, Value& backup) {
+Result<Value::Map> read_volume_specification(Context& context) {
     NL_TRY_OR(
         const std::string text, read_text(context, context.argument(0)), "Error reading input"
     );
@@ -187,14 +170,11 @@ Result<Value> read_volume(Context& context, Value& backup) {
     if (found.has_errors()) {
         return failure("Error decoding the volume definition: {}", hcl::all_errors(found, names));
     }
-    NL_TRY(backup, read_backup_block(given));
-    const std::string type = field(given, "type");
-    if (type != "host") {
-        return failure(
-            "Error unknown volume type: {}",
-            type.empty() ? "none is given; \"host\" is" : type + " (\"host\" is known)"
-        );
-    }
+    return given;
+}
+
+/// As the API takes it.
+Result<Value> host_volume_body(Context& context, const Value::Map& given) {
     for (const auto& [key, value] : given) {
         if (std::ranges::find(kKnown, key) == kKnown.end()) {
             context.ui().warn(fmt::format("\"{}\" has no effect on a host volume", key));
@@ -221,7 +201,7 @@ Result<Value> read_volume(Context& context, Value& backup) {
           std::pair("capacity_max", "RequestedCapacityMaxBytes"),
           std::pair("capacity", "CapacityBytes")}) {
         if (const std::string value = field(given, from); !value.empty()) {
-            NL_TRY_OR(const auto bytes, read_size(value), "Error: {}", from);
+            NL_TRY_OR(const auto bytes, read_volume_size(value), "Error: {}", from);
             out.insert_or_assign(to, bytes);
         }
     }
@@ -295,9 +275,17 @@ Result<int> follow_volume(Context& context, Api& api, Doc volume) {
 }
 
 Result<int> make(Context& context, Api& api, const char* verb, const char* done) {
-    Value backup;
-    NL_TRY(const auto body, read_volume(context, backup));
+    NL_TRY(const Value::Map given, read_volume_specification(context));
+    NL_TRY(const Value backup, read_backup_block(given));
     const bool create = std::string_view(verb) == "create";
+    const std::string type = field(given, "type");
+    if (type.empty() || type == "csi") {
+        return write_csi_volume(context, api, given, create, backup);
+    }
+    if (type != "host") {
+        return failure("Error unknown volume type: {} (\"host\" and \"csi\" are known)", type);
+    }
+    NL_TRY(const auto body, host_volume_body(context, given));
     NL_TRY_OR(
         const Value answer,
         api.put({"volume", "host", verb}, {}, body),
@@ -337,23 +325,43 @@ Result<int> run_volume_write_init(Context& context) {
     const bool json = context.on("json");
     const std::string usual = json ? "volume.json" : "volume.hcl";
     const std::string name = context.argument(0).empty() ? usual : context.argument(0);
-    if (context.text("type") == "csi") {
-        return failure("Error: CSI volumes are not known here; for a host volume say -type host");
-    }
-    NL_TRY_VOID(write_example(context, name, "Volume specification", json ? kJsonExample : kExample)
-    );
+    const std::string_view example = context.text("type") == "csi"
+                                         ? (json ? kCsiJsonExample : kCsiExample)
+                                         : (json ? kJsonExample : kExample);
+    NL_TRY_VOID(write_example(context, name, "Volume specification", example));
     context.line("Example volume specification written to {}", name);
     return 0;
 }
 
 }  // namespace
 
+Result<std::int64_t> read_volume_size(const std::string& text) {
+    double value = 0;
+    const auto [end, error] = std::from_chars(text.data(), text.data() + text.size(), value);
+    if (error != std::errc{} || value < 0) {
+        return fail(ErrorCode::InvalidArgument, "\"{}\" is no size", text);
+    }
+    std::string unit(end, static_cast<std::size_t>(text.data() + text.size() - end));
+    std::erase(unit, ' ');
+    constexpr std::string_view kLetters = "KMGTP";
+    const std::size_t power = unit.empty()
+                                  ? std::string_view::npos
+                                  : kLetters.find(static_cast<char>(std::toupper(unit[0])));
+    const double base = unit.size() > 1 && (unit[1] == 'i' || unit[1] == 'I') ? 1024 : 1000;
+    if (!unit.empty() && unit != "B" && unit != "b" && power == std::string_view::npos) {
+        return fail(ErrorCode::InvalidArgument, "\"{}\" is no size", text);
+    }
+    const double factor =
+        power == std::string_view::npos ? 1 : std::pow(base, static_cast<double>(power + 1));
+    return static_cast<std::int64_t>(value * factor);
+}
+
 void add_volume_write_commands(Registry& registry) {
     registry.add("volume create", "Create a volume", run_volume_write_create)
         .argument("input")
         .help(
-            "Creates a dynamic host volume from a file (or - for standard input) and waits until "
-            "it is there."
+            "Creates a dynamic host volume or a CSI volume from a file (or - for standard input) "
+            "and waits until it is there. Run again, it updates or expands the volume."
         )
         .example("volume create data.volume.hcl")
         .bool_flag("detach", "Do not wait until it is there.")
@@ -363,7 +371,10 @@ void add_volume_write_commands(Registry& registry) {
 
     registry.add("volume register", "Register a volume that exists", run_register)
         .argument("input")
-        .help("Registers a directory that exists on a node as a host volume.")
+        .help(
+            "Registers a directory that exists on a node as a host volume, or a volume that the "
+            "storage has as a CSI volume."
+        )
         .example("volume register data.volume.hcl")
         .flag(policy_override_flag())
         .text_flag("id", "Update the volume of this id.");

@@ -55,6 +55,9 @@ std::string why_no_claim(
             other->problem.empty() ? "" : ", which cannot let go of it: " + other->problem
         );
     }
+    if (!volume.kept.closed_until.is_zero()) {
+        return "it is being deleted";
+    }
     const auto completed = completed_claim(snapshot, volume, asked);
     return completed ? "" : completed.error().message;
 }

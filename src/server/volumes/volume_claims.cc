@@ -275,6 +275,9 @@ bool VolumeClaims::go_on(Look& look) {
         look.change.namespace_ = look.key.first;
         look.change.id = look.key.second;
         look.change.expected = look.volume.modify_index;
+        if (look.volume.kept.closed_until <= look.wall) {
+            look.change.closed_until = WallTime{};
+        }
         look.out.propose.push_back(std::move(look.change));
         work.proposing = true;
     }

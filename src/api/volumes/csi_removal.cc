@@ -1,0 +1,273 @@
+// Deleting, deregistering and detaching CSI volumes. None of them touches a volume that an
+// allocation uses.
+#include "api/handling/listing.h"
+#include "api/handling/params.h"
+#include "api/handling/writing.h"
+#include "api/status.h"
+#include "api/volumes/csi_volumes.h"
+#include "server/volumes/claim_rules.h"
+#include "state/commands/csi.h"
+#include "state/commands/records.h"
+#include "state/features.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::api {
+namespace {
+
+/// How long a request waits for claims that are being released: whoever stops a job and deletes its
+/// volume means both.
+constexpr Duration kClaimsGoWithin = seconds(30);
+/// How long nobody gets a claim after deleting has begun, if its end is never written down.
+constexpr Duration kClosedForDeletion = protocol::kCsiCallTimeout + minutes(1);
+
+/// What a request is about, and how long it may wait.
+struct CsiTarget {
+    std::string ns;
+    std::string id;
+    Instant deadline;
+
+    const model::CSIVolume* in(const Context& context) const {
+        return context.state.csi_volume(ns, id);
+    }
+};
+
+CsiTarget csi_target(const Request& request, const PathValues& path, const Context& context) {
+    return {namespace_of(request), path[0], context.now + kClaimsGoWithin};
+}
+
+Outcome after_volume_change(
+    const CsiTarget& target, const Context& context, std::function<Outcome(const Context&)> then
+) {
+    Parked parked;
+    parked.on = WaitChange{
+        {watch_list(TableId::CsiVolumes, target.ns)}, context.state.index(), target.deadline
+    };
+    parked.resume = [then = std::move(then)](const Context& now, const WaitEnd&) {
+        return then(now);
+    };
+    return parked;
+}
+
+commands::CsiClaimsChange change_of(const model::CSIVolume& volume) {
+    return {.namespace_ = volume.namespace_, .id = volume.id, .expected = volume.modify_index};
+}
+
+using WithFreeVolume = std::function<Outcome(const Context&, const model::CSIVolume&)>;
+
+Outcome when_unclaimed(
+    const CsiTarget& target, const Context& context, const WithFreeVolume& then
+) {
+    const model::CSIVolume* volume = target.in(context);
+    if (volume == nullptr) {
+        return csi_failure(fmt::format("volume not found: {}", target.id));
+    }
+    if (volume->kept.claims.empty()) {
+        return then(context, *volume);
+    }
+    const auto stays = [&](const model::CSIClaim& claim) {
+        const server::ClaimStep step = server::next_step(context.state, claim).step;
+        return step == server::ClaimStep::InUse || step == server::ClaimStep::Attach;
+    };
+    if (context.now >= target.deadline || std::ranges::any_of(volume->kept.claims, stays)) {
+        return csi_failure(fmt::format("volume in use: {}", target.id));
+    }
+    return after_volume_change(target, context, [target, then](const Context& now) {
+        return when_unclaimed(target, now, then);
+    });
+}
+
+Outcome forget_volume(const CsiTarget& target, bool force, const Context& context) {
+    if (!state::has_csi_claims(context.state)) {
+        return propose(commands::CsiVolumeDelete{{{target.ns, target.id}}}, context, answer_index);
+    }
+    return propose(commands::CsiVolumeRemove{target.ns, target.id, force}, context, answer_index);
+}
+
+Outcome deletion_failed(const CsiTarget& target, const Error& error, const Context& context) {
+    const auto refusal = [why = "controller delete volume: " +
+                                error.message](const Context&, const Applied&) -> Outcome {
+        return csi_failure(why);
+    };
+    const model::CSIVolume* volume = target.in(context);
+    // A plugin that has not answered may still be at it.
+    if (volume == nullptr || error.code == ErrorCode::Timeout) {
+        return refusal(context, {});
+    }
+    commands::CsiClaimsChange reopen = change_of(*volume);
+    reopen.closed_until = WallTime{};
+    return propose(reopen, context, refusal, refusal);
+}
+
+Outcome delete_when_free(const CsiTarget& target, const StringMap& secrets, const Context& context);
+
+Outcome delete_at_storage(
+    const CsiTarget& target,
+    const StringMap& secrets,
+    const model::CSIVolume& volume,
+    const Context& context
+) {
+    NL_TRY(const auto can, controller_of(context, volume.plugin_id));
+    if (!can.supports_create_delete || !state::has_csi_claims(context.state)) {
+        return csi_failure(fmt::format(
+            "plugin does not support deleting volumes; `nomad-lite volume deregister {}` forgets "
+            "it",
+            volume.id
+        ));
+    }
+    protocol::CsiRequest request{protocol::CsiMethod::DeleteVolume, volume.plugin_id};
+    NL_TRY(request.volume, with_secrets(context, volume, secrets));
+    commands::CsiClaimsChange close = change_of(volume);
+    close.closed_until = context.wall + kClosedForDeletion;
+    const auto answered = [target](const Context& now, Result<protocol::CsiAnswer> answer) {
+        return answer ? forget_volume(target, false, now)
+                      : deletion_failed(target, answer.error(), now);
+    };
+    return propose(
+        close,
+        context,
+        [request, answered](const Context& now, const Applied&) {
+            return ask_controller(now, request, answered);
+        },
+        [target, secrets](const Context& now, const Applied& applied) -> Outcome {
+            return now.now < target.deadline ? delete_when_free(target, secrets, now)
+                                             : csi_failure(applied.result.error().message);
+        }
+    );
+}
+
+Outcome delete_when_free(
+    const CsiTarget& target, const StringMap& secrets, const Context& context
+) {
+    return when_unclaimed(target, context, [=](const Context& now, const model::CSIVolume& volume) {
+        return delete_at_storage(target, secrets, volume, now);
+    });
+}
+
+Outcome await_detached(const CsiTarget& target, const Uuid& node, const Context& context) {
+    const model::CSIVolume* volume = target.in(context);
+    if (volume == nullptr) {
+        return write_empty(context.state.index());
+    }
+    const auto left = std::ranges::find_if(volume->kept.claims, [&](const model::CSIClaim& claim) {
+        return claim.node_id == node && claim.forced;
+    });
+    if (left == volume->kept.claims.end()) {
+        return write_empty(volume->modify_index);
+    }
+    if (context.now >= target.deadline) {
+        return csi_failure(fmt::format(
+            "volume {} is not detached yet, and it is tried on: {}{}{}",
+            target.id,
+            server::claim_words(context.state, *volume, *left).doing,
+            left->problem.empty() ? "" : ": ",
+            left->problem
+        ));
+    }
+    return after_volume_change(target, context, [target, node](const Context& now) {
+        return await_detached(target, node, now);
+    });
+}
+
+/// For a volume that the storage has on the node although nobody claims it: a claim without an
+/// allocation, which only remains to be detached.
+void add_bare_detach(
+    commands::CsiClaimsChange& change,
+    const model::CSIVolume& volume,
+    const model::Node& node,
+    const Context& context
+) {
+    model::CSIClaim asked{.alloc_id = new_id(context), .node_id = node.id, .node_name = node.name};
+    auto claim = server::completed_claim(context.state, volume, std::move(asked));
+    if (claim && claim->attaches) {
+        claim->state = model::CSIClaimState::Detaching;
+        claim->forced = true;
+        change.put.push_back(std::move(*claim));
+    }
+}
+
+Outcome force_detach(const CsiTarget& target, const Uuid& node, const Context& context) {
+    const model::CSIVolume* volume = target.in(context);
+    if (volume == nullptr) {
+        return csi_failure("no such volume");
+    }
+    commands::CsiClaimsChange change = change_of(*volume);
+    for (model::CSIClaim claim : volume->kept.claims) {
+        if (claim.node_id != node) {
+            continue;
+        }
+        claim.forced = true;
+        const server::ClaimStep step = server::next_step(context.state, claim).step;
+        if (step == server::ClaimStep::InUse || step == server::ClaimStep::Attach ||
+            step == server::ClaimStep::Stopping) {
+            return csi_failure(fmt::format(
+                "volume {} is in use by allocation {} of job \"{}\" on that node: stop it first",
+                target.id,
+                claim.alloc_id,
+                claim.job_id
+            ));
+        }
+        change.put.push_back(std::move(claim));
+    }
+    const model::Node* known = context.state.node(node);
+    if (change.put.empty() && known == nullptr) {
+        return csi_failure(fmt::format("Unknown node \"{}\"", node));
+    }
+    if (volume->kept.claims.empty()) {
+        add_bare_detach(change, *volume, *known, context);
+    }
+    if (change.put.empty() || !state::has_csi_claims(context.state)) {
+        return write_empty(volume->modify_index);
+    }
+    return propose(
+        change,
+        context,
+        [target, node](const Context& now, const Applied&) {
+            return await_detached(target, node, now);
+        },
+        [target, node](const Context& now, const Applied& applied) -> Outcome {
+            return now.now < target.deadline ? force_detach(target, node, now)
+                                             : csi_failure(applied.result.error().message);
+        }
+    );
+}
+
+}  // namespace
+
+Outcome deregister_csi_volume(
+    const Request& request, const PathValues& path, const Context& context
+) {
+    const auto force = bool_param(request, "force");
+    if (!force) {
+        return text_response(400, "invalid force value");
+    }
+    const CsiTarget target = csi_target(request, path, context);
+    if (force->value_or(false) && target.in(context) != nullptr) {
+        return forget_volume(target, true, context);
+    }
+    return when_unclaimed(target, context, [target](const Context& now, const model::CSIVolume&) {
+        return forget_volume(target, false, now);
+    });
+}
+
+Outcome delete_csi_volume(const Request& request, const PathValues& path, const Context& context) {
+    return delete_when_free(csi_target(request, path, context), secrets_of(request), context);
+}
+
+Outcome detach_csi_volume(const Request& request, const PathValues& path, const Context& context) {
+    const std::string node = text_param(request, "node");
+    if (node.empty()) {
+        return text_response(400, "detach requires node ID");
+    }
+    const CsiTarget target = csi_target(request, path, context);
+    const auto id = Uuid::parse(node);
+    if (!id && target.in(context) != nullptr) {
+        return csi_failure(fmt::format("Unknown node \"{}\"", node));
+    }
+    return force_detach(target, id.value_or(Uuid{}), context);
+}
+
+}  // namespace nl::api

@@ -1,0 +1,210 @@
+// What only the storage knows, asked of the plugin's controller: its volumes, and snapshots.
+#include "api/access/acl.h"
+#include "api/handling/body.h"
+#include "api/handling/json_text.h"
+#include "api/handling/params.h"
+#include "api/handling/writing.h"
+#include "api/status.h"
+#include "api/volumes/csi_volumes.h"
+#include "state/queries/csi.h"
+#include "wire/json.h"
+
+#include <fmt/format.h>
+
+#include <memory>
+#include <utility>
+
+namespace nl::api {
+namespace {
+
+constexpr std::size_t kCsiSnapshotsPerRequest = 128;
+
+/// Nothing of it is in the state, so it has no index.
+Response storage_response(std::string json, std::string next_token = {}) {
+    Response out =
+        json_response(with_read_meta(std::move(json), {Index(0), false, {}, std::move(next_token)})
+        );
+    out.headers.push_back({"X-Nomad-Index", "0"});
+    out.headers.push_back({"X-Nomad-KnownLeader", "false"});
+    out.headers.push_back({"X-Nomad-LastContact", "0"});
+    return out;
+}
+
+/// Errors: why the plugin cannot be asked for `what`.
+Result<void> check_ability(
+    const Context& context,
+    const std::string& plugin_id,
+    bool model::CSIControllerInfo::* ability,
+    std::string_view what
+) {
+    if (!state::csi_plugin(context.state, plugin_id)) {
+        return fail(ErrorCode::Internal, "no such plugin");
+    }
+    NL_TRY(const auto can, controller_of(context, plugin_id));
+    if (!(can.*ability)) {
+        return fail(ErrorCode::Internal, "plugin does not support {}", what);
+    }
+    return {};
+}
+
+Result<protocol::CsiRequest> listing_of(const Request& request, protocol::CsiMethod method) {
+    NL_TRY(const ReadOptions options, read_options(request));
+    protocol::CsiRequest out{method, text_param(request, "plugin_id")};
+    out.max_entries = static_cast<std::int64_t>(options.per_page);
+    out.starting_token = options.next_token;
+    return out;
+}
+
+/// One request's way through its snapshots.
+struct SnapshotMaking {
+    std::string ns;
+    std::vector<model::CSISnapshot> asked;
+    std::size_t at{};
+    std::vector<model::CSISnapshot> made;
+    std::vector<std::string> failures;
+};
+
+Result<protocol::CsiRequest> snapshot_request(
+    const std::string& ns, const model::CSISnapshot& asked, const Context& context
+) {
+    const model::CSIVolume* volume = context.state.csi_volume(ns, asked.source_volume_id);
+    if (volume == nullptr) {
+        return fail(ErrorCode::NotFound, "no such volume \"{}\"", asked.source_volume_id);
+    }
+    NL_TRY_VOID(check_ability(
+        context,
+        volume->plugin_id,
+        &model::CSIControllerInfo::supports_create_delete_snapshot,
+        "creating snapshots"
+    ));
+    protocol::CsiRequest request{protocol::CsiMethod::CreateSnapshot, volume->plugin_id};
+    NL_TRY(request.volume, with_secrets(context, *volume, asked.secrets));
+    // Plugins need a name, and take a second request with the same one for a repetition.
+    request.snapshot.name =
+        asked.name.empty() ? fmt::format("{}-{}", volume->id, new_id(context).str().substr(0, 8))
+                           : asked.name;
+    request.snapshot.parameters = asked.parameters;
+    return request;
+}
+
+Outcome snapshot_next(const std::shared_ptr<SnapshotMaking>& making, const Context& context) {
+    while (making->at < making->asked.size()) {
+        auto request = snapshot_request(making->ns, making->asked[making->at++], context);
+        if (!request) {
+            making->failures.push_back(request.error().message);
+            continue;
+        }
+        const auto then = [making](const Context& now, Result<protocol::CsiAnswer> answer) {
+            if (answer && !answer->snapshots.empty()) {
+                making->made.push_back(std::move(answer->snapshots.front()));
+            } else if (!answer) {
+                making->failures.push_back("could not create snapshot: " + answer.error().message);
+            }
+            return snapshot_next(making, now);
+        };
+        return ask_controller(context, std::move(*request), then);
+    }
+    if (!making->failures.empty()) {
+        return csi_failure(problems_text(making->failures));
+    }
+    return storage_response(fmt::format(
+        R"({{"Snapshots":{}}})", making->made.empty() ? "null" : wire::to_json(making->made)
+    ));
+}
+
+}  // namespace
+
+Outcome list_external_volumes(const Request& request, const PathValues&, const Context& context) {
+    NL_TRY(auto asked, listing_of(request, protocol::CsiMethod::ListVolumes));
+    NL_TRY_VOID(check_ability(
+        context,
+        asked.plugin_id,
+        &model::CSIControllerInfo::supports_list_volumes,
+        "listing volumes"
+    ));
+    const auto then = [](const Context&, Result<protocol::CsiAnswer> answer) -> Outcome {
+        if (!answer) {
+            return csi_failure("controller list volumes: " + answer.error().message);
+        }
+        return storage_response(
+            fmt::format(R"({{"Volumes":{}}})", wire::to_json(answer->volumes)), answer->next_token
+        );
+    };
+    return ask_controller(context, std::move(asked), then);
+}
+
+Outcome list_csi_snapshots(const Request& request, const PathValues&, const Context& context) {
+    NL_TRY(auto asked, listing_of(request, protocol::CsiMethod::ListSnapshots));
+    NL_TRY_VOID(check_ability(
+        context,
+        asked.plugin_id,
+        &model::CSIControllerInfo::supports_list_snapshots,
+        "listing snapshots"
+    ));
+    asked.volume.secrets = secrets_of(request);
+    const auto then =
+        [plugin = asked.plugin_id](const Context&, Result<protocol::CsiAnswer> answer) -> Outcome {
+        if (!answer) {
+            return csi_failure("controller list snapshots: " + answer.error().message);
+        }
+        for (model::CSISnapshot& one : answer->snapshots) {
+            one.plugin_id = plugin;
+        }
+        return storage_response(
+            fmt::format(R"({{"Snapshots":{}}})", wire::to_json(answer->snapshots)),
+            answer->next_token
+        );
+    };
+    return ask_controller(context, std::move(asked), then);
+}
+
+Outcome create_csi_snapshots(const Request& request, const PathValues&, const Context& context) {
+    NL_TRY(const auto& body, body_object(request));
+    const auto making = std::make_shared<SnapshotMaking>();
+    making->ns = namespace_of(request);
+    const Value* given = member(body, "Snapshots");
+    if (const Value::List* list = given != nullptr ? given->as_list() : nullptr) {
+        if (list->size() > kCsiSnapshotsPerRequest) {
+            return text_response(
+                400, fmt::format("a request may have {} snapshots at most", kCsiSnapshotsPerRequest)
+            );
+        }
+        for (const Value& item : *list) {
+            NL_TRY(making->asked.emplace_back(), wire::from_value<model::CSISnapshot>(item));
+        }
+    }
+    return snapshot_next(making, context);
+}
+
+Outcome delete_csi_snapshot(const Request& request, const PathValues&, const Context& context) {
+    protocol::CsiRequest asked{
+        protocol::CsiMethod::DeleteSnapshot, text_param(request, "plugin_id")
+    };
+    const auto able = check_ability(
+        context,
+        asked.plugin_id,
+        &model::CSIControllerInfo::supports_create_delete_snapshot,
+        "deleting snapshots"
+    );
+    asked.snapshot.id = text_param(request, "snapshot_id");
+    if (!able || asked.snapshot.id.empty()) {
+        return csi_failure(problems_text({able ? "missing snapshot ID" : able.error().message}));
+    }
+    asked.volume.secrets = secrets_of(request);
+    const auto then = [](const Context&, Result<protocol::CsiAnswer> answer) -> Outcome {
+        if (!answer) {
+            return csi_failure(
+                problems_text({"could not delete snapshot: " + answer.error().message})
+            );
+        }
+        Response done = storage_response("{}");
+        done.body.clear();
+        std::erase_if(done.headers, [](const NameValue& one) {
+            return !one.name.starts_with("X-");
+        });
+        return done;
+    };
+    return ask_controller(context, std::move(asked), then);
+}
+
+}  // namespace nl::api
