@@ -47,6 +47,7 @@
     ROWS(search_routes)           \
     ROWS(operator_routes)         \
     ROWS(rebalance_routes)        \
+    ROWS(publishing_routes)       \
     ROWS(notification_routes)     \
     ROWS(service_routes)          \
     ROWS(service_instance_routes) \

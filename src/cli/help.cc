@@ -52,6 +52,7 @@ constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_v
     {"operator gossip", "Work with the gossip keyring"},
     {"operator gossip keyring", "List, install, choose and remove gossip keys"},
     {"operator notify", "See and try who is told of failures"},
+    {"operator publishing", "Have certificates ordered for published names"},
     {"operator raft", "Look at Raft's peers and move leadership"},
     {"operator rebalance", "Read and change how the cluster rebalances by itself"},
     {"operator root", "Work with the root keyring"},

@@ -95,6 +95,7 @@ Registry make_registry() {
     NL_COMMANDS(add_operator_debug_commands);
     NL_COMMANDS(add_operator_import_commands);
     NL_COMMANDS(add_operator_notify_commands);
+    NL_COMMANDS(add_operator_publishing_commands);
     NL_COMMANDS(add_operator_rebalance_commands);
     NL_COMMANDS(add_operator_store_commands);
 

@@ -36,10 +36,21 @@ void Leading::open(ApiBackend& backend) {
         );
         notifications_->start(parts_.consensus.applier().snapshot());
     }
+    const auto notify = [this](std::string text) {
+        if (notifications_) {
+            notifications_->add_published_certificate(std::move(text));
+        }
+    };
+    certificates_ = std::make_unique<CertificateHost>(
+        CertificateHost::Parts{parts_.consensus, parts_.keyring, notify}
+    );
     autoscaler_ = std::make_unique<AutoscalerHost>(options.autoscaler, backend);
 }
 
 void Leading::stop() {
+    if (certificates_) {
+        certificates_->stop();
+    }
     if (notifications_) {
         notifications_->stop();
     }
@@ -61,11 +72,13 @@ void Leading::change_role(const raft::RoleChange& role) {
             notifications_->retire();
         }
         autoscaler_->retire();
+        certificates_->retire();
     }
 }
 
 void Leading::applied(const std::shared_ptr<const ApplierHost::Batch>& batch) {
     duties_->applied(batch);
+    certificates_->applied(*batch);
     if (notifications_) {
         notifications_->applied(batch);
     }
@@ -98,6 +111,7 @@ void Leading::begin_term(const state::Snapshot& snapshot, Term term) {
             notifications_->lead(snapshot);
         }
         autoscaler_->lead();
+        certificates_->lead(snapshot);
     });
     // What another region runs by now is to be stopped before it is scheduled here.
     parts_.regions.jobs().wake();

@@ -4,6 +4,7 @@
 // come from the replica's loop, batches from the applier's; a term begins on the leader's loop.
 
 #include "agent/autoscaling/autoscaler_host.h"
+#include "agent/certificates/certificate_host.h"
 #include "agent/consensus/consensus.h"
 #include "agent/leader/keyring_care.h"
 #include "agent/leader/leader_duties.h"
@@ -51,6 +52,7 @@ public:
     // Any thread, after open().
     LeaderDuties& duties() const { return *duties_; }
     AutoscalerHost& autoscaler() const { return *autoscaler_; }
+    CertificateHost& certificates() const { return *certificates_; }
     void ask_notifications(const api::AskNotifications& call, ServerReply done);
     /// One sentence for each of this server's certificates that ends soon.
     void set_certificate_problems(std::vector<std::string> problems);
@@ -69,6 +71,7 @@ private:
     /// Null: nobody is to be told.
     std::unique_ptr<NotificationHost> notifications_;
     std::unique_ptr<AutoscalerHost> autoscaler_;
+    std::unique_ptr<CertificateHost> certificates_;
     std::unique_ptr<LeaderDuties> duties_;
 };
 

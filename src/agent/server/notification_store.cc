@@ -1,10 +1,7 @@
 #include "agent/server/notification_store.h"
 
 #include "agent/leader/workload_access.h"
-#include "io/clock.h"
-#include "io/entropy.h"
-#include "policy/variable_items.h"
-#include "state/commands/settings.h"
+#include "agent/server/own_variables.h"
 
 #include <utility>
 
@@ -48,41 +45,6 @@ Result<std::string> variable_item(
     return item->second;
 }
 
-void keep_sent_record(
-    Consensus& consensus, KeyringHost& keyring, StringMap items, std::function<void(bool)> done
-) {
-    const state::Snapshot snapshot = consensus.applier().snapshot();
-    const std::shared_ptr<const policy::Keyring> keys = keyring.keyring(snapshot);
-    const policy::RootKey* key = nullptr;
-    for (const state::RootKeyRow& row : snapshot.root_keys()) {
-        if (row.meta.state == "active" && keys) {
-            key = keys->find(row.meta.key_id);
-        }
-    }
-    if (key == nullptr) {
-        done(false);
-        return;
-    }
-    state::commands::VariableApply command;
-    command.op = state::commands::VariableOp::Set;
-    command.variable.meta.namespace_ = kRecordNamespace;
-    command.variable.meta.path = kRecordPath;
-    command.variable.key_id = key->id;
-    command.variable.data.bytes = policy::seal_items(
-        *key,
-        kRecordNamespace,
-        kRecordPath,
-        std::move(items),
-        io::random_bytes(policy::kEntropyBytes)
-    );
-    consensus.propose_internal(
-        state::make_command(command, io::wall_now()),
-        [done = std::move(done)](const Result<Outcome>& outcome) {
-            done(outcome && outcome->result);
-        }
-    );
-}
-
 }  // namespace
 
 NotificationHost::Parts notification_store(
@@ -96,7 +58,14 @@ NotificationHost::Parts notification_store(
         );
     };
     parts.keep_record = [&consensus, &keyring](StringMap items, std::function<void(bool)> done) {
-        keep_sent_record(consensus, keyring, std::move(items), std::move(done));
+        write_own_variable(
+            consensus,
+            keyring,
+            {std::string(kRecordPath), std::move(items), std::nullopt},
+            [done = std::move(done)](const Result<Outcome>& outcome) {
+                done(outcome && outcome->result);
+            }
+        );
     };
     parts.read_variable = [&consensus, &keyring](const std::string& name) {
         return variable_item(keyring, consensus.applier().snapshot(), name);

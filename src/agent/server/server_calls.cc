@@ -67,6 +67,8 @@ void ServerCalls::answer(api::WaitServer call, ServerReply done) {
 void ServerCalls::answer_in_cluster(const api::WaitServer& call, ServerReply done) {
     if (const auto* notifications = std::get_if<api::AskNotifications>(&call.call)) {
         parts_.leading.ask_notifications(*notifications, std::move(done));
+    } else if (const auto* publishing = std::get_if<api::AskPublishing>(&call.call)) {
+        parts_.leading.certificates().ask(*publishing, std::move(done));
     } else if (const auto* scaling = std::get_if<api::AskAutoscaler>(&call.call)) {
         parts_.leading.autoscaler().ask(*scaling, std::move(done));
     } else if (const auto* remove = std::get_if<api::RemovePeer>(&call.call)) {

@@ -1,0 +1,153 @@
+// Routes of publishing: the cluster's settings for it, and the certificates of published names.
+// Ours, beside Nomad's.
+#include "acme/settings.h"
+#include "acme/variables.h"
+#include "api/access/access.h"
+#include "api/access/keyring.h"
+#include "api/handling/body.h"
+#include "api/handling/params.h"
+#include "api/handling/writing.h"
+#include "api/routes.h"
+#include "api/status.h"
+#include "base/letters.h"
+#include "policy/variable_items.h"
+#include "state/commands/settings.h"
+#include "wire/value_json.h"
+
+namespace nl::api {
+namespace {
+
+Result<acme::Settings> publishing_settings(const Context& context) {
+    const state::VariableRow* row =
+        context.state.variable(acme::kVariablesNamespace, acme::kSettingsPath);
+    if (row == nullptr) {
+        return acme::Settings{};
+    }
+    NL_TRY(
+        const StringMap items,
+        policy::open_items(
+            context.keyring.get(),
+            row->key_id,
+            acme::kVariablesNamespace,
+            acme::kSettingsPath,
+            row->data.bytes
+        )
+    );
+    return acme::stored_settings(items);
+}
+
+Outcome write_publishing(StringMap items, const Context& context) {
+    const policy::RootKey* key = active_key(context);
+    if (key == nullptr) {
+        return await_key(context, [items = std::move(items)](const Context& later) {
+            return write_publishing(items, later);
+        });
+    }
+    commands::VariableApply command;
+    command.op = commands::VariableOp::Set;
+    command.variable.meta.namespace_ = acme::kVariablesNamespace;
+    command.variable.meta.path = acme::kSettingsPath;
+    command.variable.key_id = key->id;
+    command.variable.data.bytes = policy::seal_items(
+        *key,
+        acme::kVariablesNamespace,
+        acme::kSettingsPath,
+        std::move(items),
+        BytesView(context.secret_entropy.data(), context.secret_entropy.size())
+    );
+    return propose(command, context, [](const Context&, const Applied& applied) -> Outcome {
+        return write_response("{}", applied.index);
+    });
+}
+
+Outcome put_publishing(const Request& request, const PathValues&, const Context& context) {
+    NL_TRY(const auto& body, body_object(request));
+    NL_TRY(const auto& settings, acme::read_settings(body));
+    // It runs as the leader's own user, who can read every key and token.
+    if (!settings.dns_command.empty() && !may_manage(context) &&
+        settings.dns_command !=
+            publishing_settings(context).value_or(acme::Settings{}).dns_command) {
+        return text_response(
+            403, fmt::format("{}: a new dns_command needs a management token", kPermissionDenied)
+        );
+    }
+    return write_publishing(acme::items_of(settings), context);
+}
+
+Outcome get_publishing(const Request&, const PathValues&, const Context& context) {
+    NL_TRY(const auto& settings, publishing_settings(context));
+    return json_response(wire::write_json(acme::value_of(settings, acme::Secrets::Without)));
+}
+
+Outcome answer_published_names(const Context&, ServerAnswered answered) {
+    if (!answered.result) {
+        return error_response(answered.result.error());
+    }
+    return json_response(std::move(answered.text));
+}
+
+Outcome list_published_names(const Request& request, const PathValues&, const Context&) {
+    return ask_servers(
+        {AskPublishing{.name = lower_case(text_param(request, "name"))}}, answer_published_names
+    );
+}
+
+Outcome renew_certificates(const Request& request, const PathValues&, const Context&) {
+    AskPublishing call{.name = lower_case(text_param(request, "name"))};
+    NL_TRY(const auto& due, bool_param(request, "due"));
+    NL_TRY(const auto& force, bool_param(request, "force"));
+    if (due.value_or(false) != call.name.empty()) {
+        return text_response(400, "either name or due=true says what is renewed");
+    }
+    call.op = call.name.empty() ? AskPublishing::Op::RenewDue : AskPublishing::Op::Renew;
+    call.force = force.value_or(false);
+    return ask_servers({std::move(call)}, answer_published_names);
+}
+
+Outcome publishing_of_namespace(const Request& request, const PathValues&, const Context&) {
+    AskPublishing call{
+        .namespace_ = namespace_of(request), .name = lower_case(text_param(request, "name"))
+    };
+    if (call.namespace_ == kAllNamespaces) {
+        return text_response(
+            400, "this is answered for one namespace; /v1/operator/publishing/names has all"
+        );
+    }
+    return ask_servers(
+        {std::move(call)},
+        [](const Context& context, ServerAnswered answered) -> Outcome {
+            NL_TRY_VOID(answered.result);
+            NL_TRY(const auto& settings, publishing_settings(context));
+            NL_TRY(const auto& names, wire::parse_json(answered.text));
+            return json_response(wire::write_json(ValueMap{
+                {"Domain", settings.domain}, {"Certificates", settings.is_on}, {"Names", names}
+            }));
+        }
+    );
+}
+
+constexpr Route kPublishingRoutes[] = {
+    {{kGet, "/v1/operator/publishing", Where::Server, "operator:read", ""},
+     "The domain of applications, and from whom certificates are ordered.",
+     get_publishing},
+    {{kPut, "/v1/operator/publishing", Where::Leader, "operator:write", ""},
+     "Set them.",
+     put_publishing},
+    {{kGet, "/v1/operator/publishing/names", Where::Leader, "operator:read", "name"},
+     "List published names with the state of their certificates.",
+     list_published_names},
+    {{kPut, "/v1/operator/publishing/renew", Where::Leader, "operator:write", "name due force"},
+     "Order a name's certificate now, or ask the authorities which are due.",
+     renew_certificates},
+    {{kGet, "/v1/services/publishing", Where::Leader, "ns:read-job|ns:submit-job", "name"},
+     "The domain of applications, and the certificates of a namespace's names.",
+     publishing_of_namespace},
+};
+
+}  // namespace
+
+std::span<const Route> publishing_routes() {
+    return kPublishingRoutes;
+}
+
+}  // namespace nl::api

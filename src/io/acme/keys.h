@@ -1,0 +1,18 @@
+#pragma once
+// acme::Keys by libcrypto, with the operating system's randomness. Has no state; any thread.
+
+#include "acme/keys.h"
+
+namespace nl::io {
+
+class AcmeKeys final : public acme::Keys {
+public:
+    std::string make_key() override;
+    Result<Point> public_point(const std::string& key) override;
+    Result<Bytes> sign(const std::string& key, BytesView message) override;
+    Result<Bytes> signing_request(const std::string& key, const std::string& name) override;
+    Result<acme::CertificateFacts> read_certificate(const std::string& certificate) override;
+    bool belong_together(const std::string& certificate, const std::string& key) override;
+};
+
+}  // namespace nl::io

@@ -1,0 +1,119 @@
+#include "io/acme/transfer.h"
+
+#include "base/check.h"
+#include "base/strings.h"
+#include "io/acme/calls.h"
+
+#include <array>
+#include <utility>
+
+namespace nl::io {
+namespace {
+
+constexpr std::size_t kAuthorityBodyBytesMax = 1U << 20;
+constexpr std::size_t kAcmeHeadersMax = 100;
+
+struct AcmeReceived {
+    request::Response response;
+    std::size_t body_bytes_max;
+};
+
+std::size_t take_acme_body(char* data, std::size_t /*one*/, std::size_t size, void* to) {
+    auto& received = *static_cast<AcmeReceived*>(to);
+    if (received.response.body.size() + size > received.body_bytes_max) {
+        return 0;
+    }
+    received.response.body.append(data, size);
+    return size;
+}
+
+std::size_t take_acme_header(char* data, std::size_t /*one*/, std::size_t size, void* to) {
+    auto& headers = static_cast<AcmeReceived*>(to)->response.headers;
+    const auto parts = strings::split(std::string_view(data, size), ":", 2);
+    if (parts.size() == 2) {
+        headers.push_back({std::string(parts.front()), std::string(strings::trim(parts.back()))});
+    }
+    return headers.size() <= kAcmeHeadersMax ? size : 0;
+}
+
+int ends_acme_transfer(void* stopping, curl_off_t, curl_off_t, curl_off_t, curl_off_t) {
+    return static_cast<const std::atomic<bool>*>(stopping)->load() ? 1 : 0;
+}
+
+}  // namespace
+
+AcmeTransfer::AcmeTransfer(
+    const std::string& url, Duration timeout, const std::atomic<bool>& stopping
+)
+    : handle_(curl_easy_init()) {
+    NL_ASSERT(handle_ != nullptr);
+    set(CURLOPT_URL, url.c_str());
+    set(CURLOPT_NOSIGNAL, 1L);
+    set(CURLOPT_TIMEOUT_MS, static_cast<long>(timeout.ms()));
+    set(CURLOPT_NOPROGRESS, 0L);
+    set(CURLOPT_XFERINFOFUNCTION, ends_acme_transfer);
+    set(CURLOPT_XFERINFODATA, static_cast<const void*>(&stopping));
+    set(CURLOPT_USERAGENT, "nomad-lite");
+    set(CURLOPT_SUPPRESS_CONNECT_HEADERS, 1L);
+}
+
+AcmeTransfer::~AcmeTransfer() {
+    curl_easy_cleanup(handle_);
+    curl_slist_free_all(headers_);
+}
+
+void AcmeTransfer::add_header(const std::string& line) {
+    headers_ = curl_slist_append(headers_, line.c_str());
+    NL_ASSERT(headers_ != nullptr);
+}
+
+Result<request::Response> AcmeTransfer::perform(std::size_t body_bytes_max) {
+    std::array<char, CURL_ERROR_SIZE> error{};
+    AcmeReceived received{{}, body_bytes_max};
+    set(CURLOPT_ERRORBUFFER, error.data());
+    set(CURLOPT_HTTPHEADER, headers_);
+    set(CURLOPT_WRITEFUNCTION, take_acme_body);
+    set(CURLOPT_WRITEDATA, &received);
+    set(CURLOPT_HEADERFUNCTION, take_acme_header);
+    set(CURLOPT_HEADERDATA, &received);
+    const CURLcode result = curl_easy_perform(handle_);
+    set(CURLOPT_ERRORBUFFER, static_cast<char*>(nullptr));
+    if (result != CURLE_OK) {
+        return fail(
+            ErrorCode::Unavailable,
+            "{}{}",
+            error[0] != '\0' ? error.data() : curl_easy_strerror(result),
+            result == CURLE_PEER_FAILED_VERIFICATION ? " (ca_file of the authority)" : ""
+        );
+    }
+    long status = 0;
+    curl_easy_getinfo(handle_, CURLINFO_RESPONSE_CODE, &status);
+    received.response.status = status;
+    return std::move(received.response);
+}
+
+acme::CallEnd ask_authority(const acme::Request& request, const std::atomic<bool>& stopping) {
+    AcmeTransfer transfer(request.url, acme::Request::kTimeout, stopping);
+    transfer.set(CURLOPT_PROTOCOLS_STR, request.may_be_plain ? "http,https" : "https");
+    std::string ca = request.ca;
+    curl_blob trusted{ca.data(), ca.size(), CURL_BLOB_COPY};
+    if (!ca.empty()) {
+        transfer.set(CURLOPT_CAINFO_BLOB, &trusted);
+        transfer.set(CURLOPT_CAPATH, static_cast<char*>(nullptr));
+    }
+    if (request.method == "POST") {
+        transfer.add_header("Content-Type: application/jose+json");
+        transfer.add_header("Expect:");
+        transfer.set(CURLOPT_POSTFIELDSIZE, static_cast<long>(request.body.size()));
+        transfer.set(CURLOPT_POSTFIELDS, request.body.c_str());
+    } else if (request.method == "HEAD") {
+        transfer.set(CURLOPT_NOBODY, 1L);
+    }
+    auto response = transfer.perform(kAuthorityBodyBytesMax);
+    if (!response) {
+        return {.result = std::unexpected(response.error())};
+    }
+    return {.response = std::move(*response)};
+}
+
+}  // namespace nl::io
