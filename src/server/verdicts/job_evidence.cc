@@ -254,7 +254,7 @@ private:
             seen_.states.room = Room::Turn;
             return;
         }
-        const bool has_none = is_per_node() && live_.empty() && given_up_.empty() && done_ == 0;
+        const bool has_none = job_.type == "system" && live_.empty() && away_.empty();
         seen_.room.what = why_no_room(state_, job_, has_none);
         if (!seen_.room.what.empty()) {
             seen_.states.room = Room::Lacking;
@@ -366,6 +366,25 @@ private:
         }
     }
 
+    /// They are forgotten, or there never was one: the job's counts tell.
+    void look_at_run_without_allocs() {
+        std::int64_t complete = 0;
+        std::int64_t failed = 0;
+        if (const auto* summary = state_.job_summary(job_.namespace_, job_.id)) {
+            for (const auto& [group, counts] : summary->summary) {
+                complete += counts.complete;
+                failed += counts.failed + counts.lost;
+            }
+        }
+        if (complete == 0 && failed > 0) {
+            seen_.run.what = "its allocations failed, and are forgotten by now";
+        } else if (complete == 0 && is_per_node()) {
+            seen_.run.what = why_no_room(state_, job_, true);
+            seen_.run.cure = cure_of_no_room(seen_.run);
+        }
+        seen_.states.run = seen_.run.what.empty() ? Run::Succeeded : Run::Failed;
+    }
+
     void look_at_run(bool is_over) {
         own_run_ = is_workflow_ ? state_.run_of_version(job_) : nullptr;
         if (own_run_ != nullptr) {
@@ -383,8 +402,10 @@ private:
         } else if (failed) {
             seen_.states.run = Run::Failed;
             seen_.run = failure_of(state_, *failed);
+        } else if (newest_) {
+            seen_.states.run = ended_well ? Run::Succeeded : Run::Stopped;
         } else {
-            seen_.states.run = ended_well || !newest_ ? Run::Succeeded : Run::Stopped;
+            look_at_run_without_allocs();
         }
         seen_.run.since = std::max(WallTime{job_.submit_time}, ended_);
     }

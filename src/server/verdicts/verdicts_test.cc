@@ -1,0 +1,216 @@
+#include "server/verdicts/verdicts.h"
+
+#include "server/verdicts/evidence.h"
+#include "state/testing/world.h"
+
+#include <gtest/gtest.h>
+
+#include <set>
+
+namespace nl::server::verdicts {
+namespace {
+
+// ---- the table
+
+template <class State>
+std::vector<State> up_to(State last) {
+    std::vector<State> out;
+    for (unsigned i = 0; i <= static_cast<unsigned>(last); ++i) {
+        out.push_back(static_cast<State>(i));
+    }
+    return out;
+}
+
+/// Each of `all` with each value of one more state.
+template <class State>
+std::vector<JobStates> times(
+    const std::vector<JobStates>& all, State JobStates::* state, State last
+) {
+    std::vector<JobStates> out;
+    for (const State value : up_to(last)) {
+        for (JobStates one : all) {
+            one.*state = value;
+            out.push_back(one);
+        }
+    }
+    return out;
+}
+
+std::vector<JobStates> all_job_states() {
+    std::vector<JobStates> all = times({JobStates{}}, &JobStates::kind, Kind::Parameterized);
+    all = times(all, &JobStates::life, Life::Stopped);
+    all = times(all, &JobStates::tasks, Tasks::Failing);
+    all = times(all, &JobStates::checks, Checks::AllFail);
+    all = times(all, &JobStates::room, Room::Lacking);
+    all = times(all, &JobStates::release, Release::BadFiles);
+    return times(all, &JobStates::run, Run::Stopped);
+}
+
+std::set<const Ruling*> rulings_of_all_states() {
+    std::set<const Ruling*> out;
+    for (const JobStates& states : all_job_states()) {
+        out.insert(ruling_for(states));
+    }
+    for (const Contact contact : up_to(Contact::Disconnected)) {
+        for (const Intake intake : up_to(Intake::Ineligible)) {
+            for (const Drivers drivers : up_to(Drivers::Broken)) {
+                out.insert(ruling_for(NodeStates{contact, intake, drivers}));
+            }
+        }
+    }
+    for (const Checks checks : up_to(Checks::AllFail)) {
+        out.insert(ruling_for(checks));
+    }
+    return out;
+}
+
+TEST(VerdictTable, EveryCombinationOfStatesHasAVerdictAndEveryRowIsOne) {
+    EXPECT_EQ(all_job_states().size(), 138'240U);
+    const std::set<const Ruling*> used = rulings_of_all_states();
+    ASSERT_FALSE(used.contains(nullptr));
+    EXPECT_EQ(used.size(), count_of_rulings());
+}
+
+TEST(VerdictTable, EveryProblemHasReasonAndHelpAndEveryWordIsUsed) {
+    const Evidence evidence{
+        .what = "{what}\nsaid", .share = "all", .cure = {"", "Mend {task}.", ""}, .task = "a'b"
+    };
+    std::set<std::string> said;
+    for (const Ruling* ruling : rulings_of_all_states()) {
+        ASSERT_NE(ruling, nullptr);
+        const model::Verdict verdict = verdict_of(*ruling, evidence, {"shop", "web"});
+        said.insert(verdict.word);
+        EXPECT_EQ(verdict.problem, !verdict.help.empty()) << verdict.cause;
+        EXPECT_TRUE(!verdict.problem || !verdict.reason.empty()) << verdict.cause;
+        EXPECT_TRUE(verdict.problem || verdict.tone != "bad") << verdict.cause;
+        EXPECT_EQ(verdict.reason.contains("{what} said"), ruling->reason.contains("{what}"))
+            << "text stays text, in one line";
+        EXPECT_EQ(verdict.help.contains("Mend 'a'\\''b'."), ruling->help.contains("{cure}"));
+    }
+    EXPECT_EQ(said.size(), words().size());
+}
+
+TEST(VerdictTable, NoHarmGoesUntold) {
+    for (const JobStates& s : all_job_states()) {
+        const bool works =
+            s.life == Life::Live && (s.kind == Kind::Service || s.kind == Kind::Batch);
+        const bool is_harmed = s.tasks >= Tasks::Blocked || s.checks >= Checks::CanaryFails ||
+                               s.room == Room::Lacking || s.release >= Release::AwaitsPromotion ||
+                               s.run == Run::Failed;
+        const Ruling* ruling = ruling_for(s);
+        ASSERT_NE(ruling, nullptr);
+        ASSERT_TRUE(!works || is_harmed == !ruling->help.empty()) << ruling->cause;
+        ASSERT_TRUE(s.life != Life::Stopped || ruling->word == "stopped") << ruling->cause;
+    }
+}
+
+// ---- calm
+
+class OneAllocation : public ::testing::Test {
+protected:
+    OneAllocation() {
+        world_.add_node(1);
+        world_.add_job(state::testing::job("web"));
+        alloc_ = world_.place("web", 1, 1).front();
+        task_.state = "running";
+        task_.started_at = world_.time;
+        report();
+    }
+
+    void report() {
+        model::AllocStatus status;
+        status.alloc_id = alloc_;
+        status.client_status = task_.state == "running" ? model::AllocClientStatus::Running
+                                                        : model::AllocClientStatus::Pending;
+        status.task_states["server"] = task_;
+        world_.apply(state::commands::AllocClientUpdate{{status}, {}});
+    }
+    void crash_after(Duration lasted) {
+        world_.time = world_.time + lasted;
+        model::TaskTrouble& trouble = task_.trouble.ensure();
+        trouble.since = trouble.failures++ == 0 ? world_.time : trouble.since;
+        trouble.at = world_.time;
+        trouble.lasted = lasted;
+        trouble.last_error = "panic: no";
+        task_.events.push_back({.type = "Terminated", .time = world_.time.unix_ns, .exit_code = 2});
+        task_.state = "pending";
+        report();
+    }
+    void start() {
+        task_.state = "running";
+        task_.started_at = world_.time;
+        task_.events.push_back({.type = "Started", .time = world_.time.unix_ns});
+        report();
+    }
+    model::Verdict verdict_in(Duration later) {
+        const state::Snapshot state = world_.store.snapshot();
+        return job_verdict(state, *state.job("default", "web"), world_.time + later);
+    }
+
+    state::testing::World world_;
+    Uuid alloc_;
+    model::TaskState task_;
+};
+
+TEST_F(OneAllocation, ACrashCountsUntilTheTaskHasRunForAWhile) {
+    EXPECT_EQ(verdict_in({}).word, "healthy");
+    crash_after(seconds(5));
+    const model::Verdict crashed = verdict_in(hours(1));
+    EXPECT_EQ(crashed.word, "failing");
+    EXPECT_EQ(crashed.reason, "its allocation failed: exit code 2");
+    EXPECT_EQ(crashed.last_error, "panic: no");
+    start();
+    const model::Verdict again = verdict_in(seconds(30));
+    EXPECT_EQ(
+        std::tie(again.word, again.reason, again.since),
+        std::tie(crashed.word, crashed.reason, crashed.since)
+    );
+    EXPECT_EQ(again.until, (task_.started_at + model::kCalmTime).unix_ns);
+    EXPECT_EQ(verdict_in(model::kCalmTime).word, "healthy");
+}
+
+TEST_F(OneAllocation, OneThatCrashesEveryFewMinutesStaysFailing) {
+    for (int i = 0; i < 2; ++i) {
+        crash_after(minutes(3));
+        start();
+    }
+    EXPECT_EQ(verdict_in(minutes(5)).word, "failing");
+    EXPECT_EQ(verdict_in(minutes(6)).word, "healthy");
+}
+
+TEST_F(OneAllocation, ALaterRestartOnRequestBringsNoOldFailureBack) {
+    crash_after(seconds(5));
+    start();
+    world_.time = world_.time + hours(5);
+    task_.state = "pending";
+    report();
+    EXPECT_FALSE(verdict_in({}).problem);
+    start();
+    EXPECT_EQ(verdict_in({}).word, "healthy");
+}
+
+TEST_F(OneAllocation, ACheckHasToPassForAWhile) {
+    task_.trouble.ensure().checks.push_back(
+        {.service = "api",
+         .check = "alive",
+         .output = "HTTP 404",
+         .since = world_.time,
+         .ended = world_.time}
+    );
+    report();
+    EXPECT_EQ(verdict_in(seconds(30)).reason, "check \"alive\" of service \"api\" fails: HTTP 404");
+    EXPECT_EQ(verdict_in(model::kCalmTime).word, "healthy");
+}
+
+TEST_F(OneAllocation, OlderNodesKeepNoRecordAndTheirCrashesAreToldAllTheSame) {
+    task_.state = "pending";
+    task_.restarts = 1;
+    task_.events = {
+        {.type = "Terminated", .exit_code = 7}, {.type = "Restarting", .start_delay = 5}
+    };
+    report();
+    EXPECT_EQ(verdict_in({}).reason, "its allocation failed: exit code 7");
+}
+
+}  // namespace
+}  // namespace nl::server::verdicts
