@@ -35,7 +35,7 @@ set_tests_properties(e2e/job_lives e2e/steps_cases e2e/job_operators e2e/multire
 # These look at the whole machine: its control groups, mounts, rules of the firewall, processes left behind.
 foreach(file IN LISTS e2e)
   get_filename_component(name ${file} NAME_WE)
-  if(name MATCHES "test_(driver_.*|crash|node|faults|example_cluster|compose|dns)")
+  if(name MATCHES "test_(driver_.*|deploy_docker|crash|node|faults|example_cluster|compose|dns)")
     string(REPLACE "test_" "" name ${name})
     set_tests_properties(e2e/${name} PROPERTIES RUN_SERIAL TRUE)
   endif()

@@ -5,6 +5,7 @@
 #include "api/context.h"
 #include "api/images/manifest.h"
 #include "model/job/job.h"
+#include "policy/keyring.h"
 #include "state/commands/settings.h"
 
 #include <set>

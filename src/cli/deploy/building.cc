@@ -258,7 +258,13 @@ Result<agent::ShownManifest> build_and_send(
     NL_TRY(const std::string registry, relay.open());
     const std::string tag = registry + name;
     // The second name stays, and with it the builder's cache for the next time.
-    arguments.insert(arguments.begin(), {"-t", tag, "-t", "localhost/nomad-lite/" + name});
+    const std::string kept = "localhost/nomad-lite/" + name;
+    arguments.insert(arguments.begin(), {"-t", tag, "-t", kept});
+    const auto quietly = [&](const std::vector<std::string>& words) {
+        static_cast<void>(run_with_log({builder.push.front()}, words, "/dev/null"));
+    };
+    // The image of the last time goes with this name, unless somebody has given it another.
+    quietly({"tag", kept, tag + ":before"});
 
     const std::string log = scratch.path() + "/log";
     const WallTime begun = context.env().now();
@@ -266,13 +272,14 @@ Result<agent::ShownManifest> build_and_send(
         "Building {} ...", build.service.empty() ? "with " + builder.name : build.service
     ));
     NL_TRY(const int built, run_with_log(builder.build, arguments, log));
+    quietly({"rmi", tag + ":before"});
     if (built != 0) {
         tell_progress(context, "\n" + end_of_log(log, kBuildLinesShown));
         return failure("the build failed (exit code {})", built);
     }
     context.env().err(fmt::format(" {:.0f} s.", (context.env().now() - begun).seconds()));
     NL_TRY(const int pushed, run_with_log(builder.push, {tag}, log));
-    static_cast<void>(run_with_log({builder.push.front(), "rmi"}, {tag}, "/dev/null"));
+    quietly({"rmi", tag});
     relay.close();
     if (pushed != 0 || relay.digest.empty()) {
         tell_progress(context, "");

@@ -399,7 +399,8 @@ private:
                     registered_->version
                 )
             );
-        } else if (status != "successful") {
+        } else if (status != "successful" &&
+                   !(is_same && status.empty() && running_version(api_, id_))) {
             NL_TRY_VOID(follow_version(context_, api_, file_, *registered_));
         }
         tell_address(context_, api_, file_, stored, had_certificate, waits);

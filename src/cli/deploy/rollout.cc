@@ -239,7 +239,9 @@ private:
             return "";
         }
         const bool is_lost = !healthy.is_null() || alloc["ClientStatus"].text() == "failed";
-        if (const auto failed = first_failure(alloc)) {
+        // One that was updated in place still has the failures of its earlier versions.
+        const bool is_new = read_time(alloc["CreateTime"]) >= read_time(Doc(job_)["SubmitTime"]);
+        if (const auto failed = is_new || is_lost ? first_failure(alloc) : std::nullopt) {
             const Doc task = alloc["TaskStates"][failed->task];
             if (is_lost || task["Restarts"].integer() >= kRestartsMax) {
                 tell_last_words(failed->allocation, failed->task);

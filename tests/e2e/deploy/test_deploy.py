@@ -1,0 +1,249 @@
+"""`deploy` for what needs no engine: sites, programs, schedules, previews and the hook; and what it refuses."""
+
+import os
+import shutil
+import subprocess
+import time
+
+import pytest
+from deploy_support import commit, deploy, edit, git, last_line, line_of, says, visit, write
+from driver_support import wait_driver
+from harness import BINARY, NO_CLOUD, Cluster, free_port, stop_leftovers, until
+
+YOURS = "it is yours, change it as you like."
+THREE_FILES = {"index.html": "<h1>one</h1>", "style.css": "h1 {}", "app.js": "1"}
+needs_root = pytest.mark.skipif(os.geteuid() != 0, reason="the exec driver is root's")
+
+
+@pytest.fixture(scope="module")
+def agent():
+    """It publishes below apps.test, without certificates."""
+    with Cluster() as cluster:
+        port = free_port()
+        one = cluster.ready(client=f'network_interface = "lo"\ncpu_total_compute = 20000\npublish {{\n http = "127.0.0.1:{port}"\n}}\n')
+        one.port = port
+        one.api().put("/v1/operator/publishing", {"Domain": "apps.test"})
+        yield one
+
+
+def page(url):
+    return visit(url, "127.0.0.1")[:2]
+
+
+def test_the_first_command_after_an_installation_ends_with_an_address(tmp_path):
+    root = write(tmp_path / "root", {"etc/nomad.d/test.hcl": 'bind_addr = "127.0.0.1"\nports {\n http = 0\n rpc = 0\n serf = 0\n}\n' + NO_CLOUD})
+    environment = {name: value for name, value in os.environ.items() if not name.startswith("NOMAD_")} | {"NOMAD_LITE_ROOT": str(root)}
+    subprocess.run([BINARY, "install"], env=environment, check=True, capture_output=True)
+    with open(tmp_path / "agent.log", "wb") as log:
+        process = subprocess.Popen([BINARY, "agent", "-config", root / "etc/nomad.d"], env=environment, stdout=log, stderr=log)
+    try:
+        until("the agent", (root / "var/lib/nomad-lite/cluster/address").exists)
+        site = write(tmp_path / "site", THREE_FILES)
+        begun = time.monotonic()
+        done = subprocess.run([BINARY, "deploy", "-host", "www.example.org"], cwd=site, env=environment, capture_output=True, text=True, check=False)
+        assert done.returncode == 0 and time.monotonic() - begun < 60, done.stderr
+        says(
+            done,
+            f"A static site (index.html). Wrote site.nomad.hcl: {YOURS}",
+            "Packed 3 files, 1 KiB; sent N KiB.",
+            "site, version 0: 1 of 1 healthy after N s.",
+            'no node publishes services: add client { publish { http = "0.0.0.0:80" https = "0.0.0.0:443" } } to one. Until then: ' + done.stdout.strip(),
+        )
+        assert visit(done.stdout)[:2] == (200, b"<h1>one</h1>")
+    finally:
+        process.kill()
+        process.wait()
+        stop_leftovers(str(root))
+
+
+def test_a_site_is_served_as_browsers_expect(agent, tmp_path):
+    film = os.urandom(9 << 20)
+    files = {"index.html": "top", "docs/index.html": "docs", "about.html": "about", "film.mp4": film, "ü ber.txt": "umlaut", ".hidden": "x", ".env": "A=1"}
+    site = write(tmp_path / "Our Site", {"public/" + name: content for name, content in files.items()} | {"notes.txt": "not served"})
+    done = deploy(agent, site)
+    assert f"A static site (public/index.html). Wrote our-site.nomad.hcl: {YOURS}\nPacked 6 files, 9 MiB" in done.stderr
+    assert last_line(done) == "certificates are not ordered yet: nomad-lite operator publishing apply"
+    url = done.stdout.strip()
+    assert url == f"http://our-site.apps.test:{agent.port}/"
+    for path, content in {"": b"top", "docs/": b"docs", "about": b"about", "film.mp4": film, "%C3%BC%20ber.txt": b"umlaut"}.items():
+        assert page(url + path) == (200, content), path
+    for path in (".hidden", ".env", "notes.txt", "missing"):
+        assert page(url + path)[0] == 404, path
+    assert visit(url + "docs", "127.0.0.1")[2]["Location"] == "./docs/"
+    status, body, headers = visit(url + "film.mp4", "127.0.0.1", Range="bytes=5-9")
+    assert (status, body, headers["Content-Type"]) == (206, film[5:10], "video/mp4")
+    assert visit(url + "film.mp4", "127.0.0.1", If_None_Match=headers["ETag"])[0] == 304
+    assert visit(url + "film.mp4", "127.0.0.1", method="HEAD")[2]["Content-Length"] == str(len(film))
+
+    job = site / "our-site.nomad.hcl"
+    os.utime(site / "public/about.html", (1, 1))
+    assert "Nothing has changed since version 0.\n" in deploy(agent, site).stderr
+    assert f'change "hosts" in our-site.nomad.hcl, line {line_of(job, "hosts")}' in deploy(agent, site, "-host", "other.test", code=1).stderr
+    assert "nomad-lite deploy -no-build runs this file with the image that runs now" in agent.cli("job", "run", str(job), check=False).stderr
+    edit(job, "# fallback", "fallback")
+    mine = job.read_text()
+    write(site, {"public/index.html": "changed"})
+    assert "our-site, version 1: 1 of 1 healthy" in deploy(agent, site, "-no-build").stderr
+    assert page(url + "some/route") == (200, b"top")
+    assert job.read_text() == mine == deploy(agent, site, "-output").stdout
+
+
+@needs_root
+def test_a_program_gets_its_port_and_its_secrets(agent, tmp_path):
+    wait_driver(agent, "exec")
+    server = """import http.server, os
+class Handler(http.server.BaseHTTPRequestHandler):
+    def do_GET(self):
+        self.send_response(200); self.end_headers(); self.wfile.write(os.environ["WORD"].encode())
+http.server.HTTPServer(("", int(os.environ["PORT"])), Handler).serve_forever()
+"""
+    app = write(tmp_path / "greeter", {"app.py": server})
+    agent.cli("var", "put", "nomad/jobs/greeter", 'WORD=say "hello"')
+    done = deploy(agent, app)
+    assert done.stderr.startswith(f"A program (python3 app.py). Wrote greeter.nomad.hcl: {YOURS}\n")
+    assert page(done.stdout) == (200, b'say "hello"')
+
+    write(app, {"app.py": "raise SystemExit('no database')"})
+    edit(app / "greeter.nomad.hcl", "    update {", '    restart {\n      attempts = 0\n      mode = "fail"\n    }\n    update {')
+    failed = deploy(agent, app, code=1)
+    assert "no database\n" in failed.stderr and last_line(failed).endswith(". Version 0 runs on.") and not failed.stdout
+    assert page(done.stdout)[0] == 200
+
+
+@needs_root
+def test_a_schedule(agent, tmp_path):
+    wait_driver(agent, "exec")
+    report = write(tmp_path / "report", {"report.py": "import os; print(open('data').read(), os.environ['WORD'])", "data": "rows", "README": ""})
+    agent.cli("var", "put", "nomad/jobs/report", "WORD=secret")
+    done = deploy(agent, report, "-schedule", "30 3 * * *", "-command", "python3 report.py")
+    says(
+        done,
+        f"A program (python3 report.py). Wrote report.nomad.hcl: {YOURS}",
+        "Packed 3 files, 1 KiB; sent N KiB.",
+        "report, version 0: runs at 30 3 * * *, next on N ANY 03:30 UTC. Now: nomad-lite job periodic force report",
+    )
+    assert not done.stdout
+    agent.cli("job", "periodic", "force", "-detach", "report")
+    ended = agent.api().wait("its run", "/v1/allocations", lambda all: [a for a in all if a["JobID"].startswith("report/") and a["ClientStatus"] == "complete"])
+    assert agent.api().logs(ended[0]["ID"], "main") == "rows secret\n"
+
+
+def test_pushes_deploy_and_previews_end(agent, tmp_path):
+    git(tmp_path, "init", "-q", "--bare", "docs.git")
+    deploy(agent, tmp_path, "-hook", "docs.git")
+    work = write(tmp_path / "work", THREE_FILES)
+    git(work, "init", "-q")
+    git(work, "remote", "add", "cluster", str(tmp_path / "docs.git"))
+    commit(work)
+    url, preview = (f"http://{name}.apps.test:{agent.port}/" for name in ("docs", "docs-fix-cart"))
+    assert f"remote: {url}" in git(work, "push", "cluster", "main").stderr
+    git(work, "checkout", "-q", "-b", "fix/Cart")
+    commit(write(work, {"index.html": "two"}))
+    assert f"remote: {preview}" in git(work, "push", "cluster", "fix/Cart").stderr
+    assert {page(url) for _ in range(6)} == {(200, b"<h1>one</h1>")} and {page(preview) for _ in range(6)} == {(200, b"two")}
+    assert agent.api().get("/v1/job/docs-fix-cart")["TTL"] == 72 * 3600 * 10**9
+    git(work, "push", "cluster", ":fix/Cart")
+    assert agent.api().get("/v1/job/docs-fix-cart")["Stop"] and not agent.api().get("/v1/job/docs")["Stop"]
+
+    assert deploy(agent, work, "-name", "docs", "-preview=short", "-ttl", "1s", "-detach").stdout == f"http://docs-short.apps.test:{agent.port}/\n"
+    agent.api().wait("the preview to expire", "/v1/job/docs-short", lambda job: job["Stop"])
+    deploy(agent, write(tmp_path / "docs-api", THREE_FILES), "-detach")
+    assert "docs-api is a job of its own" in deploy(agent, work, "-preview=api", code=1).stderr
+    write(tmp_path, {"docs.git/hooks/post-receive": "#!/bin/sh\n"})
+    assert "was not written by this command" in deploy(agent, tmp_path, "-hook", "docs.git", code=1).stderr
+
+
+def test_a_preview_shares_nothing_with_its_job(agent, tmp_path):
+    job = """job "store" {
+  group "g" {
+    count = 3
+    constraint {
+      attribute = "${meta.nowhere}"
+      value     = "set"
+    }
+    network {
+      port "http" { static = 8080 }
+    }
+    service {
+      name     = "store"
+      port     = "http"
+      provider = "nomad"
+      tags     = ["urlprefix-old.example.org/"]
+      publish { hosts = ["store.example.org", "www.store.example.org"] }
+    }
+    task "t" {
+      driver = "docker"
+      config {
+        image = "store:1"
+        ports = ["http"]
+        mount {
+          type   = "volume"
+          source = "store_data"
+          target = "/data"
+        }
+      }
+      template {
+        destination = "secrets/password"
+        data        = "{{ with nomadVar \\"nomad/jobs/store\\" }}{{ .password }}{{ end }}"
+      }
+    }
+  }
+}
+"""
+    branch = "a-long-name-" * 7 + "end"
+    deploy(agent, write(tmp_path, {"store.nomad.hcl": job}), f"-preview={branch}", "-detach")
+    group = agent.api().get(f"/v1/job/store-{branch}")["TaskGroups"][0]
+    service, task, network = group["Services"][0], group["Tasks"][0], group["Networks"][0]
+    assert group["Count"] == 1 and not network["ReservedPorts"] and network["DynamicPorts"][0]["To"] == 8080
+    assert service["Name"] != "store" and not service["Tags"]
+    assert service["Publish"][0]["Hosts"] == [f"store-{branch}"[:63] + ".apps.test"]
+    assert task["Config"]["mount"][0]["source"] == f"store-{branch}_store_data"
+    assert f'"nomad/jobs/store-{branch}"' in task["Templates"][0]["EmbeddedTmpl"]
+
+
+@pytest.mark.parametrize(
+    ("files", "words"),
+    [
+        ({"Procfile": "worker: x\nweb: ./run --port $PORT\n", "app.py": ""}, '"exec ./run --port $PORT"'),
+        ({"server.js": ""}, '"node"'),
+        ({"tool": None}, '"local/tool"'),
+        ({"main.py": "", "requirements.txt": "flask"}, "to = 8080"),
+        ({"package.json": '{"scripts": {"start": "x"}}', "index.html": "", "dist/index.html": ""}, '"local/dist"'),
+        ({"Containerfile": "FROM a\nEXPOSE 1\nFROM b\nENV PORT=3000\nexpose 53/udp ${PORT}/tcp 9\n", "index.html": ""}, "to = 3000 # EXPOSE"),
+    ],
+)
+def test_what_a_folder_is(agent, tmp_path, files, words):
+    folder = write(tmp_path / "app", {name: content or "" for name, content in files.items()})
+    if "tool" in files:
+        shutil.copy("/bin/true", folder / "tool")
+    before = sorted(folder.iterdir())
+    text = deploy(agent, folder, "-output").stdout
+    assert words in text and sorted(folder.iterdir()) == before
+    write(folder, {"app.nomad.hcl": text})
+    agent.cli("job", "validate", "-var", "image=images.nomad/default/app@sha256:" + "0" * 64, str(folder / "app.nomad.hcl"))
+    agent.cli("fmt", "-check", str(folder / "app.nomad.hcl"))
+
+
+def test_what_is_refused(agent, tmp_path):
+    says(
+        deploy(agent, write(tmp_path / "notes", {"README": ""}), code=1),
+        'cannot tell how to run this folder: no Dockerfile, compose file, index.html or program. Say it: nomad-lite deploy -command "..."',
+    )
+    python = write(tmp_path / "api", {"app.py": "", "requirements.txt": "flask"})
+    failed = deploy(agent, python, code=1, PATH=str(tmp_path))
+    assert last_line(failed).startswith("a Dockerfile needs docker, podman or buildah here, and none answers: docker is not installed")
+    assert "pip install" in (python / "Dockerfile").read_text()
+
+    site = write(tmp_path / "keys", {"index.html": "", "tls/server.key": "-----BEGIN EC PRIVATE KEY-----\n"})
+    assert last_line(deploy(agent, site, code=1)).startswith("tls/server.key is a private key")
+    write(site, {".dockerignore": "**/*.key\n"})
+    os.symlink("../notes/README", site / "outside")
+    assert last_line(deploy(agent, site, code=1)).startswith("outside is a link to ../notes/README")
+    write(site, {".dockerignore": "*\n!index.html\n"})
+    assert "Packed 1 file," in deploy(agent, site, "-detach").stderr
+
+    write(site, {"second.nomad.hcl": ""})
+    assert "choose one with -file" in deploy(agent, site, code=1).stderr
+    for flags, words in {("-schedule", "daily at 3"): "-schedule", ("-host", 'a"b'): "-host takes", ("-name", "A_b"): '"a-b"'}.items():
+        assert words in deploy(agent, tmp_path / "notes", "-command", "true", *flags, code=1).stderr
+    assert os.listdir(tmp_path / "notes") == ["README"]

@@ -1,0 +1,245 @@
+"""`deploy` from a folder to an https address: a server, two publishing nodes with a dockerd each, a third that builds, and Pebble as the authority."""
+
+import collections
+import concurrent.futures
+import contextlib
+import os
+import shutil
+import subprocess
+import tempfile
+import threading
+import types
+
+import pytest
+from acme_authority import Pebble, own_addresses
+from deploy_support import commit, deploy, edit, git, last_line, line_of, says, visit, write
+from drivers.test_driver_docker import IMAGE, RealEngine, usable
+from harness import Cluster, free_port, unmount_leftovers, until
+
+YOURS = "it is yours, change it as you like."
+SERVE = """#!/bin/sh
+trap 'exit 0' TERM INT
+echo "$SECRET_KEY" > /www/secret
+httpd -f -p ${LISTEN:-$PORT} -h /www &
+wait
+"""
+DOCKERFILE = f'FROM {IMAGE}\nCOPY serve /serve\nCOPY www /www\nEXPOSE 8000\nCMD ["/bin/sh", "/serve"]\n'
+
+
+class BridgedEngine(RealEngine):
+    """A dockerd with a bridge of its own, and addresses for networks that no other has."""
+
+    def __init__(self, folder, number):
+        self.bridge, self.subnet = f"nldep{number}x{os.getpid() % 100000}", f"172.30.{210 + 2 * number}"
+        self.pool = f"172.30.{211 + 2 * number}.0/24"
+        super().__init__("docker", folder)
+
+    def start(self):
+        for line in (f"link add {self.bridge} type bridge", f"addr add {self.subnet}.1/24 dev {self.bridge}", f"link set {self.bridge} up"):
+            subprocess.run(["ip", *line.split()], check=True)
+        places = ["--data-root", self.folder + "/data", "--exec-root", self.folder + "/exec", "--pidfile", self.folder + "/pid", "-H", "unix://" + self.socket]
+        network = ["--bridge", self.bridge, "--iptables=false", "--default-address-pool", f"base={self.pool},size=27"]
+        with open(self.folder + "/docker.log", "ab") as log:
+            self.process = subprocess.Popen(["dockerd", *places, *network, "--storage-driver", "vfs"], stdout=log, stderr=log, stdin=subprocess.DEVNULL)
+        until("dockerd to answer", self.answers)
+
+    def stop(self):
+        for one in self.containers():
+            self.call("DELETE", f"/containers/{one['Id']}?force=true")
+        self.call("POST", "/networks/prune")
+        super().stop()
+        subprocess.run(["ip", "link", "del", self.bridge], check=False)
+
+
+@pytest.fixture(scope="module")
+def world():
+    if why := usable("docker"):
+        pytest.skip(why)
+    with contextlib.ExitStack() as stack:
+        folder = tempfile.mkdtemp(prefix="nomad-lite-engines-")
+        stack.callback(shutil.rmtree, folder, ignore_errors=True)
+        stack.callback(unmount_leftovers, folder)
+        engines = []
+        for number in range(3):
+            os.makedirs(f"{folder}/{number}")
+            engines.append(BridgedEngine(f"{folder}/{number}", number))
+            stack.callback(engines[-1].stop)
+        builder = engines[2]
+        builder.load_image()
+        cluster = stack.enter_context(Cluster())
+        http, https, addresses = free_port(), free_port(), own_addresses(2)
+        server = cluster.start_servers(1)[0]
+        for engine, address in zip(engines[:2], addresses, strict=True):
+            cluster.start_clients(
+                1,
+                f'plugin "docker" {{\n config {{\n endpoint = "unix://{engine.socket}"\n volumes {{\n enabled = true\n}}\n}}\n}}\n',
+                f'cpu_total_compute = 20000\nmemory_total_mb = 20000\npublish {{\n http = "{address}:{http}"\n https = "{address}:{https}"\n}}\n',
+            )
+        pebble = stack.enter_context(Pebble(cluster.folder, http, https))
+        pebble.point_all(addresses[0])
+        pebble.point("www.example.org", *addresses)
+        server.api().wait("two nodes with docker", "/v1/nodes", lambda nodes: sum(n["Drivers"].get("docker", {}).get("Healthy", False) for n in nodes) == 2)
+        server.cli("operator", "publishing", "apply", pebble.settings(domain="apps.example.org"))
+        yield types.SimpleNamespace(
+            server=server,
+            engines=engines[:2],
+            addresses=addresses,
+            deploy=lambda where, *flags, **more: deploy(server, where, *flags, **{"DOCKER_HOST": "unix://" + builder.socket} | more),
+            url=lambda host: f"https://{host}:{https}/",
+            page=lambda url, at=addresses[1]: visit(url, at, pebble.trust())[:2],
+        )
+
+
+def application(folder, **more):
+    return write(folder, {"Dockerfile": DOCKERFILE, "serve": SERVE, "www/index.html": "one"} | more)
+
+
+@contextlib.contextmanager
+def visitors(world, url):
+    """What requests at both publishing nodes were answered meanwhile."""
+    answers, enough = [], threading.Event()
+
+    def visit_again(address):
+        while not enough.is_set():
+            try:
+                answers.append(world.page(url, address))
+            except Exception as error:
+                answers.append(repr(error))
+
+    threads = [threading.Thread(target=visit_again, args=(address,)) for address in world.addresses * 2]
+    for thread in threads:
+        thread.start()
+    try:
+        yield answers
+    finally:
+        enough.set()
+        for thread in threads:
+            thread.join()
+
+
+def replaced(server, job):
+    server.api().wait_allocs(job, lambda allocs: sum(one["ClientStatus"] == "running" for one in allocs) == 1)
+
+
+def test_a_static_site(world, tmp_path):
+    site = write(tmp_path / "site", {"index.html": "one"} | {f"page{n}.html": os.urandom(6000).hex() for n in range(11)})
+    done = world.deploy(site, "-host", "www.example.org")
+    says(
+        done,
+        f"A static site (index.html). Wrote site.nomad.hcl: {YOURS}",
+        "Packed 12 files, 129 KiB; sent N KiB.",
+        "site, version 0: 1 of 1 healthy after N s.",
+        "www.example.org: certificate from pebble after N s, until N ANY.",
+    )
+    url = world.url("www.example.org")
+    assert done.stdout == url + "\n" and [world.page(url, at) for at in world.addresses] == [(200, b"one")] * 2
+    with visitors(world, url) as answers:
+        done = world.deploy(write(site, {"index.html": "two"}))
+        replaced(world.server, "site")
+    says(done, "Packed 12 files, 129 KiB; sent 2 KiB.", "site, version 1: 1 of 1 healthy after N s.")
+    assert done.stdout == url + "\n" and set(answers) == {(200, b"one"), (200, b"two")}
+
+
+def test_a_dockerfile_a_branch_a_return_and_a_push(world, tmp_path):
+    shop = application(tmp_path / "folder", **{"www/.env": "PASSWORD=1"})
+    world.server.cli("var", "put", "nomad/jobs/shop", "SECRET_KEY=production")
+    done = world.deploy(shop, "-name", "shop")
+    says(
+        done,
+        f"A Dockerfile, port 8000. Wrote shop.nomad.hcl: {YOURS}",
+        "Building with docker ... N s. Sent 3 of 3 layers, N ANYiB.",
+        "shop, version 0: 1 of 1 healthy after N s.",
+        "shop.apps.example.org: certificate from pebble after N s, until N ANY.",
+    )
+    url = world.url("shop.apps.example.org")
+    assert done.stdout == url + "\n"
+    assert world.page(url + "secret") == (200, b"production\n") and world.page(url + ".env")[0] == 404
+    says(world.deploy(shop), "Building with docker ... N s. Sent 0 of 3 layers, 0 KiB.", "Nothing has changed since version 0.")
+
+    with visitors(world, url) as answers:
+        done = world.deploy(write(shop, {"www/index.html": "two"}))
+        replaced(world.server, "shop")
+    says(done, "Building with docker ... N s. Sent 1 of 3 layers, N KiB.", "shop, version 1: 1 of 1 healthy after N s.")
+    print("under load:", collections.Counter(answers))
+    assert set(answers) == {(200, b"one"), (200, b"two")}
+
+    git(shop, "init", "-q", "-b", "fix-cart")
+    preview = world.deploy(write(shop, {"www/index.html": "three"}), "-preview").stdout.strip()
+    assert preview == world.url("shop-fix-cart.apps.example.org")
+    assert [world.page(preview), world.page(preview + "secret"), world.page(url)] == [(200, b"three"), (200, b"\n"), (200, b"two")]
+
+    world.server.cli("job", "revert", "shop", "0")
+    until("the first version", lambda: world.page(url) == (200, b"one"))
+
+    git(tmp_path, "init", "-q", "--bare", "shop.git")
+    world.deploy(tmp_path, "-hook", "shop.git")
+    commit(write(shop, {"www/index.html": "four"}))
+    pushed = git(shop, "push", str(tmp_path / "shop.git"), "fix-cart:main").stderr
+    assert "remote: Building with docker ... " in pushed and " of 3 layers" in pushed and f"remote: {url}" in pushed, pushed
+    assert world.page(url) == (200, b"four")
+
+
+def test_a_compose_project(world, tmp_path):
+    compose = f"""services:
+  web:
+    build: web
+    ports: ["8000:8000"]
+    depends_on: [db]
+    command: [sh, -c, "until wget -qO /www/index.html http://db:5432/; do sleep 1; done; LISTEN=8000 exec sh /serve"]
+  db:
+    image: {IMAGE}
+    command: [sh, -c, "echo started >> /data/index.html; trap 'exit 0' TERM; httpd -f -p 5432 -h /data & wait"]
+    volumes: ["data:/data"]
+volumes:
+  data:
+"""
+    for engine in world.engines:
+        engine.load_image()
+    blog = write(tmp_path / "blog", {"compose.yaml": compose})
+    application(blog / "web", Dockerfile=DOCKERFILE + "COPY Dockerfile /made-of\n")
+    done = world.deploy(blog)
+    for words in (
+        f"A compose project: web (built), db. Wrote blog.nomad.hcl: {YOURS}\n",
+        "\nBuilding web ... ",
+        "\ndb keeps data in the volume blog_data, so versions replace each other with a pause instead of overlapping.\nblog, version 0: 1 of 1 healthy after ",
+    ):
+        assert words in done.stderr
+    assert done.stdout == world.url("blog.apps.example.org") + "\n" and world.page(done.stdout) == (200, b"started\n")
+    write(blog, {"web/www/new": "new"})
+    world.deploy(blog)
+    assert world.page(done.stdout) == (200, b"started\nstarted\n") and world.page(done.stdout.strip() + "new") == (200, b"new")
+
+
+def test_failures_say_what_to_change_and_the_old_version_runs_on(world, tmp_path):
+    def wrong_port():
+        folder = application(tmp_path / "port")
+        url = world.deploy(folder).stdout
+        write(folder, {"Dockerfile": DOCKERFILE + 'RUN ["/bin/sh", "-c", "echo it breaks here; exit 3"]\n'})
+        failed = world.deploy(folder, code=1)
+        assert "it breaks here\n" in failed.stderr and last_line(failed) == "the build failed (exit code 3). Version 0 runs on."
+        failed = world.deploy(write(folder, {"Dockerfile": DOCKERFILE + "ENV LISTEN=3000\n"}), code=1)
+        assert last_line(failed) == 'nothing listens on port 8000 in the container; port 3000 is open. Change "to" in port.nomad.hcl, line 8. Version 0 runs on.'
+        assert not failed.stdout and world.page(url) == (200, b"one")
+
+    def no_room_beside():
+        folder = write(tmp_path / "pair", {"index.html": "one"})
+        job = write(folder, {"pair.nomad.hcl": world.deploy(folder, "-output").stdout}) / "pair.nomad.hcl"
+        edit(job, "    network {", "    count = 2\n    constraint {\n      distinct_hosts = true\n    }\n    network {")
+        world.deploy(folder)
+        assert last_line(world.deploy(write(folder, {"index.html": "two"}), code=2)) == (
+            "no node takes one more instance beside the 2 that run (distinct_hosts): add a node, "
+            f"or write canary = 0 in pair.nomad.hcl, line {line_of(job, 'canary')}. Version 0 runs on."
+        )
+
+    def another_architecture():
+        own, other = ("amd64", "arm64") if os.uname().machine == "x86_64" else ("arm64", "amd64")
+        compose = f"services:\n  web:\n    build:\n      platforms: [linux/{other}]\n"
+        folder = write(tmp_path / "arm", {"compose.yaml": compose, "Dockerfile": "FROM scratch\nCOPY compose.yaml /\n"})
+        assert last_line(world.deploy(folder, "-compose", code=1)) == (
+            f"the image is for {other}, and all nodes with docker are {own}: docker build --platform linux/{own}, or build on one of them"
+        )
+
+    # Each waits for some seconds.
+    with concurrent.futures.ThreadPoolExecutor() as pool:
+        for case in [pool.submit(case) for case in (wrong_port, no_room_beside, another_architecture)]:
+            case.result()
