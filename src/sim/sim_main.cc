@@ -52,6 +52,7 @@ constexpr std::array kLives{
     NamedLife{"disruptions", nl::sim::run_disruptions},
     NamedLife{"scaling", nl::sim::run_scaling},
     NamedLife{"regions", nl::sim::run_regions},
+    NamedLife{"volumes", nl::sim::run_volumes},
     NamedLife{"names", nl::sim::run_names},
 };
 

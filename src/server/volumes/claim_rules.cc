@@ -114,7 +114,7 @@ NextClaimStep next_step(const state::Snapshot& snapshot, const model::CSIClaim& 
     }
     const WallTime lost = node != nullptr ? WallTime{} + seconds(node->status_updated_at)
                                           : WallTime{alloc->modify_time()};
-    return {ClaimStep::AwaitStop, lost + wait};
+    return {ClaimStep::AwaitStop, lost + wait, wait};
 }
 
 model::CSIClaim asked_claim(const state::AllocView& alloc, const model::VolumeRequest& request) {

@@ -28,6 +28,8 @@ enum class ClaimStep : unsigned char {
 struct NextClaimStep {
     ClaimStep step{};
     WallTime not_before{};
+    /// From the loss until then.
+    Duration wait{};
 };
 NextClaimStep next_step(const state::Snapshot& snapshot, const model::CSIClaim& claim);
 

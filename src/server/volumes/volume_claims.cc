@@ -197,9 +197,6 @@ void VolumeClaims::call_finished(const CallFinished& finished, Instant now) {
     }
     const Error& error = finished.result ? answer.error() : finished.result.error();
     failed(progress, error, now);
-    if (error.code == ErrorCode::Unavailable) {
-        ++progress.controller;
-    }
     progress.looks_back = attaches && error.code == ErrorCode::FailedPrecondition;
     progress.refused =
         attaches && (!may_attach_later(error.code) || progress.failures == kAttachTriesMax);
@@ -295,9 +292,13 @@ bool VolumeClaims::follow_claim(Look& look, const CSIClaim& claim) {
     Progress& progress =
         look.work.progress.try_emplace(claim.alloc_id, claim.create_index, claim.state)
             .first->second;
+    if (std::exchange(progress.stops_at, next.not_before) != next.not_before) {
+        // A new leader waits all of it again.
+        progress.stopped = look.now + next.wait;
+    }
     // A node's word on unmounting is not waited for once it is not needed; the controller's is.
     const bool may_go = next.step == ClaimStep::Release ||
-                        (next.step == ClaimStep::AwaitStop && next.not_before <= look.wall);
+                        (next.step == ClaimStep::AwaitStop && progress.stopped <= look.now);
     if (progress.call != 0 && !(may_go && asked_.at(progress.call).external_node.empty())) {
         return true;
     }
@@ -310,9 +311,7 @@ bool VolumeClaims::follow_claim(Look& look, const CSIClaim& claim) {
         after.problem.clear();
         after.refused = false;
     } else if (next.step == ClaimStep::AwaitStop) {
-        // The calendar may be set meanwhile.
-        look.again =
-            std::min(look.again, look.now + std::min(next.not_before - look.wall, kClaimRetryMax));
+        look.again = std::min(look.again, progress.stopped);
     } else if (!claim.refused) {
         if (!progress.refused && progress.not_before <= look.now) {
             ask(look, claim, progress, next.step);
@@ -408,7 +407,7 @@ void VolumeClaims::ask(Look& look, const CSIClaim& claim, Progress& progress, Cl
          (step == ClaimStep::Attach && std::ranges::any_of(look.volume.kept.claims, is_leaving)))) {
         return;
     }
-    const Result<Uuid> via = of_node ? claim.node_id : address_controller(look, progress, request);
+    const Result<Uuid> via = of_node ? claim.node_id : address_controller(look, request);
     if (!via) {
         // No failure of the plugin: this is waited out, however long it takes.
         progress.problem = via.error().message;
@@ -444,16 +443,15 @@ void VolumeClaims::ask(Look& look, const CSIClaim& claim, Progress& progress, Cl
     look.out.open.push_back(std::move(call));
 }
 
-Result<Uuid> VolumeClaims::address_controller(
-    Look& look, Progress& progress, protocol::CsiRequest& request
-) {
+Result<Uuid> VolumeClaims::address_controller(const Look& look, protocol::CsiRequest& request) {
     const auto controllers = state::csi_controllers(look.snapshot, request.plugin_id);
     if (controllers.empty()) {
         return fail(
             ErrorCode::Unavailable, "no healthy controllers for CSI plugin: {}", request.plugin_id
         );
     }
-    const state::CsiController& controller = controllers[progress.controller % controllers.size()];
+    // Always the same while it is healthy: its node keeps the calls in order, whoever leads.
+    const state::CsiController& controller = controllers.front();
     NL_TRY(request.volume.secrets, volume_secrets(look.snapshot, look.volume, open_));
     // A node is attached once for all its allocations, of which a later one may write.
     const std::string& mode = request.volume.access_mode;

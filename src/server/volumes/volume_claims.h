@@ -77,8 +77,10 @@ private:
         bool refused{};
         int failures{};
         Instant not_before{};
-        /// Which of the controllers is asked.
-        std::size_t controller{};
+        /// Of a lost node that stops its tasks by itself: what the calendar said, and when that is
+        /// by the clock that nobody sets.
+        WallTime stops_at{};
+        Instant stopped{};
         /// The plugin says that it is attached elsewhere: a call that was given up may have arrived
         /// late. It is detached from the nodes it was on once more before the next try.
         bool looks_back{};
@@ -131,7 +133,7 @@ private:
     bool follow_claim(Look& look, const model::CSIClaim& claim);
     void take_claims(Look& look);
     void ask(Look& look, const model::CSIClaim& claim, Progress& progress, ClaimStep step);
-    Result<Uuid> address_controller(Look& look, Progress& progress, protocol::CsiRequest& request);
+    Result<Uuid> address_controller(const Look& look, protocol::CsiRequest& request);
     static void release(Look& look, model::CSIClaim claim);
     static void failed(Progress& progress, const Error& error, Instant now);
 

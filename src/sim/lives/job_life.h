@@ -124,6 +124,14 @@ LifeOutcome run_disruptions(std::uint64_t seed, const LifeFaults& faults);
 /// the count fits the load and stays.
 LifeOutcome run_scaling(std::uint64_t seed, const LifeFaults& faults);
 
+/// Whole nodes under jobs that share CSI volumes, and are updated, moved and drained, with plugins
+/// (sim/lives/csi_storage.h) that are slow, fail, answer twice or not at all. A volume with one
+/// writer never has two; nothing is unmounted under a task, nor, while no node is lost, detached
+/// under a mount. Whenever the faults pause, with lost nodes still lost, no claim outlasts its
+/// allocation by more than a call that hangs. At the end a database whose node dies runs elsewhere
+/// within seconds of the deadline, and when all jobs have stopped nothing is claimed or mounted.
+LifeOutcome run_volumes(std::uint64_t seed, const LifeFaults& faults);
+
 /// Three regions whose leaders speak over links that are cut and lose messages, with a job that all
 /// of them run and one that runs in one at a time (`failover` with `stop_after`). No more than
 /// max_parallel regions deploy at once, and the second job never runs in two. At the end each

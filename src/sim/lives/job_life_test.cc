@@ -55,6 +55,16 @@ TEST(JobLife, UpdatesWhileNodesAreLost) {
     ASSERT_EQ(all(run_updates, kEverything, 400).violation, "");
 }
 
+TEST(JobLife, VolumesHaveOneWriterWhilePluginsFailAndLeadersFall) {
+    const LifeOutcome out = all(run_volumes, {.leader_loss = true, .lost_commands = true}, 50);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 500U);
+    EXPECT_GT(out.failed, 500U);
+}
+TEST(JobLife, VolumesFollowTheirJobsWhileNodesAreLost) {
+    ASSERT_EQ(all(run_volumes, kEverything, 150).violation, "");
+}
+
 TEST(JobLife, GroupsAreDeployedTogether) {
     const LifeOutcome out = all(run_groups, {}, 100);
     ASSERT_EQ(out.violation, "");

@@ -44,7 +44,9 @@ void Machines::boot(Machine& machine) {
     client::NodeOptions options;
     options.node = machine.config;
     options.alloc_root = "/allocs";
-    options.drivers = {"raw_exec"};
+    for (const auto& [name, info] : machine.config.drivers) {
+        options.drivers.push_back(name);
+    }
     env::BlobsLoaded loaded;
     std::map<std::string, Bytes> records = machine.disk;
     for (const client::StateWrite& record : machine.unsynced) {
@@ -170,8 +172,12 @@ void Machines::take(const server::LeaderEffects& effects) {
     }
 }
 
+void Machines::later(Duration wait, std::function<void()> act) {
+    timers_.emplace(cluster_.now + wait, std::move(act));
+}
+
 Instant Machines::next_deadline() const {
-    Instant next = Instant::max();
+    Instant next = timers_.empty() ? Instant::max() : timers_.begin()->first;
     for (const auto& [id, machine] : machines_) {
         next = std::min({next, machine.agent_returns, machine.gives_up, machine.comes_again});
         if (machine.agent != nullptr) {
@@ -185,6 +191,9 @@ Instant Machines::next_deadline() const {
 }
 
 void Machines::tick() {
+    while (!timers_.empty() && timers_.begin()->first <= cluster_.now) {
+        timers_.extract(timers_.begin()).mapped()();
+    }
     for (auto& [id, machine] : machines_) {
         if (machine.agent_returns <= cluster_.now) {
             boot(machine);
@@ -287,6 +296,9 @@ void Machines::carry_out(Machine& machine, client::Effects effects) {
         machine.events.push_back(client::CheckDone{
             check.alloc, check.spec.id, check.probe, passes, passes ? 200 : 503, "looked"
         });
+    }
+    for (client::CsiCall& call : effects.csi) {
+        on_csi(machine, std::move(call));
     }
     if (effects.keep_only) {
         std::erase_if(machine.processes, [&](const auto& entry) {

@@ -77,6 +77,10 @@ public:
     void cut_session(Machine& machine);
     void mend(Machine& machine);
 
+    /// For those who play what an agent calls: an event of the agent, and a timer.
+    void feed(Machine& machine, client::Event event);
+    void later(Duration wait, std::function<void()> act);
+
     void take(const server::LeaderEffects& effects) override;
     Instant next_deadline() const override;
     void tick() override;
@@ -94,12 +98,13 @@ public:
     std::function<void(const Machine&)> on_power_cut;
     /// A running process is asked to end.
     std::function<void(Machine&, const client::TaskId&, const Process&)> on_stop;
+    /// What an agent asks of CSI plugins.
+    std::function<void(Machine&, client::CsiCall)> on_csi;
 
 private:
     void boot(Machine& machine);
     void connect(Machine& machine);
     void disconnect(Machine& machine, const std::string& why);
-    void feed(Machine& machine, client::Event event);
     void carry_out(Machine& machine, client::Effects effects);
     void write(Machine& machine, client::StateWrite record);
     void drive(Machine& machine, const client::DriverCall& call);
@@ -109,6 +114,7 @@ private:
     server::testing::Cluster& cluster_;
     Rng rng_;
     std::map<Uuid, Machine> machines_;
+    std::multimap<Instant, std::function<void()>> timers_;
 };
 
 }  // namespace nl::sim
