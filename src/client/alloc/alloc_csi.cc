@@ -78,6 +78,9 @@ void AllocRunner::on_csi(RunnerContext& c, const CsiNews& news) {
         if (news.event_type.empty() || (!news.task.empty() && runner->task().name != news.task)) {
             continue;
         }
+        if (runner->state().events.empty()) {
+            runner->say(c, events::received());
+        }
         runner->say(c, events::said(news.event_type, news.message));
         if (news.kind == CsiNews::Kind::Restart) {
             static_cast<void>(runner->restart(c, news.message, TaskRunner::RestartKind::Failure));

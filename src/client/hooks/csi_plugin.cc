@@ -30,6 +30,8 @@ public:
             c.spec.mounts.push_back(
                 {plugin->stage_folder, config.stage_publish_base_dir, false, "bidirectional"}
             );
+        }
+        if (has_images(c.task.driver)) {
             c.spec.mounts.push_back({"/dev", "/dev", false, "private"});
         }
         if (c.task.env.contains("CSI_ENDPOINT")) {

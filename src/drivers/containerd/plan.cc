@@ -225,6 +225,7 @@ Result<void> add_ctr_files(
             {.source = mount.host_path,
              .destination = mount.task_path,
              .read_only = mount.read_only,
+             .safe = mount.host_path != "/dev",
              .propagation = mount.propagation == "host-to-task"    ? "rslave"
                             : mount.propagation == "bidirectional" ? "rshared"
                                                                    : "rprivate"}

@@ -72,6 +72,21 @@ Result<void> clear_csi_path(const std::string& path) {
     return {};
 }
 
+/// Else the task would write to the node's own disk, and its data would not follow it.
+Result<void> check_published(const std::string& path) {
+    std::error_code failed;
+    if (is_csi_mount_point(path) ||
+        (std::filesystem::exists(path, failed) && !std::filesystem::is_empty(path, failed))) {
+        return {};
+    }
+    return fail(
+        ErrorCode::FailedPrecondition,
+        "the plugin says that it has, but nothing is mounted at {}: a plugin in a container has to "
+        "be privileged, and use its stage_publish_base_dir",
+        path
+    );
+}
+
 void remove_empty_parents(std::string path) {
     for (int i = 0; i < kCsiOwnParents; ++i) {
         path = folder_above(path);
@@ -149,7 +164,7 @@ Result<void> CsiHost::run(const client::CsiCall& call, client::CsiDone& done) {
 Result<protocol::CsiAnswer> CsiHost::ask(const std::string& folder, const client::AskPlugin& work) {
     const CsiMethod method = work.request.method;
     if (method == CsiMethod::NodeStageVolume || method == CsiMethod::NodePublishVolume) {
-        // A publishing that was cut short may have mounted it, but not read-only yet.
+        // Publishing is not skipped: if it was cut short, the mount may not be read-only yet.
         if (method == CsiMethod::NodeStageVolume && check_csi_mount(work.path)) {
             return protocol::CsiAnswer{};
         }
@@ -171,7 +186,9 @@ Result<protocol::CsiAnswer> CsiHost::ask(const std::string& folder, const client
     if (method == CsiMethod::NodeUnpublishVolume || method == CsiMethod::NodeUnstageVolume) {
         NL_TRY_VOID(clear_csi_path(work.path));
     }
-    if (method == CsiMethod::NodeUnpublishVolume) {
+    if (method == CsiMethod::NodePublishVolume) {
+        NL_TRY_VOID(check_published(work.path));
+    } else if (method == CsiMethod::NodeUnpublishVolume) {
         remove_empty_parents(work.path);
     } else if (method == CsiMethod::NodeUnstageVolume) {
         rmdir(folder_above(work.path).c_str());

@@ -350,11 +350,16 @@ Value oci_config(const OciInput& in) {
             {"gid", std::int64_t{0}}
         });
     }
+    // Below a root that only receives, no mount of the container reaches the node.
+    const bool passes_mounts_back =
+        in.privileged && std::ranges::any_of(in.mounts, [](const OciMount& mount) {
+            return mount.propagation == "rshared";
+        });
     Value::Map linux_part{
         {"namespaces", namespaces(in)},
         {"resources", resources(in)},
         {"cgroupsPath", in.cgroups_path},
-        {"rootfsPropagation", "rslave"},
+        {"rootfsPropagation", passes_mounts_back ? "rshared" : "rslave"},
         {"devices", std::move(devices)}
     };
     if (!in.privileged) {
