@@ -144,7 +144,7 @@ TEST(JobStatuses, SortedPagesLoseNothingAndRepeatNothing) {
         rig.ask("GET", "/v1/jobs/statuses?sort=colour").body,
         "cannot sort by \"colour\": sort takes one of modified, name, namespace, status, type, "
         "pool, "
-        "submitted, priority, version"
+        "submitted, priority, version, verdict, cpu, memory"
     );
     EXPECT_EQ(
         rig.ask("GET", "/v1/jobs/statuses?sort=name&next_token=7").body,
