@@ -1,7 +1,7 @@
 #include "agent/images/layer_files.h"
 
-#include "drivers/artifacts/checksum.h"
 #include "drivers/files/task_paths.h"
+#include "drivers/outputs/output_files.h"
 #include "io/entropy.h"
 #include "io/files.h"
 

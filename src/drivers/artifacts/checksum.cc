@@ -55,13 +55,16 @@ Result<Sum> parse_sum(const std::string& text) {
     return out;
 }
 
-Result<std::string> sum_of_file(const std::string& file, const EVP_MD* kind) {
+}  // namespace
+
+Result<void> check_sum(const std::string& file, const std::string& wanted) {
+    NL_TRY(const Sum sum, parse_sum(wanted));
     const int fd = open(file.c_str(), O_RDONLY | O_CLOEXEC);
     if (fd < 0) {
         return fail(ErrorCode::Unavailable, "{}: {}", file, std::strerror(errno));
     }
     EVP_MD_CTX* context = EVP_MD_CTX_new();
-    EVP_DigestInit_ex(context, kind, nullptr);
+    EVP_DigestInit_ex(context, sum.kind, nullptr);
     std::vector<char> buffer(1U << 20);
     ssize_t n = 0;
     while ((n = read(fd, buffer.data(), buffer.size())) > 0) {
@@ -72,18 +75,7 @@ Result<std::string> sum_of_file(const std::string& file, const EVP_MD* kind) {
     unsigned length = 0;
     EVP_DigestFinal_ex(context, raw.data(), &length);
     EVP_MD_CTX_free(context);
-    return hex_encode({reinterpret_cast<const char*>(raw.data()), length});
-}
-
-}  // namespace
-
-Result<std::string> sha256_of_file(const std::string& file) {
-    return sum_of_file(file, EVP_sha256());
-}
-
-Result<void> check_sum(const std::string& file, const std::string& wanted) {
-    NL_TRY(const Sum sum, parse_sum(wanted));
-    NL_TRY(const std::string got, sum_of_file(file, sum.kind));
+    const std::string got = hex_encode({reinterpret_cast<const char*>(raw.data()), length});
     if (got != sum.wanted) {
         return fail(
             ErrorCode::InvalidArgument,

@@ -8,9 +8,6 @@
 
 namespace nl::drivers {
 
-/// In hexadecimal. Errors: Unavailable.
-Result<std::string> sha256_of_file(const std::string& file);
-
 /// Compares a file with its sum, "kind:hex" or "hex". Errors: InvalidArgument for another sum or an
 /// unknown kind, Unavailable for a file that cannot be opened.
 Result<void> check_sum(const std::string& file, const std::string& wanted);
