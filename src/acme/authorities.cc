@@ -18,6 +18,22 @@ constexpr Duration kAwayPauseMax = minutes(1);
 constexpr Duration kUsualLimit = minutes(15);
 constexpr Duration kRefusedAccountPause = hours(1);
 
+/// Limits of authorities last up to a week, which is longer than request::retry_after allows.
+Duration asked_pause(const std::string& header, WallTime now) {
+    const std::int64_t count =
+        std::clamp<std::int64_t>(number_in(header), 0, kWeek.ns / seconds(1).ns);
+    if (count > 0) {
+        return seconds(count);
+    }
+    // A date, which is approached by as much as is allowed.
+    Duration out;
+    for (Duration more = request::retry_after(header, now); more > Duration{} && out < kWeek;
+         more = request::retry_after(header, now + out)) {
+        out = out + more;
+    }
+    return out;
+}
+
 Value::List contacts_of(const std::string& email) {
     return email.empty() ? Value::List() : Value::List(1, Value("mailto:" + email));
 }
@@ -300,7 +316,7 @@ void Authorities::note_away(const Authority& authority, const std::string& why) 
 
 void Authorities::note_limit(const Authority& authority, const Answer& answer) {
     const WallTime now = shared_->now;
-    const Duration asked = request::retry_after(header_of(answer.response, "retry-after"), now);
+    const Duration asked = asked_pause(header_of(answer.response, "retry-after"), now);
     const bool is_away = answer.response.status == 503;
     if (is_away && asked <= Duration{}) {
         note_away(authority, answer.problem.text());
@@ -310,7 +326,7 @@ void Authorities::note_limit(const Authority& authority, const Answer& answer) {
     if (!is_away || standing.away_since.is_zero() || now - standing.paused_until > kAwayMax) {
         standing.away_since = is_away ? now : WallTime{};
     }
-    const Duration wait = asked <= Duration{} ? kUsualLimit : std::clamp(asked, seconds(1), kWeek);
+    const Duration wait = asked <= Duration{} ? kUsualLimit : std::max(asked, seconds(1));
     standing.paused_until = now + wait;
     standing.is_passed_over =
         wait > kLimitedMax || (is_away && now - standing.away_since >= kAwayMax);

@@ -68,6 +68,7 @@ private:
         WallTime answering_since{};
         bool is_answer_seen{false};
         bool is_told{false};
+        bool is_proven{false};
         WallTime waiting_since{};
         WallTime next{};
         int failures{0};

@@ -249,7 +249,12 @@ void NameCare::prove(const NameRecord& record, const Authority& at) {
     } else if (authorization.status == "valid") {
         progress_.order.reset();
         progress_.authorization.reset();
-        wait(at, {});
+        // The order is ready now, or with some authorities a moment later.
+        if (std::exchange(progress_.is_proven, true)) {
+            wait(at, {});
+        } else {
+            go_on(record);
+        }
     } else if (challenge == authorization.challenges.end()) {
         fail_attempt(
             record,
@@ -435,6 +440,7 @@ void NameCare::wait(const Authority& at, const request::Response& response) {
     progress_.next =
         now + (asked > Duration{} ? std::min(asked, kPollFor)
                                   : std::clamp(waited / 2, kPollPauseMin, kPollPauseMax));
+    shared_.has_come(progress_.next);
 }
 
 void NameCare::turned_down(const Authority& at, const Problem& problem, Failure failure) {

@@ -116,7 +116,7 @@ class Pebble:
     def suggest_renewal(self, certificate, start, end):
         """`certificate` in PEM, the window in RFC 3339."""
         window = json.dumps({"suggestedWindow": {"start": start, "end": end}})
-        self.ask(f"https://127.0.0.1:{self.port}/set-renewal-info/", {"Certificate": certificate, "ARIResponse": window})
+        self.ask(f"https://127.0.0.1:{self.management}/set-renewal-info/", {"Certificate": certificate, "ARIResponse": window})
 
     def trust(self):
         return ssl.create_default_context(cafile=self.root_file)

@@ -153,8 +153,9 @@ def test_a_published_name_is_enough(fleet):
     before = pebble.orders()
     pebble.point("www.example.org", *site.addresses)
     site.publish("www.example.org", "db.internal", "intranet")
-    status = site.wait("www.example.org")
+    # Nobody asks the leader meanwhile.
     site.served("www.example.org", pebble.trust())
+    status = site.wait("www.example.org")
     assert (status["Authority"], status["Attempts"], status["NextAttempt"], status["Problem"]) == ("pebble", 0, "", "")
     assert status["RenewAt"] < status["NotAfter"] and pebble.orders() == before + 1
     assert site.variable("certificates/www_example_org")["managed"] == "acme"
