@@ -219,7 +219,7 @@ bool ManagedTls::make_first_token() {
     // On disk first: a token that is valid and known to nobody would lock the owner out.
     const std::string kept = io::read_file(files_.token()).value_or("");
     std::string secret = kept.substr(0, kept.find('\n'));
-    if (!Uuid::parse(secret)) {
+    if (secret.empty() || !Uuid::parse(secret)) {
         secret = io::random_uuid().str();
         if (const auto written = write_admin_token(files_, secret); !written) {
             io::log_error("agent", "there is no first token: {}", written.error().message);
