@@ -268,7 +268,9 @@ test('a variable is changed in two windows: the second save shows both versions 
 
 test('pages of the cluster look well', async () => {
   const [node] = await agent.call<{ ID: string }[]>('GET', '/v1/nodes');
+  const [volume] = await agent.call<{ ID: string }[]>('GET', '/v1/volumes?type=host');
   await shots(agent, [
+    ['volume', `/ui/storage/volumes/dynamic/${volume?.ID}@default`, 'Last verified'],
     ['service', '/ui/services/shop', 'answers'],
     ['job-versions', '/ui/jobs/web@default/versions', (page) => page.getByText('Version 0', { exact: true }).waitFor()],
     ['variable-edit', '/ui/variables/var/shop/mail@default/edit', 'Another value'],

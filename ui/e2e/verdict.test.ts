@@ -28,9 +28,7 @@ test('a check that fails everywhere is on the open overview with its answer, and
   await page.getByRole('link', { name: 'Overview' }).click();
   await trouble(page, 'mailer').waitFor();
   rmSync(`${agent.folder}/health`);
-  await trouble(page, 'shop-api')
-    .getByText(/^unhealthy .*404/)
-    .waitFor();
+  await trouble(page, 'shop-api').filter({ hasText: 'unhealthy' }).getByText('HTTP 404').waitFor();
   await trouble(page, 'shop-api').getByText("Correct the check's path").waitFor();
   // Before what is over, or was rolled back.
   expect((await troubles(page).allInnerTexts()).slice(0, 2).join()).toContain('shop-api');
@@ -98,9 +96,7 @@ test('a job that crashes again and again stays among the problems, with its last
 test("a night's run that failed is on the strip, and its job says the same as the overview", async () => {
   const { page, check } = await visit(`${agent.url}/ui/`);
   await trouble(page, 'invoices').getByText('error: no such table: orders').waitFor();
-  await trouble(page, 'invoices')
-    .getByText(/^failed .*exit code 7/)
-    .waitFor();
+  await trouble(page, 'invoices').getByText('failed', { exact: true }).waitFor();
   const runs = page.getByRole('region', { name: 'Runs' });
   await runs.getByText('1 of 1 failed').waitFor();
   await runs.getByRole('link', { name: /^\w{3} \d+ \w{3}, \d\d:\d\d: finished/ }).waitFor({ state: 'attached' });
@@ -147,7 +143,7 @@ test('a corrected workflow that waits for the run before says so', async () => {
 test('looks', async () => {
   await shots(agent, [
     ['shop-overview', '/ui/', 'Who uses what'],
-    ['shop-jobs', '/ui/jobs', ' %'],
+    ['shop-jobs', '/ui/jobs', 'of 256 MB'],
     ['shop-failing', '/ui/jobs/mailer@default', 'Whole log'],
     ['shop-versions', '/ui/jobs/image-proxy@default/versions', 'unknown option'],
     ['shop-service', '/ui/services/shop-api@default', 'answered 404'],

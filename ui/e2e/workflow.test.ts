@@ -42,7 +42,7 @@ afterAll(async () => {
 test('from the overview to the step that failed, its complaint, and a run again that keeps the other results', async () => {
   const { page, check } = await visit(`${agent.url}/ui/`);
   const troubles = page.getByRole('list', { name: 'What needs attention' });
-  await troubles.getByText(/^failed .*check/).waitFor();
+  await troubles.getByText('check failed').waitFor();
   await troubles.getByRole('link', { name: 'release' }).click();
   const failed = page.getByRole('region', { name: 'Step check' });
   await failed.getByText('check[1]: exit code 1').first().waitFor();

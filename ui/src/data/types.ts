@@ -585,6 +585,12 @@ export interface ClientHostVolumeConfig {
   ID: string;
 }
 
+export interface ClusterUsage {
+  Jobs: Use[] | null;
+  Nodes: Use[] | null;
+  Failures: Record<string, string> | null;
+}
+
 export interface Constraint {
   LTarget: string;
   RTarget: string;
@@ -1711,6 +1717,15 @@ export interface OperatorHealthReply {
   OptimisticFailureTolerance: number;
 }
 
+export interface Overview {
+  Problems: Subject[] | null;
+  ProblemsTotal: number;
+  Jobs: Record<string, number> | null;
+  Nodes: Record<string, number> | null;
+  Runs: RunStrip[] | null;
+  Until: number;
+}
+
 export interface ParameterizedJobConfig {
   Payload: string;
   MetaRequired: string[] | null;
@@ -1947,6 +1962,15 @@ export interface Retain {
   Runs: number;
   Age: number;
   Size: string;
+}
+
+export interface RunStrip {
+  Namespace: string;
+  ID: string;
+  Name: string;
+  Total: number;
+  Failed: number;
+  Runs: StripRun[] | null;
 }
 
 export interface ScalingEvent {
@@ -2199,6 +2223,24 @@ export interface StatValue {
   Desc: string;
 }
 
+export interface StripRun {
+  ID: string;
+  Word: string;
+  Tone: string;
+  SubmitTime: number;
+  StartTime: number;
+  EndTime: number;
+  Reason: string;
+}
+
+export interface Subject {
+  Kind: string;
+  Namespace: string;
+  ID: string;
+  Name: string;
+  Verdict: Verdict;
+}
+
 export interface Task {
   Name: string;
   Driver: string;
@@ -2438,6 +2480,17 @@ export interface UsageHistory {
   Failures: Record<string, string> | null;
 }
 
+export interface Use {
+  Namespace: string;
+  ID: string;
+  Name: string;
+  Allocs: number;
+  Used: ResourceTotals;
+  Reserved: ResourceTotals;
+  Total: ResourceTotals;
+  Measured: boolean;
+}
+
 export interface VariableLock {
   ID: string;
   TTL: string;
@@ -2469,6 +2522,24 @@ export interface Vault {
   ChangeSignal: string;
   AllowTokenExpiration: boolean;
   Policies: string[] | null;
+}
+
+export interface Verdict {
+  Word: string;
+  Tone: string;
+  Problem: boolean;
+  Rank: number;
+  Since: number;
+  Until: number;
+  Cause: string;
+  Reason: string;
+  LastError: string;
+  Help: string;
+  Action: string;
+  AllocID: string;
+  Task: string;
+  JobVersion: number | null;
+  RunID: string;
 }
 
 export interface VolumeMount {
@@ -2508,11 +2579,3 @@ export interface WorkloadIdentity {
   TTL: number;
   ExtraClaims: string[] | null;
 }
-
-export interface Verdict { Word: string; Tone: string; Problem: boolean; Rank: number; Since: number; Until: number; Cause: string; Reason: string; LastError: string; Help: string; Action: string; AllocID: string; Task: string; JobVersion: number | null; RunID: string }
-export interface Subject { Kind: string; Namespace: string; ID: string; Name: string; Verdict: Verdict }
-export interface StripRun { ID: string; Word: string; Tone: string; SubmitTime: number; StartTime: number; EndTime: number; Reason: string }
-export interface RunStrip { Namespace: string; ID: string; Name: string; Total: number; Failed: number; Runs: StripRun[] | null }
-export interface Overview { Problems: Subject[] | null; ProblemsTotal: number; Jobs: Record<string, number> | null; Nodes: Record<string, number> | null; Runs: RunStrip[] | null; Until: number }
-export interface Use { Namespace: string; ID: string; Name: string; Allocs: number; Used: ResourceTotals; Reserved: ResourceTotals; Total: ResourceTotals; Measured: boolean }
-export interface ClusterUsage { Jobs: Use[] | null; Nodes: Use[] | null; Failures: Record<string, string> | null }

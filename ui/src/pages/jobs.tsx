@@ -66,7 +66,7 @@ function columnsOf(severalNamespaces: boolean, uses: Map<string, Use>): Column<J
     {
       id: 'allocations',
       title: 'Allocations',
-      width: '19%',
+      width: '17%',
       cell: (row) => <CountBar shares={shares(row)} wanted={row.job.Stop ? 0 : tally(row.job).wanted} />,
     },
     ...usedColumns<JobRow>(
@@ -145,7 +145,9 @@ export default function Jobs() {
   const { may } = useRights();
   const search = param('search') || param('filter');
   const expression = EXPRESSION.test(search) ? search : '';
-  const [status, type, pool] = [param('status'), param('type'), param('pool')];
+  // Bookmarks have Nomad's word for it.
+  const status = param('status').replace('complete', 'finished');
+  const [type, pool] = [param('type'), param('pool')];
   const filter = allOf(
     expression ? '' : wordsFilter(search, ['Name', 'ID', 'Verdict.Word']),
     isFilter('Verdict.Word', status),

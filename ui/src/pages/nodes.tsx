@@ -62,7 +62,7 @@ export const NODE_COLUMNS: Column<NodeListStub>[] = [
 
 const SERVER_COLUMNS: ServerColumns = {
   name: ['name', false],
-  status: ['status', false],
+  status: ['verdict', false],
   allocs: ['allocs', true],
   cpu: ['cpu', true],
   memory: ['memory', true],

@@ -139,9 +139,10 @@ const POOL_COLUMNS: Column<NodeUsageGroup>[] = [
   {
     id: 'nodes',
     title: 'Nodes ready',
+    width: '110px',
     cell: (one) => (one.Ready === one.Nodes ? one.Nodes : `${one.Ready} of ${one.Nodes}`),
   },
-  { id: 'allocs', title: 'Allocations', cell: (one) => one.Usage.Allocs },
+  { id: 'allocs', title: 'Allocations', width: '110px', cell: (one) => one.Usage.Allocs },
   ...usageColumns<NodeUsageGroup>((one) => one.Usage),
 ];
 

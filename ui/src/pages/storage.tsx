@@ -30,6 +30,7 @@ import { type Place, to } from '../router';
 import { allocationColumns } from './job/allocation_rows';
 import { Filter, kept, Rest } from './shared/filter';
 import { Backups } from './storage/backups';
+import { type Claim, Claims } from './storage/claims';
 
 const OutputStore = lazyPart(() => import('./storage/outputs'));
 
@@ -351,7 +352,7 @@ function HostVolumePage({ id, namespace: own }: { id: string; namespace: string 
 
 function CsiVolumePage({ id, namespace: own }: { id: string; namespace: string }) {
   const { may } = useRights();
-  const { data, error, at } = useRead<CSIVolume & { Allocations: AllocListStub[] | null }>(
+  const { data, error, at } = useRead<CSIVolume & { Allocations: AllocListStub[] | null; Claims?: Claim[] | null }>(
     `/v1/volume/csi/${encodeURIComponent(id)}`,
     { namespace: own },
     { every: VOLUME_MS },
@@ -386,7 +387,11 @@ function CsiVolumePage({ id, namespace: own }: { id: string; namespace: string }
       }
     >
       <Age at={at} error={error} />
-      <Users allocations={users as AllocListStub[]} />
+      {data.Claims?.length ? (
+        <Claims claims={data.Claims} namespace={own} />
+      ) : (
+        <Users allocations={users as AllocListStub[]} />
+      )}
       <Backups name={data.ID} namespace={own} />
       <Section title="Properties">
         <Pairs

@@ -60,23 +60,26 @@ export function UsageBar({ name, total, reserved, used, format }: UsageBarProps)
   );
 }
 
+interface UsedBarProps extends Pick<UsageBarProps, 'name' | 'format'> {
+  used: number;
+  whole: number;
+  /** The whole is said, because no column beside it does. */
+  alone: boolean;
+}
+
 /** What is in use of a reservation, or of all that a node has. */
-export function UsedBar({
-  name,
-  used,
-  whole,
-  format,
-}: Pick<UsageBarProps, 'name' | 'format'> & { used: number; whole: number }) {
+export function UsedBar({ name, used, whole, alone, format }: UsedBarProps) {
+  const percent = Math.round((100 * used) / whole);
   return (
     <span class="usage" title={`${name}: ${format(used)} used of ${format(whole)}`}>
       <span class="usage-text number">
-        <span>{format(used)}</span> <span class="dim">{Math.round((100 * used) / whole)} %</span>
+        <span>{format(used)}</span>{' '}
+        {alone ? <span class="dim">of {format(whole)}</span> : <span class="dim share">{percent} %</span>}
       </span>
       <span class="bar" aria-hidden="true">
-        <i
-          class={used / whole > 0.95 ? 'wait' : 'reserved'}
-          style={{ width: `${Math.min(100, (100 * used) / whole)}%` }}
-        />
+        {used >= 0.5 && (
+          <i class={percent > 95 ? 'wait' : 'reserved'} style={{ width: `${Math.min(100, percent)}%` }} />
+        )}
       </span>
     </span>
   );

@@ -42,15 +42,15 @@ function Trouble({ subject }: { subject: Subject }) {
         <span>
           <a href={href(targetOf(subject))}>{Name === ID ? jobName(ID) : Name}</a>
           <small class="dim">
+            <span class={`${verdict.Tone}-word`}>{verdict.Word}</span>{' '}
             {Namespace && Namespace !== 'default' && `in ${Namespace} `}
+            {verdict.Since > 0 && '· '}
             <Time at={time(verdict.Since)} />
           </small>
         </span>
       </span>
       <span class="trouble-reason">
-        <span>
-          <span class={`${verdict.Tone}-word`}>{verdict.Word}</span> {verdict.Reason}
-        </span>
+        <span>{verdict.Reason}</span>
         <LastError verdict={verdict} />
         <Help verdict={verdict} />
       </span>

@@ -238,7 +238,7 @@ function FailingChecks({ instance }: { instance: ServiceRegistration }) {
             <b>{one.Check}</b> {one.Status === 'pending' ? 'has not answered yet' : ''}
             {one.StatusCode ? ` answered ${one.StatusCode}` : ''}
             <CheckHistory check={one} />
-            {one.Output && <code>{one.Output.trim()}</code>}
+            {one.Output && <code tabIndex={0}>{one.Output.trim()}</code>}
           </span>
         ))}
         {data && checks.length === 0 && <span class="dim">Its checks pass again.</span>}

@@ -52,13 +52,16 @@ export function usedColumns<T>(of: (row: T) => Using | undefined, more: Partial<
     {
       id: `${id}-used`,
       title: `${name} used`,
-      width: '136px',
+      width: more.extra ? '148px' : '136px',
       sort: (row) => of(row)?.Used?.[what] ?? -1,
       descending: true,
       cell: (row) => {
         const { Used, Reserved, Total } = of(row) ?? {};
         const whole = Total?.[what] || Reserved?.[what];
-        return Used && !!whole && <UsedBar name={name} used={Used[what]} whole={whole} format={format} />;
+        return (
+          Used &&
+          !!whole && <UsedBar name={name} used={Used[what]} whole={whole} alone={!!more.extra} format={format} />
+        );
       },
     },
     {
