@@ -32,7 +32,7 @@ test('pictures of the manual', async () => {
     await openShop(agent);
     rmSync(`${agent.folder}/health`);
     const { page } = await visit(`${agent.url}/ui/jobs`, {
-      viewport: { width: 1440, height: 860 },
+      viewport: { width: 1440, height: 828 },
       colorScheme: 'light',
     });
     const picture = async (name: string, part = page.locator('html'), clip = false) => {
@@ -48,6 +48,7 @@ test('pictures of the manual', async () => {
       await page.getByText(text, { exact: true }).first().waitFor();
     await picture('overview');
 
+    await page.setViewportSize({ width: 1024, height: 320 });
     await page.keyboard.press('Control+k');
     await page.getByRole('combobox').fill('roll back image');
     await page.getByRole('option', { name: /image-proxy/ }).waitFor();
