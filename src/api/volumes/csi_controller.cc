@@ -39,6 +39,12 @@ Outcome ask_controller_from(
 
 }  // namespace
 
+Response from_leader(Response response) {
+    response.headers.push_back({"X-Nomad-KnownLeader", "true"});
+    response.headers.push_back({"X-Nomad-LastContact", "0"});
+    return response;
+}
+
 Response csi_failure(std::string text) {
     return text_response(500, std::move(text));
 }

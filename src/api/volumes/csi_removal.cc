@@ -56,6 +56,11 @@ commands::CsiClaimsChange change_of(const model::CSIVolume& volume) {
     return {.namespace_ = volume.namespace_, .id = volume.id, .expected = volume.modify_index};
 }
 
+bool is_needed(const server::NextClaimStep& next) {
+    return next.step == server::ClaimStep::InUse || next.step == server::ClaimStep::Attach ||
+           next.may_return;
+}
+
 using WithFreeVolume = std::function<Outcome(const Context&, const model::CSIVolume&)>;
 
 Outcome when_unclaimed(
@@ -69,8 +74,7 @@ Outcome when_unclaimed(
         return then(context, *volume);
     }
     const auto stays = [&](const model::CSIClaim& claim) {
-        const server::ClaimStep step = server::next_step(context.state, claim).step;
-        return step == server::ClaimStep::InUse || step == server::ClaimStep::Attach;
+        return is_needed(server::next_step(context.state, claim));
     };
     if (context.now >= target.deadline || std::ranges::any_of(volume->kept.claims, stays)) {
         return csi_failure(fmt::format("volume in use: {}", target.id));
@@ -81,10 +85,13 @@ Outcome when_unclaimed(
 }
 
 Outcome forget_volume(const CsiTarget& target, bool force, const Context& context) {
+    const auto answer = [](const Context&, const Applied& applied) -> Outcome {
+        return from_leader(write_empty(applied.index));
+    };
     if (!state::has_csi_claims(context.state)) {
-        return propose(commands::CsiVolumeDelete{{{target.ns, target.id}}}, context, answer_index);
+        return propose(commands::CsiVolumeDelete{{{target.ns, target.id}}}, context, answer);
     }
-    return propose(commands::CsiVolumeRemove{target.ns, target.id, force}, context, answer_index);
+    return propose(commands::CsiVolumeRemove{target.ns, target.id, force}, context, answer);
 }
 
 Outcome deletion_failed(const CsiTarget& target, const Error& error, const Context& context) {
@@ -200,9 +207,8 @@ Outcome force_detach(const CsiTarget& target, const Uuid& node, const Context& c
             continue;
         }
         claim.forced = true;
-        const server::ClaimStep step = server::next_step(context.state, claim).step;
-        if (step == server::ClaimStep::InUse || step == server::ClaimStep::Attach ||
-            step == server::ClaimStep::Stopping) {
+        const server::NextClaimStep next = server::next_step(context.state, claim);
+        if (is_needed(next) || next.step == server::ClaimStep::Stopping) {
             return csi_failure(fmt::format(
                 "volume {} is in use by allocation {} of job \"{}\" on that node: stop it first",
                 target.id,

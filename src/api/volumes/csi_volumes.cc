@@ -313,6 +313,9 @@ std::string csi_volume_json(const model::CSIVolume& volume, const state::Snapsho
     fields.insert_or_assign("WriteAllocs", std::move(writers));
     fields.insert_or_assign("Allocations", std::move(allocations));
     fields.insert_or_assign("Claims", std::move(claims));
+    for (const char* name : {"Parameters", "Context"}) {
+        fields[name] = fields[name].is_null() ? Value(Value::Map{}) : fields[name];
+    }
     return wire::write_json(json);
 }
 

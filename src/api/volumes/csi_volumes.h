@@ -42,6 +42,8 @@ Result<model::CSIVolume> with_secrets(
 );
 /// Of the header X-Nomad-CSI-Secrets.
 StringMap secrets_of(const Request& request);
+/// With the headers that Nomad gives the answers of these writes.
+Response from_leader(Response response);
 /// 500, as all refusals of these routes are.
 Response csi_failure(std::string text);
 

@@ -379,9 +379,7 @@ Outcome answer_write(const CsiWrite& write, const Context& context) {
         write.index,
         true
     );
-    out.headers.push_back({"X-Nomad-KnownLeader", "true"});
-    out.headers.push_back({"X-Nomad-LastContact", "0"});
-    return out;
+    return from_leader(std::move(out));
 }
 
 Outcome write_next(const CsiWriting& write, const Context& context) {

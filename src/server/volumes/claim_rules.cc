@@ -66,6 +66,19 @@ std::string detach_command(const model::CSIVolume& volume, const model::CSIClaim
     return fmt::format("`nomad-lite volume detach {} {}`", volume.id, brief_id(claim.node_id));
 }
 
+std::string advice_if_off(
+    const model::CSIVolume& volume, const model::CSIClaim& claim, bool has_user
+) {
+    const std::string detach = detach_command(volume, claim);
+    return has_user ? fmt::format(
+                          "If you know that the node is off: stop job \"{}\", {}, and run the job "
+                          "again.",
+                          claim.job_id,
+                          detach
+                      )
+                    : fmt::format("If you know that the node is off, {} ends the wait.", detach);
+}
+
 ClaimWords words_while_used(
     const state::Snapshot& snapshot, const model::CSIVolume& volume, const model::CSIClaim& claim
 ) {
@@ -75,11 +88,7 @@ ClaimWords words_while_used(
     return {
         "held",
         fmt::format("waiting for node {} to return: the allocation may still run", claim.node_name),
-        fmt::format(
-            "If the node is off for good: `nomad-lite alloc stop {}`, then {}.",
-            brief_id(claim.alloc_id),
-            detach_command(volume, claim)
-        )
+        advice_if_off(volume, claim, true)
     };
 }
 
@@ -101,20 +110,19 @@ NextClaimStep next_step(const state::Snapshot& snapshot, const model::CSIClaim& 
         // Its node was never allowed to mount it.
         return {alloc && !alloc->terminal() ? ClaimStep::Attach : ClaimStep::Release};
     }
-    if (alloc && !has_ended(*alloc, node, claim.forced)) {
+    const bool is_lost = is_node_lost(snapshot, claim.node_id);
+    const bool has_user = alloc && !has_ended(*alloc, node, claim.forced);
+    const Duration wait = alloc && is_lost ? self_stop_time(alloc->group()) : Duration{};
+    if (wait.ns > 0 && (has_user || !claim.forced)) {
+        const WallTime lost = node != nullptr ? WallTime{} + seconds(node->status_updated_at)
+                                              : WallTime{alloc->modify_time()};
+        return {ClaimStep::AwaitStop, lost + wait, wait, has_user};
+    }
+    if (has_user) {
         return {alloc->server_terminal() ? ClaimStep::Stopping : ClaimStep::InUse};
     }
-    if (!is_node_lost(snapshot, claim.node_id)) {
-        const bool gives_up = claim.forced && !claim.problem.empty();
-        return {gives_up ? ClaimStep::Release : ClaimStep::AwaitUnmount};
-    }
-    const Duration wait = alloc && !claim.forced ? self_stop_time(alloc->group()) : Duration{};
-    if (wait.ns == 0) {
-        return {ClaimStep::Release};
-    }
-    const WallTime lost = node != nullptr ? WallTime{} + seconds(node->status_updated_at)
-                                          : WallTime{alloc->modify_time()};
-    return {ClaimStep::AwaitStop, lost + wait, wait};
+    const bool gives_up = is_lost || (claim.forced && !claim.problem.empty());
+    return {gives_up ? ClaimStep::Release : ClaimStep::AwaitUnmount};
 }
 
 model::CSIClaim asked_claim(const state::AllocView& alloc, const model::VolumeRequest& request) {
@@ -256,7 +264,7 @@ ClaimWords claim_words(
                     claim.node_name,
                     to_rfc3339(next.not_before)
                 ),
-                fmt::format("If the node is off, {} ends the wait.", detach_command(volume, claim))
+                advice_if_off(volume, claim, next.may_return)
             };
         case ClaimStep::Release:
         case ClaimStep::Detach:

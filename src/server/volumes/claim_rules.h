@@ -30,6 +30,8 @@ struct NextClaimStep {
     WallTime not_before{};
     /// From the loss until then.
     Duration wait{};
+    /// The scheduler has not given the allocation up yet: it goes on if its node returns.
+    bool may_return{};
 };
 NextClaimStep next_step(const state::Snapshot& snapshot, const model::CSIClaim& claim);
 

@@ -127,12 +127,12 @@ std::set<Uuid> VolumeClaims::applied(
             lost_track = lost_track || !change.deleted || !model::is_terminal(change.before);
         }
     }
-    if (lost_track) {
-        look_at_claimed(snapshot);
-    }
-    if (std::ranges::any_of(effects.nodes, [](const state::NodeChange& change) {
+    const bool nodes_changed =
+        std::ranges::any_of(effects.nodes, [](const state::NodeChange& change) {
             return change.deleted || change.before != change.after;
-        })) {
+        });
+    if (lost_track || nodes_changed) {
+        look_at_claimed(snapshot);
         look_at_all(false);
     }
     for (const state::Change& change : effects.changes) {
@@ -265,7 +265,9 @@ bool VolumeClaims::go_on(Look& look) {
     });
     bool unsettled = false;
     for (const CSIClaim& claim : look.volume.kept.claims) {
-        unsettled = follow_claim(look, claim) || unsettled;
+        if (std::ranges::count(look.change.remove, claim.alloc_id) == 0) {
+            unsettled = follow_claim(look, claim) || unsettled;
+        }
     }
     take_claims(look);
     if (!look.change.put.empty() || !look.change.remove.empty()) {
@@ -287,6 +289,11 @@ bool VolumeClaims::go_on(Look& look) {
 bool VolumeClaims::follow_claim(Look& look, const CSIClaim& claim) {
     const NextClaimStep next = next_step(look.snapshot, claim);
     if (next.step == ClaimStep::InUse || next.step == ClaimStep::Stopping) {
+        // Should its node be lost again, the wait begins anew.
+        if (const auto before = look.work.progress.find(claim.alloc_id);
+            before != look.work.progress.end()) {
+            before->second.stops_at = {};
+        }
         return next.step == ClaimStep::Stopping;
     }
     Progress& progress =
@@ -297,21 +304,22 @@ bool VolumeClaims::follow_claim(Look& look, const CSIClaim& claim) {
         progress.stopped = look.now + next.wait;
     }
     // A node's word on unmounting is not waited for once it is not needed; the controller's is.
-    const bool may_go = next.step == ClaimStep::Release ||
-                        (next.step == ClaimStep::AwaitStop && progress.stopped <= look.now);
+    const bool may_go =
+        next.step == ClaimStep::Release ||
+        (next.step == ClaimStep::AwaitStop && !next.may_return && progress.stopped <= look.now);
     if (progress.call != 0 && !(may_go && asked_.at(progress.call).external_node.empty())) {
         return true;
     }
     CSIClaim after = claim;
     if (may_go || (progress.confirmed && next.step != ClaimStep::Attach)) {
-        release(look, claim);
+        release(look, claim, claim.state == CSIClaimState::Held && !progress.confirmed);
     } else if (progress.confirmed) {
         after.state = CSIClaimState::Held;
         after.publish_context = progress.publish_context;
         after.problem.clear();
         after.refused = false;
     } else if (next.step == ClaimStep::AwaitStop) {
-        look.again = std::min(look.again, progress.stopped);
+        look.again = next.may_return ? look.again : std::min(look.again, progress.stopped);
     } else if (!claim.refused) {
         if (!progress.refused && progress.not_before <= look.now) {
             ask(look, claim, progress, next.step);
@@ -328,7 +336,22 @@ bool VolumeClaims::follow_claim(Look& look, const CSIClaim& claim) {
     return true;
 }
 
-void VolumeClaims::release(Look& look, CSIClaim claim) {
+void VolumeClaims::release(Look& look, CSIClaim claim, bool may_be_mounted) {
+    if (may_be_mounted && claim.attaches && model::exclude_each_other(claim, claim)) {
+        // Only detaching keeps it from writing beside the next one, and that takes the volume from
+        // the readers on its node, too.
+        const auto is_beside = [&](const CSIClaim& other) {
+            return other.external_node_id == claim.external_node_id &&
+                   other.alloc_id != claim.alloc_id;
+        };
+        for (const CSIClaim& other : look.claims) {
+            if (is_beside(other)) {
+                look.change.remove.push_back(other.alloc_id);
+            }
+        }
+        std::erase_if(look.claims, is_beside);
+        std::erase_if(look.change.put, is_beside);
+    }
     const auto own = std::ranges::find(look.claims, claim.alloc_id, &CSIClaim::alloc_id);
     const bool is_last =
         std::ranges::count(look.claims, claim.external_node_id, &CSIClaim::external_node_id) == 1;
@@ -363,7 +386,8 @@ void VolumeClaims::take_claims(Look& look) {
             // If its claim was on the way out when the allocation came back, it needs another.
             return own->state == CSIClaimState::Held;
         }
-        if (!can_take || look.change.put.size() >= kMaxNewClaims) {
+        if (!can_take || look.change.put.size() >= kMaxNewClaims ||
+            is_node_lost(look.snapshot, alloc->node_id())) {
             return false;
         }
         CSIClaim asked = asked_claim(

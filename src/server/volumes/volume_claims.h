@@ -134,7 +134,7 @@ private:
     void take_claims(Look& look);
     void ask(Look& look, const model::CSIClaim& claim, Progress& progress, ClaimStep step);
     Result<Uuid> address_controller(const Look& look, protocol::CsiRequest& request);
-    static void release(Look& look, model::CSIClaim claim);
+    static void release(Look& look, model::CSIClaim claim, bool may_be_mounted);
     static void failed(Progress& progress, const Error& error, Instant now);
 
     NodeStreams::OpenVariable open_;

@@ -38,6 +38,19 @@ std::int64_t instances_expected(
     return count;
 }
 
+/// `jobs` is by namespace and id.
+void expect_of_job(Value& jobs, const model::Job& job, std::int64_t count) {
+    const auto map_of = [](Value& value) -> Value::Map& {
+        value = value.as_map() == nullptr ? Value(Value::Map{}) : value;
+        return *value.as_map();
+    };
+    Value::Map& one = map_of(map_of(map_of(jobs)[job.namespace_])[job.id]);
+    const std::int64_t* before = one["Expected"].as_int();
+    one["Expected"] = count + (before != nullptr ? *before : 0);
+    one["ID"] = job.id;
+    one["Namespace"] = job.namespace_;
+}
+
 void add_plugin_job(
     Map<model::CSIPlugin>& all,
     const Snapshot& snapshot,
@@ -52,8 +65,14 @@ void add_plugin_job(
             }
             model::CSIPlugin& plugin = all[config->id];
             const std::int64_t count = instances_expected(snapshot, job, group);
-            plugin.controllers_expected += config->type != "node" ? count : 0;
-            plugin.nodes_expected += config->type != "controller" ? count : 0;
+            if (config->type != "node") {
+                plugin.controllers_expected += count;
+                expect_of_job(plugin.controller_jobs, job, count);
+            }
+            if (config->type != "controller") {
+                plugin.nodes_expected += count;
+                expect_of_job(plugin.node_jobs, job, count);
+            }
             note_indexes(plugin, job.create_index, job.modify_index);
         }
     }
