@@ -34,7 +34,7 @@ Pairs verdict_details(Doc verdict) {
 /// `web: failing since 3m ago: …`, and below it what else is known.
 std::string problem_lines(const Context& context, const std::string& name, Doc verdict) {
     std::string out = fmt::format(
-        "{}: {} since {}",
+        "{}: {} ({})",
         one_line(name, kVerdictLineMax),
         verdict["Word"].text(),
         context.ago(verdict["Since"])
@@ -74,7 +74,8 @@ void show_verdict(const Context& context, Api& api, std::string_view noun, const
     }
     if (!shows_verdicts(context)) {
         if (verdict["Problem"].flag()) {
-            context.ui().warn(problem_lines(context, fmt::format("This {}", noun), verdict));
+            // As a section of its own, for those who read both outputs as one.
+            context.ui().warn("\n" + problem_lines(context, fmt::format("This {}", noun), verdict));
         }
         return;
     }
@@ -96,6 +97,11 @@ void show_with_verdicts(
     const std::function<std::string(const Value::List&)>& make_table
 ) {
     const bool shown = shows_verdicts(context);
+    if (!shown && !context.env().err_is_terminal) {
+        // Who reads both outputs as one would take further lines for rows.
+        context.ui().line(make_table(objects));
+        return;
+    }
     Query query{{"kind", std::string(noun)}};
     query.emplace_back(shown ? "children" : "problems", "true");
     const auto answer = api.get({"verdicts"}, std::move(query));

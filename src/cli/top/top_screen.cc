@@ -212,8 +212,8 @@ TopScreen::Drawn TopScreen::draw_problems(const Ui& ui, std::size_t width, WallT
     for (const TopEntry& entry : parts_[kProblems]) {
         const Doc verdict(entry.verdict);
         const std::string word = verdict["Word"].text();
-        const std::string since =
-            " since " + time_distance(std::min(read_time(verdict["Since"]), now), now);
+        const std::string ago = time_distance(std::min(read_time(verdict["Since"]), now), now);
+        const std::string since = " for " + ago.substr(0, ago.find(' '));
         const std::size_t rest = width - std::min(width - 1, word.size() + since.size() + 2);
         const std::string name = (entry.kind == "node" ? "node " : "") + shown_name(entry);
         auto& lines = out.entries.emplace_back();
@@ -306,7 +306,8 @@ void TopScreen::add_part(
         used += entries[--first].size();
     }
     std::size_t next = first;
-    for (; next < entries.size() && room > 0 && (next == first || entries[next].size() <= room);
+    for (; next < entries.size() && room > 0 &&
+           (next == first || entries[next].size() <= room || room > 1);
          ++next) {
         for (std::size_t i = 0; i < entries[next].size() && room > 0; ++i, --room) {
             const bool is_selected = marks && part == part_ && next == at_ && i == 0;

@@ -316,9 +316,9 @@ void NoticeFinder::find_in(
             } else if (deployments_.erase(change.id) + (change.kind == Change::Kind::Create) > 0 &&
                        deployment != nullptr &&
                        deployment->status == model::DeploymentStatus::Failed) {
-                out.push_back(with_job_advice(
-                    of_deployment(*deployment), deployment->job_version, snapshot, effects.time
-                ));
+                out.push_back(
+                    with_advice(of_deployment(*deployment), failure_verdict(snapshot, *deployment))
+                );
             }
         } else if (change.table == TableId::Runs) {
             const model::Run* run = snapshot.run(change.id);

@@ -41,6 +41,11 @@ std::string end_of_attempt(const TaskState& task) {
         const bool is_download = last("Failed Artifact Download") != then.events.rend();
         return is_download && !reason.contains("artifact") ? "artifact: " + reason : reason;
     }
+    if (const auto killed = last("Killing");
+        task.failed && killed != then.events.rend() && !killed->kill_reason.empty()) {
+        // The node ended it, and the signal says less than why.
+        return killed->kill_reason;
+    }
     const auto end = last("Terminated");
     if (end == then.events.rend()) {
         return model::failure_reason(task);
@@ -288,6 +293,26 @@ Evidence failure_of(const state::Snapshot& state, const AllocView& alloc) {
         out.cure = cure_of_failure(out);
     }
     out.since = WallTime{alloc.modify_time()};
+    return out;
+}
+
+Evidence failure_of(const state::Snapshot& state, const model::Deployment& deployment) {
+    Evidence out;
+    for (const AllocView alloc : state.allocs_of_deployment(deployment.id)) {
+        if (alloc.client_status() == AllocClientStatus::Failed ||
+            !alloc.healthy().value_or(false)) {
+            out = failure_of(state, alloc);
+        }
+        if (!out.what.empty()) {
+            break;
+        }
+    }
+    if (out.what.empty()) {
+        const std::string& description = deployment.status_description;
+        out = {.what = description.substr(0, description.find(" - "))};
+    }
+    out.since = WallTime{deployment.modify_time};
+    out.version = deployment.job_version;
     return out;
 }
 

@@ -21,6 +21,8 @@ std::optional<TasksSeen> tasks_of(
 
 /// Why an allocation failed or was given up, however long ago. `what` is "" if nothing tells.
 Evidence failure_of(const state::Snapshot& state, const state::AllocView& alloc);
+/// Of one that has failed, by the first of its allocations that tells.
+Evidence failure_of(const state::Snapshot& state, const model::Deployment& deployment);
 
 /// A check of an allocation that fails, or did a short while ago. `service`: only of this one, if
 /// not "". `is_out`: the catalogue has an instance of it as unhealthy.

@@ -264,26 +264,6 @@ private:
 
     // ---- release
 
-    void blame_deployment(const model::Deployment& failed) {
-        Evidence& out = seen_.release;
-        for (const AllocView alloc : state_.allocs_of_deployment(failed.id)) {
-            const bool has_failed = alloc.client_status() == AllocClientStatus::Failed;
-            if (has_failed || !alloc.healthy().value_or(false)) {
-                out = failure_of(state_, alloc);
-            }
-            if (!out.what.empty()) {
-                break;
-            }
-        }
-        if (out.what.empty()) {
-            out = {
-                .what = failed.status_description.substr(0, failed.status_description.find(" - "))
-            };
-        }
-        out.since = WallTime{failed.modify_time};
-        out.version = failed.job_version;
-    }
-
     void look_at_deployment() {
         std::int64_t healthy = 0;
         std::int64_t total = 0;
@@ -321,7 +301,7 @@ private:
         if (failed != nullptr && (failed->job_version != job_.version || older_live_ > 0)) {
             const bool went_back = failed->job_version != job_.version;
             seen_.states.release = went_back ? Release::RolledBack : Release::Failed;
-            blame_deployment(*failed);
+            seen_.release = failure_of(state_, *failed);
             if (went_back) {
                 seen_.until = earlier(seen_.until, seen_.release.since + kRollbackShown);
             }
@@ -347,7 +327,8 @@ private:
 
     void look_at_workflow(const model::Run& run) {
         using enum model::RunState;
-        if (const auto failed = run.state == Failed ? culprit() : std::nullopt) {
+        const auto failed = run.state == Failed ? culprit() : std::nullopt;
+        if (failed) {
             seen_.run = failure_of(state_, *failed);
         }
         seen_.states.run = run.state == Succeeded ? Run::Succeeded
@@ -355,7 +336,12 @@ private:
                            : run.state == Stopped ? Run::Stopped
                            : run.paused           ? Run::Paused
                                                   : Run::Going;
-        seen_.run.what = run.why.empty() ? seen_.run.what : run.why;
+        // A run says which step failed, and that step's allocation how.
+        const bool says_how =
+            failed && run.why == failed->task_group() + " failed" && !seen_.run.what.empty();
+        seen_.run.what = says_how          ? fmt::format("{}: {}", run.why, seen_.run.what)
+                         : run.why.empty() ? seen_.run.what
+                                           : run.why;
         seen_.run.since = run.ended.is_zero() ? run.began : run.ended;
         if (run.state == Failed && seen_.run.cure.help.empty()) {
             seen_.run.cure = cure_of_failure(seen_.run);

@@ -67,7 +67,9 @@ std::string why_no_room(const state::Snapshot& state, const model::Job& job, boo
         }
     }
     if (newest == nullptr) {
-        return has_none && !is_open ? "no node is ready that it could run on" : "";
+        return has_none && !is_open
+                   ? "no ready node of its pool and datacenters meets its constraints"
+                   : "";
     }
     const auto& [group, metric] = *newest->failed_tg_allocs.begin();
     return fmt::format(

@@ -19,6 +19,17 @@ model::Verdict judged_job(const verdicts::JobSeen& seen, const model::Job& job) 
     return out;
 }
 
+/// As of a run that failed so; what is to be done after the cure is not known here.
+model::Verdict judged_failure(const verdicts::Evidence& evidence, const verdicts::Whose& whose) {
+    const verdicts::Ruling* ruling = verdicts::ruling_for(verdicts::JobStates{
+        .kind = verdicts::Kind::Batch, .life = verdicts::Life::Over, .run = verdicts::Run::Failed
+    });
+    NL_ASSERT(ruling != nullptr);
+    verdicts::Ruling alone = *ruling;
+    alone.help = "{cure}";
+    return verdict_of(alone, evidence, whose);
+}
+
 verdicts::Contact contact_of(model::NodeStatus status) {
     switch (status) {
         case model::NodeStatus::Initializing:
@@ -48,15 +59,12 @@ bool has_own_verdict(const state::Snapshot& state, const model::Job& job) {
 }
 
 model::Verdict failure_verdict(const state::Snapshot& state, const state::AllocView& alloc) {
-    const verdicts::Ruling* ruling = verdicts::ruling_for(verdicts::JobStates{
-        .kind = verdicts::Kind::Batch, .life = verdicts::Life::Over, .run = verdicts::Run::Failed
-    });
-    NL_ASSERT(ruling != nullptr);
-    // Whether it has to be run again is not known here.
-    verdicts::Ruling alone = *ruling;
-    alone.help = "{cure}";
-    return verdict_of(
-        alone, verdicts::failure_of(state, alloc), {alloc.namespace_(), alloc.job_id()}
+    return judged_failure(verdicts::failure_of(state, alloc), {alloc.namespace_(), alloc.job_id()});
+}
+
+model::Verdict failure_verdict(const state::Snapshot& state, const model::Deployment& deployment) {
+    return judged_failure(
+        verdicts::failure_of(state, deployment), {deployment.namespace_, deployment.job_id}
     );
 }
 

@@ -33,9 +33,10 @@ model::Verdict service_verdict(
     WallTime now
 );
 
-/// What became of an allocation that has failed or was given up: the reason, last error line
-/// and help that its job's verdict has for it.
+/// Of an allocation or a deployment that has failed: the reason, last error line and help that its
+/// job's verdict has for it.
 model::Verdict failure_verdict(const state::Snapshot& state, const state::AllocView& alloc);
+model::Verdict failure_verdict(const state::Snapshot& state, const model::Deployment& deployment);
 
 /// The deployment of the job's version if it failed, or the one that it was rolled back from within
 /// kRollbackShown; else null.

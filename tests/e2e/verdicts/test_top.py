@@ -95,7 +95,7 @@ def select_job(terminal, name):
 
 def test_problems_come_first_then_jobs_and_nodes_by_use(agent):
     with Terminal(agent) as terminal:
-        terminal.shows(r"^1 thing needs attention   3 jobs, 1 node.*^> mailer  failing since.*exit code 1"
+        terminal.shows(r"^1 thing needs attention   3 jobs, 1 node.*^> mailer  failing for.*exit code 1"
                        r".*wrote: SMTP login refused.*help:  Correct the credentials.*JOBS.*NODES")
         assert "\x1b]" not in terminal.read(), "what a task wrote stays text"
         terminal.type("m")

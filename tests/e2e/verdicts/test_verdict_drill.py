@@ -95,7 +95,8 @@ def test_commands_print_it_and_leave_what_scripts_parse(drill):
         assert "Verdict    = rolled back" in shown and "Last Error = fatal: unknown option --fast" in shown
         listed = drill.agent.cli(*words, "-verdict").stdout
         assert listed.splitlines()[0].endswith("Verdict") and "Needs Attention" in listed
-        assert drill.agent.cli(*words).stdout.splitlines()[0].endswith("Submit Date")
+        piped = drill.agent.cli(*words)
+        assert piped.stdout.splitlines()[0].endswith("Submit Date") and "failing" not in piped.stdout + piped.stderr
     assert "client2: down" in drill.agent.cli("node", "status", "-verdict").stdout
     assert drill.agent.cli("node", "status").stdout.splitlines()[0].endswith("Status")
     once = drill.agent.cli("top").stdout
