@@ -4,6 +4,7 @@
 #include "cli/output/answer_shape.h"
 #include "cli/output/template.h"
 #include "cli/requests/connection.h"
+#include "cli/requests/local_agent.h"
 
 #include <algorithm>
 
@@ -119,6 +120,12 @@ IdLength Context::id_length() const {
 int Context::exit_code(const Result<int>& outcome) const {
     if (!outcome && !outcome.error().message.empty()) {
         ui_.error(outcome.error().message);
+    }
+    if (!outcome && outcome.error().code == ErrorCode::PermissionDenied &&
+        command_->family == Family::Http) {
+        if (const auto hint = local_token_hint(env(), connection_of(*this)); !hint.empty()) {
+            ui_.error(hint);
+        }
     }
     return outcome.value_or(1);
 }

@@ -9,12 +9,14 @@ std::string first_line_of(const std::string& text) {
     return text.substr(0, text.find('\n'));
 }
 
+agent::ClusterFiles installed_files(const Environment& env) {
+    return {env.variable(kRootVariable).value_or("") + kInstalledClusterFiles};
+}
+
 }  // namespace
 
 void use_local_agent(const Environment& env, Connection& to) {
-    const agent::ClusterFiles files{
-        env.variable(kRootVariable).value_or("") + kInstalledClusterFiles
-    };
+    const agent::ClusterFiles files = installed_files(env);
     const auto addresses = env.read_file(files.address());
     if (!addresses) {
         return;
@@ -31,6 +33,19 @@ void use_local_agent(const Environment& env, Connection& to) {
     if (to.api.token.empty() && !http.tls_skip_verify) {
         to.api.token = first_line_of(env.read_file(files.token()).value_or(""));
     }
+}
+
+std::string local_token_hint(const Environment& env, const Connection& used) {
+    const agent::ClusterFiles files = installed_files(env);
+    if (!used.api.token.empty() || used.http.ca_cert != files.authority() ||
+        env.read_file(files.token())) {
+        return "";
+    }
+    return env.file_exists(files.token())
+               ? fmt::format(
+                     "You may not read {}: use sudo, or join the group nomad-lite.", files.token()
+                 )
+               : "A node has no token: run the command on a server, or set NOMAD_TOKEN.";
 }
 
 }  // namespace nl::cli
