@@ -351,8 +351,10 @@ Value oci_config(const OciInput& in) {
         });
     }
     // Below a root that only receives, no mount of the container reaches the node.
+    const bool may_mount =
+        in.privileged || std::ranges::count(in.capabilities, "CAP_SYS_ADMIN") > 0;
     const bool passes_mounts_back =
-        in.privileged && std::ranges::any_of(in.mounts, [](const OciMount& mount) {
+        may_mount && std::ranges::any_of(in.mounts, [](const OciMount& mount) {
             return mount.propagation == "rshared";
         });
     Value::Map linux_part{
