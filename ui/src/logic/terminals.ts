@@ -3,7 +3,7 @@ import type { May } from '../data/rights';
 import type { Task } from '../data/types';
 
 /** A request, or a machine with a system of its own: nothing runs beside them. */
-const ALONE = new Set(['http', 'qemu']);
+const ALONE = new Set(['http', 'qemu', 'static']);
 /** Isolate nothing, so a program beside such a task runs on the node itself. */
 const ON_THE_NODE = new Set(['raw_exec', 'mock_driver']);
 
