@@ -20,7 +20,8 @@ def agent():
     """It publishes below apps.test, without certificates."""
     with Cluster() as cluster:
         port = free_port()
-        one = cluster.ready(client=f'network_interface = "lo"\ncpu_total_compute = 20000\npublish {{\n http = "127.0.0.1:{port}"\n}}\n')
+        publish = f'publish {{\n http = "127.0.0.1:{port}"\n https = "127.0.0.1:{free_port()}"\n}}\n'
+        one = cluster.ready(client='network_interface = "lo"\ncpu_total_compute = 20000\n' + publish)
         one.port = port
         one.api().put("/v1/operator/publishing", {"Domain": "apps.test"})
         yield one
@@ -37,7 +38,7 @@ def test_the_first_command_after_an_installation_ends_with_an_address(tmp_path):
     with open(tmp_path / "agent.log", "wb") as log:
         process = subprocess.Popen([BINARY, "agent", "-config", root / "etc/nomad.d"], env=environment, stdout=log, stderr=log)
     try:
-        until("the agent", (root / "var/lib/nomad-lite/cluster/address").exists)
+        until("the agent", lambda: subprocess.run([BINARY, "job", "status"], env=environment, capture_output=True, check=False).returncode == 0)
         site = write(tmp_path / "site", THREE_FILES)
         begun = time.monotonic()
         done = subprocess.run([BINARY, "deploy", "-host", "www.example.org"], cwd=site, env=environment, capture_output=True, text=True, check=False)
@@ -194,8 +195,8 @@ def test_a_preview_shares_nothing_with_its_job(agent, tmp_path):
     deploy(agent, write(tmp_path, {"store.nomad.hcl": job}), f"-preview={branch}", "-detach")
     group = agent.api().get(f"/v1/job/store-{branch}")["TaskGroups"][0]
     service, task, network = group["Services"][0], group["Tasks"][0], group["Networks"][0]
-    assert group["Count"] == 1 and not network["ReservedPorts"] and network["DynamicPorts"][0]["To"] == 8080
-    assert service["Name"] != "store" and not service["Tags"]
+    assert group["Count"] == 1 and not network.get("ReservedPorts") and network["DynamicPorts"][0]["To"] == 8080
+    assert service["Name"] != "store" and not service.get("Tags")
     assert service["Publish"][0]["Hosts"] == [f"store-{branch}"[:63] + ".apps.test"]
     assert task["Config"]["mount"][0]["source"] == f"store-{branch}_store_data"
     assert f'"nomad/jobs/store-{branch}"' in task["Templates"][0]["EmbeddedTmpl"]
