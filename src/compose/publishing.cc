@@ -30,6 +30,8 @@ void add_web_service(
     service.set_text("port", port);
     service.set_text("provider", "nomad");
     if (host.empty()) {
+        // What a published service gets by itself; without it the servers warn.
+        group.set_text("shutdown_delay", "2s");
         service.comment("publish { hosts = [\"www.example.org\"] }");
     } else {
         service.block("publish").set_list("hosts", {host});

@@ -1,6 +1,7 @@
 // The job file that `deploy` writes: plain HCL, short enough to be read.
 
 #include "base/check.h"
+#include "base/strings.h"
 #include "cli/deploy/application.h"
 #include "compose/hcl_text.h"
 #include "compose/publishing.h"
@@ -133,7 +134,7 @@ std::string job_file_text(const Application& application, const Wishes& wishes) 
     add_application_task(application, listens, task);
     task.comment("SECRETS");
 
-    std::string text = file.str();
+    std::string text = strings::replace_all(file.str(), "{\n}\n", "{}\n");
     text.replace(
         text.rfind(kSecretsMark), kSecretsMark.size(), is_site ? "" : secrets_template(wishes)
     );

@@ -13,6 +13,9 @@ import types
 import pytest
 from acme_authority import Pebble, own_addresses
 from deploy_support import commit, deploy, edit, git, last_line, line_of, says, visit, write
+from driver_support import finished, output, run, start_agent, wait_driver
+from driver_support import job as one_task
+from drivers.test_driver_containerd import Containerd
 from drivers.test_driver_docker import IMAGE, RealEngine, usable
 from harness import Cluster, free_port, unmount_leftovers, until
 
@@ -243,3 +246,29 @@ def test_failures_say_what_to_change_and_the_old_version_runs_on(world, tmp_path
     with concurrent.futures.ThreadPoolExecutor() as pool:
         for case in [pool.submit(case) for case in (wrong_port, no_room_beside, another_architecture)]:
             case.result()
+
+
+def test_podman_builds_and_podman_and_containerd_pull(tmp_path):
+    if why := usable("podman"):
+        pytest.skip(why)
+    with contextlib.ExitStack() as stack:
+        folder = tempfile.mkdtemp(prefix="nomad-lite-engines-")
+        stack.callback(shutil.rmtree, folder, ignore_errors=True)
+        stack.callback(unmount_leftovers, folder)
+        podman = RealEngine("podman", folder)
+        stack.callback(podman.stop)
+        containerd = Containerd(tempfile.mkdtemp(dir=folder))
+        stack.callback(containerd.stop)
+        plugins = f'plugin "podman" {{\n config {{\n endpoint = "unix://{podman.socket}"\n}}\n}}\n'
+        plugins += f'plugin "containerd" {{\n config {{\n socket_path = "{containerd.socket}"\n}}\n}}\n'
+        agent = start_agent(stack.enter_context(Cluster()), plugins)
+        storage = write(tmp_path, {"storage.conf": f'[storage]\ndriver = "vfs"\ngraphroot = "{folder}/built"\nrunroot = "{folder}/building"\n'})
+        source = write(tmp_path / "hello", {"Containerfile": 'FROM scratch\nCOPY busybox /\nCMD ["/busybox", "echo", "hello"]\n'})
+        shutil.copy(shutil.which("busybox"), source)
+        done = deploy(agent, source, "-schedule", "@yearly", CONTAINERS_STORAGE_CONF=str(storage / "storage.conf"))
+        assert "Building with podman ... " in done.stderr and "Sent 1 of 1 layers" in done.stderr
+        image = agent.api().get("/v1/job/hello")["TaskGroups"][0]["Tasks"][0]["Config"]["image"]
+        for driver, more in {"podman": {"network_mode": "none", "ulimit": {"nofile": "1024:4096", "nproc": "4096:4096"}}, "containerd": {}}.items():
+            wait_driver(agent, driver)
+            alloc, state = finished(agent, run(agent, one_task(driver, driver, {"image": image} | more)))
+            assert output(agent, alloc["ID"]) == "hello\n", state
