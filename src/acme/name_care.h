@@ -48,6 +48,8 @@ private:
         WallTime wrong_since{};
         WallTime next{};
         bool asks_tls{false};
+        /// This leader has seen wrong answers for longer than nodes take to hear of a change.
+        bool is_surely_wrong{false};
     };
     /// Among the account's orders, for one whose address was never stored.
     struct Search {

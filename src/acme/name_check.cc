@@ -101,7 +101,7 @@ bool NameCare::may_order_after_check(const NameRecord& record, bool may_begin) {
         check(record);
         return false;
     }
-    return is_served ? is_wrong : record.is_requested;
+    return is_served ? is_wrong && checks_.is_surely_wrong : record.is_requested;
 }
 
 NameCheck NameCare::check_of(const NameRecord& record) const {
@@ -148,7 +148,8 @@ void NameCare::take_check(NameRecord record, const CallEnd& end) {
         }
     }
     const bool has_waited =
-        !checks_.wrong_since.is_zero() && now - checks_.wrong_since >= kCheckGrace;
+        !record.wrong_since.is_zero() ||
+        (!checks_.wrong_since.is_zero() && now - checks_.wrong_since >= kCheckGrace);
     if (most > 0 && most == std::ssize(end.addresses) && best != "dns" &&
         (best == ledger_.challenges(record).front() || has_waited)) {
         checks_ = {checks_.was_served, best, now, {}, {}, checks_.asks_tls};
@@ -167,7 +168,8 @@ void NameCare::take_check(NameRecord record, const CallEnd& end) {
     checks_.next = now + (is_late && watched >= kCheckGrace
                               ? kCheckPauseLate
                               : std::clamp(watched / 2, kCheckPauseMin, kCheckPause));
-    if (watched < kCheckGrace || !checks_.was_served) {
+    checks_.is_surely_wrong = watched >= kCheckGrace;
+    if (!checks_.is_surely_wrong || !checks_.was_served) {
         return;
     }
     const std::string again =

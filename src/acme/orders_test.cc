@@ -98,11 +98,15 @@ TEST(Orders, LeadersFallAndAuthoritiesFail) {
         for (const std::string& name : names) {
             expect_one_certificate(cluster, name);
         }
-        EXPECT_LE(most_within(cluster.first.failed_proofs[kShop], hours(1)), 2U);
+        EXPECT_LE(
+            most_within(cluster.first.failed_proofs[kShop], hours(1)),
+            Ledger::kFailedProofsAnHourMax
+        );
         EXPECT_EQ(cluster.status(kShop).state, "waiting");
         falls += cluster.falls;
     }
     EXPECT_GT(falls, 2000U);
+    RecordProperty("falls", std::to_string(falls));
 }
 
 TEST(Orders, AtMostAHundredInThreeHoursWhoeverLeads) {
