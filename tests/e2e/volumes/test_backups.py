@@ -177,7 +177,7 @@ def test_only_changes_are_sent_old_backups_go_and_damage_is_found(tmp_path):
         def restic():
             for process in processes_in(cluster.folder):
                 with contextlib.suppress(OSError):
-                    if "/restic\0" in (command := command_of(process)):
+                    if (command := command_of(process)).split("\0")[0].endswith("/restic"):
                         return command, os.getpriority(os.PRIO_PROCESS, process)
             return None
         command, niceness = until("restic", restic, PATIENCE)
