@@ -28,6 +28,10 @@ bool may_concern(const ApplierHost::Batch& batch) {
                                      change.before != change.after;
                           }
                       ) ||
+                      std::ranges::any_of(
+                          one.evals,
+                          [](const auto& eval) { return !eval->failed_tg_allocs.empty(); }
+                      ) ||
                       std::ranges::any_of(one.changes, [](const state::Change& change) {
                           return change.table == state::TableId::Runs ||
                                  change.table == state::TableId::Deployments;
