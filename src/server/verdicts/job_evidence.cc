@@ -31,6 +31,14 @@ bool is_newer(const AllocView& alloc, const std::optional<AllocView>& than) {
                         std::pair(alloc.create_index(), alloc.modify_index());
 }
 
+bool has_services(const model::Job& job) {
+    return std::ranges::any_of(job.task_groups, [](const model::TaskGroup& group) {
+        return !group.services.empty() || std::ranges::any_of(group.tasks, [](const auto& task) {
+            return !task.services.empty();
+        });
+    });
+}
+
 /// One look at a job that has allocations of its own.
 class JobLook {
 public:
@@ -198,9 +206,11 @@ private:
 
     void look_at_checks() {
         std::set<Uuid> out;
-        for (const auto& instance : state_.services_of_job(job_.namespace_, job_.id)) {
-            if (instance.unhealthy) {
-                out.insert(instance.alloc_id);
+        if (older_live_ > 0 || has_services(job_)) {
+            for (const auto& instance : state_.services_of_job(job_.namespace_, job_.id)) {
+                if (instance.unhealthy) {
+                    out.insert(instance.alloc_id);
+                }
             }
         }
         std::map<std::string_view, std::int64_t> failing_of_group;
@@ -244,6 +254,10 @@ private:
     // ---- room
 
     void look_at_room() {
+        if (!is_workflow_ && !is_per_node() && older_live_ == 0 && std::ssize(live_) >= wanted_) {
+            // As most jobs are: a list of thousands is spared their look-ups.
+            return;
+        }
         seen_.room.since = std::max(WallTime{job_.submit_time}, ended_);
         if (own_run_ != nullptr && own_run_->state == model::RunState::Running) {
             seen_.room.what = why_run_waits(state_, *own_run_, job_);
