@@ -401,9 +401,15 @@ Outcome take_backup_report(const Request& request, const PathValues&, const Cont
     if (const auto volume = volume_of_task(task, context); volume && report.series.empty()) {
         report.series = volume->series;  // It has failed before it had its permit.
     }
+    const std::string repository =
+        backup_repository_name(task.alloc.namespace_(), task.order.from_type, task.order.from_name);
+    NL_TRY(const BackupRecord known, backup_record(context, repository));
+    if (task.order.action != model::kBackUp && !report.listed && known.backups.empty()) {
+        return json_response("{}");  // A mistyped name leaves no record.
+    }
     return change_backup_record(
         context,
-        backup_repository_name(task.alloc.namespace_(), task.order.from_type, task.order.from_name),
+        repository,
         [action = task.order.action, report, now = context.wall](BackupRecord& record) {
             note_backup_report(record, action, report, now);
         },

@@ -152,7 +152,8 @@ Result<std::string> any_backup_node(const Context& context, const OutputStoreCon
 Result<void> check_backup_place(const Context& context, const BackupVolume& volume) {
     NL_TRY(const OutputStoreConfig store, backup_store(context));
     auto id = Uuid::parse(volume.node_id);
-    if (const auto* csi = id ? nullptr : context.state.csi_volume(volume.namespace_, volume.name)) {
+    if (volume.type == "csi") {
+        const model::CSIVolume* csi = context.state.csi_volume(volume.namespace_, volume.name);
         if (std::ranges::none_of(csi->requested_capabilities, [](const auto& one) {
                 return one.attachment_mode == "file-system";
             })) {

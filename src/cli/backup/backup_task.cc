@@ -285,7 +285,7 @@ private:
         report_.size_bytes = made->size_bytes;
         report_.added_bytes = made->added_bytes;
         context_.line(
-            "Backed up \"{}\" as {}: {}, of which {} were new",
+            "Backed up \"{}\" as {}: {}; new in the store: {}",
             permit_.order.name,
             made->id,
             binary_size(static_cast<std::uint64_t>(made->size_bytes)),

@@ -90,7 +90,7 @@ std::vector<state::AllocView> volume_users(
             out.push_back(alloc);
         }
     };
-    if (const auto node = Uuid::parse(volume.node_id)) {
+    if (const auto node = Uuid::parse(volume.node_id); node && volume.type == "host") {
         for (const state::AllocView alloc : snapshot.allocs_of_node(*node)) {
             consider(alloc);
         }
