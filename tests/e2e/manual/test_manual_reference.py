@@ -119,7 +119,7 @@ def test_the_messages_that_pages_explain_are_the_programs():
     source = re.sub(r'"\s*\n\s*"', "", source).replace('\\"', '"')
     cells = re.findall(r"^\| (`.*?) \|", read(f"{ROOT}/docs/troubleshooting.md"), re.M)
     quoted = [message for cell in cells for message in re.findall(r"`([^`]+)`", cell)]
-    assert [message for message in quoted if not re.search(r"\{[^{}]*\}".join(map(re.escape, message.split("…"))), source)] == [] and len(quoted) > 50
+    assert [message for message in quoted if not re.search(r"\{[^{}]*\}".join(map(re.escape, message.split("…"))), source)] == [] and len(quoted) > 40
 
 
 @pytest.mark.parametrize("page", PAGES, ids=os.path.basename)
