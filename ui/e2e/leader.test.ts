@@ -49,7 +49,7 @@ test('the leader dies while somebody edits a job, then another server: pages go 
   await jobs.getByText(/^The servers have no leader: they lost it (now|\d+ s ago)/).waitFor();
   await jobs.getByRole('link', { name: 'Overview' }).click();
   await jobs.getByText(/^\d things? needs? attention/).waitFor();
-  await jobs.getByText(/^lost its leader \d+ s ago/).waitFor();
+  await jobs.getByText(/^lost its leader · \d+ s ago/).waitFor();
   if (process.env.UI_SHOTS) await jobs.screenshot({ path: `${SHOTS}/no-leader.png` });
   await jobs.getByRole('link', { name: 'Servers', exact: true }).click();
   await jobs

@@ -14,7 +14,7 @@ export function stepOf(
   const { Action, AllocID, Task, RunID } = verdict;
   const tab = (name = '') => to.job(job.ID, job.Namespace, name);
   const steps: Record<string, [string, string]> = {
-    logs: ['Its last output', Task ? to.logs(AllocID, Task, 'stderr') : to.job(RunID || job.ID, job.Namespace, 'logs')],
+    logs: ['Its last output', Task ? to.logs(AllocID, Task) : to.job(RunID || job.ID, job.Namespace, 'logs')],
     promote: ['Promote', tab()],
     versions: ['Versions', tab('versions')],
     explain: ['All reasons', to.job(RunID || job.ID, job.Namespace)],
