@@ -112,13 +112,13 @@ model::CSIVolume shown_volume(
     model::CSIVolume out = model::redacted(volume);
     out.provider = plugin.provider;
     out.provider_version = plugin.version;
-    out.controller_required = plugin.controller_required;
+    out.controller_required = plugin.controller_required || volume.controller_required;
     out.controllers_healthy = plugin.controllers_healthy;
     out.controllers_expected = plugin.controllers_expected;
     out.nodes_healthy = plugin.nodes_healthy;
     out.nodes_expected = plugin.nodes_expected;
     out.schedulable =
-        plugin.nodes_healthy > 0 && (!plugin.controller_required || plugin.controllers_healthy > 0);
+        plugin.nodes_healthy > 0 && (!out.controller_required || plugin.controllers_healthy > 0);
     return out;
 }
 

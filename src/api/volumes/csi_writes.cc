@@ -250,6 +250,7 @@ Result<CsiWrite::One> planned(CSIVolume given, bool creates, const Context& cont
             one.volume.topologies = one.volume.requested_topologies->required;
         }
     }
+    one.volume.controller_required = plugin->controller_required;
     NL_TRY_VOID(check_controller(one, context));
     return one;
 }

@@ -320,10 +320,11 @@ std::int64_t Feasibility::csi_volumes_on(const model::Node& node, const model::C
     return static_cast<std::int64_t>(others.size());
 }
 
-bool Feasibility::has_controller(const std::string& plugin) {
-    const auto [at, is_new] = controllers_.try_emplace(plugin);
+bool Feasibility::is_controlled(const model::CSIVolume& volume) {
+    const auto [at, is_new] = controllers_.try_emplace(volume.id);
     if (is_new) {
-        at->second = !state::csi_controllers(snapshot_, plugin).empty();
+        at->second = !state::needs_controller(snapshot_, volume) ||
+                     !state::csi_controllers(snapshot_, volume.plugin_id).empty();
     }
     return at->second;
 }
@@ -361,7 +362,7 @@ const std::string* Feasibility::check_csi_volume(
             return reason("did not meet topology requirement");
         }
     }
-    const bool schedulable = !at->second.requires_controller_plugin || has_controller(plugin);
+    const bool schedulable = is_controlled(*volume);
     if (request.read_only) {
         return schedulable
                    ? nullptr

@@ -79,7 +79,8 @@ private:
     );
     /// Other volumes of its plugin.
     std::int64_t csi_volumes_on(const model::Node& node, const model::CSIVolume& volume) const;
-    bool has_controller(const std::string& plugin);
+    /// It has a healthy controller, or needs none.
+    bool is_controlled(const model::CSIVolume& volume);
 
     const model::Job& job_;
     const model::TaskGroup& group_;
@@ -94,7 +95,7 @@ private:
     bool has_claims_{false};
     bool has_own_volumes_{false};
     std::vector<StickyVolume> sticky_volumes_;
-    /// By plugin, once it was asked.
+    /// By volume, once it was asked.
     Map<bool> controllers_;
     /// Texts that are made on the way; a deque keeps their addresses.
     std::deque<std::string> reasons_;

@@ -151,7 +151,7 @@ Result<model::CSIClaim> completed_claim(
         );
     }
     claim.external_node_id = plugin->node_info->id;
-    if (plugin->requires_controller_plugin) {
+    if (state::needs_controller(snapshot, volume)) {
         const auto controllers = state::csi_controllers(snapshot, volume.plugin_id);
         if (controllers.empty()) {
             return fail(

@@ -19,7 +19,8 @@ void add_plugin_report(
         plugin.provider = info.provider;
         plugin.version = info.provider_version;
     }
-    plugin.controller_required = plugin.controller_required || info.requires_controller_plugin;
+    plugin.controller_required =
+        plugin.controller_required || (controller && info.requires_controller_plugin);
     note_indexes(plugin, node.create_index, node.modify_index);
     (controller ? plugin.controllers_healthy : plugin.nodes_healthy) += info.healthy ? 1 : 0;
     (controller ? plugin.controllers : plugin.nodes)[node.id.str()] = std::move(info);
@@ -99,6 +100,11 @@ Map<model::CSIPlugin> csi_plugins(const Snapshot& snapshot, std::string_view onl
     }
     for (auto& [id, plugin] : all) {
         plugin.id = id;
+        for (const auto& [node, info] : plugin.nodes) {
+            plugin.controller_required =
+                plugin.controller_required ||
+                (info.requires_controller_plugin && plugin.controllers_expected > 0);
+        }
         plugin.controllers_expected =
             std::max(plugin.controllers_expected, plugin.controllers_healthy);
         plugin.nodes_expected = std::max(plugin.nodes_expected, plugin.nodes_healthy);
@@ -122,6 +128,20 @@ std::vector<CsiController> csi_controllers(const Snapshot& snapshot, std::string
         }
     }
     return out;
+}
+
+bool needs_controller(const Snapshot& snapshot, const model::CSIVolume& volume) {
+    if (volume.controller_required || !volume.kept.former_nodes.empty()) {
+        return true;
+    }
+    for (const model::Node& node : snapshot.nodes()) {
+        const auto found = node.csi_controller_plugins.find(volume.plugin_id);
+        if (found != node.csi_controller_plugins.end() &&
+            found->second.requires_controller_plugin) {
+            return true;
+        }
+    }
+    return false;
 }
 
 VariableRow secrets_row(const model::CSIVolume& volume) {

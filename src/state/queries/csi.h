@@ -25,6 +25,11 @@ struct CsiController {
 /// The healthy ones, in order of node id. Looks at all nodes.
 std::vector<CsiController> csi_controllers(const Snapshot& snapshot, std::string_view plugin_id);
 
+/// Whether the volume cannot do without one. Plugins announce a controller also where only their
+/// node part is run, so this holds only if one runs, or did when the volume was stored. Looks at
+/// all nodes.
+bool needs_controller(const Snapshot& snapshot, const model::CSIVolume& volume);
+
 /// The volume's encrypted secrets as a variable, so that they are sealed and opened as variables
 /// are. No variable can have its path.
 VariableRow secrets_row(const model::CSIVolume& volume);
