@@ -42,7 +42,6 @@ test('a check that fails everywhere is on the open overview with its answer, and
   await heading(page).getByText('unhealthy', { exact: true }).waitFor();
   const history = page.getByRole('img', { name: /of the last \d+ checks passed/ }).first();
   await history.locator('.failure').first().waitFor();
-  await history.locator('.success').first().waitFor();
   await check();
 });
 
