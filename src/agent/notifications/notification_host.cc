@@ -17,15 +17,25 @@ using server::SendEnd;
 /// Between two tries to read or keep the record of what was sent.
 constexpr Duration kRecordRetry = seconds(1);
 
+bool may_concern(const state::AllocChange& change, const state::Snapshot& snapshot) {
+    if (change.rollout_failed ||
+        (change.after == model::AllocClientStatus::Failed && change.before != change.after)) {
+        return true;
+    }
+    // A check that fails changes no status.
+    const auto alloc = change.after == model::AllocClientStatus::Running ? snapshot.alloc(change.id)
+                                                                         : std::nullopt;
+    return alloc && !alloc->row().task_states.is_uneventful();
+}
+
 /// Most batches hold nothing of interest, and wake nobody.
 bool may_concern(const ApplierHost::Batch& batch) {
-    return batch.reset || std::ranges::any_of(*batch.effects, [](const state::Effects& one) {
+    return batch.reset || std::ranges::any_of(*batch.effects, [&](const state::Effects& one) {
                return !one.nodes.empty() || !one.deployments.empty() ||
                       std::ranges::any_of(
                           one.allocs,
-                          [](const state::AllocChange& change) {
-                              return change.after == model::AllocClientStatus::Failed &&
-                                     change.before != change.after;
+                          [&](const state::AllocChange& change) {
+                              return may_concern(change, batch.snapshot);
                           }
                       ) ||
                       std::ranges::any_of(

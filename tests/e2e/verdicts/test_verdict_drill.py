@@ -138,3 +138,13 @@ def test_checks_have_a_history_for_those_who_ask(drill):
     (check,) = drill.api.get(path + "?history=true").values()
     assert check["History"][-1] == "failure" and len(check["History"]) > 1
     assert all("History" not in one for one in drill.api.get(path).values())
+
+
+def test_a_check_that_fails_while_nothing_else_happens_is_told(drill):
+    drill.run(drill.served("quiet"))
+    try:
+        until("it to be healthy", lambda: drill.api.get("/v1/job/quiet/verdict")["Word"] == "healthy")
+        drill.answer("quiet", "500")
+        until("the message", lambda: drill.hook.about(kind="job-unhealthy", job="quiet"))
+    finally:
+        drill.api.delete("/v1/job/quiet?purge=true")
