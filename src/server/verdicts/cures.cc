@@ -49,7 +49,7 @@ constexpr KnownCause kSaidByTasks[] = {
 constexpr KnownCause kSaidByChecks[] = {
     {{"http 404", "http 405"}, "check-path", "Correct the check's path and method, or make the task answer there.", "logs"},
     {{"http 401", "http 403"}, "check-refused", "Give the check the header that it needs, or open its path.", "logs"},
-    {{"connect"}, "check-port", "Make the task listen on the check's port and on the node's address, not only on localhost.", "logs"},
+    {{"connect", "returned nothing"}, "check-port", "Make the task listen on the check's port and on the node's address, not only on localhost.", "logs"},
     {{"timeout", "timed out"}, "check-timeout", "Raise the check's timeout, or give the task more cpu if it is overloaded.", "logs"},
 };
 
