@@ -1,0 +1,19 @@
+"""For the browser's drill (ui/e2e/drill.test.ts): prints a cluster's address and the faults, causes them at the first line of its input, and ends with it."""
+import json
+import sys
+
+from harness import Cluster
+from verdicts.faults import FAULTS, Drill
+
+if __name__ == "__main__":
+    with Cluster() as cluster, Drill(cluster) as drill:
+        for fault in FAULTS:
+            drill.prepare(fault)
+        for fault in FAULTS:
+            drill.wait_prepared(fault)
+        said = [{key: getattr(fault, key) for key in ("name", "word", "reason", "help", "last_error")} for fault in FAULTS]
+        print(json.dumps({"url": "http://" + drill.agent.addresses()["http"], "faults": said}), flush=True)
+        if sys.stdin.readline():
+            for fault in FAULTS:
+                drill.cause(fault)
+        sys.stdin.read()
