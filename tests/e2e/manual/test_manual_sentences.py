@@ -31,7 +31,9 @@ END OF FILE
 """
 BEFORE = CHECKOUT + INSTALLED + """
 refused() { if "$@"; then return 1; fi; }
-allocation() { nomad-lite job allocs -t '{{range .}}{{if eq .ClientStatus "running"}}{{.ID}} {{end}}{{end}}' $1 | cut -d ' ' -f 1; }
+allocation() {
+  until nomad-lite job allocs -t '{{range .}}{{if eq .ClientStatus "running"}}{{.ID}} {{end}}{{end}}' $1 | cut -d ' ' -f 1 | grep .; do sleep 0.1; done
+}
 nomad-lite namespace apply dev
 """ + WEB_FILE + RULES + SHOP + file_of("workflows.md", "etl.nomad.hcl")
 TYPED = [
