@@ -21,7 +21,7 @@ SELDOM = 'restart {\n attempts = 5\n interval = "2h"\n delay = "10m"\n mode = "d
 ONCE = 'restart {\n attempts = 0\n mode = "fail"\n}\nreschedule {\n attempts = 0\n unlimited = false\n}\n'
 SLEEP = "exec sleep 3600"
 
-# Answers a check with the status in the file `answer`, after writing the rest of the file to stderr; "close" stops listening.
+# Answers a check with the status in the file `answer`, after writing the rest of the file to stderr; after "close" it listens no more.
 SERVER = '''
 import os, socket, sys, time
 listener = socket.create_server(("127.0.0.1", int(os.environ["NOMAD_PORT_http"])))
@@ -34,6 +34,7 @@ while True:
         print(line, file=sys.stderr, flush=True)
     if status == "close":
         listener.close()
+        client.sendall(b"HTTP/1.0 200 x\\r\\nContent-Length: 0\\r\\n\\r\\n")
         client.close()
         time.sleep(3600)
     client.sendall(f"HTTP/1.0 {status} x\\r\\nContent-Length: 0\\r\\n\\r\\n".encode())
