@@ -41,7 +41,7 @@ def test_the_first_command_after_an_installation_ends_with_an_address(tmp_path):
         until("the agent", lambda: subprocess.run([BINARY, "job", "status"], env=environment, capture_output=True, check=False).returncode == 0)
         site = write(tmp_path / "site", THREE_FILES)
         begun = time.monotonic()
-        done = subprocess.run([BINARY, "deploy"], cwd=site, env=environment, capture_output=True, text=True, check=False)
+        done = subprocess.run([BINARY, "deploy", "-host", "www.example.org"], cwd=site, env=environment, capture_output=True, text=True, check=False)
         assert done.returncode == 0 and time.monotonic() - begun < 60, done.stderr
         says(
             done,
