@@ -11,7 +11,7 @@ import sys
 from pathlib import Path
 
 from check_package import ROOT, run
-from check_systemd import BOOTABLE, UNIT, make_bootable
+from check_systemd import BOOTABLE, UNIT, forget_installation, make_bootable
 
 sys.path.insert(0, str(ROOT / "tools"))
 import virtual_machine  # noqa: E402  # it is found from here on
@@ -106,10 +106,10 @@ wait_for() {
     sleep 0.2
   done
 }
-failed() { curl -s http://127.0.0.1:4646/v1/job/back/allocations | grep '"ClientStatus":"failed"'; }
+failed() { nomad-lite operator api -X GET /v1/job/back/allocations | grep '"ClientStatus":"failed"'; }
 says() { [ "$(nomad-lite alloc logs "$(id_of "$1")" t | tail -n 1)" = "$2: word data eth0" ]; }
 id_of() {
-  curl -s http://127.0.0.1:4646/v1/job/back/allocations |
+  nomad-lite operator api -X GET /v1/job/back/allocations |
     python3 -c 'import json, sys; print([a["ID"] for a in json.load(sys.stdin) if a["TaskGroup"] == sys.argv[1]][0])' "$1"
 }
 serves() { [ "$(curl -sf "http://$(nomad-lite service info "$1" | grep -oE '[0-9.]+:[0-9]+')/word")" = word ]; }
@@ -122,7 +122,7 @@ if [ ! -e /root/ids ]; then
   wait_for docker version
   tar -C /root/image -c . | docker import - busybox:local
   echo data > /srv/kept
-  systemctl enable --now nomad-lite
+  nomad-lite install
   wait_for nomad-lite node status -self
   nomad-lite job run -detach /root/back.nomad.hcl
   run=1
@@ -161,6 +161,7 @@ def make_root(package):
         run("apt-get", "install", "-y", "--no-install-recommends", f"/root/{package.name}", root=TREE)
         run("apt-get", "purge", "-y", "nomad-lite", root=TREE)
         (TREE / "made").touch()
+    forget_installation(TREE)
     shutil.rmtree(TREE / "root/out", ignore_errors=True)
     (TREE / "root/out").mkdir()
     shutil.copy(package, TREE / "root/out")

@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The Debian package under systemd: a bare Debian 12 in a virtual machine, where the commands of README.md and docs/installing.md are typed as they stand.
+"""The Debian package under systemd: a bare Debian 12 in a virtual machine, where it is installed and the commands of docs/installing.md are typed as they stand.
 
 usage: sudo check_systemd.py PACKAGE.deb
 
@@ -31,7 +31,7 @@ TTYPath=/dev/ttyS0
 [Install]
 WantedBy=multi-user.target
 """
-# The commands are those of the pages, %s; what stands here looks at what they did.
+# The commands of the page stand at %s.
 CHECK = r"""#!/bin/bash
 trap 'result=$?; [ $result = 0 ] || journalctl -u nomad-lite -n 40 --no-pager; echo "machine-ended $result"; systemctl poweroff --force --force' EXIT
 set -euo pipefail
@@ -39,8 +39,12 @@ wait_for() { for ((i = 0; i < 600; i++)); do if "$@" > /dev/null 2>&1; then retu
 answers() { for a in $(nomad-lite service info web | grep -oE '[0-9.]+:[0-9]+'); do curl -sf "http://$a/" || return 1; done; }
 servers() { pgrep -f 'http.server' | sort; }
 set -x
-%s
+sudo apt install ./out/nomad-lite_*.deb
+echo 'client { options = { "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean" } }' > /etc/nomad.d/test.hcl
+sudo nomad-lite install
+nomad-lite job run web.nomad.hcl
 { set +x; } 2> /dev/null
+[ "$(systemctl is-enabled nomad-lite)" = enabled ]
 [ "$(systemctl show -P ActiveState nomad-lite) $(systemctl show -P SubState nomad-lite)" = "active running" ]
 wait_for answers
 mine=$(servers)
@@ -64,6 +68,7 @@ wait_for answers
 [ "$(servers)" = "$mine" ] || { echo "the tasks ended with the agent"; exit 1; }
 [ "$(systemctl show -P LogRateLimitIntervalUSec nomad-lite)" = 0 ]
 if journalctl -b --no-pager | grep -E 'nomad(-lite)?\.service: .*(nknown|invalid|cycle|dropped|deprecated|left-over)'; then exit 1; fi
+cp /usr/bin/nomad-lite download
 set -x
 sudo apt remove nomad-lite
 { set +x; } 2> /dev/null
@@ -71,6 +76,19 @@ sudo apt remove nomad-lite
 [ -d /var/lib/nomad-lite/server ]
 [ -f /etc/nomad.d/nomad.hcl ]
 [ "$(systemctl show -P ActiveState nomad-lite)" = inactive ]
+# The downloaded file in the package's place.
+set -x
+sudo ./download install
+systemctl restart nomad
+{ set +x; } 2> /dev/null
+wait_for answers
+[ "$(servers)" = "$mine" ] || { echo "install started the tasks anew"; exit 1; }
+set -x
+sudo nomad-lite uninstall
+{ set +x; } 2> /dev/null
+hash -r
+[ "$(systemctl show -P LoadState nomad-lite)" = not-found ]
+[ "$(servers)" = "$mine" ] || { echo "uninstall ended the tasks"; exit 1; }
 # A machine on which Nomad ran: its guide has its unit here.
 printf '[Service]\nExecStart=/bin/sleep 1000\n[Install]\nWantedBy=multi-user.target\n' > /etc/systemd/system/nomad.service
 dpkg -i out/nomad-lite_*.deb
@@ -109,6 +127,12 @@ def make_bootable():
     return tree
 
 
+def forget_installation(tree):
+    """What a removed package leaves."""
+    for folder in ("etc/nomad.d", "var/lib/nomad-lite"):
+        shutil.rmtree(tree / folder, ignore_errors=True)
+
+
 def make_root(package):
     tree = make_bootable()
     shutil.rmtree(tree / "root/out", ignore_errors=True)
@@ -117,10 +141,12 @@ def make_root(package):
     # An emulated processor takes minutes for what it depends on: that stays, and the package itself is installed in the machine.
     run("apt-get", "install", "-y", f"/root/out/{package.name}", root=tree)
     run("apt-get", "purge", "-y", "nomad-lite", root=tree)
-    shutil.rmtree(tree / "etc/nomad.d", ignore_errors=True)
+    forget_installation(tree)
+    job = re.search(r"^# web.nomad.hcl\n.*?^}\n", (ROOT / "docs/first-day.md").read_text(), re.M | re.S)[0]
+    (tree / "root/web.nomad.hcl").write_text(job)
     check = tree / "root/check"
     following = commands("docs/installing.md", "nomad-lite node status", "sudo systemctl reload") + "\njournalctl -u nomad-lite -n 3 --no-pager"
-    check.write_text(CHECK % (commands("README.md", "sudo apt install", "nomad-lite service info"), following))
+    check.write_text(CHECK % following)
     check.chmod(0o755)
     (tree / "etc/systemd/system/check.service").write_text(UNIT)
     run("systemctl", "enable", "check.service", root=tree)
