@@ -152,5 +152,5 @@ def test_they_run():
         line = typed or command
         lines.append(line if line.startswith(("nomad", "refused", "wait", "kill")) else f"nomad-lite {line}")
     said = run_script([BEFORE, *told(lines)])
-    for wanted in ("Configuration is valid!", r"\nopen\n", "42 rows are loaded"):
+    for wanted in ("Configuration is valid!", r"\nopen\n", r"report +succeeded"):
         assert re.search(wanted, said), f"{wanted}\n{said}"
