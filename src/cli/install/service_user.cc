@@ -37,8 +37,19 @@ Result<void> add_account(const Machine& machine) {
     const std::string found = find_system_tool(machine, "nologin");
     const std::string shell = found.empty() ? "/bin/false" : found;
     if (machine.has_tool("useradd")) {
+        // The group outlives a purge if it has members.
+        NL_TRY_VOID(machine.run({"groupadd", "-r", "-f", kServiceUser}));
         return machine.run(
-            {"useradd", "-r", "-U", "-M", "-d", kInstalledData, "-s", shell, kServiceUser}
+            {"useradd",
+             "-r",
+             "-g",
+             kServiceUser,
+             "-M",
+             "-d",
+             kInstalledData,
+             "-s",
+             shell,
+             kServiceUser}
         );
     }
     if (!machine.has_tool("adduser") || !machine.has_tool("addgroup")) {
