@@ -99,7 +99,7 @@ def main() -> int:
     if python:
         good &= run("ruff", [BIN / "ruff", "check", "--quiet", *python])
     if typed:
-        good &= run("mypy", [BIN / "mypy", "--strict", "--no-error-summary", *typed])
+        good &= run("mypy", [BIN / "mypy", "--strict", "--scripts-are-modules", "--no-error-summary", *typed])
     sources = [name for name in cpp if name.endswith(".cc")]
     if sources and not options.no_tidy:
         flags = module_flags()
