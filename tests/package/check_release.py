@@ -34,6 +34,9 @@ client {
 plugin "raw_exec" {
   config { enabled = true }
 }
+plugin "http" {
+  config { egress_allow = ["127.0.0.1", "::1"] }
+}
 """
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
 # Of a user that only a module of the C library knows, as those of LDAP are.
