@@ -168,8 +168,8 @@ export function Frame({ children }: { children: preact.ComponentChildren }) {
     before.current = children;
   }, [children]);
   const { label } = settings;
-  const { may } = useRights();
-  const follows = !may('read-job');
+  const { rights, unknown, may } = useRights();
+  const follows = rights || unknown ? !may('read-job') : undefined;
   useEffect(() => {
     followable.value = follows;
   }, [follows]);

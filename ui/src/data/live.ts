@@ -17,8 +17,8 @@ export const connection = signal<Extract<News, { kind: 'state' }>>({
 });
 /** When the connection went that is still missing. */
 export const lostAt = signal(0);
-/** Whether the servers would let the caller follow events, as far as it is known. */
-export const followable = signal(true);
+/** Whether the servers would let the caller follow events; nothing until they have said it. */
+export const followable = signal<boolean | undefined>(undefined);
 /** Held by the reader: nothing on the page moves. */
 export const paused = signal(false);
 
@@ -90,7 +90,7 @@ export function startLive(): void {
   const region = () => param('region');
   effect(() => {
     const asks = followable.value && !signInEnded.value;
-    if (!asks) hear({ kind: 'state', state: 'refused', again: false, retryAt: 0 });
+    if (asks === false || signInEnded.value) hear({ kind: 'state', state: 'refused', again: false, retryAt: 0 });
     wish(
       awake.value && asks ? { base: location.origin + settings.path, token: token.value, region: region() } : undefined,
     );
