@@ -2,6 +2,7 @@
 
 #include "cli/follow/failure.h"
 #include "cli/output/tables.h"
+#include "cli/output/verdict_view.h"
 
 #include <algorithm>
 #include <array>
@@ -11,6 +12,8 @@ namespace nl::cli {
 
 namespace {
 
+/// Until then the verdict may still be that of the version that is being replaced.
+constexpr Duration kProblemsAfter = seconds(8);
 constexpr int kPlacementFailed = 2;
 // A chain of waiting evaluations is followed this far.
 constexpr int kMaxChain = 16;
@@ -214,6 +217,7 @@ public:
           wait_(redraw_ ? std::min(wait, kRedrawn) : wait) {}
 
     Result<int> follow(const std::string& id) {
+        const auto began = context_.env().now();
         std::uint64_t index = 0;
         while (true) {
             Query query;
@@ -236,6 +240,9 @@ public:
                 return finish(deployment, status);
             }
             tell_first_failure(deployment);
+            if (context_.env().now() - began >= kProblemsAfter) {
+                tell_first_problem(deployment);
+            }
             context_.env().sleep(kDeploymentPoll);
         }
     }
@@ -312,6 +319,17 @@ private:
         }
     }
 
+    /// Once: a task that waits or restarts is not unhealthy until its deadline, minutes later.
+    void tell_first_problem(Doc deployment) {
+        if (told_failure_ || told_problem_ ||
+            !tell_problem(context_, api_, deployment["JobID"].text())) {
+            return;
+        }
+        context_.error("The deployment goes on. Ctrl-C ends this command alone.");
+        told_problem_ = true;
+        lines_ = 0;
+    }
+
     Result<int> finish(Doc deployment, const std::string& status) {
         if (status == "successful") {
             return 0;
@@ -363,6 +381,7 @@ private:
     std::size_t frame_{0};
     std::size_t lines_{0};
     bool told_failure_{false};
+    bool told_problem_{false};
 };
 
 }  // namespace

@@ -89,6 +89,15 @@ void show_verdict(const Context& context, Api& api, std::string_view noun, const
     context.ui().line(key_values(pairs));
 }
 
+bool tell_problem(const Context& context, Api& api, const std::string& job) {
+    const auto answer = api.get({"job", job, "verdict"});
+    if (!answer || !Doc(*answer)["Problem"].flag()) {
+        return false;
+    }
+    context.ui().warn("\n" + problem_lines(context, job, Doc(*answer)));
+    return true;
+}
+
 void show_with_verdicts(
     const Context& context,
     Api& api,

@@ -15,6 +15,9 @@ FlagSpec verdict_flag();
 /// Of one job or node: `noun` is "job" or "node".
 void show_verdict(const Context& context, Api& api, std::string_view noun, const std::string& id);
 
+/// What is wrong with a job, on standard error; whether anything is.
+bool tell_problem(const Context& context, Api& api, const std::string& job);
+
 /// Prints the table that `make_table` makes of jobs or nodes, which get the field Verdict where it
 /// is to be shown, and then what needs attention among them.
 void show_with_verdicts(

@@ -82,6 +82,10 @@ std::string step_progress(Doc step) {
     if (count <= 1) {
         return "";
     }
+    // A step that serves has succeeded when its copies are healthy; none of them is ever done.
+    if (step["State"].text() == "succeeded" && step["Done"].integer() == 0) {
+        return fmt::format("{} of {} running", step["Running"].integer(), count);
+    }
     const std::int64_t failed = step["Failed"].integer();
     return fmt::format(
         "{} of {}{}",

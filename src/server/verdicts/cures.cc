@@ -85,7 +85,9 @@ std::optional<Cure> known_cure(std::span<const KnownCause> causes, std::string_v
 
 Cure look_at_logs(const Evidence& evidence) {
     if (evidence.task.empty()) {
-        return {"", "Find out more with \"nomad-lite job explain{namespace} {job}\".", "explain"};
+        return {
+            "", "Find out more with \"nomad-lite job status -explain{namespace} {job}\".", "explain"
+        };
     }
     return {
         "",

@@ -105,7 +105,7 @@ constexpr JobRule kJobRules[] = {
     {{.tasks = {Tasks::Blocked}},
      {"task-blocked", "waiting", "{what}", "{cure}", Source::Tasks}},
     {{.room = {Room::Lacking}},
-     {"no-room", "waiting", "{what}", "{cure} More: nomad-lite job explain{namespace} {job}", Source::Room, "explain"}},
+     {"no-room", "waiting", "{what}", "{cure} More: nomad-lite job status -explain{namespace} {job}", Source::Room, "explain"}},
     {{.release = {Release::RolledBack}},
      {"rolled-back", "rolled back", "version {version} was rolled back: {what}", "{cure} Then run a corrected version.", Source::Release, "versions"}},
     {{.release = {Release::Failed}},

@@ -1,9 +1,12 @@
 """A verdict does not flicker, goes away with its cause, and quotes a task only to those who may read its logs."""
 import json
+import re
+import subprocess
 import urllib.request
+from pathlib import Path
 
 import pytest
-from harness import ApiError, Cluster, until
+from harness import BINARY, DEADLINE, ROOT, ApiError, Cluster, until
 from verdicts.faults import ONCE, QUIET, SLEEP, job, template
 
 
@@ -62,6 +65,25 @@ def test_the_cure_cures(agent):
     assert verdict_when(api, "needy", "waiting")["Cause"] == "secret-missing"
     agent.cli("var", "put", "nomad/jobs/needy", "key=value")
     verdict_when(api, "needy", "healthy")
+
+
+def test_job_run_says_what_its_deployment_waits_for(agent, tmp_path):
+    file = tmp_path / "patient.nomad.hcl"
+    file.write_text(job("patient", group='update {\n min_healthy_time = "100ms"\n}', task=template('{{ with nomadVar "nomad/jobs/patient" }}{{ .key }}{{ end }}')))
+    with subprocess.Popen([BINARY, "job", "run", "-address", "http://" + agent.addresses()["http"], file],
+                          stdout=subprocess.DEVNULL, stderr=subprocess.PIPE, text=True) as command:
+        assert any("nomad/jobs/patient" in line for line in command.stderr)
+        agent.cli("var", "put", "nomad/jobs/patient", "key=value")
+        assert command.wait(DEADLINE) == 0
+
+
+def test_commands_that_verdicts_suggest_exist(agent):
+    source = "".join(file.read_text() for file in Path(ROOT, "src/server/verdicts").glob("*.cc") if not file.name.endswith("_test.cc"))
+    suggested = set(re.findall(r"nomad-lite ([a-z]+ [a-z]+)((?: -[a-z-]+)*)", source))
+    assert len(suggested) > 5
+    for command, flags in suggested:
+        said = agent.cli(*command.split(), "-help")
+        assert all(word in said.stdout + said.stderr for word in [command, *flags.split()]), (command, flags)
 
 
 def test_a_failed_run_counts_until_one_has_succeeded(agent, tmp_path):
