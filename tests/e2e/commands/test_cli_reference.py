@@ -128,4 +128,4 @@ def test_small_commands(tmp_path):
         snapshots = run("volume", "snapshot", "list")
         assert snapshots.returncode == 1 and "No plugins" in snapshots.stderr
         snapshots = run("volume", "snapshot", "create", "data", "name")
-        assert snapshots.returncode == 1 and "no such volume: data" in snapshots.stderr
+        assert snapshots.returncode == 1 and 'no such volume "data"' in snapshots.stderr
