@@ -91,12 +91,16 @@ TEST(UsageSampler, TakesTheProcessesOfAControlGroup) {
 }
 
 TEST(UsageSampler, ProcessorTimeIsThatSinceTheSampleBefore) {
+    // This process alone: its session has other tests, whose time leaves the sum when they end.
+    const std::string processes = ::testing::TempDir() + "nl-procs-" + std::to_string(::getpid());
+    std::ofstream(processes) << ::getpid() << "\n";
     UsageSampler sampler;
-    ASSERT_TRUE(sampler.sample("a/t", ::getsid(0), "", kMhz));
+    ASSERT_TRUE(sampler.sample("a/t", ::getpid(), processes, kMhz));
     const auto begun = std::clock();
     while (std::clock() - begun < CLOCKS_PER_SEC / 5) {
     }
-    const auto usage = sampler.sample("a/t", ::getsid(0), "", kMhz);
+    const auto usage = sampler.sample("a/t", ::getpid(), processes, kMhz);
+    std::filesystem::remove(processes);
     ASSERT_TRUE(usage) << usage.error().message;
     EXPECT_GT(usage->resource_usage->cpu_stats->percent, 0);
     EXPECT_GT(usage->pids.at(std::to_string(::getpid())).cpu_stats->percent, 0);
