@@ -160,6 +160,22 @@ TEST(Jobspec, EmptyListsAndMapsAreThoseThatWereWritten) {
     EXPECT_TRUE(group.as_map()->at("Services").as_list()->front().as_map()->at("Meta").is_null());
 }
 
+TEST(Jobspec, ANumberWithAUnitIsToldWhatToWrite) {
+    const auto said = [](const std::string& line) {
+        return mistake("job \"a\" {\n task \"t\" {\n resources {\n" + line + "\n}\n}\n}\n");
+    };
+    EXPECT_THAT(
+        said("memory = \"500GB\""),
+        HasSubstr("a number is required: memory is a number of MB, without a unit. For \"500GB\" "
+                  "write memory = 512000")
+    );
+    EXPECT_THAT(said("memory_max = \"0.5 Gi\""), HasSubstr("write memory_max = 512"));
+    EXPECT_THAT(said("memory = \"256m\""), HasSubstr("write memory = 256"));
+    EXPECT_THAT(said("memory = \"GB\""), ::testing::Not(HasSubstr("write")));
+    EXPECT_THAT(said("cpu = \"500m\""), HasSubstr("cpu is a number of MHz"));
+    EXPECT_EQ(said("memory = \"256\""), "none");
+}
+
 TEST(Jobspec, WhatNomadRefusesIsRefused) {
     EXPECT_THAT(
         mistake("job \"a\" {\n group \"g\" {\n task \"t\" {\n driver = null\n }\n }\n}\n"),

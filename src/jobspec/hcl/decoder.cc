@@ -1,6 +1,10 @@
 #include "jobspec/hcl/decoder.h"
 
+#include "base/letters.h"
+#include "base/strings.h"
+
 #include <algorithm>
+#include <charconv>
 #include <map>
 
 namespace nl::jobspec {
@@ -21,6 +25,34 @@ std::vector<std::string_view> names_of(const List& list, Name name) {
         all.push_back(item.*name);
     }
     return all;
+}
+
+/// For a text such as "2GB" where a number is required; "" if the key has no unit.
+std::string unit_advice(std::string_view key, std::string_view text) {
+    if (key == "cpu") {
+        return ": cpu is a number of MHz, without a unit";
+    }
+    constexpr std::string_view kSizes[] = {
+        "memory", "memory_max", "disk", "secrets", "size", "max_file_size"
+    };
+    if (std::ranges::find(kSizes, key) == std::ranges::end(kSizes)) {
+        return "";
+    }
+    const std::string advice = fmt::format(": {} is a number of MB, without a unit", key);
+    double megabytes = 0;
+    const char* end = text.data() + text.size();
+    const char* rest = std::from_chars(text.data(), end, megabytes, std::chars_format::fixed).ptr;
+    const std::string unit = lower_case(strings::trim(std::string_view(rest, end)));
+    constexpr double kStep = 1024;
+    for (const std::string prefix : {"m", "g", "t"}) {
+        const bool fits =
+            unit == prefix || unit == prefix + "b" || unit == prefix + "i" || unit == prefix + "ib";
+        if (fits && megabytes >= 1) {
+            return fmt::format("{}. For \"{}\" write {} = {:.0f}", advice, text, key, megabytes);
+        }
+        megabytes *= kStep;
+    }
+    return advice;
 }
 
 }  // namespace
@@ -230,9 +262,12 @@ std::optional<hcl::Value> Decoder::value_of(const BodyAttribute& from, const Typ
     }
     auto converted = convert(value, type);
     if (!converted) {
+        const bool is_text_for_number =
+            type.kind() == Kind::Number && value.is_usable() && value.kind() == Kind::String;
         error(
             std::string(kUnsuitable),
-            "Unsuitable value: " + converted.error().message,
+            "Unsuitable value: " + converted.error().message +
+                (is_text_for_number ? unit_advice(from.name, value.as_string()) : ""),
             from.value_range
         );
         return std::nullopt;
