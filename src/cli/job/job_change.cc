@@ -9,6 +9,7 @@
 #include "cli/output/page_link.h"
 #include "cli/requests/lookup.h"
 #include "cli/runs/job_result.h"
+#include "cli/runs/run_view.h"
 
 namespace nl::cli {
 
@@ -101,6 +102,11 @@ Result<int> run_start(Context& context, Api& api) {
     if (context.on("detach") || evaluation.empty() || launches_others(Value(again))) {
         show_job_changed(context, api, Value(again), "Job start successful", evaluation);
         return 0;
+    }
+    // As `job run` shows it; the table of its deployment would be printed anew for each step.
+    if (const Value started(again);
+        is_workflow(started) && Doc(started)["Type"].text() == "service") {
+        return follow_run(context, api, job.id, std::nullopt);
     }
     return monitor_evaluation(context, api, evaluation);
 }
