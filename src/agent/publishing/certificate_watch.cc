@@ -16,8 +16,11 @@ namespace {
 
 /// Files are looked at, and variables asked for, so often at least.
 constexpr Duration kLook = seconds(5);
+/// A node without HTTPS looks at no files: its one question waits for a change this long. No
+/// longer, since only the next one takes up a token or policy that was mended.
+constexpr Duration kAnswersWait = seconds(60);
 constexpr std::chrono::milliseconds kStopLook{100};
-/// For an answer to a question that does not wait.
+/// For an answer, beyond what its question waits.
 constexpr Duration kAnswerWithin = seconds(30);
 
 std::string text_of(const Value::Map& map, std::string_view key) {
@@ -122,7 +125,7 @@ void CertificateWatch::read_files() {
 }
 
 Result<api::Response> CertificateWatch::get(
-    const std::string& path, std::vector<api::NameValue> query
+    const std::string& path, std::vector<api::NameValue> query, Duration waits
 ) {
     api::Request request;
     request.method = "GET";
@@ -140,7 +143,7 @@ Result<api::Response> CertificateWatch::get(
     ask_(std::move(request), std::make_shared<SingleAnswer>([answered](api::Response response) {
              answered->set_value(std::move(response));
          }));
-    const Instant end = io::now() + kAnswerWithin;
+    const Instant end = io::now() + waits + kAnswerWithin;
     while (answer.wait_for(kStopLook) != std::future_status::ready) {
         if (is_stopping_ || io::now() >= end) {
             return fail(ErrorCode::Timeout, "no server answered");
@@ -176,9 +179,10 @@ Result<StringMap> CertificateWatch::read_variable(const std::string& path) {
 
 Result<void> CertificateWatch::read_variables() {
     const std::string prefix = only_answers_ ? std::string(acme::kAnswersPath) : variables_ + "/";
+    const Duration waits = only_answers_ ? kAnswersWait : kLook;
     NL_TRY(
         const api::Response response,
-        get("/v1/vars", {{"prefix", prefix}, {"index", index_}, {"wait", to_string(kLook)}})
+        get("/v1/vars", {{"prefix", prefix}, {"index", index_}, {"wait", to_string(waits)}}, waits)
     );
     NL_TRY(const Value list, wire::parse_json(response.body));
     std::map<std::string, Known> found;

@@ -50,10 +50,12 @@ private:
 
     void run();
     void read_files();
-    /// Waits for a change of the variables, at most kLook. One that cannot be read keeps no other
+    /// Waits for a change of the variables. One that cannot be read keeps no other
     /// from being used; the error is about the first such.
     Result<void> read_variables();
-    Result<api::Response> get(const std::string& path, std::vector<api::NameValue> query);
+    Result<api::Response> get(
+        const std::string& path, std::vector<api::NameValue> query, Duration waits = {}
+    );
     Result<StringMap> read_variable(const std::string& path);
     void use();
     void use_certificates(std::vector<io::proxy::CertificateText> all);
