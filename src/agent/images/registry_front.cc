@@ -146,8 +146,12 @@ struct RegistryExchange {
         using enum RegistryPath::Kind;
         const auto parts = strings::split(path.repository, "/", 2);
         if (parts.size() != 2 || !api::is_image_name(parts[1])) {
+            // The answer to HEAD has no words. After a 404 the client begins a push, and reads
+            // them.
             return registry_error(
-                400, "NAME_INVALID", "images are named NAMESPACE/NAME, in lower case: default/shop"
+                request.method == "HEAD" ? 404 : 400,
+                "NAME_INVALID",
+                "images are named NAMESPACE/NAME, in lower case: default/shop"
             );
         }
         client.namespace_ = api::repository_to_namespace(parts[0]);
