@@ -282,7 +282,8 @@ void add_agent_commands(Registry& registry) {
     registry.add("agent", "Run an agent: server, client or both", run_agent)
         .help(
             "Runs until SIGTERM or SIGINT. Flags win over configuration files, whose keys are "
-            "Nomad's."
+            "Nomad's.\n"
+            "Its ports are 4646 to 4648, unless a file has ports { http = N rpc = N serf = N }."
         )
         .example("agent -dev")
         .example("agent -config /etc/nomad.d")

@@ -57,27 +57,77 @@ std::string command_of_folder(const std::string& folder) {
                                      : "node " + script;
 }
 
+constexpr std::string_view kCopyAll = "COPY . .\n";
+
+/// Dependencies are installed before the rest is copied, so that the builder's cache keeps them,
+/// unless installing them reads other files of the folder.
+std::string install_steps(std::string_view lists, std::string_view command, bool reads_others) {
+    return reads_others ? fmt::format("{}RUN {}\n", kCopyAll, command)
+                        : fmt::format("COPY {}\nRUN {}\n{}", lists, command, kCopyAll);
+}
+
+std::string steps_for_requirements(const std::string& folder) {
+    const Bytes text = io::read_file(folder + "/requirements.txt").value_or("");
+    // Options such as -r and -e, and paths.
+    const bool reads_others =
+        std::ranges::any_of(strings::split(text, "\n"), [](std::string_view written) {
+            const std::string_view line = strings::trim(written.substr(0, written.find('#')));
+            return (line.starts_with('-') && !line.starts_with("--hash")) ||
+                   line.starts_with('.') || line.contains("file:") || line.ends_with(".whl") ||
+                   (line.contains('/') && !line.contains("://"));
+        });
+    return install_steps(
+        "requirements.txt .", "pip install --no-cache-dir -r requirements.txt", reads_others
+    );
+}
+
+std::string steps_for_pyproject(const std::string& folder) {
+    const Bytes text = io::read_file(folder + "/pyproject.toml").value_or("");
+    const bool is_package = !text.contains("[project]") || text.contains("[build-system]") ||
+                            text.contains("[project.scripts]") ||
+                            text.contains("[tool.setuptools") || io::exists(folder + "/src");
+    // pip refuses to make a package of an application with two modules or folders at its top.
+    return install_steps(
+        "pyproject.toml .",
+        is_package
+            ? "pip install --no-cache-dir ."
+            : "python3 -c \"import tomllib; project = tomllib.load(open('pyproject.toml', "
+              "'rb'))['project']; print(*project.get('dependencies', []), sep='\\n')\" \\\n"
+              "    > /tmp/requirements.txt && pip install --no-cache-dir -r /tmp/requirements.txt",
+        is_package || text.contains("file:")
+    );
+}
+
+std::string steps_for_npm(const std::string& folder) {
+    const Bytes text = io::read_file(folder + "/package.json").value_or("");
+    const Value package = parse_json(text).value_or(Value());
+    const auto hooks = {"preinstall", "install", "postinstall", "prepublish", "prepare"};
+    const bool reads_others = io::exists(folder + "/.npmrc") || text.contains("\"file:") ||
+                              !Doc(package)["workspaces"].is_null() ||
+                              std::ranges::any_of(hooks, [&](const char* hook) {
+                                  return !Doc(package)["scripts"][hook].is_null();
+                              });
+    const bool is_locked = io::exists(folder + "/package-lock.json");
+    return install_steps("package*.json ./", is_locked ? "npm ci" : "npm install", reads_others) +
+           "RUN npm run build --if-present\n";
+}
+
 /// The lines before CMD; "" for a program that names no dependencies.
 std::string dockerfile_for_dependencies(const std::string& folder, const std::string& command) {
     const std::string named =
         command.starts_with("npm ") || command.starts_with("node ")
             ? first_file_of(folder, {"package.json"})
             : first_file_of(folder, {"requirements.txt", "pyproject.toml", "package.json"});
-    if (named == "requirements.txt") {
-        return "FROM python:3.13-slim\nWORKDIR /app\nCOPY requirements.txt .\n"
-               "RUN pip install --no-cache-dir -r requirements.txt\nCOPY . .\n";
-    }
-    if (named == "pyproject.toml") {
-        return "FROM python:3.13-slim\nWORKDIR /app\nCOPY . .\nRUN pip install --no-cache-dir .\n";
+    if (named.empty()) {
+        return "";
     }
     if (named == "package.json") {
-        return fmt::format(
-            "FROM node:22-slim\nWORKDIR /app\nCOPY package*.json ./\nRUN npm {}\nCOPY . .\n"
-            "RUN npm run build --if-present\n",
-            io::exists(folder + "/package-lock.json") ? "ci" : "install"
-        );
+        return "FROM node:22-slim\nWORKDIR /app\n" + steps_for_npm(folder);
     }
-    return "";
+    // Python holds back what it prints into a pipe, and the task's log would stay empty.
+    return "FROM python:3.13-slim\nENV PYTHONUNBUFFERED=1\nWORKDIR /app\n" +
+           (named == "requirements.txt" ? steps_for_requirements(folder)
+                                        : steps_for_pyproject(folder));
 }
 
 Application container_application(std::string what, std::int64_t exposed, const Wishes& wishes) {
@@ -106,9 +156,7 @@ Result<Application> program_application(const std::string& folder, const Wishes&
     }
     Application out = container_application(what + " with dependencies", 0, wishes);
     out.command.clear();
-    const bool is_plain = command.find_first_of(";&|()=\n") == std::string::npos;
-    const Value::List words{"/bin/sh", "-c", is_plain ? "exec " + command : command};
-    out.dockerfile = fmt::format("{}CMD {}\n", steps, write_json(words, JsonStyle::Compact));
+    out.dockerfile = steps + command_instruction(command);
     if (!io::exists(folder + "/.dockerignore")) {
         out.dockerignore = "node_modules\n.venv\nvenv\n**/__pycache__\n";
     }
@@ -156,6 +204,26 @@ std::int64_t exposed_port(std::string_view dockerfile) {
         }
     }
     return port;
+}
+
+std::vector<std::string> command_words(const std::string& line, bool in_local) {
+    auto words = compose::split_words(line).value_or(std::vector<std::string>());
+    const bool is_one_command = line.find_first_of(";&|()\n") == std::string::npos &&
+                                !words.empty() && !words.front().contains('=');
+    if (!is_one_command || line.find_first_of("$<>*?`~") != std::string::npos) {
+        // With exec the program itself hears that it is to end.
+        return {"/bin/sh", "-c", is_one_command ? "exec " + line : line};
+    }
+    if (in_local && words.front().contains('/') && !words.front().starts_with('/')) {
+        words.front() = "local/" + words.front().substr(words.front().starts_with("./") ? 2 : 0);
+    }
+    return words;
+}
+
+std::string command_instruction(const std::string& line) {
+    const bool is_plain = line.find_first_of(";&|()=\n") == std::string::npos;
+    const Value::List words{"/bin/sh", "-c", is_plain ? "exec " + line : line};
+    return fmt::format("CMD {}\n", write_json(words, JsonStyle::Compact));
 }
 
 Result<Application> recognise_folder(const std::string& folder, const Wishes& wishes) {

@@ -7,6 +7,7 @@
 #include <cstdint>
 #include <optional>
 #include <string>
+#include <vector>
 
 namespace nl::cli {
 
@@ -47,6 +48,11 @@ std::string dockerfile_in(const std::string& folder);
 bool has_compose_file(const std::string& folder);
 /// The TCP port that the last stage of a Dockerfile exposes first; 0 for none.
 std::int64_t exposed_port(std::string_view dockerfile);
+
+/// A command line as a task's `command` and `args`. `in_local`: the folder lies in `local`.
+std::vector<std::string> command_words(const std::string& line, bool in_local);
+/// The same as the line of a Dockerfile.
+std::string command_instruction(const std::string& line);
 
 Result<Application> recognise_folder(const std::string& folder, const Wishes& wishes);
 /// Not for a compose project.

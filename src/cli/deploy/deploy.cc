@@ -4,6 +4,7 @@
 #include "base/strings.h"
 #include "cli/deploy/address.h"
 #include "cli/deploy/application.h"
+#include "cli/deploy/file_flags.h"
 #include "cli/deploy/folder_files.h"
 #include "cli/deploy/hook.h"
 #include "cli/deploy/job_images.h"
@@ -22,15 +23,6 @@
 namespace nl::cli {
 namespace {
 
-/// Flags that only say what is written into a new job file, and the keys that have it afterwards.
-constexpr std::pair<const char*, std::array<const char*, 3>> kFlagsOfTheFile[] = {
-    {"host", {"hosts", "publish", "service"}},
-    {"name", {"job", "job", "job"}},
-    {"port", {"to", "static", "port"}},
-    {"health", {"path", "check", "service"}},
-    {"schedule", {"crons", "cron", "job"}},
-    {"command", {"command", "args", "config"}},
-};
 constexpr std::int64_t kHighestPort = 65'535;
 
 /// The path of the job file; "" if the folder has none yet.
@@ -47,24 +39,6 @@ Result<std::string> find_job_file(const Context& context, const std::string& fol
         );
     }
     return names.empty() ? "" : folder + "/" + names.front();
-}
-
-Result<void> refuse_flags_of_the_file(const Context& context, const JobFile& file) {
-    for (const auto& [flag, keys] : kFlagsOfTheFile) {
-        if (context.flags().given(flag)) {
-            const auto* key = std::ranges::find_if(keys, [&](const char* one) {
-                return file.place_of(one) != file.name;
-            });
-            const char* shown = key == keys.end() ? keys.front() : *key;
-            return failure(
-                "-{} is only for writing the job file, which is yours now: change \"{}\" in {}",
-                flag,
-                shown,
-                file.place_of(shown)
-            );
-        }
-    }
-    return {};
 }
 
 Result<Wishes> wishes_of(const Context& context, const std::string& folder) {
@@ -149,7 +123,7 @@ public:
         if (io::exists(path)) {
             file_.name = std::filesystem::path(path).filename();
             NL_TRY(file_.text, read_text(context_, path));
-            NL_TRY_VOID(refuse_flags_of_the_file(context_, file_));
+            NL_TRY_VOID(check_flags());
         } else {
             NL_TRY_VOID(make_job_file(path));
         }
@@ -187,6 +161,16 @@ private:
     }
 
     // ---- the job file
+
+    Result<void> check_flags() {
+        if (given_file_flags(context_).empty()) {
+            return {};
+        }
+        NL_TRY(const Value job, read_job_file(image_placeholders(file_)));
+        return check_file_flags(
+            context_, file_, job, io::read_file(folder_ + "/Dockerfile").value_or("")
+        );
+    }
 
     /// `path` is "" unless -file names one.
     Result<void> make_job_file(std::string path) {
@@ -518,8 +502,8 @@ private:
 
 Result<int> run_deploy(Context& context) {
     if (context.flags().given("hook")) {
-        for (const auto& [flag, keys] : kFlagsOfTheFile) {
-            if (context.flags().given(flag) && std::string_view(flag) != "name") {
+        for (const std::string& flag : given_file_flags(context)) {
+            if (flag != "name") {
                 return failure(
                     "-{} is for the job file: write that with nomad-lite deploy, and commit it",
                     flag
@@ -559,6 +543,13 @@ void add_deploy_commands(Registry& registry) {
             "new\n"
             "version until it is healthy. Progress goes to standard error, the address to standard "
             "output.\n\n"
+            "It needs a cluster: `install` makes one of this machine. A host name answers once it "
+            "leads\n"
+            "to a node that publishes. For that, put client { publish { http = \"0.0.0.0:80\" } } "
+            "into a\n"
+            ".hcl file in the node's /etc/nomad.d, and restart its agent. Until then the address "
+            "is that\n"
+            "of the instance.\n\n"
             "The exit code is 0 on success, 1 on a failure, and 2 when not everything could be "
             "placed."
         )

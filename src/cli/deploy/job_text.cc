@@ -5,7 +5,6 @@
 #include "cli/deploy/application.h"
 #include "compose/hcl_text.h"
 #include "compose/publishing.h"
-#include "compose/words.h"
 #include "hcl/syntax/format.h"
 
 namespace nl::cli {
@@ -39,17 +38,8 @@ std::string secrets_template(const Wishes& wishes) {
 }
 
 void set_command(const Application& application, HclBody& config) {
-    const std::string& line = application.command;
-    auto words = compose::split_words(line).value_or(std::vector<std::string>());
-    const bool is_one_command = line.find_first_of(";&|()\n") == std::string::npos &&
-                                !words.empty() && !words.front().contains('=');
-    if (!is_one_command || line.find_first_of("$<>*?`~") != std::string::npos) {
-        // With exec the program itself hears that it is to end.
-        words = {"/bin/sh", "-c", is_one_command ? "exec " + line : line};
-    } else if (application.kind == Application::Kind::Program && words.front().contains('/') &&
-               !words.front().starts_with('/')) {
-        words.front() = "local/" + words.front().substr(words.front().starts_with("./") ? 2 : 0);
-    }
+    const std::vector<std::string> words =
+        command_words(application.command, application.kind == Application::Kind::Program);
     config.set_text("command", words.front());
     config.set_list("args", {words.begin() + 1, words.end()});
 }
