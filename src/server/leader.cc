@@ -4,6 +4,7 @@
 #include "server/evals/blocked_evals.h"
 #include "server/evals/eval_delivery.h"
 #include "server/evals/eval_ends.h"
+#include "server/nodes/connection_events.h"
 #include "server/nodes/missed_heartbeats.h"
 #include "server/nodes/node_evals.h"
 #include "server/nodes/node_reach.h"
@@ -64,6 +65,7 @@ struct Leader::Duties {
           broker(options.broker),
           heartbeats(options.heartbeats, rng.fork()),
           reach(options.reconnect_grace, snapshot, now),
+          connection_events(reach, now),
           applier(options.plans),
           streams(
               {options.servers,
@@ -238,6 +240,7 @@ struct Leader::Duties {
 
     void node_changed(const state::NodeChange& change, const state::Effects& effects, Instant now) {
         reach.changed(change);
+        connection_events.changed(change.id, snapshot, now);
         const bool ready = change.after == model::NodeStatus::Ready;
         if (change.deleted || change.after == model::NodeStatus::Down) {
             heartbeats.forget(change.id);
@@ -258,13 +261,14 @@ struct Leader::Duties {
     }
 
     /// Nodes that came or went since the last round.
-    void follow_connections(WallTime wall) {
+    void follow_connections(Instant now, WallTime wall) {
         for (const auto& [id, is_connected] : streams.take_connections()) {
             if (!is_connected) {
                 reach.lost(id);
-                continue;
             }
-            if (!reach.connected(id)) {
+            const bool is_back = is_connected && reach.connected(id);
+            connection_events.changed(id, snapshot, now);
+            if (!is_back) {
                 continue;
             }
             // Later than whatever is being scheduled now without this node.
@@ -277,6 +281,9 @@ struct Leader::Duties {
                     propose(state::make_command(command, wall, rng.next()));
                 }
             }
+        }
+        if (const auto told = connection_events.tick(snapshot, now); !told.events.empty()) {
+            propose(state::make_command(told, wall, rng.next()));
         }
     }
 
@@ -362,7 +369,7 @@ struct Leader::Duties {
     // --- one round
 
     void run(Instant now, WallTime wall) {
-        follow_connections(wall);
+        follow_connections(now, wall);
         broker.tick(now);
         blocked.tick(now);
         if (disruptions.tick(now)) {
@@ -562,6 +569,7 @@ struct Leader::Duties {
              broker.next_deadline(),
              blocked.next_deadline(),
              heartbeats.next_deadline(),
+             connection_events.next_deadline(),
              deployments.next_deadline(),
              steps.next_deadline(),
              disruptions.next_deadline(),
@@ -586,6 +594,7 @@ struct Leader::Duties {
     BlockedEvals blocked;
     Heartbeats heartbeats;
     NodeReach reach;
+    ConnectionEvents connection_events;
     PlanApplier applier;
     NodeStreams streams;
     Deployments deployments;

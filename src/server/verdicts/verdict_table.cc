@@ -9,16 +9,13 @@ namespace nl::server::verdicts {
 namespace {
 
 constexpr auto kWords = std::to_array<Word>({
-    {"down", "bad"},         {"failing", "bad"},
-    {"unhealthy", "bad"},    {"failed", "bad"},
-    {"disconnected", "bad"}, {"degraded", "wait"},
-    {"waiting", "wait"},     {"rolled back", "wait"},
-    {"outdated", "wait"},    {"needs promotion", "wait"},
-    {"draining", "busy"},    {"ineligible", "wait"},
-    {"paused", "wait"},      {"updating", "busy"},
-    {"starting", "busy"},    {"running", "good"},
-    {"healthy", "good"},     {"scheduled", "good"},
-    {"ready", "good"},       {"finished", "off"},
+    {"down", "bad"},        {"failing", "bad"},          {"unhealthy", "bad"},
+    {"failed", "bad"},      {"disconnected", "bad"},     {"unreachable", "bad"},
+    {"degraded", "wait"},   {"waiting", "wait"},         {"rolled back", "wait"},
+    {"outdated", "wait"},   {"needs promotion", "wait"}, {"draining", "busy"},
+    {"ineligible", "wait"}, {"paused", "wait"},          {"updating", "busy"},
+    {"starting", "busy"},   {"running", "good"},         {"healthy", "good"},
+    {"scheduled", "good"},  {"ready", "good"},           {"finished", "off"},
     {"stopped", "off"},
 });
 
@@ -154,6 +151,8 @@ constexpr NodeRule kNodeRules[] = {
      {"node-down", "down", "it has stopped sending heartbeats", "Look whether the machine is on, its agent runs and it reaches the servers. Its allocations are placed elsewhere if there is room."}},
     {{Contact::Disconnected}, {}, {},
      {"node-disconnected", "disconnected", "it has stopped sending heartbeats, and its allocations are waited for", "Look whether the machine is on, its agent runs and it reaches the servers."}},
+    {{Contact::Lost}, {}, {},
+     {"node-unreachable", "unreachable", "it is not connected to the servers", "Look whether the machine is on, its agent runs and it reaches the servers. It gets no new allocations, and is down once its heartbeats are missed."}},
     {{}, {Intake::Draining}, {},
      {"node-draining", "draining", "its allocations are moving away", "Wait, or end the drain: nomad-lite node drain -disable {node}"}},
     {{Contact::Initializing}, {}, {},

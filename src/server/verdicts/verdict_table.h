@@ -82,7 +82,14 @@ struct JobStates {
     Run run{};
 };
 
-enum class Contact : unsigned char { Initializing, Ready, Down, Disconnected };
+enum class Contact : unsigned char {
+    Initializing,
+    Ready,
+    /// Ready by its status, but without a connection.
+    Lost,
+    Down,
+    Disconnected
+};
 enum class Intake : unsigned char { Eligible, Draining, Drained, Ineligible };
 enum class Drivers : unsigned char { Working, Broken };
 
