@@ -10,6 +10,8 @@
 #include "api/status.h"
 #include "model/allocation/task_event_words.h"
 #include "model/answers/overview.h"
+#include "server/nodes/connection_events.h"
+#include "server/verdicts/verdicts.h"
 #include "wire/json.h"
 
 #include <fmt/format.h>
@@ -258,16 +260,12 @@ void add_drain(const Context& c, const model::Node& node, Sentences& out) {
 }
 
 Sentences explain_node(const Context& c, const model::Node& node) {
-    const bool ready = node.status == model::NodeStatus::Ready;
+    const bool ready =
+        node.status == model::NodeStatus::Ready && server::lost_connection(node) == nullptr;
     const bool eligible = node.scheduling_eligibility == model::NodeEligibility::Eligible;
-    Sentences out{fmt::format(
-        "Node {} ({}) is {}{}{}.",
-        node.name,
-        short_id(node.id),
-        model::to_string(node.status),
-        node.status_description.empty() ? "" : ": ",
-        node.status_description
-    )};
+    Sentences out = verdict_sentences(
+        fmt::format("Node {} ({})", node.name, short_id(node.id)), server::node_verdict(node)
+    );
     if (node.drain_strategy) {
         add_drain(c, node, out);
     } else if (!eligible) {
@@ -279,13 +277,6 @@ Sentences explain_node(const Context& c, const model::Node& node) {
         out.push_back("It takes new allocations.");
     }
     out.push_back(availability(c, node));
-    for (const auto& [name, driver] : node.drivers) {
-        if (driver.detected && !driver.healthy) {
-            out.push_back(
-                fmt::format("Driver {} does not work: {}.", name, driver.health_description)
-            );
-        }
-    }
     // The newest of what happened to it, oldest of them first.
     const std::size_t first = node.events.size() > kNamedMax ? node.events.size() - kNamedMax : 0;
     for (std::size_t i = first; i < node.events.size(); ++i) {

@@ -85,6 +85,26 @@ std::string short_id(const Uuid& id) {
     return id.str().substr(0, 8);
 }
 
+std::vector<std::string> verdict_sentences(
+    std::string_view subject, const model::Verdict& verdict
+) {
+    const std::string& word = verdict.word;
+    const std::string_view verb = word == "failed" || word == "finished"       ? "has "
+                                  : word == "stopped" || word == "rolled back" ? "was "
+                                  : word == "needs promotion"                  ? ""
+                                                                               : "is ";
+    std::vector<std::string> out{fmt::format(
+        "{} {}{}{}{}.", subject, verb, word, verdict.reason.empty() ? "" : ": ", verdict.reason
+    )};
+    if (!verdict.last_error.empty()) {
+        out.push_back("Its last error: " + verdict.last_error);
+    }
+    if (!verdict.help.empty()) {
+        out.push_back(verdict.help);
+    }
+    return out;
+}
+
 std::string placed_sentence(const model::Allocation& alloc) {
     std::string out = fmt::format("{} is on {}", alloc.name, alloc.node_name);
     if (!alloc.metrics) {

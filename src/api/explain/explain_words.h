@@ -4,6 +4,7 @@
 #include "base/time.h"
 #include "model/allocation/allocation.h"
 #include "model/allocation/evaluation.h"
+#include "model/answers/verdict.h"
 #include "state/snapshot.h"
 
 #include <cstdint>
@@ -19,6 +20,9 @@ std::string count_of(std::int64_t n, std::string_view noun);
 std::string when(WallTime at, WallTime now);
 /// The first eight characters, as commands show ids.
 std::string short_id(const Uuid& id);
+
+/// "Job web is failing: …", then its last error and what would help. `subject` is "Job web".
+std::vector<std::string> verdict_sentences(std::string_view subject, const model::Verdict& verdict);
 
 /// Why an allocation is where it is, as the scheduler noted when it placed it.
 std::string placed_sentence(const model::Allocation& alloc);

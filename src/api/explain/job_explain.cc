@@ -7,7 +7,7 @@
 #include "api/routes.h"
 #include "api/runs/job_launches.h"
 #include "api/status.h"
-#include "model/allocation/end_reason.h"
+#include "api/verdicts/shown_verdicts.h"
 #include "sched/explain.h"
 #include "wire/value_json.h"
 
@@ -22,8 +22,6 @@ namespace {
 
 /// Allocations one answer explains.
 constexpr std::size_t kPlacementsMax = 50;
-/// Allocations whose tasks' troubles an explanation of a job names.
-constexpr std::size_t kTroubledMax = 3;
 
 Value::List texts(const std::vector<std::string>& list) {
     Value::List out;
@@ -81,75 +79,45 @@ void add_failures(const Context& c, const model::Job& job, std::vector<std::stri
     if (!newest) {
         return;
     }
-    const std::string reason = model::end_reason(newest->task_states());
     const auto* next = c.state.eval(newest->details().followup_eval_id);
     const bool waits = next != nullptr && next->status == model::EvalStatus::Pending;
     out.push_back(fmt::format(
-        "{} failed and {} {}; the newest, {}, {}{}{}.",
+        "{} failed and {} {}; the newest, {}, {}.",
         count_of(failed, "allocation"),
         failed == 1 ? "is" : "are",
         waits ? fmt::format("replaced {}", when(next->wait_until, c.wall)) : "not replaced",
         short_id(newest->id()),
-        when(WallTime{newest->modify_time()}, c.wall),
-        reason.empty() ? "" : ": ",
-        reason
+        when(WallTime{newest->modify_time()}, c.wall)
     ));
 }
 
-/// What goes wrong in allocations that are there.
-void add_troubles(const Context& c, const model::Job& job, std::vector<std::string>& out) {
-    std::size_t shown = 0;
-    for (const state::AllocView alloc : c.state.allocs_of_job(job.namespace_, job.id)) {
-        std::vector<std::string> troubles;
-        if (!alloc.terminal()) {
-            add_task_troubles(alloc.task_states(), c.wall, troubles);
-        }
-        if (!troubles.empty() && shown++ < kTroubledMax) {
-            out.push_back(fmt::format("In {}: {}", short_id(alloc.id()), fmt::join(troubles, " ")));
-        }
-    }
-    if (shown > kTroubledMax) {
-        out.push_back(fmt::format("{} more have such troubles.", shown - kTroubledMax));
-    }
-}
-
-void add_deployment(const Context& c, const model::Job& job, std::vector<std::string>& out) {
-    const auto* deployment = c.state.latest_deployment(job.namespace_, job.id);
-    if (deployment == nullptr || deployment->job_version != job.version) {
-        return;
-    }
-    std::int64_t healthy = 0;
+void add_counts(const Context& c, const model::Job& job, std::vector<std::string>& out) {
     std::int64_t wanted = 0;
-    bool waits = false;
-    for (const auto& [name, group] : deployment->task_groups) {
-        healthy += group.healthy_allocs;
-        wanted += group.desired_total;
-        waits = waits || (group.desired_canaries > 0 && !group.promoted);
+    std::int64_t running = 0;
+    std::int64_t starting = 0;
+    for (const auto& group : job.task_groups) {
+        wanted += group.count;
     }
-    if (deployment->status == model::DeploymentStatus::Failed) {
-        out.push_back(fmt::format(
-            "The update to version {} failed: {}.", job.version, deployment->status_description
-        ));
-    } else if (model::is_active(deployment->status)) {
-        out.push_back(fmt::format(
-            "Version {} is being deployed: {} of {} healthy{}.",
-            job.version,
-            healthy,
-            wanted,
-            waits ? "; its canaries wait for promotion" : ""
-        ));
+    if (const auto* summary = c.state.job_summary(job.namespace_, job.id)) {
+        for (const auto& [group, counts] : summary->summary) {
+            running += counts.running;
+            starting += counts.starting;
+        }
     }
+    out.push_back(fmt::format(
+        "{}{} allocations run{}.",
+        running,
+        job.type == "service" || job.type == "batch" ? fmt::format(" of {}", wanted) : "",
+        starting == 0 ? "" : fmt::format(", {} {} starting", starting, starting == 1 ? "is" : "are")
+    ));
 }
 
-/// How the job is and why, the most important first.
-std::vector<std::string> job_sentences(const Context& c, const model::Job& job) {
-    std::vector<std::string> out;
-    if (job.stop) {
-        out.push_back(fmt::format("Job {} was stopped.", job.id));
-        return out;
-    }
-    if (job.parameterized_job && !job.dispatched) {
-        out.push_back(fmt::format("Job {} runs whenever it is dispatched.", job.id));
+/// Its verdict, then what goes on or comes next.
+std::vector<std::string> job_sentences(
+    const Context& c, const model::Job& job, ShownVerdicts& verdicts
+) {
+    std::vector<std::string> out = verdict_sentences("Job " + job.id, verdicts.of_job(job));
+    if (job.stop || (job.parameterized_job && !job.dispatched)) {
         return out;
     }
     if (job.periodic) {
@@ -160,43 +128,11 @@ std::vector<std::string> job_sentences(const Context& c, const model::Job& job) 
         );
         return out;
     }
-    std::int64_t wanted = 0;
-    std::int64_t running = 0;
-    std::int64_t starting = 0;
-    std::int64_t complete = 0;
-    std::int64_t others = 0;
-    for (const auto& group : job.task_groups) {
-        wanted += group.count;
+    if (job.status != "dead") {
+        add_counts(c, job, out);
     }
-    if (const auto* summary = c.state.job_summary(job.namespace_, job.id)) {
-        for (const auto& [group, counts] : summary->summary) {
-            running += counts.running;
-            starting += counts.starting;
-            complete += counts.complete;
-            others += counts.queued + counts.failed + counts.lost + counts.unknown;
-        }
-    }
-    if (running + starting + others == 0 && complete > 0 && job.type.ends_with("batch")) {
-        out.push_back(fmt::format(
-            "Job {} is done: {} ended without an error.", job.id, count_of(complete, "allocation")
-        ));
-        return out;
-    }
-    const bool counts = job.type == "service" || job.type == "batch";
-    // A job that waits for its first place has this status, too.
-    const bool waits = job.status == "running" && running + starting == 0;
-    out.push_back(fmt::format(
-        "Job {} is {}: {}{} run{}.",
-        job.id,
-        waits ? "waiting" : job.status,
-        running,
-        counts ? fmt::format(" of {} allocations", wanted) : " allocations",
-        starting == 0 ? "" : fmt::format(", {} {} starting", starting, starting == 1 ? "is" : "are")
-    ));
     add_failures(c, job, out);
-    add_troubles(c, job, out);
     add_job_rollout(c.state, job, out);
-    add_deployment(c, job, out);
     return out;
 }
 
@@ -230,11 +166,12 @@ Result<Look> explain(const Context& c, const Query& query) {
     if (job == nullptr) {
         return missing(c, TableId::Jobs, "job not found");
     }
-    std::vector<std::string> sentences = job_sentences(c, *job);
+    ShownVerdicts verdicts(c);
+    std::vector<std::string> sentences = job_sentences(c, *job, verdicts);
     // Of a periodic or parameterized job the newest launch is of interest, too.
     const auto work = c.state.job(query.ns, job_at_work(c.state, query.ns, query.id));
     if (work->id != query.id) {
-        std::ranges::move(job_sentences(c, *work), std::back_inserter(sentences));
+        std::ranges::move(job_sentences(c, *work, verdicts), std::back_inserter(sentences));
     }
     Value::List groups;
     for (const sched::ExplainedGroup& group : sched::explain_job(c.state, *work)) {
@@ -250,7 +187,8 @@ Result<Look> explain(const Context& c, const Query& query) {
         c.state.table_index({TableId::Evals, TableId::Nodes, TableId::Allocs}),
         {state::watch_of_job(TableId::Evals, query.ns, query.id),
          state::watch_of_job(TableId::Evals, query.ns, work->id)},
-        {}
+        {},
+        verdicts.until()
     };
 }
 

@@ -81,7 +81,6 @@ void add_allocs(const Context& c, const Launch& launch, model::JobRun& run) {
     const model::Job& job = *launch.job;
     std::optional<AllocView> newest;
     std::optional<AllocView> failed;
-    bool lost = false;
     const bool is_over = !launch.newest || job.status == "dead";
     std::size_t looked_at = 0;
     for (const AllocView alloc : c.state.allocs_of_job(job.namespace_, job.id)) {
@@ -102,8 +101,6 @@ void add_allocs(const Context& c, const Launch& launch, model::JobRun& run) {
                 failed = alloc;
             }
         }
-        lost = lost || (alloc.client_status() == model::AllocClientStatus::Lost &&
-                        alloc.details().next_allocation.is_nil());
         // Unpacking the states of ten thousand allocations would take longer than all the rest.
         const bool may_begin = (run.start_time == 0 || alloc.create_time() < run.start_time) &&
                                looked_at++ < kTimedMax;
@@ -125,19 +122,7 @@ void add_allocs(const Context& c, const Launch& launch, model::JobRun& run) {
         run.exit_code = model::exit_code(tasks);
         run.reason = failed ? model::failure_reason(tasks) : "";
     }
-    if (!is_over) {
-        run.end_time = 0;
-        run.status = run.start_time > 0 ? "running" : "pending";
-        return;
-    }
-    const bool ended_well = newest &&
-                            newest->client_status() == model::AllocClientStatus::Complete &&
-                            !newest->server_terminal();
-    // Of a launch whose allocations are forgotten only its job tells.
-    run.status = failed                                 ? "failed"
-                 : lost                                 ? "lost"
-                 : ended_well || (!newest && !job.stop) ? "complete"
-                                                        : "stopped";
+    run.end_time = is_over ? run.end_time : 0;
 }
 
 /// Of a workflow its steps tell more than its allocations: some may not have begun.
@@ -146,23 +131,9 @@ void add_outcome(const model::Run& own, model::JobRun& run) {
     run.end_time = own.ended.unix_ns;
     run.exit_code = exit_code_of(own.state);
     run.reason = own.why.empty() ? run.reason : own.why;
-    switch (own.state) {
-        case model::RunState::Running:
-            run.status = "running";
-            break;
-        case model::RunState::Succeeded:
-            run.status = "complete";
-            break;
-        case model::RunState::Failed:
-            run.status = "failed";
-            break;
-        case model::RunState::Stopped:
-            run.status = "stopped";
-            break;
-    }
 }
 
-model::JobRun run_of(const Context& c, const Launch& launch) {
+model::JobRun run_of(const Context& c, const Launch& launch, ShownVerdicts& verdicts) {
     const model::Job& job = *launch.job;
     model::JobRun run;
     run.id = job.id;
@@ -181,16 +152,9 @@ model::JobRun run_of(const Context& c, const Launch& launch) {
     if (const model::Run* own = model::is_workflow(job) ? c.state.run_of_version(job) : nullptr) {
         add_outcome(*own, run);
     }
-    return run;
-}
-
-model::JobRun judged_run(const Context& c, const Launch& launch, ShownVerdicts& verdicts) {
-    model::JobRun run = run_of(c, launch);
-    const model::Job& job = *launch.job;
-    run.verdict =
-        launch.newest
-            ? verdicts.of_job(job)
-            : verdicts.shown(server::past_run_verdict(c.state, job, c.wall), job.namespace_);
+    auto [verdict, status] = server::run_verdict(c.state, job, c.wall, launch.newest);
+    run.verdict = verdicts.shown(std::move(verdict), job.namespace_);
+    run.status = !status.empty() ? status : run.start_time > 0 ? "running" : "pending";
     return run;
 }
 
@@ -239,10 +203,7 @@ Result<Look> list_runs(
         std::vector<Launch> taken;
         for (Launch& launch : launches) {
             NL_TRY(const bool takes, list_takes(filter, [&] {
-                       return wire::to_value(
-                           written.names_verdict ? judged_run(c, launch, verdicts)
-                                                 : run_of(c, launch)
-                       );
+                       return wire::to_value(run_of(c, launch, verdicts));
                    }));
             if (takes) {
                 taken.push_back(std::move(launch));
@@ -264,11 +225,11 @@ Result<Look> list_runs(
     for (const Launch& launch : page.rows) {
         json += json.size() > 1 ? "," : "";
         if (with_steps) {
-            Value run = wire::to_value(judged_run(c, launch, verdicts));
+            Value run = wire::to_value(run_of(c, launch, verdicts));
             run.as_map()->emplace("Steps", steps_of(c, *launch.job));
             json += wire::write_json(run);
         } else {
-            wire::append_json(json, judged_run(c, launch, verdicts));
+            wire::append_json(json, run_of(c, launch, verdicts));
         }
     }
     Look look;
@@ -372,7 +333,7 @@ bool has_failed(const Context& c, const Launch& launch) {
             return false;
         }
     }
-    const std::string status = run_of(c, launch).status;
+    const std::string_view status = server::run_verdict(c.state, job, c.wall, launch.newest).status;
     return status == "failed" || status == "lost";
 }
 
@@ -421,9 +382,7 @@ constexpr Route kJobRunRoutes[] = {
 
 model::JobRun newest_run(const Context& context, const model::Job& job) {
     ShownVerdicts verdicts(context);
-    return judged_run(
-        context, launch_of(context, context.state.job(job.namespace_, job.id)), verdicts
-    );
+    return run_of(context, launch_of(context, context.state.job(job.namespace_, job.id)), verdicts);
 }
 
 std::span<const Route> job_run_routes() {

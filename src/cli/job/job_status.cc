@@ -165,7 +165,7 @@ private:
         context_.ui().warn(fmt::format(
             "The newest run, {}: {}. Its output: {} alloc logs -job {}",
             Doc(*newest)["ID"].text(),
-            run_result(context_, *newest),
+            run_result(context_, api_, *newest),
             context_.program(),
             id()
         ));

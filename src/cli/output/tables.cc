@@ -160,29 +160,6 @@ std::string node_table(
     return table_of(nodes, shown);
 }
 
-std::string run_result(const Context& context, Doc run) {
-    // An allocation that failed may have been made good by the next one of its group.
-    bool all_failed = false;
-    std::int64_t failed = 0;
-    for (const auto& [name, value] : run["JobSummary"]["Summary"].map()) {
-        const Doc group(value);
-        const std::int64_t bad = group["Failed"].integer() + group["Lost"].integer();
-        failed += bad;
-        all_failed = all_failed || (bad > 0 && group["Complete"].integer() == 0);
-    }
-    std::string word = "complete";
-    if (run["Stop"].flag()) {
-        word = "stopped";
-    } else if (run["Status"].text() != "dead") {
-        word = "not ended yet";
-    } else if (all_failed) {
-        word = "failed";
-    } else if (failed > 0) {
-        word = fmt::format("complete after {} failed", plural(failed, "allocation"));
-    }
-    return fmt::format("{}, submitted {}", word, context.ago(run["SubmitTime"]));
-}
-
 std::string launch_text(const Context& context, WallTime next) {
     constexpr std::int64_t kSecond = 1'000'000'000;
     const std::int64_t left = next.unix_ns / kSecond - context.env().now().unix_ns / kSecond;

@@ -64,10 +64,6 @@ std::string failed_groups(
     const Context& context, Doc failed, std::string_view indent, std::string_view between = "\n"
 );
 
-/// How a run of a periodic or parameterized job went, from its entry in the list of jobs: "failed",
-/// "complete", "running", with its age.
-std::string run_result(const Context& context, Doc run);
-
 /// "2026-11-24T06:00:00Z (1h2m3s from now)", to the second.
 std::string launch_text(const Context& context, WallTime next);
 

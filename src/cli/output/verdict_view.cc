@@ -98,6 +98,15 @@ bool tell_problem(const Context& context, Api& api, const std::string& job) {
     return true;
 }
 
+std::string run_result(const Context& context, Api& api, Doc run) {
+    const Value verdict = api.get({"job", run["ID"].text(), "verdict"}).value_or(Value());
+    return fmt::format(
+        "{}, submitted {}",
+        Doc(verdict)["Word"].text_or(run["Status"].text()),
+        context.ago(run["SubmitTime"])
+    );
+}
+
 void show_with_verdicts(
     const Context& context,
     Api& api,

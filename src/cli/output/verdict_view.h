@@ -18,6 +18,9 @@ void show_verdict(const Context& context, Api& api, std::string_view noun, const
 /// What is wrong with a job, on standard error; whether anything is.
 bool tell_problem(const Context& context, Api& api, const std::string& job);
 
+/// "failed, submitted 3h ago": how a run went, which is an entry of the list of jobs.
+std::string run_result(const Context& context, Api& api, Doc run);
+
 /// Prints the table that `make_table` makes of jobs or nodes, which get the field Verdict where it
 /// is to be shown, and then what needs attention among them.
 void show_with_verdicts(

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/uuid_prefix.h"
 #include "cli/output/tables.h"
+#include "cli/output/verdict_view.h"
 
 #include <algorithm>
 #include <set>
@@ -204,7 +205,10 @@ void choose_run(const Context& context, Api& api, FoundJob& job) {
         return Doc(run)["CreateIndex"].integer();
     }));
     context.ui().warn(fmt::format(
-        "The newest run of {}: {}, {}", job.id, newest["ID"].text(), run_result(context, newest)
+        "The newest run of {}: {}, {}",
+        job.id,
+        newest["ID"].text(),
+        run_result(context, api, newest)
     ));
     job.id = newest["ID"].text();
 }

@@ -8,6 +8,9 @@
 
 #include <algorithm>
 #include <map>
+#include <ranges>
+#include <set>
+#include <span>
 #include <tuple>
 
 namespace nl::cli {
@@ -87,6 +90,24 @@ std::string amounts(Doc use, std::string_view field, bool of_node) {
     return of_node ? fmt::format("{}/{}", both, use["Total"][field].integer()) : both;
 }
 
+/// Those of one name get their ids before it, where a narrow column does not cut them off.
+void tell_apart(std::span<std::vector<TopEntry>> parts) {
+    const auto key = [](const TopEntry& entry) {
+        return std::tuple(entry.kind, entry.namespace_, entry.name);
+    };
+    std::map<std::tuple<std::string, std::string, std::string>, std::set<std::string>> ids;
+    for (const TopEntry& entry : parts | std::views::join) {
+        ids[key(entry)].insert(entry.id);
+    }
+    for (TopEntry& entry : parts | std::views::join) {
+        if (ids[key(entry)].size() > 1 && entry.id != entry.name) {
+            const std::string id =
+                entry.kind == "node" ? short_id(entry.id, IdLength::Short) : entry.id;
+            entry.name = fmt::format("{} {}", id, entry.name);
+        }
+    }
+}
+
 std::int64_t sum_of_counts(Doc counts) {
     std::int64_t sum = 0;
     for (const auto& [word, count] : counts.map()) {
@@ -123,6 +144,7 @@ void TopScreen::update(const TopAnswers& answers) {
     }
     parts_[kJobs] = with_uses("job", answers.jobs, Doc(answers.usage)["Jobs"]);
     parts_[kNodes] = with_uses("node", answers.nodes, Doc(answers.usage)["Nodes"]);
+    tell_apart(parts_);
     problems_total_ = overview["ProblemsTotal"].integer();
     jobs_total_ = sum_of_counts(overview["Jobs"]);
     nodes_total_ = sum_of_counts(overview["Nodes"]);

@@ -2,6 +2,7 @@
 
 #include "model/allocation/task_event_words.h"
 #include "server/verdicts/cures.h"
+#include "server/verdicts/template_waits.h"
 
 #include <fmt/format.h>
 
@@ -76,6 +77,7 @@ Evidence task_failure(const AllocView& alloc, const std::string& name, const Tas
     out.since = has_failures(task) ? task.trouble->since : WallTime{alloc.modify_time()};
     out.last_error = has_failures(task) ? task.trouble->last_error : "";
     out.cure = cure_of_failure(out);
+    reword_template_wait(out, alloc.namespace_());
     name_task(alloc, out);
     return out;
 }
@@ -176,14 +178,20 @@ std::optional<TasksSeen> task_wait(
         return std::nullopt;
     } else if (const model::TaskEvent& last = task.events.back(); last.type == "Waiting") {
         out = {Tasks::Waiting, about_task(alloc, name, last.message)};
-    } else if (last.type == "Secrets" || last.type == "Vault" ||
-               (last.type == "Template" && last.message.starts_with("Missing: "))) {
-        constexpr std::string_view kMissing = "Missing: ";
-        const std::string what = last.type == "Template"
-                                     ? "a template lacks " + last.message.substr(kMissing.size())
-                                     : fmt::format("{}: {}", last.type, last.message);
-        out = {Tasks::Blocked, about_task(alloc, name, what)};
-        out.evidence.cure = cure_of_wait(out.evidence);
+    } else if (last.type == "Secrets" || last.type == "Vault") {
+        out = {Tasks::Blocked, about_task(alloc, name, last.type + ": " + last.message)};
+        out.evidence.cure = {
+            "secret-missing",
+            "Create the secret in Vault, and let the job's role read it. The task then starts by "
+            "itself.",
+            "alloc"
+        };
+    } else if (last.type == "Template") {
+        out = {Tasks::Blocked, about_task(alloc, name, last.message)};
+        if (!reword_template_wait(out.evidence, alloc.namespace_())) {
+            return std::nullopt;
+        }
+        out.evidence.cure.help += " The task then starts by itself.";
     } else if (last.type == "Volume") {
         // To attach one takes its time.
         const WallTime overdue = WallTime{alloc.create_time()} + model::kCalmTime;
@@ -291,6 +299,7 @@ Evidence failure_of(const state::Snapshot& state, const AllocView& alloc) {
             out.what = alloc.client_description();
         }
         out.cure = cure_of_failure(out);
+        reword_template_wait(out, alloc.namespace_());
     }
     out.since = WallTime{alloc.modify_time()};
     return out;

@@ -27,7 +27,7 @@ constexpr KnownCause kSaidByNodes[] = {
     {{"failed to pull", "no such image", "pulling "}, "image-missing", "Correct the image's name and tag, or give the task the registry's credentials in auth.", "alloc"},
     {{"executable file not found", "is not executable", "exec format error"}, "command-missing", "Correct the task's command, or put the program where the task finds it.", "alloc"},
     {{"artifact"}, "artifact-missing", "Correct the artifact's source and checksum, or let the node reach it.", "alloc"},
-    {{"secret \"", "missing: nomad.var", "missing: vault"}, "secret-missing", "Create the secret or correct its path, and let the job read it (nomad-lite var put, or in Vault).", "variables"},
+    {{"secret \""}, "secret-missing", "Create the secret or correct its path, and let the job read it (nomad-lite var put, or in Vault).", "variables"},
     {{"template"}, "template-broken", "Correct the template, or what it reads.", "alloc"},
     {{"max_run_duration"}, "too-slow", "Raise max_run_duration, or find in its logs what takes so long.", "logs"},
     {{"healthcheck:"}, "check-restarts", "Its check fails, so it is restarted: correct the check, or give it more grace in check_restart.", "logs"},
@@ -53,11 +53,6 @@ constexpr KnownCause kSaidByChecks[] = {
     {{"timeout", "timed out"}, "check-timeout", "Raise the check's timeout, or give the task more cpu if it is overloaded.", "logs"},
 };
 
-constexpr KnownCause kWaitedFor[] = {
-    {{"nomad.var", "secret \""}, "secret-missing", "Create the variable with nomad-lite var put, or correct its path. The task then starts by itself.", "variables"},
-    {{"vault"}, "secret-missing", "Create the secret in Vault, and let the job's role read it. The task then starts by itself.", "alloc"},
-};
-
 constexpr KnownCause kSaidByScheduler[] = {
     {{"quota"}, "quota-used-up", "Raise the namespace's quota, or stop something else in it.", ""},
     {{"enough memory"}, "no-memory", "Ask for less memory, stop something else, or add a node.", ""},
@@ -77,7 +72,7 @@ std::optional<Cure> known_cure(std::span<const KnownCause> causes, std::string_v
         if (std::ranges::any_of(known.words, [&](std::string_view word) {
                 return !word.empty() && lower.contains(word);
             })) {
-            return Cure{std::string(known.cause), known.help, known.action};
+            return Cure{std::string(known.cause), std::string(known.help), known.action};
         }
     }
     return std::nullopt;
@@ -109,11 +104,6 @@ Cure cure_of_check(const Evidence& check) {
     auto cure = known_cure(kSaidByTasks, check.last_error);
     cure = cure ? cure : known_cure(kSaidByChecks, check.what);
     return cure ? *cure : look_at_logs(check);
-}
-
-Cure cure_of_wait(const Evidence& wait) {
-    return known_cure(kWaitedFor, wait.what)
-        .value_or(Cure{"", "Provide what it waits for. The task then starts by itself.", "alloc"});
 }
 
 Cure cure_of_no_room(const Evidence& no_room) {

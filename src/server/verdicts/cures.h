@@ -9,7 +9,6 @@ namespace nl::server::verdicts {
 /// Each has an answer for what it does not recognise, too.
 Cure cure_of_failure(const Evidence& failure);
 Cure cure_of_check(const Evidence& check);
-Cure cure_of_wait(const Evidence& wait);
 Cure cure_of_no_room(const Evidence& no_room);
 
 }  // namespace nl::server::verdicts

@@ -10,15 +10,6 @@
 namespace nl::server::verdicts {
 namespace {
 
-/// A user's name as one word of a shell's command.
-std::string command_word(std::string_view name) {
-    const bool is_plain = std::ranges::all_of(name, [](char c) {
-        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
-               std::string_view("-_./").contains(c);
-    });
-    return is_plain ? std::string(name) : "'" + strings::replace_all(name, "'", "'\\''") + "'";
-}
-
 std::string filled(std::string_view text, const Evidence& e, const Whose& whose);
 
 std::string value_named(std::string_view name, const Evidence& e, const Whose& whose) {
@@ -31,6 +22,9 @@ std::string value_named(std::string_view name, const Evidence& e, const Whose& w
     }
     if (name == "cure") {
         return filled(e.cure.help, e, whose);
+    }
+    if (name == "argument") {
+        return e.cure.argument;
     }
     if (name == "version") {
         return fmt::format("{}", e.version.value_or(0));
@@ -93,6 +87,14 @@ model::Verdict verdict_of(const Ruling& ruling, const Evidence& evidence, const 
     out.job_version = evidence.version;
     out.run_id = evidence.run_id;
     return out;
+}
+
+std::string command_word(std::string_view name) {
+    const bool is_plain = std::ranges::all_of(name, [](char c) {
+        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+               std::string_view("-_./").contains(c);
+    });
+    return is_plain ? std::string(name) : "'" + strings::replace_all(name, "'", "'\\''") + "'";
 }
 
 WallTime earlier(WallTime a, WallTime b) {

@@ -19,8 +19,10 @@ struct Cure {
     /// "" leaves the row's.
     std::string cause{};
     /// {cure}. It may have names in braces itself.
-    std::string_view help{};
+    std::string help{};
     std::string_view action{};
+    /// {argument}: words of a command in `help`, already quoted.
+    std::string argument{};
 };
 
 struct Evidence {
@@ -50,6 +52,9 @@ struct Whose {
 };
 
 model::Verdict verdict_of(const Ruling& ruling, const Evidence& evidence, const Whose& whose);
+
+/// A user's name as one word of a shell's command.
+std::string command_word(std::string_view name);
 
 /// The earlier one, where zero is none.
 WallTime earlier(WallTime a, WallTime b);

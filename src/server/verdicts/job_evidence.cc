@@ -67,7 +67,7 @@ public:
                 count(alloc);
             }
         }
-        look_at_run(is_over);
+        look_at_run(is_over, is_current);
         if (is_current) {
             look_at_tasks();
             look_at_checks();
@@ -385,7 +385,7 @@ private:
         seen_.states.run = seen_.run.what.empty() ? Run::Succeeded : Run::Failed;
     }
 
-    void look_at_run(bool is_over) {
+    void look_at_run(bool is_over, bool is_current) {
         own_run_ = is_workflow_ ? state_.run_of_version(job_) : nullptr;
         if (own_run_ != nullptr) {
             look_at_workflow(*own_run_);
@@ -397,7 +397,7 @@ private:
         const auto failed = culprit();
         const bool ended_well = newest_ && !newest_->server_terminal() &&
                                 newest_->client_status() == AllocClientStatus::Complete;
-        if (seen_.states.kind == Kind::Service) {
+        if (seen_.states.kind == Kind::Service && is_current) {
             seen_.states.run = ended_well && !failed ? Run::Succeeded : Run::None;
         } else if (failed) {
             seen_.states.run = Run::Failed;

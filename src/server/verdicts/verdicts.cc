@@ -1,6 +1,8 @@
 #include "server/verdicts/verdicts.h"
 
 #include "base/check.h"
+#include "model/runs/steps.h"
+#include "server/nodes/connection_events.h"
 #include "server/verdicts/alloc_evidence.h"
 #include "server/verdicts/job_evidence.h"
 
@@ -30,6 +32,27 @@ model::Verdict judged_failure(const verdicts::Evidence& evidence, const verdicts
     return verdict_of(alone, evidence, whose);
 }
 
+std::string_view run_status_of(const verdicts::JobSeen& seen, const model::Job& job) {
+    using enum verdicts::Run;
+    switch (seen.states.run) {
+        case Succeeded:
+            return "complete";
+        case Failed:
+            return seen.run.cure.cause == "node-lost" && !model::is_workflow(job) ? "lost"
+                                                                                  : "failed";
+        case Stopped:
+            return "stopped";
+        case Going:
+        case Paused:
+        case Blocked:
+        case Failing:
+            return "running";
+        case None:
+            break;
+    }
+    return job.stop ? "stopped" : seen.states.life == verdicts::Life::Over ? "failed" : "";
+}
+
 verdicts::Contact contact_of(model::NodeStatus status) {
     switch (status) {
         case model::NodeStatus::Initializing:
@@ -50,8 +73,11 @@ model::Verdict job_verdict(const state::Snapshot& state, const model::Job& job, 
     return judged_job(verdicts::look_at_job(state, job, now, true), job);
 }
 
-model::Verdict past_run_verdict(const state::Snapshot& state, const model::Job& job, WallTime now) {
-    return judged_job(verdicts::look_at_job(state, job, now, false), job);
+RunVerdict run_verdict(
+    const state::Snapshot& state, const model::Job& job, WallTime now, bool is_current
+) {
+    const verdicts::JobSeen seen = verdicts::look_at_job(state, job, now, is_current);
+    return {judged_job(seen, job), run_status_of(seen, job)};
 }
 
 bool has_own_verdict(const state::Snapshot& state, const model::Job& job) {
@@ -93,6 +119,10 @@ model::Verdict node_verdict(const model::Node& node) {
     }
     if (states.contact == verdicts::Contact::Ready && !changed.is_zero()) {
         evidence.since = changed;
+    }
+    if (const model::NodeEvent* lost = lost_connection(node)) {
+        states.contact = verdicts::Contact::Lost;
+        evidence.since = lost->timestamp;
     }
     const verdicts::Ruling* ruling = verdicts::ruling_for(states);
     NL_ASSERT(ruling != nullptr);

@@ -9,6 +9,7 @@
 #include "state/snapshot.h"
 
 #include <span>
+#include <string_view>
 
 namespace nl::server {
 
@@ -17,8 +18,16 @@ inline constexpr Duration kRollbackShown = hours(24);
 
 /// Of a job as it is registered now. A run of a periodic or parameterized job is a job.
 model::Verdict job_verdict(const state::Snapshot& state, const model::Job& job, WallTime now);
-/// Of the run that an earlier version of a batch job was.
-model::Verdict past_run_verdict(const state::Snapshot& state, const model::Job& job, WallTime now);
+
+struct RunVerdict {
+    model::Verdict verdict;
+    /// The same in the words of model::JobRun; "" for one that goes on and has no steps.
+    std::string_view status;
+};
+/// Of a job as a run. Not `is_current`: of the run that an earlier version of it was.
+RunVerdict run_verdict(
+    const state::Snapshot& state, const model::Job& job, WallTime now, bool is_current
+);
 
 /// Whether lists and counts of verdicts name the job: a run is told of by its parent while there is
 /// one.

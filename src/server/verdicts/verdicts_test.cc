@@ -212,5 +212,55 @@ TEST_F(OneAllocation, OlderNodesKeepNoRecordAndTheirCrashesAreToldAllTheSame) {
     EXPECT_EQ(verdict_in({}).reason, "its allocation failed: exit code 7");
 }
 
+TEST_F(OneAllocation, WhatATemplateWaitsForIsToldInPlainWords) {
+    struct Case {
+        std::string missing;
+        std::string reason;
+        std::string help;
+    };
+    const std::vector<Case> cases{
+        {"nomad.var.block(shop/db@default.global)",
+         "the variable \"shop/db\" does not exist",
+         "\"nomad-lite var put shop/db KEY=VALUE\""},
+        {"nomad.var.block(db@prod.eu)",
+         "the variable \"db\" of namespace \"prod\" does not exist",
+         "var put -namespace=prod db KEY"},
+        {"nomad.var.block(db@default.global): Permission denied. No, never",
+         "the variable \"db\" cannot be had: Permission denied. No, never",
+         "nomad/jobs/web"},
+        {"nomad.var.get(db@default.global)",
+         "the variable \"db\" is not known yet",
+         "reaches the servers"},
+        {"nomad.var.list(shop/@default.global)",
+         "the list of variables below \"shop/\" is empty",
+         "var put shop/NAME"},
+        {"kv.block(a {b}, c)", "the key \"a {b}, c\" does not exist", "consul/kv/'a {b}, c' value="
+        },
+        {"kv.list(app), nomad.service(db), nomad.services, and 2 more",
+         "the list of keys below \"app\" is empty; the service \"db\" is not known yet; the list "
+         "of services is not known yet; and 2 more",
+         "consul/kv/app/NAME"},
+        {"health.service(db@far): no such place",
+         "the service \"db@far\" cannot be had: no such place",
+         "Correct what the template"},
+        {"catalog.nodes()", "the list of nodes is not known yet", "reaches the servers"},
+        {"vault.read(kv/db): no secret is there",
+         "the secret \"kv/db\" in Vault cannot be had: no secret is there",
+         "Create it in Vault"},
+        {"vault.pki(pki/issue/web)",
+         "the certificate from \"pki/issue/web\" in Vault is not known yet",
+         "reach Vault"},
+        {"file(local/a)", "the file \"local/a\" has not been read yet", "Put a file"},
+    };
+    task_.state = "pending";
+    for (const Case& one : cases) {
+        task_.events = {{.type = "Template", .message = "Missing: " + one.missing}};
+        report();
+        const model::Verdict verdict = verdict_in({});
+        EXPECT_EQ(verdict.reason, "a template waits: " + one.reason);
+        EXPECT_TRUE(verdict.help.contains(one.help)) << verdict.help;
+    }
+}
+
 }  // namespace
 }  // namespace nl::server::verdicts

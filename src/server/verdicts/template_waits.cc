@@ -1,0 +1,136 @@
+#include "server/verdicts/template_waits.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::server::verdicts {
+namespace {
+
+struct WaitCure {
+    std::string_view cause;
+    std::string_view help;
+    std::string_view action;
+};
+
+/// One sort of thing that a template can wait for. In `noun`, {} is its name.
+struct Awaitable {
+    /// As client/templates writes it.
+    std::string_view call;
+    std::string_view noun;
+    /// What it means if the node tells no error.
+    std::string_view state;
+    WaitCure cure;
+};
+
+// clang-format off
+constexpr WaitCure kCreateVariable{"secret-missing", "Create it with \"nomad-lite var put {argument} KEY=VALUE\", or correct its path in the template.", "variables"};
+constexpr WaitCure kCreateVariables{"secret-missing", "Create one with \"nomad-lite var put {argument}/NAME KEY=VALUE\", or correct the path in the template.", "variables"};
+constexpr WaitCure kCreateKey{"key-missing", "Create it with \"nomad-lite var put -namespace=default consul/kv/{argument} value=VALUE\", or correct its name in the template.", "alloc"};
+constexpr WaitCure kCreateKeys{"key-missing", "Create one with \"nomad-lite var put -namespace=default consul/kv/{argument}/NAME value=VALUE\", or correct the path in the template.", "alloc"};
+constexpr WaitCure kCreateSecret{"secret-missing", "Create it in Vault or correct its path, and let the job's role read it.", "alloc"};
+constexpr WaitCure kAllowInVault{"secret-missing", "Correct its path, and let the node reach Vault and the job's role use that path.", "alloc"};
+constexpr WaitCure kProvideFile{"file-missing", "Put a file that can be read there, or correct its path in the template.", "alloc"};
+constexpr WaitCure kReachServers{"no-answer", "Look whether its node reaches the servers, and they have a leader.", "alloc"};
+constexpr WaitCure kAllowByPolicy{"permission-denied", "Let the job read it with a policy (nomad-lite acl policy apply -job). Without one, it reads only its own variables, at nomad/jobs/{job}.", "variables"};
+constexpr WaitCure kCorrectTemplate{"template-waits", "Correct what the template asks for.", "alloc"};
+
+constexpr std::string_view kUnanswered = "is not known yet";
+
+constexpr Awaitable kAwaitables[] = {
+    {"nomad.var.block(", "the variable {}", "does not exist", kCreateVariable},
+    {"nomad.var.get(", "the variable {}", kUnanswered, kReachServers},
+    {"nomad.var.list(", "the list of variables below {}", "is empty", kCreateVariables},
+    {"nomad.service(", "the service {}", kUnanswered, kReachServers},
+    {"nomad.services", "the list of services", kUnanswered, kReachServers},
+    {"kv.block(", "the key {}", "does not exist", kCreateKey},
+    {"kv.get(", "the key {}", kUnanswered, kReachServers},
+    {"kv.list(", "the list of keys below {}", "is empty", kCreateKeys},
+    {"health.service(", "the service {}", kUnanswered, kReachServers},
+    {"catalog.services", "the list of services", kUnanswered, kReachServers},
+    {"catalog.node(", "the node {}", kUnanswered, kReachServers},
+    {"catalog.nodes", "the list of nodes", kUnanswered, kReachServers},
+    {"catalog.", "the catalogue", kUnanswered, kReachServers},
+    {"vault.read(", "the secret {} in Vault", kUnanswered, kCreateSecret},
+    {"vault.list(", "the list of secrets below {} in Vault", kUnanswered, kAllowInVault},
+    {"vault.write(", "the answer of Vault at {}", kUnanswered, kAllowInVault},
+    {"vault.pki(", "the certificate from {} in Vault", kUnanswered, kAllowInVault},
+    {"file(", "the file {}", "has not been read yet", kProvideFile},
+};
+// clang-format on
+
+const Awaitable* awaitable_at(std::string_view text) {
+    const auto* found = std::ranges::find_if(kAwaitables, [&](const Awaitable& one) {
+        return text.starts_with(one.call);
+    });
+    return found == std::end(kAwaitables) ? nullptr : found;
+}
+
+/// Of the list's first entry. Names and errors may have commas themselves.
+std::size_t awaited_length(std::string_view list) {
+    std::size_t end = list.find(", ");
+    while (end != list.npos && awaitable_at(list.substr(end + 2)) == nullptr &&
+           !(list.substr(end).starts_with(", and ") && list.ends_with(" more"))) {
+        end = list.find(", ", end + 2);
+    }
+    return std::min(end, list.size());
+}
+
+/// `entry` is "call(name)" or "call(name): error".
+Evidence awaited_in_words(const Awaitable& sort, std::string_view entry, std::string_view own_ns) {
+    const std::size_t open = std::min(entry.find('('), entry.size() - 1);
+    const std::size_t told = entry.find("): ");
+    const std::string_view error = told == entry.npos ? "" : entry.substr(told + 3);
+    std::string_view name = entry.substr(0, told).substr(open + 1);
+    name.remove_suffix(told == entry.npos && name.ends_with(')') ? 1 : 0);
+    std::string_view ns = own_ns;
+    if (const std::size_t at = name.rfind('@'); at != name.npos && entry.starts_with("nomad.var")) {
+        ns = name.substr(at + 1, name.find('.', at) - at - 1);
+        name = name.substr(0, at);
+    }
+    const bool is_vault = entry.starts_with("vault.");
+    Evidence out;
+    out.what = fmt::format(
+        "{}{} {}{}",
+        fmt::format(fmt::runtime(sort.noun), fmt::format("\"{}\"", name)),
+        ns == own_ns ? "" : fmt::format(" of namespace \"{}\"", ns),
+        error.empty() ? sort.state : "cannot be had: ",
+        error
+    );
+    const WaitCure& cure = error.empty() || is_vault                ? sort.cure
+                           : error.starts_with("Permission denied") ? kAllowByPolicy
+                                                                    : kCorrectTemplate;
+    out.cure = {std::string(cure.cause), std::string(cure.help), cure.action};
+    name.remove_suffix(name.ends_with('/') ? 1 : 0);
+    const bool needs_flag = entry.starts_with("nomad.var") && ns != "default";
+    out.cure.argument =
+        (needs_flag ? "-namespace=" + command_word(ns) + " " : "") + command_word(name);
+    return out;
+}
+
+}  // namespace
+
+bool reword_template_wait(Evidence& evidence, std::string_view ns) {
+    constexpr std::string_view kMissing = "Missing: ";
+    const std::string said = evidence.what;
+    const std::size_t begin = said.find(kMissing);
+    std::string_view list =
+        begin == said.npos ? "" : std::string_view(said).substr(begin + kMissing.size());
+    if (awaitable_at(list) == nullptr) {
+        return false;
+    }
+    evidence.what = said.substr(0, begin) + "a template waits: ";
+    for (bool is_first = true; const Awaitable* sort = awaitable_at(list); is_first = false) {
+        const std::size_t length = awaited_length(list);
+        Evidence one = awaited_in_words(*sort, list.substr(0, length), ns);
+        evidence.what += (is_first ? "" : "; ") + one.what;
+        if (is_first) {
+            evidence.cure = std::move(one.cure);
+        }
+        list.remove_prefix(std::min(length + 2, list.size()));
+    }
+    evidence.what += list.empty() ? "" : fmt::format("; {}", list);
+    return true;
+}
+
+}  // namespace nl::server::verdicts
