@@ -5,10 +5,12 @@
 #include "io/internal/grpc_support.h"
 #include "io/peer/inbound.h"
 #include "io/peer/shared_port.h"
+#include "io/session/session_server.h"
 #include "io/turns.h"
 #include "nomad_lite.grpc.pb.h"
 
 #include <grpcpp/resource_quota.h>
+#include <unistd.h>
 
 #include <chrono>
 #include <deque>
@@ -518,6 +520,7 @@ public:
         NL_TRY(const auto credentials, make_server_credentials(options_.tls));
         if (!options_.tls || options_.tls->live) {
             NL_TRY(peers_, peer::Inbound::create(handlers_, options_.tls));
+            NL_TRY(sessions_, SessionServer::create(handlers_, options_.tls));
         }
         hold_callback_threads();
         ::grpc::ServerBuilder builder;
@@ -554,8 +557,14 @@ public:
         port_->accept(
             {.on_peer =
                  [this](int fd, peer::Purpose purpose) {
-                     // gRPC tells the caller, by closing, that it is to speak gRPC.
-                     peers_ ? peers_->accept(fd, purpose) : give_to_grpc(fd);
+                     if (!peers_) {
+                         // gRPC tells the caller, by closing, that it is to speak gRPC.
+                         give_to_grpc(fd);
+                     } else if (purpose == peer::Purpose::Session) {
+                         sessions_->accept(fd);
+                     } else {
+                         peers_->accept(fd, purpose);
+                     }
                  },
              .on_other = [this](int fd) { give_to_grpc(fd); }}
         );
@@ -573,6 +582,7 @@ public:
         port_->close();
         if (peers_) {
             peers_->stop(grace);
+            sessions_->stop();
         }
         open_.end_all();
         server_->Shutdown(give_up);
@@ -582,6 +592,10 @@ public:
 
 private:
     void give_to_grpc(int fd) {
+        if (!check_room_for_node(fd)) {
+            ::close(fd);
+            return;
+        }
         ::grpc::experimental::ExternalConnectionAcceptor::NewConnectionParameters connection;
         connection.fd = fd;
         acceptor_->HandleNewConnection(&connection);
@@ -594,7 +608,9 @@ private:
     NodeService node_{handlers_, open_};
     std::vector<std::unique_ptr<::grpc::Service>> batch_queue_;
     std::unique_ptr<peer::SharedPort> port_;
+    /// Both or none.
     std::unique_ptr<peer::Inbound> peers_;
+    std::unique_ptr<SessionServer> sessions_;
     std::unique_ptr<::grpc::experimental::ExternalConnectionAcceptor> acceptor_;
     std::mutex stop_mutex_;
     std::unique_ptr<::grpc::Server> server_;

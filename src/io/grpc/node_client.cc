@@ -1,7 +1,10 @@
 #include "io/grpc/node_client.h"
 
 #include "base/check.h"
-#include "io/internal/client_stream.h"
+#include "io/clock.h"
+#include "io/entropy.h"
+#include "io/session/retry_pace.h"
+#include "io/session/session_stream.h"
 
 #include <algorithm>
 #include <condition_variable>
@@ -12,39 +15,28 @@ namespace nl::io {
 
 namespace {
 
-/// The state outlives the client until the last stream and timer have ended.
+/// The state outlives the client until its stream has ended.
 class Session : public std::enable_shared_from_this<Session> {
 public:
-    Session(
-        std::shared_ptr<const ChannelSettings> settings,
-        std::vector<std::string> servers,
-        NodeClient::Handlers handlers,
-        std::shared_ptr<SharedConnections> shared
-    )
-        : settings_(std::move(settings)),
-          shared_(std::move(shared)),
-          servers_(std::move(servers)),
-          handlers_(std::move(handlers)) {}
+    Session(SessionRoute route, std::vector<std::string> servers, NodeClient::Handlers handlers)
+        : route_(std::move(route)), servers_(std::move(servers)), handlers_(std::move(handlers)) {}
 
     void connect() {
         const std::lock_guard lock(mutex_);
-        if (is_stopped_) {
+        if (is_stopped_ || is_busy_) {
             return;
         }
         if (servers_.empty()) {
-            retry_after(NodeClient::kRetryMaxMs);
+            retry_after(RetryPace::kWaitMax);
             return;
         }
         is_chosen_ = false;
         server_ = servers_[next_ % servers_.size()];
-        ++busy_;
+        is_busy_ = true;
         const auto self = shared_from_this();
-        stream_ = ClientStream::open(
-            settings_,
-            {.address = server_,
-             .service = ClientStream::Service::Session,
-             .is_patient = false,
-             .shared = shared_},
+        stream_ = open_session(
+            route_,
+            server_,
             {.on_open = [self] { self->on_open(); },
              .on_frame =
                  [self](Frame frame) {
@@ -52,7 +44,11 @@ public:
                          self->handlers_.on_frame(std::move(frame));
                      }
                  },
-             .on_end = [self](const Error& error) { self->on_end(error); }}
+             .on_end = [self](const Error& error) { self->on_end(error); }},
+            [self](std::uint64_t sessions) {
+                const std::lock_guard served(self->mutex_);
+                self->pace_.served(sessions);
+            }
         );
     }
 
@@ -92,8 +88,8 @@ public:
         is_chosen_ = true;
         if (stream_) {
             stream_->cancel();
-        } else if (retry_) {
-            retry_->cancel();
+        } else {
+            retry_after(Duration{});
         }
     }
     std::string connected_to() const {
@@ -106,10 +102,8 @@ public:
         if (stream_) {
             stream_->cancel();
         }
-        if (retry_) {
-            retry_->cancel();
-        }
-        quiet_.wait(lock, [&] { return busy_ == 0; });
+        node_reactor().cancel(retry_);
+        quiet_.wait(lock, [&] { return !is_busy_; });
         handlers_ = {};
     }
 
@@ -119,7 +113,7 @@ private:
         {
             const std::lock_guard lock(mutex_);
             is_up_ = true;
-            delay_ms_ = NodeClient::kRetryMinMs;
+            pace_.reached();
             server = server_;
             if (is_stopped_) {
                 return;
@@ -146,31 +140,27 @@ private:
         const std::lock_guard lock(mutex_);
         if (!is_stopped_) {
             if (std::exchange(is_chosen_, false)) {
-                retry_after(0);
+                retry_after(Duration{});
             } else {
                 ++next_;
-                retry_after(delay_ms_);
-                delay_ms_ = std::min(delay_ms_ * 2, NodeClient::kRetryMaxMs);
+                retry_after(pace_.next_wait(servers_.size()));
             }
         }
-        --busy_;
+        is_busy_ = false;
         quiet_.notify_all();
     }
 
-    void retry_after(std::int64_t ms) {
-        ++busy_;
-        const auto self = shared_from_this();
-        retry_ = call_later(ms, [self](bool) {
-            // Cancelled means chosen or stopped; connect() knows which.
-            self->connect();
-            const std::lock_guard lock(self->mutex_);
-            --self->busy_;
-            self->quiet_.notify_all();
+    /// With mutex_ held. In place of a try that waits already.
+    void retry_after(Duration wait) {
+        node_reactor().cancel(retry_);
+        retry_ = node_reactor().run_at(now() + wait, [weak = weak_from_this()] {
+            if (const auto self = weak.lock()) {
+                self->connect();
+            }
         });
     }
 
-    std::shared_ptr<const ChannelSettings> settings_;
-    std::shared_ptr<SharedConnections> shared_;
+    const SessionRoute route_;
 
     mutable std::mutex mutex_;
     std::condition_variable quiet_;
@@ -179,9 +169,10 @@ private:
     std::size_t next_{0};
     std::string server_;
     std::shared_ptr<ClientStream> stream_;
-    std::shared_ptr<DelayedCall> retry_;
-    std::int64_t delay_ms_{NodeClient::kRetryMinMs};
-    std::size_t busy_{0};
+    peer::Reactor::TimerId retry_{0};
+    RetryPace pace_{random_seed()};
+    /// From the beginning of a try until its end has been told.
+    bool is_busy_{false};
     bool is_up_{false};
     bool is_chosen_{false};
     bool is_stopped_{false};
@@ -209,13 +200,16 @@ private:
 }  // namespace
 
 Result<std::unique_ptr<NodeClient>> NodeClient::start(Options options, Handlers handlers) {
-    NL_TRY(auto settings, make_channel_settings(options.tls));
-    return std::make_unique<NodeConnection>(std::make_shared<Session>(
-        std::move(settings),
-        std::move(options.servers),
-        std::move(handlers),
-        std::move(options.shared)
-    ));
+    SessionRoute route;
+    NL_TRY(route.settings, make_channel_settings(options.tls));
+    route.shared = std::move(options.shared);
+    route.is_grpc_only = route.shared != nullptr || (options.tls && !options.tls->live);
+    if (options.tls && !route.is_grpc_only) {
+        NL_TRY(route.tls, peer::TlsIdentity::open(*options.tls));
+    }
+    return std::make_unique<NodeConnection>(
+        std::make_shared<Session>(std::move(route), std::move(options.servers), std::move(handlers))
+    );
 }
 
 }  // namespace nl::io

@@ -2,7 +2,8 @@
 // The node's end of its one stream to the servers (Node.Session). It keeps a session open with one
 // of the servers given, tries the next when one breaks or refuses, and says so; what to send after
 // a connect (who the node is, what it holds) is the owner's business. Any thread; handlers come on
-// gRPC's threads, one after another, and must not block.
+// the session's thread or gRPC's, one after another, and must not block. How it travels:
+// io/session/session_stream.h; how long it waits between tries: io/session/retry_pace.h.
 
 #include "base/error.h"
 #include "base/time.h"
@@ -26,9 +27,6 @@ std::shared_ptr<SharedConnections> share_connections();
 
 class NodeClient {
 public:
-    /// Between tries, doubling from the least to the most; a try goes to the next server.
-    static constexpr std::int64_t kRetryMinMs = 50;
-    static constexpr std::int64_t kRetryMaxMs = 1'000;
     static constexpr std::size_t kBacklogBytesMax = 64 * 1024 * 1024;
 
     struct Options {

@@ -25,10 +25,13 @@ const Error& closed_by_peer() {
 
 }  // namespace
 
-Connection::Connection(Reactor& reactor, std::unique_ptr<Stream> stream, Handlers handlers)
+Connection::Connection(
+    Reactor& reactor, std::unique_ptr<Stream> stream, Handlers handlers, int asks_after_seconds
+)
     : reactor_(reactor),
       stream_(std::move(stream)),
-      handlers_(std::make_shared<const Handlers>(std::move(handlers))) {}
+      handlers_(std::make_shared<const Handlers>(std::move(handlers))),
+      asks_after_seconds_(asks_after_seconds) {}
 Connection::~Connection() = default;
 
 void Connection::start() {
@@ -221,9 +224,9 @@ void Connection::watch_silence() {
         }
         if (self->is_alive_.exchange(false, std::memory_order_relaxed)) {
             self->quiet_seconds_ = 0;
-        } else if (++self->quiet_seconds_ == kQuietSeconds) {
+        } else if (++self->quiet_seconds_ == self->asks_after_seconds_) {
             self->send({.type = FrameType::Ping});
-        } else if (self->quiet_seconds_ > 2 * kQuietSeconds) {
+        } else if (self->quiet_seconds_ > 2 * self->asks_after_seconds_) {
             self->end({ErrorCode::Unavailable, "the other side does not answer"});
             return;
         }

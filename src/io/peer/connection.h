@@ -33,7 +33,12 @@ public:
         std::function<void(const Error&)> on_end;
     };
 
-    Connection(Reactor& reactor, std::unique_ptr<Stream> stream, Handlers handlers);
+    Connection(
+        Reactor& reactor,
+        std::unique_ptr<Stream> stream,
+        Handlers handlers,
+        int asks_after_seconds = kQuietSeconds
+    );
     ~Connection() override;
 
     /// Before anything else.
@@ -83,6 +88,7 @@ private:
     Reactor::TimerId timer_{0};
     bool has_ended_{false};
     int quiet_seconds_{0};
+    const int asks_after_seconds_;
 
     /// The other side was heard, or took bytes, since the last look.
     std::atomic<bool> is_alive_{true};

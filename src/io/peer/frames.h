@@ -19,7 +19,7 @@ namespace nl::io::peer {
 /// byte says what the connection is for. The answering side begins with the same ones.
 inline constexpr std::string_view kMagic = "\xe4nlpeer";
 inline constexpr std::size_t kPreambleBytes = kMagic.size() + 1;
-enum class Purpose : char { Calls = 'c', Messages = 'm' };
+enum class Purpose : char { Calls = 'c', Messages = 'm', Session = 'n' };
 std::string preamble(Purpose purpose);
 
 enum class FrameType : std::uint8_t {

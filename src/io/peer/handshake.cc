@@ -341,7 +341,7 @@ private:
             ));
             return false;
         }
-        const Hello own{.version = std::min(hello.version, kVersion)};
+        const Hello own{.version = std::min(hello.version, kVersion), .channel = hello.channel};
         return write_all(first + hello_frame({.type = FrameType::Hello, .head = encode_head(own)}))
             .has_value();
     }

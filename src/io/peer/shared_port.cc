@@ -1,6 +1,7 @@
 #include "io/peer/shared_port.h"
 
 #include "io/clock.h"
+#include "io/open_files.h"
 #include "io/peer/reactor.h"
 #include "io/peer/resolve.h"
 
@@ -15,6 +16,7 @@
 #include <chrono>
 #include <cstring>
 #include <map>
+#include <set>
 #include <thread>
 #include <utility>
 
@@ -22,7 +24,10 @@ namespace nl::io::peer {
 
 namespace {
 
-constexpr int kListenBacklog = 1'024;
+/// The system lowers it to net.core.somaxconn. Who finds the queue full tries again a second later.
+constexpr int kListenBacklog = 16'384;
+/// Accepted in a row. Then those are heard, or a burst would push them out of kSilentMax.
+constexpr int kAcceptsAtOnce = 32;
 constexpr std::chrono::milliseconds kPortPause{50};
 /// After the system had no descriptor or memory for a connection.
 constexpr Duration kAcceptPause = milliseconds(100);
@@ -127,8 +132,16 @@ private:
     };
 
     void accept_all(int listener) {
-        while (!is_over_) {
+        for (int n = 0; !is_over_; ++n) {
+            if (n == kAcceptsAtOnce) {
+                accept_later(listener, Duration{});
+                return;
+            }
             const int fd = ::accept4(listener, nullptr, nullptr, SOCK_CLOEXEC | SOCK_NONBLOCK);
+            if (fd >= 0 && make_file_room(fd) == FileRoom::None) {
+                ::close(fd);
+                continue;
+            }
             if (fd >= 0) {
                 // gRPC sets it only on sockets that it accepts itself: without it each small frame
                 // to a node would wait 40 ms for the acknowledgement of the one before.
@@ -141,14 +154,26 @@ private:
                 return;
             }
             if (errno == EMFILE || errno == ENFILE || errno == ENOBUFS || errno == ENOMEM) {
-                // Who waits is not told of again.
-                Reactor::calls().run_at(now() + kAcceptPause, [weak = weak_from_this(), listener] {
-                    if (const auto self = weak.lock()) {
-                        self->accept_all(listener);
-                    }
-                });
+                accept_later(listener, kAcceptPause);
                 return;
             }
+        }
+    }
+    /// Who waits is not told of again. One such turn is under way for a listener at most.
+    void accept_later(int listener, Duration pause) {
+        if (!put_off_.insert(listener).second) {
+            return;
+        }
+        Reactor::Task again = [weak = weak_from_this(), listener] {
+            if (const auto self = weak.lock()) {
+                self->put_off_.erase(listener);
+                self->accept_all(listener);
+            }
+        };
+        if (pause == Duration{}) {
+            Reactor::calls().post(std::move(again));
+        } else {
+            Reactor::calls().run_at(now() + pause, std::move(again));
         }
     }
     void take(int fd) {
@@ -188,8 +213,9 @@ private:
         }
         forget(found);
         if (is_peer) {
-            const bool is_messages = first.back() == static_cast<char>(Purpose::Messages);
-            handlers_.on_peer(fd, is_messages ? Purpose::Messages : Purpose::Calls);
+            const auto said = static_cast<Purpose>(first.back());
+            const bool is_known = said == Purpose::Messages || said == Purpose::Session;
+            handlers_.on_peer(fd, is_known ? said : Purpose::Calls);
         } else {
             handlers_.on_other(fd);
         }
@@ -211,6 +237,7 @@ private:
     Handlers handlers_;
     std::vector<std::pair<int, Reactor::WatchId>> gates_;
     std::map<std::uint64_t, std::shared_ptr<Silent>> silent_;
+    std::set<int> put_off_;
     std::uint64_t next_{1};
     bool is_over_{false};
 };

@@ -105,8 +105,11 @@ public:
         BIO_set_data(bio, reinterpret_cast<void*>(static_cast<std::intptr_t>(fd)));
         BIO_set_init(bio, 1);
         SSL_set_bio(ssl_.get(), bio, bio);
+        // An idle connection would otherwise keep two buffers of 16 KiB.
         SSL_set_mode(
-            ssl_.get(), SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER
+            ssl_.get(),
+            SSL_MODE_ENABLE_PARTIAL_WRITE | SSL_MODE_ACCEPT_MOVING_WRITE_BUFFER |
+                SSL_MODE_RELEASE_BUFFERS
         );
     }
 

@@ -1,0 +1,33 @@
+#include "io/session/retry_pace.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::io {
+
+void RetryPace::served(std::uint64_t sessions) {
+    constexpr auto kNodesMax =
+        static_cast<std::uint64_t>(kNodesPerSecond * (kSpreadMax.ns / seconds(1).ns));
+    // A new leader has few sessions at first, so a lower number is believed only step by step.
+    nodes_ = std::max(std::min(sessions, kNodesMax), nodes_ * 15 / 16);
+    failures_ = 0;
+}
+
+Duration RetryPace::next_wait(std::size_t servers) {
+    // Nodes that have never been served do not know how many they are.
+    constexpr Duration kSpreadPerRound = milliseconds(10);
+    const Duration wait = std::exchange(wait_, std::min(wait_ * 2, kWaitMax));
+    const std::uint64_t round = std::max<std::uint64_t>(servers, 1);
+    const std::uint64_t failed = failures_++;
+    // Within a round the node only looks for the leader.
+    if (failed % round != 0) {
+        return wait;
+    }
+    const Duration spread = std::max(
+        seconds(1) * static_cast<std::int64_t>(nodes_) / kNodesPerSecond,
+        std::min(kSpreadPerRound * static_cast<std::int64_t>(failed / round), kWaitMax)
+    );
+    return wait + Duration{rng_.between(0, spread.ns)};
+}
+
+}  // namespace nl::io

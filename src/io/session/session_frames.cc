@@ -1,0 +1,35 @@
+#include "io/session/session_frames.h"
+
+#include <utility>
+
+namespace nl::io {
+
+bool send_in_session(
+    peer::Connection& connection, Frame frame, std::uint64_t sessions, std::size_t backlog_max
+) {
+    const std::size_t waits = connection.queued_bytes();
+    const bool fits = frame.data.size() <= peer::kBodyBytesMax;
+    if (!fits || (waits > 0 && waits + frame.data.size() > backlog_max)) {
+        // Never at once: the sender may hold locks that the end of the session takes.
+        connection.reactor().post([ended = connection.shared_from_this(), fits] {
+            ended->close(
+                fits ? Error{ErrorCode::ResourceExhausted, "the other side reads too slowly"}
+                     : Error{ErrorCode::TooLarge, "a frame of a session is over 64 MiB"}
+            );
+        });
+        return false;
+    }
+    return connection.send(
+        {.type = peer::FrameType::Message,
+         .id = sessions,
+         .head = peer::encode_head(peer::AnswerHead{.kind = std::move(frame.kind), .id = frame.id}),
+         .body = std::move(frame.data)}
+    );
+}
+
+Result<Frame> read_in_session(peer::PeerFrame frame) {
+    NL_TRY(auto head, peer::decode_answer(frame.head));
+    return Frame{std::move(head.kind), head.id, std::move(frame.body)};
+}
+
+}  // namespace nl::io
