@@ -44,6 +44,12 @@ void move_all(std::vector<T>& to, std::vector<T>& from) {
     from.clear();
 }
 
+/// `sessions` is in order.
+void erase_session(std::vector<SessionId>& sessions, SessionId session) {
+    const auto [first, last] = std::ranges::equal_range(sessions, session);
+    sessions.erase(first, last);
+}
+
 }  // namespace
 
 void LeaderEffects::append(LeaderEffects&& other) {
@@ -659,10 +665,10 @@ LeaderEffects Leader::on(LeaderEvent event, Instant now, WallTime wall) {
                 if (duties_ == nullptr) {
                     not_leading(e.session);
                 } else {
-                    sessions_.push_back(e.session);
+                    sessions_.insert(std::ranges::upper_bound(sessions_, e.session), e.session);
                 }
             },
-            [&](NodeClosed& e) { std::erase(sessions_, e.session); },
+            [&](NodeClosed& e) { erase_session(sessions_, e.session); },
             [&](CallOpen& e) {
                 if (duties_ == nullptr) {
                     effects.call_finished.push_back(
@@ -684,7 +690,7 @@ LeaderEffects Leader::on(LeaderEvent event, Instant now, WallTime wall) {
         effects.append(std::exchange(duties_->out, {}));
     }
     for (const NodeRefuse& refused : effects.refuse) {
-        std::erase(sessions_, refused.session);
+        erase_session(sessions_, refused.session);
     }
     for (const CallFinished& finished : effects.call_finished) {
         calls_.erase(finished.call);

@@ -16,7 +16,10 @@ void Heartbeats::set(const Uuid& node, Instant deadline) {
 }
 
 void Heartbeats::expect(const Uuid& node, Instant now) {
-    set(node, now + options_.failover_ttl);
+    // In a large cluster the time that a node was told may be longer, and it keeps to that.
+    const auto known = deadlines_.find(node);
+    set(node,
+        std::max(now + options_.failover_ttl, known == deadlines_.end() ? now : known->second));
 }
 
 Duration Heartbeats::heard(const Uuid& node, Instant now) {

@@ -37,6 +37,27 @@ bool gains_csi_plugin(const model::Node& known, const model::Node& said) {
     });
 }
 
+/// Whether the state holds all that the report says. After every reconnect a node reports all its
+/// allocations, and after a change of leader every node does.
+bool is_old_news(const model::AllocStatus& report, const state::Snapshot& snapshot) {
+    const auto alloc = snapshot.alloc(report.alloc_id);
+    if (!alloc || alloc->client_status() != report.client_status ||
+        alloc->client_description() != report.client_description || !report.values.empty() ||
+        report.rollout || alloc->details().rollout) {
+        return false;
+    }
+    // The first report of a node that had been given up is news in itself.
+    const model::Node* node = snapshot.node(alloc->node_id());
+    if (node == nullptr || node->status != model::NodeStatus::Ready ||
+        node->last_missed_heartbeat_index > node->last_alloc_update_index) {
+        return false;
+    }
+    const bool tells_health = report.deployment_status && report.deployment_status->healthy;
+    return (!tells_health || report.deployment_status->healthy == alloc->healthy()) &&
+           (!report.network_status || report.network_status == alloc->details().network_status) &&
+           report.task_states == alloc->task_states();
+}
+
 ErrorCode code_of(std::uint64_t wire) {
     return wire == 0 || wire > static_cast<std::uint64_t>(ErrorCode::Internal) + 1
                ? ErrorCode::Internal
@@ -379,6 +400,10 @@ void NodeStreams::flush_reports(const Now& at) {
 void NodeStreams::propose_reports(const Now& at) {
     state::commands::AllocClientUpdate command;
     std::vector<std::pair<SessionId, std::uint64_t>> told;
+    // A node's former session may have left a report that the state does not have yet: in a command
+    // on its way, or earlier in this one.
+    bool is_state_whole = reports_out_.empty();
+    std::set<Uuid> reporting;
     while (!reports_waiting_.empty()) {
         ReportBatch& next = reports_waiting_.front();
         if (!command.reports.empty() &&
@@ -386,6 +411,15 @@ void NodeStreams::propose_reports(const Now& at) {
             break;
         }
         reports_held_ -= next.reports.size();
+        const auto first =
+            next.reports.empty() ? std::nullopt : at.snapshot.alloc(next.reports.front().alloc_id);
+        if (is_state_whole && first && reporting.insert(first->node_id()).second) {
+            std::erase_if(next.reports, [&](const model::AllocStatus& report) {
+                return is_old_news(report, at.snapshot);
+            });
+        } else if (!first && !next.reports.empty()) {
+            is_state_whole = false;
+        }
         if (next.reports.empty()) {
             // Nothing the state needs to know.
             acknowledge(next.session, next.sequence);

@@ -104,6 +104,55 @@ TEST(NodeStreams, AWrongSecretDisturbsNoNode) {
     EXPECT_EQ(again.refuse[0].session, kFirst);
 }
 
+TEST(NodeStreams, AReconnectWritesOnlyWhatIsNewToTheLog) {
+    Servers s;
+    s.world.add_node(1);
+    s.world.add_job(state::testing::job("web"));
+    const Uuid alloc = s.world.place("web", 1, 1).front();
+    s.world.report(alloc, model::AllocClientStatus::Running);
+    const model::Node node = *s.world.store.snapshot().node(state::testing::id_of(1001));
+    const auto report = [&](SessionId session, std::int64_t restarts) {
+        model::AllocStatus status{
+            .alloc_id = alloc, .client_status = model::AllocClientStatus::Running
+        };
+        status.task_states["server"].state = "running";
+        status.task_states["server"].restarts = restarts;
+        status.modify_time = 77;
+        return s.step([&](const NodeStreams::Now& at) {
+            s.streams.frame(session, {.statuses = protocol::StatusBatch{1, {status}}}, at);
+        });
+    };
+    EXPECT_TRUE(s.hello(kFirst, node).commands.empty());
+    const NodeStreams::Output same = report(kFirst, 0);
+    EXPECT_TRUE(same.commands.empty());
+    ASSERT_EQ(same.send.size(), 1U);
+    EXPECT_TRUE(same.send[0].frame.status_ack);
+
+    const NodeStreams::Output other = report(kFirst, 1);
+    ASSERT_EQ(other.commands.size(), 1U);
+    EXPECT_TRUE(other.send.empty()) << "not before it is durable";
+    // What the state says now is news again once the command on its way has changed it.
+    s.hello(kSecond, node);
+    EXPECT_TRUE(report(kSecond, 0).send.empty());
+    s.world.apply(*decode<commands::AllocClientUpdate>(other.commands[0].second.body.bytes));
+    const NodeStreams::Output next = s.step([&](const NodeStreams::Now& at) {
+        s.streams.finished(other.commands[0].first, s.world.index, at);
+    });
+    EXPECT_EQ(next.commands.size(), 1U);
+}
+
+TEST(Heartbeats, ANodeThatIsReadyAgainKeepsTheTimeThatItWasTold) {
+    Heartbeats beats({}, Rng(1));
+    const Instant start{1};
+    for (std::uint64_t n = 0; n < 20'000; ++n) {
+        beats.heard(state::testing::id_of(n), start + hours(1));
+    }
+    const Uuid node = state::testing::id_of(7);
+    const Duration ttl = beats.heard(node, start);
+    beats.expect(node, start);
+    EXPECT_TRUE(beats.take_missed(start + ttl).empty());
+}
+
 TEST(NodeStreams, ATasksWatchesShowWhatTheTaskMaySee) {
     Servers s;
     s.world.add_node(1);
