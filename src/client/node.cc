@@ -13,6 +13,8 @@ namespace {
 
 /// A heartbeat every third of the time to live: two may be lost.
 constexpr std::int64_t kHeartbeatsPerTtl = 3;
+/// A session whose server answers no ping has ended within this time.
+constexpr Duration kSilenceNoticed = seconds(7);
 
 model::AllocStatus finished_without_us(const Uuid& id, WallTime at) {
     model::AllocStatus status;
@@ -217,6 +219,8 @@ void Node::handle(const SessionUp&, Effects& out) {
 void Node::handle(const SessionDown&, Effects& out) {
     if (registered_) {
         out.log.push_back(fmt::format("{} has lost its connection to the servers", words()));
+        // In a large cluster the last heartbeat may be minutes old; the servers were there since.
+        last_heard_ = std::max(last_heard_, now_.instant - kSilenceNoticed);
     }
     session_ = false;
     registered_ = false;
@@ -251,6 +255,9 @@ void Node::handle(FromServer& event, Effects& out) {
     }
     if (frame.heartbeat_ack && frame.heartbeat_ack->heartbeat_ttl.ns > 0) {
         heartbeat_ttl_ = frame.heartbeat_ack->heartbeat_ttl;
+        // The time to live shrinks with the cluster.
+        heartbeat_due_ =
+            std::min(heartbeat_due_, now_.instant + heartbeat_ttl_ / kHeartbeatsPerTtl);
     }
     if (frame.allocs) {
         apply_changes(*frame.allocs, out);

@@ -471,6 +471,30 @@ TEST(Node, HeartbeatsEveryThirdOfTheTimeToLive) {
     EXPECT_EQ(w.heartbeats, 3);
 }
 
+TEST(Node, AShorterTimeToLiveCountsAtOnce) {
+    World w;
+    w.connect();
+    w.feed(FromServer{{.registered = protocol::Registered{.heartbeat_ttl = minutes(10)}}});
+    w.feed(FromServer{{.heartbeat_ack = protocol::HeartbeatAck{.heartbeat_ttl = seconds(9)}}});
+    w.advance(seconds(4));
+    EXPECT_EQ(w.heartbeats, 1);
+}
+
+TEST(Node, TheTimeWithoutServersBeginsWithTheSessionsEndNotWithARareHeartbeat) {
+    World w;
+    w.connect();
+    w.feed(FromServer{{.registered = protocol::Registered{.heartbeat_ttl = minutes(10)}}});
+    const auto job = make_job("service", {make_task("main")}, restart_policy(2, seconds(1)));
+    job->task_groups[0].disconnect.ensure().stop_on_client_after = minutes(1);
+    const Uuid id = w.push(job);
+    w.advance(minutes(3));
+    w.feed(SessionDown{"the leader fell"});
+    w.advance(seconds(50));
+    EXPECT_TRUE(w.runs(id, "main"));
+    w.advance(seconds(10));
+    EXPECT_FALSE(w.runs(id, "main"));
+}
+
 TEST(Node, AnUnknownVariableInTheDriversConfigurationStopsTheTask) {
     World w;
     w.connect();
