@@ -16,10 +16,12 @@
 #include <sys/stat.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <cstdio>
 #include <cstdlib>
 #include <cstring>
+#include <iterator>
 
 namespace nl::agent {
 namespace {
@@ -290,7 +292,8 @@ int run_agent(const AgentArgs& args) {
     // Who starts the agent does not decide who may read what it makes.
     ::umask(022);
     Config config = args.dev ? dev_config() : Config{};
-    const auto files = load_config(args.config_paths);
+    TextList warnings;
+    const auto files = load_config(args.config_paths, warnings);
     if (!files) {
         return say(files.error());
     }
@@ -328,7 +331,8 @@ int run_agent(const AgentArgs& args) {
         return say(agent.error());
     }
     say_started(config, **agent);
-    for (const std::string& line : unused_in(*files)) {
+    std::ranges::move(unused_in(*files), std::back_inserter(warnings));
+    for (const std::string& line : warnings) {
         io::log_warn("agent", "{}", line);
     }
     return wait_and_leave(**agent, config, [&] {

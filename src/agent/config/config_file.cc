@@ -1,5 +1,6 @@
 #include "agent/config/config_file.h"
 
+#include "agent/config/config_reader.h"
 #include "agent/config/setting.h"
 #include "hcl/eval.h"
 #include "hcl/syntax/hcl1.h"
@@ -162,15 +163,25 @@ std::string base_name(const std::string& path) {
     return slash == std::string::npos ? path : path.substr(slash + 1);
 }
 
+Result<Config> parse_document(std::string_view text, const std::string& name, TextList& warnings) {
+    KeyPlaces places;
+    NL_TRY(const Value root, Reader(name, places).read(text));
+    return read_config(root, places, warnings);
+}
+
 }  // namespace
 
 Result<Config> parse_config(std::string_view text, const std::string& name) {
-    KeyPlaces places;
-    NL_TRY(const Value root, Reader(name, places).read(text));
-    return config_from_value(root, places);
+    TextList warnings;
+    return parse_document(text, name, warnings);
 }
 
 Result<Config> load_config(const std::vector<std::string>& paths) {
+    TextList warnings;
+    return load_config(paths, warnings);
+}
+
+Result<Config> load_config(const std::vector<std::string>& paths, TextList& warnings) {
     Config merged;
     for (const std::string& path : paths) {
         std::vector<std::string> files;
@@ -190,7 +201,7 @@ Result<Config> load_config(const std::vector<std::string>& paths) {
         for (const std::string& file : files) {
             NL_TRY(Bytes content, io::read_file(file));
             NL_TRY(const std::string text, hcl::user_text(std::move(content), base_name(file)));
-            NL_TRY(const Config config, parse_config(text, base_name(file)));
+            NL_TRY(const Config config, parse_document(text, base_name(file), warnings));
             merged = merge(merged, config);
         }
     }

@@ -1,5 +1,6 @@
 // A decoded configuration file into the structs of config.h, by their tables.
-#include "agent/config/config.h"
+#include "agent/config/config_reader.h"
+
 #include "agent/config/setting.h"
 #include "agent/config/value_options.h"
 #include "base/letters.h"
@@ -123,19 +124,37 @@ bool append_texts(const Value& value, TextList& out) {
 /// Paths are as the file spells them.
 class ConfigReader {
 public:
-    explicit ConfigReader(const KeyPlaces& places) : places_(places) {}
+    ConfigReader(const KeyPlaces& places, TextList& warnings)
+        : places_(places), warnings_(warnings) {}
 
     Result<void> read_block(
-        SettingTable table, const Value& value, void* block, const std::string& path
+        SettingTable table,
+        const Value& value,
+        void* block,
+        const std::string& path,
+        bool has_label = false
     ) const {
         NL_TRY(const ValueMap map, as_block(value, path));
         for (const auto& [key, item] : map) {
             const std::string child = path.empty() ? key : path + "." + key;
             const Setting* setting = find_setting(table, key);
-            if (setting == nullptr) {
-                return unknown_key(child, nearest_key(key, keys_of(table)));
+            if (setting != nullptr) {
+                NL_TRY_VOID(read_setting(*setting, item, block, child));
+                continue;
             }
-            NL_TRY_VOID(read_setting(*setting, item, block, child));
+            const TextList known = keys_of(table);
+            if (const std::string_view nearest = nearest_key(key, known);
+                !has_label || !nearest.empty()) {
+                return unknown_key(child, nearest);
+            }
+            warnings_.push_back(fmt::format(
+                "{}{} has no effect: {}",
+                place(child),
+                child,
+                find_setting(table, "config") != nullptr
+                    ? "options of a plugin stand in its config block"
+                    : "there is no such setting"
+            ));
         }
         return {};
     }
@@ -245,9 +264,9 @@ private:
     ) const {
         NL_TRY(const ValueMap map, as_block(value, path));
         for (const auto& [label, item] : map) {
-            NL_TRY_VOID(
-                read_block(inner.settings, item, inner.ensure(field, label), path + "." + label)
-            );
+            NL_TRY_VOID(read_block(
+                inner.settings, item, inner.ensure(field, label), path + "." + label, true
+            ));
         }
         return {};
     }
@@ -295,14 +314,20 @@ private:
     }
 
     const KeyPlaces& places_;
+    TextList& warnings_;
 };
 
 }  // namespace
 
-Result<Config> config_from_value(const Value& root, const KeyPlaces& places) {
+Result<Config> read_config(const Value& root, const KeyPlaces& places, TextList& warnings) {
     Config config;
-    NL_TRY_VOID(ConfigReader(places).read_block(config_settings(), root, &config, ""));
+    NL_TRY_VOID(ConfigReader(places, warnings).read_block(config_settings(), root, &config, ""));
     return config;
+}
+
+Result<Config> config_from_value(const Value& root, const KeyPlaces& places) {
+    TextList warnings;
+    return read_config(root, places, warnings);
 }
 
 }  // namespace nl::agent

@@ -4,12 +4,16 @@
 #include "agent/config/unused_settings.h"
 #include "cli/context.h"
 
+#include <algorithm>
+#include <iterator>
+
 namespace nl::cli {
 
 namespace {
 
 Result<int> run_config_validate(Context& context) {
-    NL_TRY(const auto config, agent::load_config(context.arguments()));
+    agent::TextList warnings;
+    NL_TRY(const auto config, agent::load_config(context.arguments(), warnings));
     // The sentence and the exit code that an agent ends with.
     if (const auto checked = agent::check_config(config); !checked) {
         return failure("{}\nConfiguration is invalid", checked.error().message);
@@ -20,7 +24,8 @@ Result<int> run_config_validate(Context& context) {
             "Configuration is invalid"
         );
     }
-    for (const std::string& line : agent::unused_in(config)) {
+    std::ranges::move(agent::unused_in(config), std::back_inserter(warnings));
+    for (const std::string& line : warnings) {
         context.ui().warn(line);
     }
     context.line("{}", context.ui().green("Configuration is valid!"));
