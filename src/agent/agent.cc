@@ -167,7 +167,12 @@ Result<void> Agent::begin() {
     }
     if (c.consul_api) {
         consul_ = std::make_unique<ConsulListeners>(*pump_, audit_);
-        NL_TRY_VOID(consul_->open(c, options_.http_tls, {name_, host_name()}));
+        std::optional<ConsulRegistrar::Options> node;
+        if (client_) {
+            const std::string& folder = data_dir_.empty() ? temporary_dir_ : data_dir_;
+            node = {client_->node_id(), client_->node_secret(), folder + "/consul-services"};
+        }
+        NL_TRY_VOID(consul_->open(c, options_.http_tls, {name_, host_name()}, node));
     }
     begin_discovery();
     watch_certificates(options_.rpc_tls, options_.http_tls);

@@ -1,6 +1,7 @@
 #include "agent/config/consul_config.h"
 
 #include "agent/dns/dns_settings.h"
+#include "model/agent_service.h"
 
 #include <fmt/format.h>
 
@@ -27,7 +28,7 @@ std::optional<std::uint16_t> consul_dns_port(const Config& config) {
 StringMap consul_attributes(const Config& config, const std::string& node_name) {
     const bool server = config.server && config.server->enabled.value_or(false);
     const std::optional<std::uint16_t> dns_port = consul_dns_port(config);
-    return {
+    StringMap out{
         {"consul.version", kConsulVersion},
         {"consul.revision", "built-in"},
         {"consul.sku", "oss"},
@@ -40,6 +41,10 @@ StringMap consul_attributes(const Config& config, const std::string& node_name) 
         {"consul.dns.port", dns_port ? std::to_string(*dns_port) : "-1"},
         {"unique.consul.name", node_name}
     };
+    if (config.consul_api && !config.consul_api->http.value_or("").empty()) {
+        out[model::agent_service::kNodeAttribute] = "true";
+    }
+    return out;
 }
 
 ValueMap dns_block_with_consul(const Config& config) {

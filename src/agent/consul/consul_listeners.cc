@@ -70,7 +70,8 @@ ConsulListeners::~ConsulListeners() {
 Result<void> ConsulListeners::open(
     const Config& config,
     const std::optional<io::http::TlsOptions>& tls,
-    std::vector<std::string> names
+    std::vector<std::string> names,
+    const std::optional<ConsulRegistrar::Options>& node
 ) {
     NL_TRY(const ConsulApiSettings settings, consul_api_settings(config));
     const auto named = [](std::string_view key, const Error& error) {
@@ -82,6 +83,9 @@ Result<void> ConsulListeners::open(
         );
     };
     if (!settings.http.empty()) {
+        if (node) {
+            registrar_ = ConsulRegistrar::open(pump_, *node);
+        }
         io::http::ServerOptions options;
         options.addresses = {settings.http};
         speaks_tls_ = tls && !is_on_this_machine(settings.http);
@@ -93,7 +97,8 @@ Result<void> ConsulListeners::open(
         if (!is_on_this_machine(settings.http) && !has_acls(config)) {
             io::log_warn(
                 "consul",
-                "without ACLs, whoever reaches {} may read and write all keys",
+                "without ACLs, whoever reaches {} may read and write all keys, and register "
+                "services",
                 settings.http
             );
         }
@@ -123,12 +128,15 @@ Result<void> ConsulListeners::open_http(
     guard.names = std::move(names);
     guard.acl_enabled = has_acls(config);
     const ApiPump::Answer answer = [&pump = pump_,
+                                    registrar = std::weak_ptr(registrar_),
                                     guard](api::Request request, std::shared_ptr<AnswerSink> sink) {
         if (auto refused = refuse_foreign(request, guard)) {
             sink->respond(std::move(*refused));
-            return;
+        } else if (const auto own = ConsulRegistrar::takes(request) ? registrar.lock() : nullptr) {
+            own->serve(std::move(request), std::move(sink));
+        } else {
+            pump.serve(std::move(request), std::move(sink));
         }
-        pump.serve(std::move(request), std::move(sink));
     };
     const io::ShortTurns turns;
     NL_TRY(

@@ -6,6 +6,7 @@
 #include "agent/audit/audit_door.h"
 #include "agent/config/config.h"
 #include "agent/consul/consul_dns.h"
+#include "agent/consul/consul_registrar.h"
 #include "agent/http/api_pump.h"
 #include "io/http/server.h"
 
@@ -24,11 +25,13 @@ public:
     ~ConsulListeners();
 
     /// `tls`: that of the agent's own port; it holds here too unless only this machine can connect.
-    /// `names` are the agent's own. Errors: Unavailable (a port is taken), InvalidArgument.
+    /// `names` are the agent's own; `node` is given if it is one. Errors: Unavailable (a port is
+    /// taken), InvalidArgument.
     Result<void> open(
         const Config& config,
         const std::optional<io::http::TlsOptions>& tls,
-        std::vector<std::string> names
+        std::vector<std::string> names,
+        const std::optional<ConsulRegistrar::Options>& node
     );
     /// Errors: InvalidArgument; the certificates in use then stay.
     Result<void> reload_tls(const io::http::TlsOptions& tls);
@@ -43,6 +46,8 @@ private:
     ApiPump& pump_;
     std::shared_ptr<AuditDoor> audit_;
     bool speaks_tls_{false};
+    /// A request that waits for the audit log may outlive it.
+    std::shared_ptr<ConsulRegistrar> registrar_;
     std::unique_ptr<io::http::HttpServer> http_;
     std::unique_ptr<ConsulDns> dns_;
 };

@@ -41,6 +41,7 @@ public:
     void drain(const std::function<bool()>& hurried) override;
 
     Uuid node_id() const override { return setup_.identity.id; }
+    Uuid node_secret() const override { return setup_.identity.secret; }
     std::string connected_to() const override { return session_.status().server; }
     std::string problem() const override { return session_.status().problem; }
     void set_servers(std::vector<std::string> servers) override {

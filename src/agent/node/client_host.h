@@ -77,6 +77,7 @@ public:
     virtual void stop() = 0;
 
     virtual Uuid node_id() const = 0;
+    virtual Uuid node_secret() const = 0;
     /// The server of the session that is up; empty for none.
     virtual std::string connected_to() const = 0;
     /// Why there is none; empty while one is up or nothing was tried.

@@ -27,7 +27,7 @@ Value member_value(const Context& c, const Host& host, bool is_server, std::stri
     return Value::Map{
         {"Name", host.name},
         {"Addr", host.address},
-        {"Port", split_address(address).second},
+        {"Port", server::split_address(address).second},
         {"Tags",
          Value::Map{
              {"role", is_server ? "consul" : "node"},
@@ -50,7 +50,9 @@ Value member_value(const Context& c, const Host& host, bool is_server, std::stri
 Outcome agent_self(const Request&, const PathValues&, const Context& c) {
     const AgentView& agent = *c.agent;
     const Host host{
-        .id = agent.node_id, .name = agent.name, .address = split_address(agent.http_address).first
+        .id = agent.node_id,
+        .name = agent.name,
+        .address = server::split_address(agent.http_address).first
     };
     return value_response(Value::Map{
         {"Config",
@@ -104,7 +106,7 @@ Outcome filtered_by_id(const Request& request, const Value::List& values, std::s
 Outcome agent_services(const Request& request, const PathValues&, const Context& c) {
     Value::List services;
     for (const Instance& one : own_instances(request, c)) {
-        services.push_back(service_value(c, one));
+        services.push_back(value_of_json(service_json(c, one)));
     }
     return filtered_by_id(request, services, "ID");
 }
@@ -112,15 +114,17 @@ Outcome agent_services(const Request& request, const PathValues&, const Context&
 Outcome agent_checks(const Request& request, const PathValues&, const Context& c) {
     Value::List checks;
     for (const Instance& one : own_instances(request, c)) {
-        std::ranges::move(service_check_values(c, one), std::back_inserter(checks));
+        std::ranges::transform(
+            service_checks_json(c, one), std::back_inserter(checks), value_of_json
+        );
     }
     return filtered_by_id(request, checks, "CheckID");
 }
 
 Outcome agent_service(const Request& request, const PathValues& path, const Context& c) {
     for (const Instance& one : own_instances(request, c)) {
-        if (one.row.id == path[0]) {
-            return value_response(service_value(c, one));
+        if (one.described(c).shown.id == path[0]) {
+            return json_response(service_json(c, one));
         }
     }
     return coded_response(404, "unknown service ID: " + path[0]);
@@ -132,12 +136,12 @@ Outcome agent_health(const Request& request, const PathValues& path, const Conte
     Value::List found;
     bool passes = true;
     for (const Instance& one : own_instances(request, c)) {
-        if ((ById ? one.row.id : one.row.service_name) == path[0]) {
+        if ((ById ? one.described(c).shown.id : one.row.service_name) == path[0]) {
             passes = passes && !one.row.unhealthy;
             found.emplace_back(Value::Map{
                 {"AggregatedStatus", one.row.unhealthy ? "critical" : "passing"},
-                {"Service", service_value(c, one)},
-                {"Checks", service_check_values(c, one)}
+                {"Service", value_of_json(service_json(c, one))},
+                {"Checks", value_of_json(list_json(service_checks_json(c, one)))}
             });
         }
     }

@@ -2,7 +2,7 @@
 #include "api/access/acl.h"
 #include "api/consul/catalog_view.h"
 #include "api/consul/rows.h"
-#include "api/handling/body.h"
+#include "api/handling/json_text.h"
 #include "api/handling/listing.h"
 #include "api/handling/tagged_read.h"
 #include "api/status.h"
@@ -10,11 +10,16 @@
 #include "state/service_watch.h"
 #include "wire/value_json.h"
 
+#include <fmt/format.h>
+
 #include <algorithm>
 #include <set>
 
 namespace nl::api::consul {
 namespace {
+
+/// A server's health changes without the state, so others use what a read found only so long.
+constexpr Duration kSharedLookFor = seconds(1);
 
 /// What a request selects by.
 struct Selection {
@@ -31,7 +36,7 @@ struct Selection {
         if (node_meta.empty()) {
             return true;
         }
-        const StringMap meta = text_map_member(node_value(c, host), "Meta");
+        const StringMap meta = consul::node_meta(c, host);
         return std::ranges::all_of(node_meta, [&](const std::string& pair) {
             const std::size_t colon = pair.find(':');
             const auto found = meta.find(pair.substr(0, colon));
@@ -49,10 +54,10 @@ struct Selection {
                (!passing || (instance.host.alive && !instance.row.unhealthy));
     }
     /// Appends what the filter lets through.
-    Result<void> offer(Value value, Value::List& out) const {
-        NL_TRY(const bool matches, filter.matches([&] { return value; }));
+    Result<void> offer(std::string json, JsonTexts& out) const {
+        NL_TRY(const bool matches, filter.matches([&] { return value_of_json(json); }));
         if (matches) {
-            out.push_back(std::move(value));
+            out.push_back(std::move(json));
         }
         return {};
     }
@@ -91,14 +96,15 @@ Outcome selects(const Request& request, const PathValues& path, const Context& c
 }
 
 /// What is deleted leaves no index behind, so that of the tables is told: it never goes back.
-Look whole_catalog_look(const Context& c, const Value& answer) {
+Look whole_catalog_look(const Context& c, std::string answer) {
     return {
-        json_response(wire::write_json(answer)),
+        json_response(std::move(answer)),
         c.state.table_index({TableId::Services, TableId::Nodes, TableId::Servers}),
         {state::watch_table(TableId::Services),
          state::watch_table(TableId::Nodes),
          state::watch_table(TableId::Servers)},
-        {}
+        {},
+        c.wall + kSharedLookFor
     };
 }
 
@@ -107,10 +113,10 @@ Look service_look(
     const Context& c,
     std::string_view name,
     const std::vector<Instance>& instances,
-    const Value& answer
+    std::string answer
 ) {
-    Look look = whole_catalog_look(c, answer);
-    if (is_agent_service(name)) {
+    Look look = whole_catalog_look(c, std::move(answer));
+    if (server::is_service_of_agents(name)) {
         return look;
     }
     std::set<std::uint64_t> jobs;
@@ -148,20 +154,20 @@ std::optional<Host> host_named(const Context& c, std::string_view name) {
 }
 
 Result<Look> catalog_nodes(const Context& c, const Selection& selection) {
-    Value::List out;
+    JsonTexts out;
     for (const Host& host : visible_hosts(c)) {
         if (selection.takes(c, host)) {
-            NL_TRY_VOID(selection.offer(node_value(c, host), out));
+            NL_TRY_VOID(selection.offer(node_json(c, host), out));
         }
     }
-    return whole_catalog_look(c, std::move(out));
+    return whole_catalog_look(c, list_json(out));
 }
 
 Result<Look> catalog_services(const Context& c, const Selection& selection) {
     Map<std::set<std::string>> tags;
     for (const Instance& one : all_instances(c)) {
         NL_TRY(const bool matches, selection.filter.matches([&] {
-            return catalog_service_value(c, one);
+            return value_of_json(catalog_service_json(c, one));
         }));
         if (matches && selection.takes(c, one.host)) {
             tags[one.row.service_name].insert(one.row.tags.begin(), one.row.tags.end());
@@ -171,58 +177,59 @@ Result<Look> catalog_services(const Context& c, const Selection& selection) {
     for (const auto& [name, all] : tags) {
         out[name] = Value::List(all.begin(), all.end());
     }
-    return whole_catalog_look(c, std::move(out));
+    return whole_catalog_look(c, wire::write_json(std::move(out)));
 }
 
-using ValuesOf = Value::List (*)(const Context&, const Instance&);
+using EntriesOf = JsonTexts (*)(const Context&, const Instance&);
 
-template <ValuesOf Values>
+template <EntriesOf Entries>
 Result<Look> of_service(const Context& c, const Selection& selection) {
     const std::vector<Instance> instances = instances_named(c, selection.name);
-    Value::List out;
+    JsonTexts out;
     for (const Instance& one : instances) {
-        for (Value& value : selection.takes(c, one) ? Values(c, one) : Value::List()) {
-            NL_TRY_VOID(selection.offer(std::move(value), out));
+        for (std::string& entry : selection.takes(c, one) ? Entries(c, one) : JsonTexts()) {
+            NL_TRY_VOID(selection.offer(std::move(entry), out));
         }
     }
-    return service_look(c, selection.name, instances, std::move(out));
+    return service_look(c, selection.name, instances, list_json(out));
 }
 
-Value::List catalog_entry(const Context& c, const Instance& one) {
-    return Value::List(1, catalog_service_value(c, one));
+JsonTexts catalog_entry(const Context& c, const Instance& one) {
+    return {catalog_service_json(c, one)};
 }
 
-Value::List health_entry(const Context& c, const Instance& one) {
-    Value::List checks = service_check_values(c, one);
-    checks.insert(checks.begin(), node_check_value(one.host));
-    Value::Map entry;
-    entry["Node"] = node_value(c, one.host);
-    entry["Service"] = service_value(c, one);
-    entry["Checks"] = std::move(checks);
-    Value::List out;
-    out.emplace_back(std::move(entry));
-    return out;
+JsonTexts health_entry(const Context& c, const Instance& one) {
+    JsonTexts checks = service_checks_json(c, one);
+    checks.insert(checks.begin(), node_check_json(one.host));
+    return {fmt::format(
+        R"({{"Node":{},"Service":{},"Checks":{}}})",
+        node_json(c, one.host),
+        service_json(c, one),
+        list_json(checks)
+    )};
 }
 
 template <bool ById>
 Result<Look> catalog_node(const Context& c, const Selection& selection) {
     const auto host = host_named(c, selection.name);
     if (!host) {
-        return whole_catalog_look(c, Value());
+        return whole_catalog_look(c, "null");
     }
-    Value::List services;
+    JsonTexts services;
     for (const Instance& one : instances_on(c, *host)) {
-        NL_TRY_VOID(selection.offer(service_value(c, one), services));
-    }
-    Value::Map by_id;
-    for (const Value& service : services) {
-        by_id[text_member(service, "ID")] = service;
+        const std::size_t before = services.size();
+        NL_TRY_VOID(selection.offer(service_json(c, one), services));
+        if (ById && services.size() > before) {
+            services.back().insert(0, json_quote(one.described(c).shown.id) + ":");
+        }
     }
     return whole_catalog_look(
         c,
-        Value::Map{
-            {"Node", node_value(c, *host)}, {"Services", ById ? Value(by_id) : Value(services)}
-        }
+        fmt::format(
+            R"({{"Node":{},"Services":{}}})",
+            node_json(c, *host),
+            ById ? fmt::format("{{{}}}", fmt::join(services, ",")) : list_json(services)
+        )
     );
 }
 
@@ -234,30 +241,30 @@ Result<Look> checks_look(
     const std::vector<Instance>& instances,
     std::string_view status
 ) {
-    Value::List checks;
+    const auto wanted = [&](bool passes) {
+        return status == "any" || status == (passes ? "passing" : "critical");
+    };
+    JsonTexts out;
     for (const Host& host : hosts) {
-        if (selection.takes(c, host)) {
-            checks.push_back(node_check_value(host));
+        if (wanted(host.alive) && selection.takes(c, host)) {
+            NL_TRY_VOID(selection.offer(node_check_json(host), out));
         }
     }
     for (const Instance& one : instances) {
-        if (selection.takes(c, one.host)) {
-            std::ranges::move(service_check_values(c, one), std::back_inserter(checks));
+        if (!wanted(!one.row.unhealthy) || !selection.takes(c, one.host)) {
+            continue;
         }
-    }
-    Value::List out;
-    for (Value& check : checks) {
-        if (status == "any" || status == text_member(check, "Status")) {
+        for (std::string& check : service_checks_json(c, one)) {
             NL_TRY_VOID(selection.offer(std::move(check), out));
         }
     }
-    return whole_catalog_look(c, std::move(out));
+    return whole_catalog_look(c, list_json(out));
 }
 
 Result<Look> health_node(const Context& c, const Selection& selection) {
     const auto host = host_named(c, selection.name);
     return host ? checks_look(c, selection, {*host}, instances_on(c, *host), "any")
-                : whole_catalog_look(c, Value::List());
+                : whole_catalog_look(c, "[]");
 }
 
 Result<Look> health_state(const Context& c, const Selection& selection) {
@@ -274,7 +281,7 @@ constexpr Route catalog_row(std::string_view pattern, std::string_view what, Han
 
 constexpr Route kCatalogRows[] = {
     catalog_row("consul:/v1/health/service/{name*}", "Instances with their checks.", selects<of_service<health_entry>>),
-    catalog_row("consul:/v1/health/checks/{name*}", "Checks of a service.", selects<of_service<service_check_values>>),
+    catalog_row("consul:/v1/health/checks/{name*}", "Checks of a service.", selects<of_service<service_checks_json>>),
     catalog_row("consul:/v1/health/node/{name}", "Checks of a node.", selects<health_node>),
     catalog_row("consul:/v1/health/state/{state}", "Checks in a state.", selects<health_state>),
     catalog_row("consul:/v1/catalog/services", "Services with their tags.", selects<catalog_services>),

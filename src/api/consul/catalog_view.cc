@@ -2,72 +2,29 @@
 
 #include "api/access/access.h"
 #include "base/letters.h"
-#include "base/strings.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <tuple>
 
 namespace nl::api::consul {
 namespace {
 
-constexpr std::string_view kServers = "nomad";
-constexpr std::string_view kClients = "nomad-client";
-constexpr std::string_view kConsulServers = "consul";
+using server::split_address;
 
 bool sees_hosts(const Context& c) {
     return may_see(c, {policy::ObjectKind::Node});
 }
 
 Host host_of_node(const model::Node& node) {
-    const auto address = node.attributes.find("unique.network.ip-address");
     return {
         .id = node.id,
         .name = node.name,
-        .address = address != node.attributes.end() ? address->second
-                                                    : split_address(node.http_addr).first,
-        .alive = node.status != model::NodeStatus::Down &&
-                 node.status != model::NodeStatus::Disconnected,
+        .address = server::consul_address_of(node),
+        .alive = server::is_alive_to_consul(node),
         .node = &node
     };
-}
-
-/// Names and port labels may hold variables that only the node knows; such a one fits any.
-void find_block(const Context& c, Instance& instance) {
-    const auto alloc = c.state.alloc(instance.row.alloc_id);
-    if (!alloc) {
-        return;
-    }
-    const auto fit = [](std::string_view written, bool is_same) {
-        return is_same ? 2 : (written.contains("${") ? 1 : 0);
-    };
-    const std::string& id = instance.row.id;
-    const std::string& name = instance.row.service_name;
-    int best = 0;
-    const auto offer = [&](const std::vector<model::Service>& blocks,
-                           std::string_view owner,
-                           std::string_view task) {
-        const std::string start =
-            fmt::format("_nomad-task-{}-{}-{}-", alloc->id().str(), owner, name);
-        if (!id.starts_with(start)) {
-            return;
-        }
-        for (const model::Service& block : blocks) {
-            const int score = fit(block.name, block.name == name) *
-                              fit(block.port_label, block.port_label == id.substr(start.size()));
-            if (score > best) {
-                best = score;
-                instance.block = &block;
-                instance.task = task;
-            }
-        }
-    };
-    offer(alloc->group().services, "group-" + alloc->task_group(), "");
-    for (const model::Task& task : alloc->group().tasks) {
-        offer(task.services, task.name, task.name);
-    }
 }
 
 void add_registered(
@@ -76,7 +33,6 @@ void add_registered(
     const model::Node* node = c.state.node(row.node_id);
     if (node != nullptr && may_see(c, {policy::ObjectKind::Service, row.namespace_})) {
         out.push_back({.host = host_of_node(*node), .row = row});
-        find_block(c, out.back());
     }
 }
 
@@ -99,13 +55,13 @@ void add_agent_services(const Host& host, std::vector<Instance>& out) {
         };
     if (host.server != nullptr) {
         const auto rpc = split_address(host.server->address);
-        add(kConsulServers, "", rpc);
-        add(kServers, "http", split_address(host.server->http_address));
-        add(kServers, "rpc", rpc);
-        add(kServers, "serf", {rpc.first, host.server->serf_port});
+        add(server::kConsulService, "", rpc);
+        add(server::kServersService, "http", split_address(host.server->http_address));
+        add(server::kServersService, "rpc", rpc);
+        add(server::kServersService, "serf", {rpc.first, host.server->serf_port});
     }
     if (host.node != nullptr) {
-        add(kClients, "http", split_address(host.node->http_addr));
+        add(server::kNodesService, "http", split_address(host.node->http_addr));
     }
 }
 
@@ -122,17 +78,11 @@ std::string datacenter_name(const Context& c) {
     return lower_case(c.agent->region);
 }
 
-std::pair<std::string, std::int64_t> split_address(std::string_view address) {
-    const std::size_t colon = address.rfind(':');
-    std::int64_t port = 0;
-    if (colon != std::string_view::npos) {
-        std::from_chars(address.data() + colon + 1, address.data() + address.size(), port);
+const server::DescribedInstance& Instance::described(const Context& c) const {
+    if (!description) {
+        description = server::consul_instance_of(c.state, row);
     }
-    return {std::string(strings::trim(address.substr(0, colon), "[]")), port};
-}
-
-bool is_agent_service(std::string_view name) {
-    return name == kServers || name == kClients || name == kConsulServers;
+    return *description;
 }
 
 std::vector<Host> visible_hosts(const Context& c) {
@@ -180,7 +130,7 @@ std::vector<Instance> all_instances(const Context& c) {
 
 std::vector<Instance> instances_named(const Context& c, std::string_view name) {
     std::vector<Instance> out;
-    if (is_agent_service(name)) {
+    if (server::is_service_of_agents(name)) {
         for (const Host& host : visible_hosts(c)) {
             add_agent_services(host, out);
         }

@@ -5,7 +5,9 @@
 #include "api/context.h"
 #include "api/handling/reading.h"
 #include "base/value.h"
+#include "server/nodes/consul_instance.h"
 
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,9 +30,10 @@ struct Instance {
     Host host;
     /// Of the agents' own services: made up, without an allocation.
     model::ServiceRegistration row;
-    /// What the job says of it, and the task that does; null and "" where there is none.
-    const model::Service* block = nullptr;
-    std::string_view task{};
+    /// Made when first asked for: most reads of all instances need only their rows.
+    mutable std::optional<server::DescribedInstance> description{};
+
+    const server::DescribedInstance& described(const Context& c) const;
 };
 
 /// By name; of two with one name the one that is alive.
@@ -39,19 +42,20 @@ std::vector<Host> visible_hosts(const Context& c);
 std::vector<Instance> all_instances(const Context& c);
 std::vector<Instance> instances_named(const Context& c, std::string_view name);
 std::vector<Instance> instances_on(const Context& c, const Host& host);
-/// Whether it is a name under which the agents themselves are listed.
-bool is_agent_service(std::string_view name);
 
 std::string datacenter_name(const Context& c);
-/// Without port and brackets, and the port.
-std::pair<std::string, std::int64_t> split_address(std::string_view address);
+StringMap node_meta(const Context& c, const Host& host);
 
 // Consul's objects.
-Value node_value(const Context& c, const Host& host);
-Value service_value(const Context& c, const Instance& instance);
+using JsonTexts = std::vector<std::string>;
+std::string node_json(const Context& c, const Host& host);
+std::string service_json(const Context& c, const Instance& instance);
 /// Node and service in one flat object, as `catalog/service` has them.
-Value catalog_service_value(const Context& c, const Instance& instance);
-Value node_check_value(const Host& host);
-Value::List service_check_values(const Context& c, const Instance& instance);
+std::string catalog_service_json(const Context& c, const Instance& instance);
+std::string node_check_json(const Host& host);
+JsonTexts service_checks_json(const Context& c, const Instance& instance);
+std::string list_json(const JsonTexts& items);
+/// One of these texts, for a filter or to be taken apart.
+Value value_of_json(std::string_view json);
 
 }  // namespace nl::api::consul

@@ -21,7 +21,8 @@ struct Absent {
     std::string_view why;
 };
 constexpr std::string_view kByJobs =
-    "services are registered by jobs; put a service block into the job";
+    "services are registered by jobs, or with their checks by PUT /v1/agent/service/register at "
+    "an agent that is a node";
 constexpr std::string_view kNoMesh = "Consul's service mesh is not part of this program";
 constexpr auto kAbsent = std::to_array<Absent>({
     {"/v1/agent/service/", 501, kByJobs},
@@ -50,7 +51,8 @@ constexpr auto kAbsent = std::to_array<Absent>({
 const std::vector<Route>& all_rows() {
     static const std::vector<Route> kRows = [] {
         std::vector<Route> all;
-        for (const auto rows : {catalog_rows(), key_rows(), session_rows(), agent_rows()}) {
+        for (const auto rows :
+             {catalog_rows(), key_rows(), session_rows(), agent_rows(), agent_write_rows()}) {
             all.insert(all.end(), rows.begin(), rows.end());
         }
         return all;

@@ -1,5 +1,6 @@
 #include "api/consul/consul.h"
 
+#include "api/consul/agent_service.h"
 #include "api/testing/cluster_rig.h"
 #include "state/commands/records.h"
 
@@ -70,6 +71,45 @@ TEST_F(ConsulWaits, AListThatStaysTheSameGoesOnWaiting) {
     const Outcome answered = std::get<Parked>(still).resume(rig_.context(), Woken{});
     ASSERT_TRUE(std::holds_alternative<Response>(answered));
     EXPECT_TRUE(std::get<Response>(answered).content().contains("\"db\":[]"));
+}
+
+TEST(ConsulAgentService, AReportHoldsForItsTtlAndALongFailureEndsTheService) {
+    const Instant began = Instant{} + hours(1);
+    auto service = AgentService::read(
+        R"({"Name":"lb","Check":{"TTL":"15s","deregister_critical_service_after":"1s"}})", began
+    );
+    ASSERT_TRUE(service);
+    EXPECT_TRUE(service->unhealthy());
+    service->note("service:lb", true, began);
+    EXPECT_FALSE(service->unhealthy());
+    const Instant late = service->deadline(began);
+    EXPECT_EQ(late, began + seconds(15));
+    EXPECT_TRUE(service->take_due(late).empty());
+    EXPECT_TRUE(service->unhealthy());
+    EXPECT_EQ(service->deadline(late), late + minutes(1));
+    EXPECT_FALSE(service->is_given_up(late + seconds(59)));
+    EXPECT_TRUE(service->is_given_up(late + minutes(1)));
+}
+
+TEST(ConsulAgentService, AProbeIsDueOnceAndFailuresAreCounted) {
+    const Instant began = Instant{} + hours(1);
+    auto service = AgentService::read(
+        R"({"Name":"lb","Checks":[{"HTTP":"https://[::1]/ok?a=b","Interval":"5s",
+            "Status":"passing","FailuresBeforeCritical":2}]})",
+        began
+    );
+    ASSERT_TRUE(service);
+    const auto due = service->take_due(began);
+    ASSERT_EQ(due.size(), 1U);
+    EXPECT_EQ(
+        fmt::format("{} {} {} {}", due[0].tls, due[0].host, due[0].port, due[0].path),
+        "true ::1 443 /ok?a=b"
+    );
+    EXPECT_TRUE(service->take_due(began + hours(1)).empty());
+    service->note(due[0].id, false, began);
+    EXPECT_FALSE(service->unhealthy());
+    service->note(due[0].id, false, began);
+    EXPECT_TRUE(service->unhealthy());
 }
 
 }  // namespace

@@ -10,6 +10,7 @@ namespace nl::api::consul {
 
 std::span<const Route> catalog_rows();
 std::span<const Route> agent_rows();
+std::span<const Route> agent_write_rows();
 std::span<const Route> key_rows();
 std::span<const Route> session_rows();
 

@@ -96,7 +96,10 @@ Result<Look> look_or_share(const Reading& reading, const Context& context, bool 
         return *found;
     }
     NL_TRY(Look look, reading.look(context, reading.options));
-    if (look.response.status == 200 && (woken || look.response.body.size() >= kSharedBytesMin)) {
+    // A tagged read makes its whole answer only to wait, as may thousands of its like.
+    const bool waits_tagged = reading.tagged && reading.options.min_index > Index(0);
+    if (look.response.status == 200 &&
+        (woken || waits_tagged || look.response.body.size() >= kSharedBytesMin)) {
         look.response.shared_body =
             std::make_shared<const Bytes>(std::exchange(look.response.body, {}));
         context.answers->put(*reading.question, state, std::make_shared<const Look>(look));

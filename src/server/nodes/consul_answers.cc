@@ -7,7 +7,6 @@
 #include <fmt/format.h>
 
 #include <algorithm>
-#include <charconv>
 #include <map>
 
 namespace nl::server {
@@ -18,11 +17,6 @@ using protocol::ConsulInstance;
 using protocol::ConsulNode;
 namespace consul_kv = model::consul_kv;
 namespace subject = protocol::consul_subject;
-
-/// The services by which Nomad's agents and Consul's servers are found in Consul.
-constexpr const char* kServersService = "nomad";
-constexpr const char* kNodesService = "nomad-client";
-constexpr const char* kConsulService = "consul";
 
 bool asker_sees(
     const ConsulQuestion& q,
@@ -94,37 +88,15 @@ Result<void> add_keys(const ConsulQuestion& q, ConsulAnswer& out) {
     return {};
 }
 
-/// "host:port" and "[host]:port" in their parts.
-std::pair<std::string, std::int64_t> host_and_port(const std::string& address) {
-    const std::size_t colon = std::min(address.rfind(':'), address.size());
-    std::string host = address.substr(0, colon);
-    std::erase_if(host, [](char c) { return c == '[' || c == ']'; });
-    std::int64_t port = 0;
-    if (colon < address.size()) {
-        std::from_chars(address.data() + colon + 1, address.data() + address.size(), port);
-    }
-    return {host, port};
-}
-
-bool is_alive(const model::Node& node) {
-    return node.status != model::NodeStatus::Down && node.status != model::NodeStatus::Disconnected;
-}
-
 ConsulNode shown_node(const model::Node& node) {
-    const auto address = node.attributes.find("unique.network.ip-address");
-    ConsulNode out{
+    return {
         .id = node.id.str(),
         .name = node.name,
-        .address = address != node.attributes.end() ? address->second
-                                                    : host_and_port(node.http_addr).first,
+        .address = consul_address_of(node),
         .datacenter = node.datacenter,
-        .meta = node.meta,
-        .alive = is_alive(node)
+        .meta = consul_meta_of(node),
+        .alive = is_alive_to_consul(node)
     };
-    out.meta["nomad_datacenter"] = node.datacenter;
-    out.meta["nomad_pool"] = node.node_pool;
-    out.meta["nomad_class"] = node.node_class;
-    return out;
 }
 
 void add_agent_instance(
@@ -138,7 +110,7 @@ void add_agent_instance(
     one.id = fmt::format("_{}-{}-{}", service, node.id, tag);
     one.name = service;
     one.node_id = node.id;
-    std::tie(one.address, one.port) = host_and_port(address);
+    std::tie(one.address, one.port) = split_address(address);
     if (!tag.empty()) {
         one.tags = {tag};
         one.meta = {{"external-source", "nomad"}};
@@ -160,7 +132,7 @@ void add_server_agent(const state::ServerRow& server, const std::string& name, C
             node,
             {.id = fmt::format("{}", server.server),
              .name = name,
-             .address = host_and_port(server.rpc_address).first,
+             .address = split_address(server.rpc_address).first,
              .datacenter = server.datacenter,
              // Nothing in the state changes with a server's health, so no watch would follow it.
              .alive = true}
@@ -205,7 +177,7 @@ ConsulAnswer seen_agents(const ConsulQuestion& q, const std::string& name) {
 ConsulAnswer service_answer(const ConsulQuestion& q) {
     const std::string& name = q.request.name;
     ConsulAnswer out;
-    if (name == kServersService || name == kNodesService || name == kConsulService) {
+    if (is_service_of_agents(name)) {
         out = seen_agents(q, "");
         std::erase_if(out.instances, [&](const ConsulInstance& one) { return one.name != name; });
     }
@@ -217,7 +189,7 @@ ConsulAnswer service_answer(const ConsulQuestion& q) {
             if (node == nullptr) {
                 continue;
             }
-            out.instances.push_back(consul_instance_of(q.snapshot, row));
+            out.instances.push_back(consul_instance_of(q.snapshot, row).shown);
             if (!told.insert(row.node_id).second) {
                 continue;
             }
@@ -225,7 +197,7 @@ ConsulAnswer service_answer(const ConsulQuestion& q) {
             out.nodes.push_back(
                 sees_nodes || node->id == q.alloc.node_id()
                     ? shown_node(*node)
-                    : ConsulNode{.id = row.node_id.str(), .name = row.node_id.str(), .address = row.address, .datacenter = row.datacenter, .alive = is_alive(*node)}
+                    : ConsulNode{.id = row.node_id.str(), .name = row.node_id.str(), .address = row.address, .datacenter = row.datacenter, .alive = is_alive_to_consul(*node)}
             );
         }
     }
@@ -265,7 +237,7 @@ ConsulAnswer node_answer(const ConsulQuestion& q) {
     const std::vector<std::string> namespaces = seen_namespaces(q);
     for (const auto& row : q.snapshot.services_of_node(Uuid::parse(id).value_or(Uuid{}))) {
         if (std::ranges::count(namespaces, row.namespace_) > 0) {
-            out.instances.push_back(consul_instance_of(q.snapshot, row));
+            out.instances.push_back(consul_instance_of(q.snapshot, row).shown);
         }
     }
     return out;

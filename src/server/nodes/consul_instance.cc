@@ -1,8 +1,12 @@
 #include "server/nodes/consul_instance.h"
 
+#include "base/strings.h"
+#include "model/agent_service.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <charconv>
 #include <string>
 #include <utility>
 #include <vector>
@@ -38,11 +42,12 @@ public:
         return out + text.substr(done);
     }
 
-    StringMap expand(StringMap texts) {
-        for (auto& [key, value] : texts) {
-            value = expand(value);
+    StringMap expand(const StringMap& texts) {
+        StringMap out;
+        for (const auto& [key, value] : texts) {
+            out.emplace(expand(key), expand(value));
         }
-        return texts;
+        return out;
     }
 
 private:
@@ -111,9 +116,10 @@ private:
     StringMap values_;
 };
 
-/// Fills in `out` if one of the services of the task (null: of the group) is its own. An instance's
-/// id is made of its allocation, its owner, its name and its port's label.
-bool describe_by(
+/// Fills in `out` by the service of the task (null: of the group) that is its own, and gives that;
+/// null if none is. An instance's id is made of its allocation, its owner, its name and its port's
+/// label.
+const model::Service* describe_by(
     const state::Snapshot& at,
     const state::AllocView& alloc,
     const model::Task* task,
@@ -127,7 +133,7 @@ bool describe_by(
         out.name
     );
     if (!out.id.starts_with(begin)) {
-        return false;
+        return nullptr;
     }
     const auto may_be = [&](const std::string& written, const std::string& made) {
         const std::string text = known.expand(written);
@@ -152,14 +158,44 @@ bool describe_by(
         for (const model::ServiceCheck& check : service.checks) {
             out.checks.push_back({known.expand(check.name), check.type, check.notes});
         }
-        return true;
+        return &service;
     }
-    return false;
+    return nullptr;
 }
 
 }  // namespace
 
-protocol::ConsulInstance consul_instance_of(
+bool is_service_of_agents(std::string_view name) {
+    return name == kServersService || name == kNodesService || name == kConsulService;
+}
+
+std::pair<std::string, std::int64_t> split_address(std::string_view address) {
+    const std::size_t colon = address.rfind(':');
+    std::int64_t port = 0;
+    if (colon != std::string_view::npos) {
+        std::from_chars(address.data() + colon + 1, address.data() + address.size(), port);
+    }
+    return {std::string(strings::trim(address.substr(0, colon), "[]")), port};
+}
+
+std::string consul_address_of(const model::Node& node) {
+    const auto address = node.attributes.find("unique.network.ip-address");
+    return address != node.attributes.end() ? address->second : split_address(node.http_addr).first;
+}
+
+StringMap consul_meta_of(const model::Node& node) {
+    StringMap out = node.meta;
+    out["nomad_datacenter"] = node.datacenter;
+    out["nomad_pool"] = node.node_pool;
+    out["nomad_class"] = node.node_class;
+    return out;
+}
+
+bool is_alive_to_consul(const model::Node& node) {
+    return node.status != model::NodeStatus::Down && node.status != model::NodeStatus::Disconnected;
+}
+
+DescribedInstance consul_instance_of(
     const state::Snapshot& snapshot, const model::ServiceRegistration& row
 ) {
     protocol::ConsulInstance out{
@@ -173,15 +209,19 @@ protocol::ConsulInstance consul_instance_of(
         .meta = {{"external-source", "nomad"}}
     };
     out.weight_passing = out.weight_warning = 1;
-    const auto alloc = snapshot.alloc(row.alloc_id);
-    if (alloc && !describe_by(snapshot, *alloc, nullptr, out)) {
+    const model::Service* block = nullptr;
+    if (model::agent_service::is_one(row)) {
+        out.id = model::agent_service::given_id(row);
+        out.meta.clear();
+        // Only its agent knows its checks: one stands for them.
+        out.checks.emplace_back();
+    } else if (const auto alloc = snapshot.alloc(row.alloc_id)) {
+        block = describe_by(snapshot, *alloc, nullptr, out);
         for (const model::Task& task : alloc->group().tasks) {
-            if (describe_by(snapshot, *alloc, &task, out)) {
-                break;
-            }
+            block = block != nullptr ? block : describe_by(snapshot, *alloc, &task, out);
         }
     }
-    return out;
+    return {std::move(out), block};
 }
 
 }  // namespace nl::server

@@ -2,6 +2,7 @@
 // that templates, service discovery and migration stand on.
 
 #include "base/check.h"
+#include "model/agent_service.h"
 #include "server/nodes/consul_answers.h"
 #include "server/nodes/node_streams.h"
 #include "server/volumes/volume_claims.h"
@@ -97,8 +98,13 @@ void NodeStreams::services(SessionId id, protocol::ServiceBatch batch, const Now
     state::commands::ServiceUpsert upsert;
     state::commands::ServiceDelete remove;
     std::map<std::string, const model::ServiceRegistration*> known;
+    const model::Node* sender = at.snapshot.node(node);
+    const bool has_registrar =
+        sender != nullptr && sender->attributes.contains(model::agent_service::kNodeAttribute);
     for (const model::ServiceRegistration& row : at.snapshot.services_of_node(node)) {
-        known.emplace(row.id, &row);
+        if (!has_registrar || !model::agent_service::is_one(row)) {
+            known.emplace(row.id, &row);
+        }
     }
     std::set<std::string> kept;
     for (model::ServiceRegistration& row : batch.upsert) {

@@ -241,28 +241,36 @@ void Applying::mark_stable(const model::Deployment& deployment) {
 
 // ---- services
 
+namespace {
+
+void note_service_removed(Change& change, const model::ServiceRegistration& row) {
+    change.namespace_ = row.namespace_;
+    change.key = row.id;
+    change.job_id = row.job_id;
+    change.node_id = row.node_id;
+    note_service_name(change, row.service_name);
+}
+
+}  // namespace
+
 void Applying::remove_services_of_alloc(const Uuid& alloc) {
     for (const Slot slot :
          tables_.services.range<ServiceByAlloc>({alloc, {}}, {alloc, kLastText}).slots()) {
-        const model::ServiceRegistration& row = *tables_.services.at(slot);
-        Change& change = note(TableId::Services, Change::Kind::Delete);
-        change.namespace_ = row.namespace_;
-        change.key = row.id;
-        change.job_id = row.job_id;
-        change.node_id = row.node_id;
-        note_service_name(change, row.service_name);
+        note_service_removed(
+            note(TableId::Services, Change::Kind::Delete), *tables_.services.at(slot)
+        );
         tables_.services.erase(heap_, slot);
     }
 }
 
 void Applying::remove_services_of_node(const Uuid& node) {
-    std::vector<Uuid> allocs;
-    for (const model::ServiceRegistration& row :
-         tables_.services.range<ServiceByNode>({node, {}}, {node, kLastText})) {
-        allocs.push_back(row.alloc_id);
-    }
-    for (const Uuid& alloc : allocs) {
-        remove_services_of_alloc(alloc);
+    // Not by their allocations: those that were registered at an agent have none.
+    for (const Slot slot :
+         tables_.services.range<ServiceByNode>({node, {}}, {node, kLastText}).slots()) {
+        note_service_removed(
+            note(TableId::Services, Change::Kind::Delete), *tables_.services.at(slot)
+        );
+        tables_.services.erase(heap_, slot);
     }
 }
 

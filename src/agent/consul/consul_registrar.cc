@@ -1,0 +1,414 @@
+#include "agent/consul/consul_registrar.h"
+
+#include "agent/requests/single_answer.h"
+#include "api/access/acl.h"
+#include "api/consul/agent_service.h"
+#include "api/handling/body.h"
+#include "crypto/hash.h"
+#include "drivers/checks.h"
+#include "io/clock.h"
+#include "io/files.h"
+#include "io/log.h"
+#include "wire/value_json.h"
+
+#include <algorithm>
+#include <deque>
+#include <utility>
+
+namespace nl::agent {
+namespace {
+
+using api::consul::AgentService;
+
+constexpr std::size_t kRegisteredMax = 512;
+constexpr std::size_t kRegistrarQueueMax = 1024;
+/// The servers drop the services of a node that is down; so often they are told of each again.
+constexpr Duration kRegisteredResync = seconds(30);
+constexpr Duration kRegisteredRetry = seconds(2);
+
+constexpr std::string_view kRegisterPath = "consul:/v1/agent/service/register";
+constexpr std::string_view kDeregisterPath = "consul:/v1/agent/service/deregister/";
+constexpr std::string_view kReportPath = "consul:/v1/agent/check/";
+
+/// "pass", "warn", "fail" or "update", and the check's id; empty for any other path.
+std::pair<std::string, std::string> report_in_path(const std::string& path) {
+    for (const std::string verb : {"pass", "warn", "fail", "update"}) {
+        if (const std::string start = std::string(kReportPath) + verb + "/";
+            path.starts_with(start)) {
+            return {verb, path.substr(start.size())};
+        }
+    }
+    return {};
+}
+
+client::CheckWork probe_of(
+    const std::string& service, std::uint64_t number, const api::consul::AgentCheck& check
+) {
+    client::CheckWork work;
+    work.probe = number;
+    client::CheckSpec& spec = work.spec;
+    spec.id = check.id;
+    spec.service_id = service;
+    spec.type = check.type;
+    spec.address = check.host;
+    spec.port = check.port;
+    spec.path = spec.grpc_service = check.path;
+    spec.method = check.method;
+    spec.body = check.body;
+    spec.headers = check.headers;
+    spec.tls = check.tls;
+    spec.tls_skip_verify = check.tls_skip_verify;
+    spec.timeout = check.timeout;
+    return work;
+}
+
+class ConsulRegistrarHost final : public ConsulRegistrar {
+public:
+    ConsulRegistrarHost(ApiPump& pump, Options options)
+        : pump_(pump), options_(std::move(options)) {
+        loop_->set_drained([this] { step(); });
+        loop_->start();
+        loop_->must_post([this] { restore(); });
+    }
+    ~ConsulRegistrarHost() override { loop_->stop(); }
+
+    void serve(api::Request request, std::shared_ptr<AnswerSink> sink) override {
+        if (!loop_->post([this, call = Call{std::move(request), sink}]() mutable {
+                take(std::move(call));
+            })) {
+            sink->respond(api::coded_response(503, "the agent takes no more: try again"));
+        }
+    }
+
+private:
+    struct Call {
+        api::Request request;
+        std::shared_ptr<AnswerSink> sink;
+    };
+    struct Kept {
+        AgentService service;
+        std::string token;
+        /// Tells its probes from those of a service that it has replaced.
+        std::uint64_t number;
+        /// What the servers were last told.
+        bool told_unhealthy;
+        Instant resync_at;
+        Instant retry_at{};
+        bool token_ended = false;
+    };
+
+    std::string file_of(const std::string& id) const {
+        return fmt::format("{}/{}.json", options_.folder, hex_encode(crypto::sha256(id)));
+    }
+
+    Result<void> save(const std::string& id, const std::string& token, const Bytes& definition)
+        const {
+        NL_TRY_VOID(io::make_directories(options_.folder, 0700));
+        return io::write_file_atomic(
+            file_of(id), wire::write_json(Value::Map{{"Token", token}, {"Service", definition}})
+        );
+    }
+
+    void keep(AgentService service, std::string token, bool told_unhealthy) {
+        const std::string id = service.id();
+        kept_.insert_or_assign(
+            id,
+            Kept{
+                std::move(service),
+                std::move(token),
+                ++last_number_,
+                told_unhealthy,
+                io::now() + kRegisteredResync
+            }
+        );
+    }
+
+    void restore() {
+        for (const std::string& name :
+             io::list_directory(options_.folder).value_or(std::vector<std::string>())) {
+            if (!name.ends_with(".json")) {
+                continue;
+            }
+            const std::string path = options_.folder + "/" + name;
+            const Value file = wire::parse_json(io::read_file(path).value_or("")).value_or(Value());
+            auto service = AgentService::read(api::text_member(file, "Service"), io::now());
+            if (!service) {
+                io::log_warn(
+                    "consul", "{} holds no service: register it again, or remove the file", path
+                );
+                continue;
+            }
+            // Taken as told: the checks have until the first resync to pass again.
+            keep(std::move(*service), api::text_member(file, "Token"), true);
+        }
+    }
+
+    Kept* owner_of(const std::string& check) {
+        const auto found = std::ranges::find_if(kept_, [&](const auto& one) {
+            return one.second.service.has_ttl_check(check);
+        });
+        return found == kept_.end() ? nullptr : &found->second;
+    }
+
+    void take(Call call) {
+        // Reports with the service's own token need no server, so that none fails while they elect.
+        const Kept* owner = owner_of(report_in_path(call.request.path).second);
+        if (owner != nullptr && owner->token == api::token_of(call.request)) {
+            call.sink->respond(report(call.request));
+        } else if (calls_.size() >= kRegistrarQueueMax) {
+            call.sink->respond(api::coded_response(
+                429, fmt::format("{} requests wait for the servers: try again", kRegistrarQueueMax)
+            ));
+        } else {
+            calls_.push_back(std::move(call));
+        }
+    }
+
+    api::Response report(const api::Request& request) {
+        const auto [verb, check] = report_in_path(request.path);
+        Kept* owner = owner_of(check);
+        if (owner == nullptr) {
+            return api::coded_response(
+                404,
+                fmt::format(
+                    "Unknown check ID \"{}\": no service of this agent has such a TTL check", check
+                )
+            );
+        }
+        const std::string status =
+            api::text_member(api::optional_body(request).value_or(Value()), "Status");
+        if (verb == "update" && status != "passing" && status != "warning" &&
+            status != "critical") {
+            return api::coded_response(
+                400, "Invalid check status: use passing, warning or critical"
+            );
+        }
+        owner->service.note(
+            check, verb == "update" ? status == "passing" : verb == "pass", io::now()
+        );
+        return api::coded_response(200, "");
+    }
+
+    /// One write is under way at a time, so that the servers get them in order.
+    void ask(api::Request request, std::function<void(api::Response)> then) {
+        is_asking_ = true;
+        pump_.serve(
+            std::move(request),
+            std::make_shared<SingleAnswer>(
+                [this, loop = loop_, then = std::move(then)](api::Response answer) {
+                    // After the loop's stop nothing runs, so `this` is not used beyond its end.
+                    loop->must_post([this, then, answer = std::move(answer)] {
+                        is_asking_ = false;
+                        then(answer);
+                    });
+                }
+            )
+        );
+    }
+
+    /// With the caller's token; a refusal of the servers is the caller's answer.
+    void ask_for(
+        const Call& call,
+        api::Request request,
+        std::function<api::Response(const api::Response&)> then
+    ) {
+        request.headers = call.request.headers;
+        request.peer = call.request.peer;
+        std::erase_if(request.headers, [](const api::NameValue& one) {
+            return one.name == "accept-encoding";
+        });
+        ask(std::move(request), [sink = call.sink, then = std::move(then)](api::Response answer) {
+            sink->respond(answer.status == 200 ? then(answer) : std::move(answer));
+        });
+    }
+
+    static api::Response stored(const Result<void>& done) {
+        return done ? api::coded_response(200, "") : api::coded_response(500, done.error().message);
+    }
+
+    void begin_register(const Call& call) {
+        auto service = AgentService::read(call.request.body, io::now());
+        if (!service) {
+            const Error& error = service.error();
+            call.sink->respond(api::coded_response(
+                error.code == ErrorCode::Unimplemented ? 501 : 400, error.message
+            ));
+            return;
+        }
+        if (const auto old = kept_.find(service->id()); old != kept_.end()) {
+            service->continue_from(old->second.service);
+        } else if (kept_.size() >= kRegisteredMax) {
+            call.sink->respond(api::coded_response(
+                400,
+                fmt::format("an agent keeps at most {} services: deregister some", kRegisteredMax)
+            ));
+            return;
+        }
+        const auto accepted =
+            [this, service = *service, request = call.request](const api::Response&) {
+                const std::string token(api::token_of(request));
+                AgentService newest = service;
+                if (const auto old = kept_.find(service.id()); old != kept_.end()) {
+                    newest.continue_from(old->second.service);
+                }
+                keep(std::move(newest), token, service.unhealthy());
+                return stored(save(service.id(), token, request.body));
+            };
+        ask_for(call, api::consul::put_service_request(options_.node, *service), accepted);
+    }
+
+    Result<void> forget(const std::string& id) {
+        kept_.erase(id);
+        if (!io::exists(file_of(id))) {
+            return {};
+        }
+        NL_TRY_VOID(io::remove_file(file_of(id)));
+        return io::sync_directory(options_.folder);
+    }
+
+    void begin(const Call& call) {
+        const std::string& path = call.request.path;
+        if (path == kRegisterPath) {
+            begin_register(call);
+        } else if (path.starts_with(kDeregisterPath)) {
+            const std::string id = path.substr(kDeregisterPath.size());
+            ask_for(
+                call,
+                api::consul::delete_service_request(options_.node, id),
+                [this, id](const api::Response& was_there) {
+                    return kept_.contains(id) || was_there.body == "true"
+                               ? stored(forget(id))
+                               : api::coded_response(
+                                     404,
+                                     fmt::format(
+                                         "Unknown service ID \"{}\": none was registered at this "
+                                         "agent",
+                                         id
+                                     )
+                                 );
+                }
+            );
+        } else if (Kept* owner = owner_of(report_in_path(path).second)) {
+            // Whoever may write the service may report on it.
+            if (owner->told_unhealthy != owner->service.unhealthy()) {
+                owner->resync_at = io::now();  // Whatever comes of this write.
+            }
+            ask_for(
+                call,
+                api::consul::put_service_request(options_.node, owner->service),
+                [this, request = call.request](const api::Response&) { return report(request); }
+            );
+        } else {
+            call.sink->respond(report(call.request));
+        }
+    }
+
+    static bool ends(const Kept& kept, Instant now) {
+        return kept.token_ended || kept.service.is_given_up(now);
+    }
+
+    static Instant sync_due(const Kept& kept, Instant now) {
+        const bool differs = kept.told_unhealthy != kept.service.unhealthy() || ends(kept, now);
+        return std::max(differs ? now : kept.resync_at, kept.retry_at);
+    }
+
+    void begin_sync(const Kept& kept, Instant now) {
+        const std::string id = kept.service.id();
+        const bool ending = ends(kept, now);
+        api::Request request = ending
+                                   ? api::consul::delete_service_request(options_.node, id)
+                                   : api::consul::put_service_request(options_.node, kept.service);
+        request.headers.push_back(
+            {"x-nomad-token", ending ? options_.node_secret.str() : kept.token}
+        );
+        ask(std::move(request),
+            [this, id, ending, told = kept.service.unhealthy()](const api::Response& answer) {
+                Kept& still = kept_.at(id);
+                if (answer.status == 200 && ending) {
+                    io::log_warn(
+                        "consul",
+                        "the service \"{}\" is deregistered: {}",
+                        id,
+                        still.token_ended
+                            ? "its token may no longer register it"
+                            : "a check has failed for longer than DeregisterCriticalServiceAfter"
+                    );
+                    if (const auto gone = forget(id); !gone) {
+                        io::log_warn("consul", "{}", gone.error().message);
+                    }
+                } else if (answer.status == 200) {
+                    still.told_unhealthy = told;
+                    still.resync_at = io::now() + kRegisteredResync;
+                } else {
+                    io::log_debug(
+                        "consul", "the servers were not told of \"{}\": {}", id, answer.body
+                    );
+                    still.token_ended = still.token_ended || answer.status == 403;
+                    still.resync_at = still.retry_at = io::now() + kRegisteredRetry;
+                }
+            });
+    }
+
+    void probed(const client::CheckDone& done) {
+        for (auto& [id, kept] : kept_) {
+            if (kept.number == done.probe) {
+                kept.service.note(done.check_id, done.success, io::now());
+            }
+        }
+    }
+
+    /// After whatever has happened on the loop.
+    void step() {
+        while (!is_asking_ && !calls_.empty()) {
+            begin(calls_.front());
+            calls_.pop_front();
+        }
+        const Instant now = io::now();
+        Instant next = Instant::max();
+        for (auto& [id, kept] : kept_) {
+            for (const api::consul::AgentCheck& check : kept.service.take_due(now)) {
+                prober_.probe(probe_of(id, kept.number, check));
+            }
+            if (!is_asking_ && sync_due(kept, now) <= now) {
+                begin_sync(kept, now);
+            }
+            next =
+                std::min({next, kept.service.deadline(now), is_asking_ ? next : sync_due(kept, now)}
+                );
+        }
+        loop_->cancel(timer_);
+        if (next != Instant::max()) {
+            timer_ = loop_->run_at(next, [] {});
+        }
+    }
+
+    ApiPump& pump_;
+    const Options options_;
+    /// Shared with answers that may come after the end.
+    const std::shared_ptr<io::EventLoop> loop_{
+        std::make_shared<io::EventLoop>(io::EventLoop::Options{.name = "consul-services"})
+    };
+    // On the loop.
+    Map<Kept> kept_;
+    std::deque<Call> calls_;
+    bool is_asking_ = false;
+    std::uint64_t last_number_ = 0;
+    io::EventLoop::TimerId timer_ = 0;
+    drivers::CheckProber prober_{[this](client::CheckDone done) {
+        loop_->must_post([this, done = std::move(done)] { probed(done); });
+    }};
+};
+
+}  // namespace
+
+std::unique_ptr<ConsulRegistrar> ConsulRegistrar::open(ApiPump& pump, Options options) {
+    return std::make_unique<ConsulRegistrarHost>(pump, std::move(options));
+}
+
+bool ConsulRegistrar::takes(const api::Request& request) {
+    return request.method == "PUT" &&
+           (request.path == kRegisterPath || request.path.starts_with(kDeregisterPath) ||
+            !report_in_path(request.path).first.empty());
+}
+
+}  // namespace nl::agent

@@ -1,0 +1,349 @@
+#include "api/consul/agent_service.h"
+
+#include "api/access/acl.h"
+#include "api/handling/body.h"
+#include "base/letters.h"
+#include "server/nodes/consul_instance.h"
+#include "wire/value_json.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <initializer_list>
+#include <set>
+#include <tuple>
+
+namespace nl::api::consul {
+namespace {
+
+constexpr std::size_t kDefinitionBytesMax = 64U << 10;
+constexpr std::size_t kServiceNameMax = 63;
+constexpr std::size_t kGivenIdMax = 256;
+constexpr std::size_t kAgentChecksMax = 16;
+constexpr std::int64_t kHighestPort = 65535;
+// Consul's own bounds and defaults, on which its clients rely.
+constexpr Duration kCheckIntervalMin = seconds(1);
+constexpr Duration kCheckTimeoutDefault = seconds(10);
+constexpr Duration kCheckPatienceMin = minutes(1);
+constexpr Duration kCheckTimeMax = hours(24 * 365);
+
+bool says_nothing(const Value& value) {
+    if (const Value::Map* map = value.as_map()) {
+        return std::ranges::all_of(*map, [](const auto& one) { return says_nothing(one.second); });
+    }
+    return value == Value() || value == Value("") || value == Value(false) ||
+           value == Value(std::int64_t{0}) || value == Value(Value::List());
+}
+
+/// The members that say something, by names in lower case and without '_': Consul takes both
+/// spellings. Errors: Unimplemented for one that is not among `known`.
+Result<Value> known_members(
+    const Value& object, std::string_view noun, std::initializer_list<std::string_view> known
+) {
+    if (object.as_map() == nullptr) {
+        return fail(ErrorCode::InvalidArgument, "a {} is a JSON object", noun);
+    }
+    Value::Map out;
+    for (const auto& [written, value] : *object.as_map()) {
+        std::string name = lower_case(written);
+        std::erase(name, '_');
+        const bool is_default =
+            ((name == "namespace" || name == "partition") && value == Value("default")) ||
+            (name == "weights" && int_member(value, "Passing") == 1 &&
+             int_member(value, "Warning").value_or(1) == 1);
+        if (says_nothing(value) || is_default) {
+            continue;
+        }
+        if (std::ranges::find(known, name) == known.end()) {
+            return fail(
+                ErrorCode::Unimplemented,
+                "a {} that is registered at an agent cannot have \"{}\": leave it out, or put a "
+                "service block into a job",
+                noun,
+                written
+            );
+        }
+        out[name] = value;
+    }
+    return Value(std::move(out));
+}
+
+/// Zero where it is not given.
+Result<Duration> check_time(const Value& check, std::string_view name) {
+    const Value* given = member(check, name);
+    const auto time = given == nullptr             ? Result<Duration>(Duration{})
+                      : given->as_int() != nullptr ? Result<Duration>(Duration{*given->as_int()})
+                                                   : parse_duration(text_member(check, name));
+    if (!time || *time < Duration{} || *time > kCheckTimeMax) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "Invalid check: {} must be a duration such as \"10s\", of a year at most",
+            name
+        );
+    }
+    return *time;
+}
+
+/// "http://host:port/path", "host:port" or "host:port/service", as the check's type has it.
+Result<void> read_check_target(const std::string& written, AgentCheck& out) {
+    std::string_view rest = written;
+    const bool is_url = rest.starts_with("http://") || rest.starts_with("https://");
+    if (is_url) {
+        out.tls = rest.starts_with("https");
+        rest.remove_prefix(rest.find("//") + 2);
+    }
+    std::string address(rest.substr(0, rest.find_first_of("/?")));
+    out.path = rest.substr(std::min(address.size() + (is_url ? 0 : 1), rest.size()));
+    if (is_url && (!address.contains(':') || address.ends_with(']'))) {
+        address += out.tls ? ":443" : ":80";
+    }
+    std::tie(out.host, out.port) = server::split_address(address);
+    out.host = out.host.empty() ? "localhost" : out.host;
+    if (is_url != (out.type == "http") || !is_name(out.host, "._:") || out.port < 1 ||
+        out.port > kHighestPort) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "Invalid check: its address must be like \"{}\"",
+            out.type == "http" ? "http://127.0.0.1:8080/health" : "127.0.0.1:8080"
+        );
+    }
+    return {};
+}
+
+Result<AgentCheck> read_agent_check(const Value& written, std::string usual_id, Instant now) {
+    NL_TRY(
+        const Value check,
+        known_members(
+            written,
+            "check",
+            {"checkid",
+             "name",
+             "notes",
+             "status",
+             "ttl",
+             "http",
+             "tcp",
+             "grpc",
+             "method",
+             "header",
+             "body",
+             "interval",
+             "timeout",
+             "grpcusetls",
+             "tlsskipverify",
+             "successbeforepassing",
+             "failuresbeforecritical",
+             "deregistercriticalserviceafter"}
+        )
+    );
+    AgentCheck out{
+        .id = member(check, "CheckID") != nullptr ? text_member(check, "CheckID")
+                                                  : std::move(usual_id),
+        .method = member(check, "Method") != nullptr ? text_member(check, "Method") : "GET",
+        .body = text_member(check, "Body"),
+        .tls = bool_member(check, "GRPCUseTLS"),
+        .tls_skip_verify = bool_member(check, "TLSSkipVerify"),
+        .passes = text_member(check, "Status") == "passing",
+        .since = now,
+        .due = now
+    };
+    int kinds = 0;
+    for (const char* type : {"ttl", "http", "tcp", "grpc"}) {
+        if (member(check, type) != nullptr) {
+            out.type = type;
+            ++kinds;
+        }
+    }
+    NL_TRY(out.interval, check_time(check, out.type == "ttl" ? "TTL" : "Interval"));
+    if (kinds != 1 || out.interval == Duration{}) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "Invalid check: give it a TTL, or an Interval and one of HTTP, TCP and GRPC"
+        );
+    }
+    NL_TRY(const Duration patience, check_time(check, "DeregisterCriticalServiceAfter"));
+    out.patience = patience == Duration{} ? patience : std::max(patience, kCheckPatienceMin);
+    if (out.type == "ttl") {
+        out.due = now + out.interval;
+        return out;
+    }
+    if (!is_name(out.method)) {
+        return fail(ErrorCode::InvalidArgument, "Invalid check: Method must be like \"GET\"");
+    }
+    out.interval = std::max(out.interval, kCheckIntervalMin);
+    NL_TRY(const Duration timeout, check_time(check, "Timeout"));
+    out.timeout = timeout.ms() == 0 ? kCheckTimeoutDefault : timeout;
+    out.to_pass = int_member(check, "SuccessBeforePassing").value_or(0);
+    out.to_fail = int_member(check, "FailuresBeforeCritical").value_or(0);
+    if (const Value* headers = member(check, "Header");
+        headers != nullptr && headers->as_map() != nullptr) {
+        for (const auto& [name, values] : *headers->as_map()) {
+            out.headers[name] = text_list_member(*headers, name);
+        }
+    }
+    NL_TRY_VOID(read_check_target(text_member(check, out.type), out));
+    return out;
+}
+
+Result<model::ServiceRegistration> read_agent_row(const Value& service) {
+    model::ServiceRegistration row;
+    row.service_name = text_member(service, "Name");
+    row.id = member(service, "ID") != nullptr ? text_member(service, "ID") : row.service_name;
+    row.address = text_member(service, "Address");
+    row.port = member(service, "Port") != nullptr ? int_member(service, "Port").value_or(-1) : 0;
+    row.tags = text_list_member(service, "Tags");
+    const auto invalid = [](std::string_view what) {
+        return fail(ErrorCode::InvalidArgument, "Invalid service: {}", what);
+    };
+    if (!is_name(row.service_name, "_") || row.service_name.size() > kServiceNameMax) {
+        return invalid(fmt::format("its Name has 1 to {} letters, digits, - and _", kServiceNameMax)
+        );
+    }
+    if (row.id.empty() || row.id.size() > kGivenIdMax ||
+        std::ranges::any_of(row.id, [](char c) { return c < ' ' || c > '~'; })) {
+        return invalid(fmt::format("its ID has 1 to {} printable characters of ASCII", kGivenIdMax)
+        );
+    }
+    if (member(service, "Address") != nullptr && !is_name(row.address, "._:")) {
+        return invalid("its Address is an IP address or a host's name");
+    }
+    if (row.port < 0 || row.port > kHighestPort) {
+        return invalid(fmt::format("its Port is a number up to {}", kHighestPort));
+    }
+    if (const Value* tags = member(service, "Tags");
+        tags != nullptr &&
+        (tags->as_list() == nullptr || tags->as_list()->size() != row.tags.size())) {
+        return invalid("its Tags are a list of texts");
+    }
+    return row;
+}
+
+void set_check_status(AgentCheck& check, bool passes, Instant now) {
+    check.against = passes == check.passes ? 0 : check.against + 1;
+    if (check.against > 0 && check.against >= (passes ? check.to_pass : check.to_fail)) {
+        check.passes = passes;
+        check.since = now;
+        check.against = 0;
+    }
+}
+
+Instant given_up_at(const AgentCheck& check) {
+    return check.passes || check.patience == Duration{} ? Instant::max()
+                                                        : check.since + check.patience;
+}
+
+}  // namespace
+
+Result<AgentService> AgentService::read(std::string_view json, Instant now) {
+    if (json.size() > kDefinitionBytesMax) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "a service is described in at most {} bytes",
+            kDefinitionBytesMax
+        );
+    }
+    NL_TRY(const Value written, wire::parse_json(json));
+    // EnableTagOverride asks for nothing here: nobody else can change the tags.
+    NL_TRY(
+        const Value service,
+        known_members(
+            written,
+            "service",
+            {"id", "name", "tags", "address", "port", "check", "checks", "enabletagoverride"}
+        )
+    );
+    AgentService out;
+    NL_TRY(out.row_, read_agent_row(service));
+    Value::List checks;
+    if (const Value* one = member(service, "Check")) {
+        checks.push_back(*one);
+    }
+    if (const Value* more = member(service, "Checks")) {
+        if (more->as_list() == nullptr ||
+            checks.size() + more->as_list()->size() > kAgentChecksMax) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "Invalid service: its Checks are a list of at most {}",
+                kAgentChecksMax
+            );
+        }
+        checks.insert(checks.end(), more->as_list()->begin(), more->as_list()->end());
+    }
+    std::set<std::string> ids;
+    for (const Value& one : checks) {
+        const std::string number = checks.size() > 1 ? fmt::format(":{}", ids.size() + 1) : "";
+        NL_TRY(AgentCheck check, read_agent_check(one, "service:" + out.id() + number, now));
+        if (!ids.insert(check.id).second) {
+            return fail(ErrorCode::InvalidArgument, "Invalid service: two checks have one CheckID");
+        }
+        out.checks_.push_back(std::move(check));
+    }
+    return out;
+}
+
+model::ServiceRegistration AgentService::row() const {
+    model::ServiceRegistration out = row_;
+    out.unhealthy = unhealthy();
+    return out;
+}
+
+bool AgentService::unhealthy() const {
+    return !std::ranges::all_of(checks_, &AgentCheck::passes);
+}
+
+bool AgentService::has_ttl_check(std::string_view check) const {
+    return std::ranges::any_of(checks_, [&](const AgentCheck& one) {
+        return one.id == check && one.type == "ttl";
+    });
+}
+
+void AgentService::continue_from(const AgentService& before) {
+    for (AgentCheck& check : checks_) {
+        const auto old = std::ranges::find(before.checks_, check.id, &AgentCheck::id);
+        if (old != before.checks_.end()) {
+            check.passes = old->passes;
+            check.since = old->since;
+        }
+    }
+}
+
+std::vector<AgentCheck> AgentService::take_due(Instant now) {
+    std::vector<AgentCheck> out;
+    for (AgentCheck& check : checks_) {
+        if (now < check.due) {
+            continue;
+        }
+        check.due = Instant::max();
+        if (check.type == "ttl") {
+            set_check_status(check, false, now);
+        } else {
+            out.push_back(check);
+        }
+    }
+    return out;
+}
+
+void AgentService::note(std::string_view check, bool passes, Instant now) {
+    for (AgentCheck& one : checks_) {
+        if (one.id == check) {
+            set_check_status(one, passes, now);
+            one.due = now + one.interval;
+        }
+    }
+}
+
+bool AgentService::is_given_up(Instant now) const {
+    return std::ranges::any_of(checks_, [&](const AgentCheck& one) {
+        return now >= given_up_at(one);
+    });
+}
+
+Instant AgentService::deadline(Instant now) const {
+    Instant out = Instant::max();
+    for (const AgentCheck& check : checks_) {
+        out = std::min({out, check.due, given_up_at(check) > now ? given_up_at(check) : out});
+    }
+    return out;
+}
+
+}  // namespace nl::api::consul

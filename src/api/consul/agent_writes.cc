@@ -1,0 +1,116 @@
+// The servers' side of services that are registered at an agent (api/consul/agent_service.h): the
+// agent writes their rows with the token of whoever registered them.
+#include "api/access/acl.h"
+#include "api/consul/agent_service.h"
+#include "api/consul/rows.h"
+#include "api/consul/stored.h"
+#include "model/agent_service.h"
+#include "server/nodes/consul_instance.h"
+#include "state/commands/records.h"
+
+namespace nl::api::consul {
+namespace {
+
+namespace registered = model::agent_service;
+
+/// Paths from outside have a slash after the prefix.
+constexpr std::string_view kAgentServicePath = "consul:agent/service";
+
+Uuid asking_node(const Request& request) {
+    return Uuid::parse(text_param(request, kAgentNode)).value_or(Uuid());
+}
+
+Outcome answer_true(const Context&, const Applied&) {
+    return truth_response(true);
+}
+
+Outcome put_agent_service(const Request& request, const PathValues&, const Context& c) {
+    const model::Node* node = c.state.node(asking_node(request));
+    if (node == nullptr || node->status == model::NodeStatus::Down) {
+        return coded_response(
+            503, "the servers do not know this agent as a node that is up: try again"
+        );
+    }
+    NL_TRY(const auto given, decode<model::ServiceRegistration>(request.body));
+    commands::ServiceUpsert command;
+    command.rows = {
+        {.id = registered::row_id(node->id, given.id),
+         .service_name = given.service_name,
+         .namespace_ = std::string(registered::kNamespace),
+         .node_id = node->id,
+         .datacenter = node->datacenter,
+         .tags = given.tags,
+         .address = given.address.empty() ? server::consul_address_of(*node) : given.address,
+         .port = given.port,
+         .unhealthy = given.unhealthy}
+    };
+    model::ServiceRegistration row = command.rows.front();
+    if (const auto* old = c.state.service(row.namespace_, row.id)) {
+        row.create_index = old->create_index;
+        row.modify_index = old->modify_index;
+        if (row == *old) {
+            return truth_response(true);
+        }
+        if (row.service_name != old->service_name) {
+            // Who waits for the former name is woken by a deletion only.
+            commands::ServiceDelete former;
+            former.names = {{row.namespace_, row.id}};
+            return propose(former, c, [command](const Context& later, const Applied&) {
+                return propose(command, later, answer_true);
+            });
+        }
+    }
+    return propose(command, c, answer_true);
+}
+
+Outcome delete_agent_service(const Request& request, const PathValues&, const Context& c) {
+    const Uuid node = asking_node(request);
+    // The node itself ends a service whose token has ended.
+    if ((node.is_nil() || caller_of(c).node != node) &&
+        !may(c, registered::kNamespace, policy::Capability::SubmitJob)) {
+        return denied(policy::bit(policy::Capability::SubmitJob), registered::kNamespace);
+    }
+    commands::ServiceDelete command;
+    command.names = {
+        {std::string(registered::kNamespace), registered::row_id(node, text_param(request, "id"))}
+    };
+    if (c.state.service(registered::kNamespace, command.names.front().name) == nullptr) {
+        return truth_response(false);
+    }
+    return propose(command, c, answer_true);
+}
+
+Request agent_service_request(const char* method, const Uuid& node) {
+    Request out;
+    out.method = method;
+    out.path = out.raw_path = kAgentServicePath;
+    out.query = {{std::string(kAgentNode), node.str()}};
+    return out;
+}
+
+constexpr Route kAgentWriteRows[] = {
+    {{kPut, kAgentServicePath, Where::Leader, "default-ns:submit-job", ""},
+     "Write an agent's service.",
+     put_agent_service},
+    {{kDelete, kAgentServicePath, Where::Leader, "seen", ""}, "Remove it.", delete_agent_service},
+};
+
+}  // namespace
+
+Request put_service_request(const Uuid& node, const AgentService& service) {
+    Request out = agent_service_request("PUT", node);
+    out.body = encode(service.row());
+    return out;
+}
+
+Request delete_service_request(const Uuid& node, const std::string& id) {
+    Request out = agent_service_request("DELETE", node);
+    out.query.push_back({"id", id});
+    return out;
+}
+
+std::span<const Route> agent_write_rows() {
+    return kAgentWriteRows;
+}
+
+}  // namespace nl::api::consul

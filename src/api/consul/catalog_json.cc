@@ -1,0 +1,240 @@
+// Consul's objects, by the names that its HTTP API documents. They are written as text at once:
+// every blocking read makes its answer before it waits, and a tree of values costs several times
+// as much.
+#include "api/access/access.h"
+#include "api/consul/catalog_view.h"
+#include "api/handling/json_text.h"
+#include "base/check.h"
+#include "crypto/hash.h"
+#include "model/agent_service.h"
+#include "wire/value_json.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::api::consul {
+namespace {
+
+class ObjectText {
+public:
+    /// `prefix` stands before the names of the members that follow.
+    void prefix_names(std::string_view prefix) { prefix_ = prefix; }
+
+    ObjectText& json(std::string_view name, std::string_view written) {
+        begin(name).append(written);
+        return *this;
+    }
+    ObjectText& text(std::string_view name, std::string_view value) {
+        wire::append_json_string(begin(name), value);
+        return *this;
+    }
+    ObjectText& number(std::string_view name, std::int64_t value) {
+        return json(name, std::to_string(value));
+    }
+    ObjectText& texts(std::string_view name, const std::vector<std::string>& values) {
+        begin(name) += '[';
+        for (const std::string& value : values) {
+            separate();
+            wire::append_json_string(out_, value);
+        }
+        out_ += ']';
+        return *this;
+    }
+    ObjectText& texts(std::string_view name, const StringMap& values) {
+        begin(name) += '{';
+        for (const auto& [key, value] : values) {
+            separate();
+            wire::append_json_string(out_, key);
+            out_ += ':';
+            wire::append_json_string(out_, value);
+        }
+        out_ += '}';
+        return *this;
+    }
+    /// Ends the object.
+    std::string with_indexes(Index created, Index modified) {
+        prefix_ = {};
+        json("CreateIndex", std::to_string(std::max<std::uint64_t>(created.value, 1)));
+        json("ModifyIndex", std::to_string(std::max<std::uint64_t>(modified.value, 1)));
+        out_ += '}';
+        return std::move(out_);
+    }
+
+private:
+    static constexpr std::size_t kUsualBytes = 512;
+
+    void separate() {
+        if (out_.back() != '{' && out_.back() != '[') {
+            out_ += ',';
+        }
+    }
+    std::string& begin(std::string_view name) {
+        if (out_.empty()) {
+            out_.reserve(kUsualBytes);
+            out_ += '{';
+        }
+        separate();
+        out_ += '"';
+        return out_.append(prefix_).append(name).append("\":");
+    }
+
+    std::string out_;
+    std::string_view prefix_;
+};
+
+void add_node_members(const Context& c, const Host& host, std::string_view meta, ObjectText& out) {
+    const std::string address = json_quote(host.address);
+    out.text("ID", host.id.str())
+        .text("Node", host.name)
+        .json("Address", address)
+        .text("Datacenter", datacenter_name(c))
+        .json(
+            "TaggedAddresses",
+            fmt::format(
+                R"({{"lan":{0},"lan_{1}":{0},"wan":{0},"wan_{1}":{0}}})",
+                address,
+                host.address.contains(':') ? "ipv6" : "ipv4"
+            )
+        )
+        .texts(meta, node_meta(c, host));
+}
+
+/// Those that have "Service" before their names in the flat form.
+void add_service_members(const protocol::ConsulInstance& shown, ObjectText& out) {
+    std::vector<std::string> tagged;
+    for (const auto& [name, address] : shown.tagged_addresses) {
+        tagged.push_back(fmt::format(
+            R"({}:{{"Address":{},"Port":{}}})", json_quote(name), json_quote(address), shown.port
+        ));
+    }
+    out.text("ID", shown.id)
+        .text("Kind", "")
+        .texts("Tags", shown.tags)
+        .text("Address", shown.address)
+        .number("Port", shown.port)
+        .texts("Meta", shown.meta)
+        .json("TaggedAddresses", fmt::format("{{{}}}", fmt::join(tagged, ",")))
+        .json(
+            "Weights",
+            fmt::format(
+                R"({{"Passing":{},"Warning":{}}})",
+                std::max<std::int64_t>(shown.weight_passing, 1),
+                shown.weight_warning
+            )
+        )
+        .json("EnableTagOverride", shown.enable_tag_override ? "true" : "false")
+        .json("Proxy", "{}")
+        .json("Connect", "{}");
+}
+
+ObjectText begin_check(const Host& host, std::string_view id, std::string_view name, bool passes) {
+    ObjectText out;
+    out.text("Node", host.name)
+        .text("CheckID", id)
+        .text("Name", name)
+        .text("Status", passes ? "passing" : "critical")
+        .number("ExposedPort", 0)
+        .json("Definition", "{}");
+    return out;
+}
+
+}  // namespace
+
+StringMap node_meta(const Context& c, const Host& host) {
+    // Who sees a service learns where it runs, and no more of that node.
+    return host.node != nullptr && may_see(c, {policy::ObjectKind::Node})
+               ? server::consul_meta_of(*host.node)
+               : StringMap();
+}
+
+std::string node_json(const Context& c, const Host& host) {
+    ObjectText out;
+    add_node_members(c, host, "Meta", out);
+    // A node's own modify index moves with much that is not shown here, and would wake readers.
+    const Index index = host.node != nullptr ? host.node->create_index : Index();
+    return out.with_indexes(index, index);
+}
+
+std::string service_json(const Context& c, const Instance& instance) {
+    ObjectText out;
+    add_service_members(instance.described(c).shown, out);
+    return out.text("Service", instance.row.service_name)
+        .text("PeerName", "")
+        .text("Datacenter", datacenter_name(c))
+        .with_indexes(instance.row.create_index, instance.row.modify_index);
+}
+
+std::string catalog_service_json(const Context& c, const Instance& instance) {
+    ObjectText out;
+    add_node_members(c, instance.host, "NodeMeta", out);
+    out.prefix_names("Service");
+    add_service_members(instance.described(c).shown, out);
+    return out.text("Name", instance.row.service_name)
+        .with_indexes(instance.row.create_index, instance.row.modify_index);
+}
+
+std::string node_check_json(const Host& host) {
+    ObjectText out = begin_check(host, "serfHealth", "Serf Health Status", host.alive);
+    for (const char* name : {"Notes", "ServiceID", "ServiceName", "Type", "Interval", "Timeout"}) {
+        out.text(name, "");
+    }
+    return out
+        .text("Output", host.alive ? "Agent alive and reachable" : "Agent not live or unreachable")
+        .json("ServiceTags", "[]")
+        .with_indexes(Index(), Index());
+}
+
+JsonTexts service_checks_json(const Context& c, const Instance& instance) {
+    const model::ServiceRegistration& row = instance.row;
+    const auto& [shown, block] = instance.described(c);
+    JsonTexts out;
+    // The catalogue knows one result for all checks of an instance.
+    const auto add = [&](const model::ServiceCheck& check, const std::string& name) {
+        const std::string id =
+            model::agent_service::is_one(row)
+                ? "service:" + shown.id
+                : "_nomad-check-" +
+                      hex_encode(crypto::sha256(fmt::format("{} {}", row.id, out.size())));
+        out.push_back(begin_check(
+                          instance.host,
+                          id,
+                          name.empty() ? fmt::format("service: \"{}\" check", row.service_name)
+                                       : name,
+                          !row.unhealthy
+        )
+                          .text("Notes", check.notes)
+                          .text("Output", "")
+                          .text("ServiceID", shown.id)
+                          .text("ServiceName", row.service_name)
+                          .texts("ServiceTags", row.tags)
+                          .text("Type", check.type == "script" ? "ttl" : check.type)
+                          .text("Interval", to_string(check.interval))
+                          .text("Timeout", to_string(check.timeout))
+                          .with_indexes(row.create_index, row.modify_index));
+    };
+    for (std::size_t i = 0; block != nullptr && i < block->checks.size(); ++i) {
+        add(block->checks[i], shown.checks[i].name);
+    }
+    if (out.empty() && (row.unhealthy || !shown.checks.empty())) {
+        add({}, "");
+    }
+    return out;
+}
+
+std::string list_json(const JsonTexts& items) {
+    std::string out = "[";
+    for (const std::string& item : items) {
+        out.append(out.size() > 1 ? "," : "").append(item);
+    }
+    out += ']';
+    return out;
+}
+
+Value value_of_json(std::string_view json) {
+    auto value = wire::parse_json(json);
+    NL_ASSERT(value.has_value());
+    return std::move(*value);
+}
+
+}  // namespace nl::api::consul
