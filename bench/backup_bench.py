@@ -1,15 +1,17 @@
 #!/usr/bin/env python3
 """Two backups of one volume on an agent of its own, with 1 % changed in between, and what a task of that node notices.
 
-usage: backup_bench.py [BINARY] [--gb N] [--folder PATH]
+usage: backup_bench.py [BINARY] [--gb N] [--folder PATH] [--data PATH]
 The volume holds files of 100 MB that cannot be compressed. Then pieces of 10 MB are overwritten at random places in
 them. The store is a folder beside the volume, so `--folder` needs room for twice the size; all of it is removed afterwards. Meanwhile a task does a
 millisecond of work a hundred times a second, and writes and syncs a block ten times a second: printed is how long these take, without a backup and
 during each. restic stores files in pieces of about 1.5 MB, so each changed place costs up to two of these beside its own bytes.
+`--data` names a folder, empty at first, for the volume. It stays, so that the next run of the same size need not make the files.
 """
 import argparse
 import os
 import random
+import shlex
 import shutil
 import sys
 import tempfile
@@ -22,6 +24,7 @@ parser = argparse.ArgumentParser()
 parser.add_argument("binary", nargs="?", default=os.path.join(HERE, "..", "build", "release", "bin", "nomad-lite"))
 parser.add_argument("--gb", type=float, default=10)
 parser.add_argument("--folder", default=None)
+parser.add_argument("--data", type=Path)
 args = parser.parse_args()
 os.environ["NOMAD_LITE"] = os.path.abspath(args.binary)  # The imports below read it.
 from backup_support import backup_agent, bytes_below, shell  # type: ignore[import-not-found]  # noqa: E402
@@ -51,6 +54,8 @@ for turn in range(10**9):
 def fill(volume: Path, chance: random.Random) -> list[Path]:
     files = [volume / f"file{number}" for number in range(max(1, round(args.gb * 1000 / FILE_MB)))]
     for file in files:
+        if file.exists() and file.stat().st_size == FILE_MB * MB:
+            continue
         with open(file, "wb") as f:
             for _ in range(FILE_MB):
                 f.write(os.urandom(MB))
@@ -80,7 +85,7 @@ def noticed(log: Path, began: float, ended: float) -> str:
 def back_up(agent: Agent, name: str, folder: Path, size: int) -> None:
     os.sync()
     before, began = bytes_below(folder / "shared"), time.time()
-    shell(agent, "nomad-lite volume backup data", patience=24 * 3600)
+    shell(agent, f"{shlex.quote(os.environ['NOMAD_LITE'])} volume backup data", patience=24 * 3600)
     ended = time.time()
     sent = bytes_below(folder / "shared") - before
     print(f"{name}: {sent / MB:.1f} MB sent, {100 * sent / size:.2f} %, in {ended - began:.0f} s; the task: {noticed(folder / 'probe', began, ended)}", flush=True)
@@ -89,8 +94,9 @@ def back_up(agent: Agent, name: str, folder: Path, size: int) -> None:
 def measure(folder: Path) -> None:
     chance = random.Random(1)
     with Cluster() as cluster:
-        agent = backup_agent(cluster, shared=folder / "shared", data=folder / "data")
-        files = fill(folder / "data", chance)
+        volume = (args.data or folder / "data").absolute()
+        agent = backup_agent(cluster, shared=folder / "shared", data=volume)
+        files = fill(volume, chance)
         size = len(files) * FILE_MB * MB
         task = {"Name": "probe", "Driver": "raw_exec", "Config": {"command": sys.executable, "args": ["-c", PROBE, str(folder / "probe")]}}
         agent.api().put("/v1/jobs", {"Job": {"ID": "probe", "TaskGroups": [{"Name": "probe", "Tasks": [task]}]}})
