@@ -3,7 +3,6 @@
 #include "supervisor/embedded.h"
 
 #include <fcntl.h>
-#include <linux/close_range.h>
 #include <poll.h>
 #include <sys/socket.h>
 #include <sys/stat.h>
@@ -70,6 +69,26 @@ Result<bool> write_program(const std::string& path, std::string_view content) {
     return !there.empty();
 }
 
+/// Other new system calls have a way around them. Without these two, a task that outlives its
+/// supervisor could not be told from a later process with its number.
+Result<void> check_pidfd() {
+    const int self = static_cast<int>(syscall(SYS_pidfd_open, getpid(), 0));
+    const bool works = self >= 0 && syscall(SYS_pidfd_send_signal, self, 0, nullptr, 0) == 0;
+    const int error = errno;
+    if (self >= 0) {
+        close(self);
+    }
+    if (!works && (error == ENOSYS || error == EPERM)) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "a seccomp filter or an emulator refuses the system call {}, which a node needs to run "
+            "tasks",
+            self < 0 ? "pidfd_open" : "pidfd_send_signal"
+        );
+    }
+    return {};
+}
+
 }  // namespace
 
 Result<void> check_kernel() {
@@ -86,7 +105,7 @@ Result<void> check_kernel() {
             kKernelMinor
         );
     }
-    return {};
+    return check_pidfd();
 }
 
 Result<bool> write_programs(const std::string& directory) {
@@ -137,7 +156,7 @@ Result<void> start_guardian(const std::string& directory) {
         dup2(null_fd, 0);
         dup2(log_fd, 1);
         dup2(log_fd, 2);
-        syscall(SYS_close_range, 3U, ~0U, 0U);
+        closefrom(3);
         sigset_t none;
         sigemptyset(&none);
         sigprocmask(SIG_SETMASK, &none, nullptr);

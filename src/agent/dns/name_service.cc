@@ -9,9 +9,7 @@
 #include "io/log.h"
 
 #include <fcntl.h>
-#include <linux/close_range.h>
 #include <sys/socket.h>
-#include <sys/syscall.h>
 #include <sys/un.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -76,7 +74,7 @@ io::ProcessHandle start_process(const std::string& directory) {
         ::dup2(null_fd, 0);
         ::dup2(log_fd, 1);
         ::dup2(log_fd, 2);
-        ::syscall(SYS_close_range, 3U, ~0U, 0U);
+        ::closefrom(3);
         sigset_t none;
         sigemptyset(&none);
         ::sigprocmask(SIG_SETMASK, &none, nullptr);

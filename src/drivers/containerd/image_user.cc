@@ -1,9 +1,9 @@
 #include "drivers/containerd/image_user.h"
 
+#include "drivers/files/confined_open.h"
+
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -23,10 +23,7 @@ std::string read_in_image(const std::vector<std::string>& folders, const char* p
         if (root < 0) {
             continue;
         }
-        open_how how{};
-        how.flags = O_RDONLY | O_CLOEXEC | O_NONBLOCK;
-        how.resolve = RESOLVE_IN_ROOT | RESOLVE_NO_MAGICLINKS;
-        const int fd = static_cast<int>(::syscall(SYS_openat2, root, path, &how, sizeof how));
+        const int fd = open_confined(root, path, O_RDONLY | O_NONBLOCK, 0, Confinement::AsRoot);
         ::close(root);
         if (fd < 0) {
             continue;
@@ -90,9 +87,7 @@ std::vector<std::string> snapshot_folders(
     return out;
 }
 
-Result<TaskUser> find_image_user(
-    const std::vector<std::string>& folders, const std::string& text
-) {
+Result<TaskUser> find_image_user(const std::vector<std::string>& folders, const std::string& text) {
     const std::size_t colon = text.find(':');
     const std::string user = text.empty() ? "0" : text.substr(0, colon);
     const std::string group = colon == std::string::npos ? "" : text.substr(colon + 1);

@@ -1,11 +1,10 @@
 #include "drivers/files/task_paths.h"
 
+#include "drivers/files/confined_open.h"
 #include "drivers/processes/users.h"
 
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -156,17 +155,13 @@ Result<int> open_beneath(
     if (path.empty()) {
         path = ".";
     }
-    open_how how{};
-    how.flags = static_cast<std::uint64_t>(static_cast<unsigned>(flags) | O_CLOEXEC);
-    how.mode = (static_cast<unsigned>(flags) & O_CREAT) != 0 ? mode : 0;
-    how.resolve = RESOLVE_BENEATH | RESOLVE_NO_MAGICLINKS;
-    const long fd = syscall(SYS_openat2, root, path.c_str(), &how, sizeof(how));
+    const int fd = open_confined(root, path, flags, mode, Confinement::Beneath);
     const int error = errno;
     close(root);
     if (fd < 0) {
         return from_errno(relative, error);
     }
-    return static_cast<int>(fd);
+    return fd;
 }
 
 Result<void> make_parents(

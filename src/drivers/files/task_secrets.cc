@@ -10,6 +10,7 @@
 #include <unistd.h>
 
 #include <cerrno>
+#include <cstdlib>
 #include <filesystem>
 #include <vector>
 
@@ -60,6 +61,36 @@ Result<void> remove_below(const std::string& directory) {
         }
     }
     return {};
+}
+
+/// Mounts `folder` on the open directory `at`. 0 or the error.
+int mount_read_only(const std::string& folder, int at) {
+    mount_attr locked{};
+    locked.attr_set = MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC;
+    const FileHandle tree(open_tree(AT_FDCWD, folder.c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC));
+    constexpr unsigned kHere = MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH;
+    const bool done = tree &&
+                      mount_setattr(tree.get(), "", AT_EMPTY_PATH, &locked, sizeof locked) == 0 &&
+                      move_mount(tree.get(), "", at, "", kHere) == 0;
+    return done ? 0 : errno;
+}
+
+/// The same with mount(2) alone. It is made read-only aside, where no task sees it writable.
+int mount_read_only_in_steps(const std::string& folder, int at) {
+    std::string aside = folder + ".XXXXXX";
+    if (mkdtemp(aside.data()) == nullptr) {
+        return errno;
+    }
+    constexpr unsigned long kLocked = MS_RDONLY | MS_NOSUID | MS_NODEV | MS_NOEXEC;
+    const std::string target = fmt::format("/proc/self/fd/{}", at);
+    const bool done =
+        mount(folder.c_str(), aside.c_str(), nullptr, MS_BIND, nullptr) == 0 &&
+        mount(nullptr, aside.c_str(), nullptr, MS_REMOUNT | MS_BIND | kLocked, nullptr) == 0 &&
+        mount(aside.c_str(), target.c_str(), nullptr, MS_BIND, nullptr) == 0;
+    const int error = done ? 0 : errno;
+    umount2(aside.c_str(), MNT_DETACH);
+    rmdir(aside.c_str());
+    return error;
 }
 
 }  // namespace
@@ -192,16 +223,10 @@ Result<void> DiskTaskFiles::mount_api(const std::string& secrets) {
     }
     if (there.st_ino != ours.st_ino || there.st_dev != ours.st_dev) {
         // Nobody's to change, whoever a task is inside: others have the same.
-        mount_attr locked{};
-        locked.attr_set =
-            MOUNT_ATTR_RDONLY | MOUNT_ATTR_NOSUID | MOUNT_ATTR_NODEV | MOUNT_ATTR_NOEXEC;
-        const FileHandle tree(
-            open_tree(AT_FDCWD, api_dir().c_str(), OPEN_TREE_CLONE | OPEN_TREE_CLOEXEC)
-        );
-        constexpr unsigned kHere = MOVE_MOUNT_F_EMPTY_PATH | MOVE_MOUNT_T_EMPTY_PATH;
-        if (!tree || mount_setattr(tree.get(), "", AT_EMPTY_PATH, &locked, sizeof locked) != 0 ||
-            move_mount(tree.get(), "", at.get(), "", kHere) != 0) {
-            return from_errno(place, errno);
+        int error = mount_read_only(api_dir(), at.get());
+        error = error == ENOSYS ? mount_read_only_in_steps(api_dir(), at.get()) : error;
+        if (error != 0) {
+            return from_errno(place, error);
         }
     }
     const std::string name = secrets + "/api.sock";

@@ -1,13 +1,12 @@
 #include "drivers/oci/held_paths.h"
 
+#include "drivers/files/confined_open.h"
 #include "drivers/files/task_paths.h"
 #include "io/files.h"
 
 #include <fcntl.h>
-#include <linux/openat2.h>
 #include <sys/mount.h>
 #include <sys/stat.h>
-#include <sys/syscall.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -38,10 +37,7 @@ Result<std::string> HeldPaths::hold(const std::string& base, const std::string& 
         NL_TRY_VOID(make_parents(base, below + "/.", -1, -1));
     }
     const int root = ::open(base.c_str(), O_PATH | O_DIRECTORY | O_CLOEXEC);
-    open_how how{};
-    how.flags = O_PATH | O_CLOEXEC;
-    how.resolve = RESOLVE_BENEATH | RESOLVE_NO_SYMLINKS | RESOLVE_NO_MAGICLINKS;
-    const int fd = static_cast<int>(::syscall(SYS_openat2, root, below.c_str(), &how, sizeof how));
+    const int fd = open_confined(root, below, O_PATH, 0, Confinement::BeneathWithoutLinks);
     int error = fd < 0 ? errno : 0;
     if (root >= 0) {
         ::close(root);

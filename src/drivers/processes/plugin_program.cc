@@ -60,7 +60,7 @@ Result<std::string> run_plugin(
         const int null = open("/dev/null", O_RDWR);
         dup2(null, 0);
         dup2(null, 2);
-        close_range(3, ~0U, 0);
+        closefrom(3);
         execve(path.c_str(), args.data(), envp.data());
         _exit(127);
     }

@@ -3,7 +3,6 @@
 #include <dirent.h>
 #include <fcntl.h>
 #include <grp.h>
-#include <linux/close_range.h>
 #include <linux/sched.h>
 #include <sched.h>
 #include <sys/ioctl.h>
@@ -11,6 +10,7 @@
 #include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/syscall.h>
+#include <sys/wait.h>
 #include <unistd.h>
 
 #include <cerrno>
@@ -123,30 +123,38 @@ void enter_network(const SpawnSpec& spec) {
     close(fd);
 }
 
+void enter_cgroup(const std::string& folder) {
+    char path[4096];
+    std::snprintf(path, sizeof path, "%s/cgroup.procs", folder.c_str());
+    if (!write_text(path, "0")) {
+        give_up(kCgroup);
+    }
+}
+
 /// The child's whole way; only calls that are safe after a fork.
 [[noreturn]] void become_task(
     const SpawnSpec& spec,
     const SpawnWith& with,
     const int (&fds)[4],
     char* const* argv,
-    char* const* envp
+    char* const* envp,
+    bool born_in_cgroup
 ) {
     // The descriptors are all above 3 (see spawn), so no dup2 overwrites one that is still needed.
     for (int i = 0; i < 4; ++i) {
         dup2(fds[i], i);
     }
     fcntl(kGateFd, F_SETFD, FD_CLOEXEC);
-    syscall(SYS_close_range, 4U, ~0U, 0U);
+    closefrom(kGateFd + 1);
     setsid();
     if (spec.controlling_terminal && ioctl(0, TIOCSCTTY, 0) != 0) {
         give_up(kTerminal);
     }
     for (const std::string& folder : spec.cgroups) {
-        char path[4096];
-        std::snprintf(path, sizeof path, "%s/cgroup.procs", folder.c_str());
-        if (!write_text(path, "0")) {
-            give_up(kCgroup);
-        }
+        enter_cgroup(folder);
+    }
+    if (!born_in_cgroup && !spec.cgroup2.empty()) {
+        enter_cgroup(spec.cgroup2);
     }
     set_limits(spec, with.file_limit);
     if (spec.oom_score_adj != 0) {
@@ -225,6 +233,33 @@ int above_three(int fd) {
     return moved;
 }
 
+/// As fork, and the parent gets a pidfd.
+pid_t clone_into_cgroup(int cgroup_fd, int& pidfd) {
+    clone_args args{};
+    args.flags = CLONE_PIDFD | (cgroup_fd >= 0 ? CLONE_INTO_CGROUP : 0);
+    args.pidfd = reinterpret_cast<std::uint64_t>(&pidfd);
+    args.exit_signal = SIGCHLD;
+    args.cgroup = cgroup_fd >= 0 ? static_cast<__u64>(cgroup_fd) : 0;
+    return static_cast<pid_t>(syscall(SYS_clone3, &args, sizeof args));
+}
+
+/// The same without the control group. A child's number stays its own until it is reaped.
+pid_t fork_with_pidfd(int& pidfd) {
+    const pid_t pid = fork();
+    if (pid <= 0) {
+        return pid;
+    }
+    pidfd = static_cast<int>(syscall(SYS_pidfd_open, pid, 0));
+    if (pidfd >= 0) {
+        return pid;
+    }
+    const int error = errno;
+    kill(pid, SIGKILL);
+    waitpid(pid, nullptr, 0);
+    errno = error;
+    return -1;
+}
+
 }  // namespace
 
 bool make_cgroups(const SpawnSpec& spec, SpawnFailure& failure) {
@@ -272,22 +307,21 @@ SpawnedChild spawn(const SpawnSpec& spec, const SpawnWith& with, SpawnFailure& f
     const std::vector<char*> argv = pointers(spec.argv);
     const std::vector<char*> envp = pointers(spec.env);
 
-    clone_args args{};
-    args.flags = CLONE_PIDFD | (cgroup_fd >= 0 ? CLONE_INTO_CGROUP : 0);
-    args.pidfd = reinterpret_cast<std::uint64_t>(&child.pidfd);
-    args.exit_signal = SIGCHLD;
-    args.cgroup = cgroup_fd >= 0 ? static_cast<__u64>(cgroup_fd) : 0;
     if (!spec.cgroup2.empty() && cgroup_fd < 0) {
         failure = {errno, kCgroup};
     } else {
-        const long pid = syscall(SYS_clone3, &args, sizeof args);
-        if (pid == 0) {
-            const int fds[4] = {null_fd, with.stdout_fd, with.stderr_fd, gate[1]};
-            become_task(spec, with, fds, argv.data(), envp.data());
+        child.pid = clone_into_cgroup(cgroup_fd, child.pidfd);
+        // A seccomp filter cannot read clone3's flags, so Docker's and systemd's refuse it whole.
+        const bool has_clone3 = child.pid >= 0 || errno != ENOSYS;
+        if (!has_clone3) {
+            child.pid = fork_with_pidfd(child.pidfd);
         }
-        child.pid = static_cast<pid_t>(pid);
-        if (pid < 0) {
-            failure = {errno, cgroup_fd >= 0 ? kCgroup : kClone};
+        if (child.pid == 0) {
+            const int fds[4] = {null_fd, with.stdout_fd, with.stderr_fd, gate[1]};
+            become_task(spec, with, fds, argv.data(), envp.data(), has_clone3);
+        }
+        if (child.pid < 0) {
+            failure = {errno, has_clone3 && cgroup_fd >= 0 ? kCgroup : kClone};
         }
     }
     close(null_fd);

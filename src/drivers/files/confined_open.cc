@@ -1,0 +1,127 @@
+#include "drivers/files/confined_open.h"
+
+#include "drivers/files/task_paths.h"
+
+#include <fcntl.h>
+#include <linux/openat2.h>
+#include <sys/stat.h>
+#include <sys/syscall.h>
+#include <unistd.h>
+
+#include <cerrno>
+#include <climits>
+#include <vector>
+
+namespace nl::drivers {
+namespace {
+
+/// As the kernel has it.
+constexpr int kMaxLinksFollowed = 40;
+/// Each folder on the way holds a descriptor.
+constexpr std::size_t kMaxWalkedFolders = 256;
+
+/// What a link says; "" for anything else.
+std::string link_text_at(int folder, const std::string& name) {
+    char text[PATH_MAX];
+    const ssize_t size = ::readlinkat(folder, name.c_str(), text, sizeof text);
+    return {text, size > 0 ? static_cast<std::size_t>(size) : 0};
+}
+
+/// Takes the first name off a path. "a/" is "a/.", so the last name is that of what is opened.
+std::string take_first_name(std::string& path) {
+    const std::size_t slash = path.find('/');
+    std::string name = path.substr(0, slash);
+    path.erase(0, path.find_first_not_of('/', slash));
+    if (path.empty() && slash != std::string::npos) {
+        path = ".";
+    }
+    return name;
+}
+
+/// A descriptor or minus the error. `follows`: a link is not what the caller wants to have.
+int open_last_name(int folder, const std::string& name, int flags, unsigned mode, bool follows) {
+    const int fd = ::openat(folder, name.c_str(), flags | O_NOFOLLOW | O_CLOEXEC, mode);
+    if (fd < 0) {
+        return -errno;
+    }
+    // O_PATH opens a link that has just taken the file's place.
+    struct stat info{};
+    if (follows && (::fstat(fd, &info) != 0 || S_ISLNK(info.st_mode))) {
+        ::close(fd);
+        return -ELOOP;
+    }
+    return fd;
+}
+
+/// A descriptor or minus the error. The kernel is given single names only, follows no link and
+/// never sees "..", so nothing that changes meanwhile leads outside.
+int walk_and_open(int root, std::string rest, int flags, unsigned mode, Confinement rule) {
+    constexpr int kNew = O_CREAT | O_EXCL;
+    const bool follows_last = (flags & O_NOFOLLOW) == 0 && (flags & kNew) != kNew;
+    std::vector<FileHandle> way;
+    int links = 0;
+    while (!rest.empty()) {
+        const int here = way.empty() ? root : way.back().get();
+        const std::string name = take_first_name(rest);
+        const bool is_last = rest.empty();
+        if (name.empty() || name == "..") {
+            if (rule != Confinement::AsRoot && (name.empty() || way.empty())) {
+                return -EXDEV;
+            }
+            if (name.empty() || way.empty()) {
+                way.clear();
+            } else {
+                way.pop_back();
+            }
+            rest = is_last ? "." : rest;
+        } else if (const std::string target = link_text_at(here, name);
+                   !target.empty() && (!is_last || follows_last)) {
+            if (rule == Confinement::BeneathWithoutLinks || ++links > kMaxLinksFollowed) {
+                return -ELOOP;
+            }
+            rest = is_last ? target : target + "/" + rest;
+        } else if (is_last) {
+            return open_last_name(here, name, flags, mode, follows_last);
+        } else if (name != ".") {
+            if (way.size() == kMaxWalkedFolders) {
+                return -ENAMETOOLONG;
+            }
+            const int folder = open_last_name(here, name, O_PATH | O_DIRECTORY, 0, false);
+            if (folder < 0) {
+                return folder;
+            }
+            way.emplace_back(folder);
+        }
+    }
+    return -ENOENT;
+}
+
+}  // namespace
+
+int open_by_walking(int root, const std::string& path, int flags, unsigned mode, Confinement rule) {
+    // The kernel reads a path up to its first zero: "..\0x" must not pass as a plain name.
+    const int result = walk_and_open(root, path.substr(0, path.find('\0')), flags, mode, rule);
+    if (result < 0) {
+        errno = -result;
+        return -1;
+    }
+    return result;
+}
+
+int open_confined(int root, const std::string& path, int flags, unsigned mode, Confinement rule) {
+    open_how how{};
+    how.flags = static_cast<unsigned>(flags | O_CLOEXEC);
+    how.mode = (flags & O_CREAT) != 0 ? mode : 0;
+    how.resolve = rule == Confinement::AsRoot ? RESOLVE_IN_ROOT : RESOLVE_BENEATH;
+    how.resolve |=
+        rule == Confinement::BeneathWithoutLinks ? RESOLVE_NO_SYMLINKS : RESOLVE_NO_MAGICLINKS;
+    const long fd = ::syscall(SYS_openat2, root, path.c_str(), &how, sizeof how);
+    // Some filters answer EPERM to what they don't know. Where the file is the reason, it comes
+    // again.
+    if (fd < 0 && (errno == ENOSYS || errno == EPERM)) {
+        return open_by_walking(root, path, flags, mode, rule);
+    }
+    return static_cast<int>(fd);
+}
+
+}  // namespace nl::drivers
