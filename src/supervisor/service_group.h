@@ -11,6 +11,20 @@
 
 namespace nl::supervisor {
 
+inline void enter_own_group(const char* hierarchy) {
+    char path[128];
+    std::snprintf(path, sizeof path, "%s/nomad-lite-supervisor", hierarchy);
+    mkdir(path, 0755);
+    std::snprintf(path, sizeof path, "%s/nomad-lite-supervisor/cgroup.procs", hierarchy);
+    const int procs = open(path, O_WRONLY | O_CLOEXEC);
+    if (procs >= 0) {
+        // Not allowed for an ordinary user: then the unit's KillMode decides, as the manual says.
+        const ssize_t ignored = write(procs, "0", 1);
+        static_cast<void>(ignored);
+        close(procs);
+    }
+}
+
 /// Moves this process out of the control group of a service of systemd.
 inline void leave_service_group() {
     const int fd = open("/proc/self/cgroup", O_RDONLY | O_CLOEXEC);
@@ -26,19 +40,13 @@ inline void leave_service_group() {
     if (std::strstr(text, ".service") == nullptr) {
         return;
     }
-    const bool unified = std::strstr(text, "name=systemd") == nullptr;
-    const char* folder = unified ? "/sys/fs/cgroup/nomad-lite-supervisor"
-                                 : "/sys/fs/cgroup/systemd/nomad-lite-supervisor";
-    mkdir(folder, 0755);
-    char path[128];
-    std::snprintf(path, sizeof path, "%s/cgroup.procs", folder);
-    const int procs = open(path, O_WRONLY | O_CLOEXEC);
-    if (procs >= 0) {
-        // Not allowed for an ordinary user: then the unit's KillMode decides, as the manual says.
-        const ssize_t ignored = write(procs, "0", 1);
-        static_cast<void>(ignored);
-        close(procs);
+    if (std::strstr(text, "name=systemd") == nullptr) {
+        enter_own_group("/sys/fs/cgroup");
+        return;
     }
+    // Beside control groups of version 1, systemd goes by the second of these where it is mounted.
+    enter_own_group("/sys/fs/cgroup/systemd");
+    enter_own_group("/sys/fs/cgroup/unified");
 }
 
 }  // namespace nl::supervisor

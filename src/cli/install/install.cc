@@ -19,7 +19,7 @@ constexpr Duration kAgentReadyWithin = seconds(60);
 constexpr Duration kAgentReadyPoll = milliseconds(100);
 
 /// Writes the configuration where there is none. True: the machine is new to its cluster.
-Result<bool> configure_agent(const Machine& machine, const FoundConfig& found, bool is_upgrade) {
+Result<bool> configure_agent(const Machine& machine, const FoundConfig& found, bool has_flags) {
     const Context& context = machine.context();
     FirstConfig wanted;
     wanted.node = !context.on("no-node");
@@ -32,7 +32,7 @@ Result<bool> configure_agent(const Machine& machine, const FoundConfig& found, b
         return true;
     }
     // A service that has run with these files may get the rest from flags of its own.
-    if (found.has_own || found.is_foreign || (found.has_files && is_upgrade)) {
+    if (found.has_own || found.is_foreign || (found.has_files && has_flags)) {
         if (!wanted.node || !wanted.advertise.empty() || wanted.certificate_ttl) {
             context.line(
                 "-no-node, -advertise and -certificate-ttl change no configuration that is there"
@@ -189,8 +189,7 @@ Result<void> install_on(const Machine& machine) {
         context.error("nomad-lite: {}", why);
         return {};
     }
-    const bool is_upgrade = machine.is_packaged() || service.is_installed();
-    NL_TRY(const bool is_new, configure_agent(machine, *found, is_upgrade));
+    NL_TRY(const bool is_new, configure_agent(machine, *found, service.may_have_flags()));
     NL_TRY(const FoundConfig now, find_config(machine));
     const agent::Config& config = now.whole;
     NL_TRY(const std::string user, settle_owners(machine, config, is_new));

@@ -43,9 +43,9 @@ SystemService::SystemService(const Machine& machine)
           !machine.has("/run/systemd/system") && !find_system_tool(machine, "openrc-run").empty()
       ) {}
 
-bool SystemService::is_installed() const {
-    return machine_->has(kOwnUnit) || machine_->has(kInitScript) ||
-           (!machine_->is_packaged() && machine_->has(kPackagedUnit));
+bool SystemService::may_have_flags() const {
+    return machine_->has(kOwnUnit) || machine_->has(kInitScript) || machine_->has(kUnitAdditions) ||
+           machine_->has("/etc/systemd/system/nomad.service.d") || is_running();
 }
 
 bool SystemService::has_manager() const {

@@ -16,7 +16,9 @@ class SystemService {
 public:
     explicit SystemService(const Machine& machine);
 
-    bool is_installed() const;
+    /// Whether the agent may be started with flags of the administrator's. A package's unit alone
+    /// has none.
+    bool may_have_flags() const;
     /// Whether a service manager runs that can be asked; not in a container or a chroot.
     bool has_manager() const;
     bool is_running() const;

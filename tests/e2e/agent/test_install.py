@@ -104,6 +104,16 @@ def test_what_is_there_stays(cluster):
     assert files_of(machine) == before
 
 
+def test_a_package_takes_files_that_are_there_as_additions(cluster):
+    machine = Machine(cluster, "one")
+    machine.cli("install", "-package")
+    assert "bootstrap_expect" in machine.config.read_text()
+
+    flagged = Machine(cluster, "two")
+    (flagged.root / "etc/systemd/system/nomad-lite.service.d").mkdir(parents=True)
+    assert "Kept the configuration" in flagged.cli("install", "-package").stdout and not flagged.config.exists()
+
+
 def test_openrc_gets_a_script(cluster):
     machine = Machine(cluster, "alpine")
     (machine.root / "sbin").mkdir()
