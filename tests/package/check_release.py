@@ -1,12 +1,14 @@
 #!/usr/bin/env python3
 """What tools/release has made: its signature and sums, what its packages hold, and its programs in other root file systems.
 
-usage: sudo check_release.py FOLDER [empty] [bullseye] [bookworm] [trixie] [arm64]
+usage: sudo check_release.py FOLDER [empty] [bullseye] [bookworm] [trixie] [arm64] [image]
 
 In each root an agent runs first jobs, in namespaces of its own. `arm64` is an empty root with that program under qemu-user-static.
+Where this machine has dockerd and busybox-static, each root gets a dockerd of its own. `image` runs the container image with one.
 Debian's systems are made by debootstrap in build/roots and kept there.
 """
 import json
+import os
 import shutil
 import ssl
 import subprocess
@@ -19,7 +21,7 @@ from pathlib import Path
 
 from check_package import ROOT, run, until
 
-AGENT = """data_dir = "/data"
+AGENT = """data_dir = "%s"
 server {
   enabled          = true
   bootstrap_expect = 1
@@ -38,11 +40,12 @@ plugin "http" {
   config { egress_allow = ["127.0.0.1", "::1"] }
 }
 """
+BUSYBOX = "/bin/busybox"
 ENVIRONMENT = {"PATH": "/usr/sbin:/usr/bin:/sbin:/bin"}
 # Of a user that only a module of the C library knows, as those of LDAP are.
 EXTRA_USERS = {"passwd": "remote:x:4321:4321::/:/bin/sh\n", "group": "remote:x:4321:\nteam:x:4400:remote\n"}
 # chroot would not do: runc and the kernel's namespaces ask for a root that is a mount.
-ENTER = """mount --bind "$0" "$0"; cd "$0"; mkdir -p proc sys dev tmp run old
+ENTER = """mount --rbind "$0" "$0"; cd "$0"; mkdir -p proc sys dev tmp run old
 mount -t proc proc proc; mount --rbind /sys sys; mount --rbind /dev dev; pivot_root . old; exec "$@" """
 
 
@@ -109,6 +112,47 @@ def emulate_arm64():
         (formats / "register").write_text(Path("/usr/lib/binfmt.d/qemu-aarch64.conf").read_text().strip())
 
 
+def start_dockerd(place):
+    """Its socket is in the usual place of a /run that only these namespaces have."""
+    run("mount", "-t", "tmpfs", "tmpfs", "/run")
+    (place / "daemon.json").write_text("{}")
+    with open(place / "docker.log", "wb") as log:
+        subprocess.Popen(["dockerd", "--config-file", place / "daemon.json", "--data-root", place / "docker", "--bridge", "none", "--iptables=false",
+                          "--storage-driver", "vfs", "--cgroup-parent", "nomad-lite-release-check"], env=ENVIRONMENT, stdout=log, stderr=log)
+    until("dockerd", lambda: "Server:" in run("docker", "version", check=False))
+
+
+def offer_docker(root, data):
+    """An engine with an image, for the agent in `root`. Both have the agent's data and what it mounts there at one path, as on one machine."""
+    data.mkdir()
+    (root / data.relative_to("/")).mkdir(parents=True)
+    run("mount", "--bind", "--make-shared", str(data), str(data))
+    run("mount", "--bind", str(data), f"{root}{data}")
+    start_dockerd(root.parent)
+    socket = root / ("run" if (root / "var/run").is_symlink() else "var/run") / "docker.sock"
+    socket.parent.mkdir(parents=True, exist_ok=True)
+    socket.touch()
+    run("mount", "--bind", "/run/docker.sock", str(socket))
+    with tarfile.open(root.parent / "busybox.tar", "w") as image:
+        image.add(BUSYBOX, "busybox")
+    run("docker", "import", str(root.parent / "busybox.tar"), "busybox:local")
+
+
+def start_in_root(root, data):
+    (root / "agent.hcl").write_text(AGENT % data)
+    return ["unshare", "--mount", "--propagation", "unchanged", "sh", "-ec", ENTER, root, "/nomad-lite", "agent", "-config", "/agent.hcl"]
+
+
+def start_in_image(root):
+    """With Docker's default limits and seccomp filter."""
+    start_dockerd(root.parent)
+    name = run("docker", "load", "--quiet", "--input", str(root / "image.tar")).split()[-1]
+    (root / "agent.hcl").write_text(AGENT % "/var/lib/nomad-lite")
+    files = {"agent.hcl": "/etc/nomad.d/agent.hcl", "nomad-lite": "/nomad-lite", "etc/pki/tls/certs/ca-bundle.crt": "/etc/ssl/certs/ca-certificates.crt"}
+    return ["docker", "run", "--rm", "--network", "host", *(f"--volume={root / file}:{place}:ro" for file, place in files.items()), name,
+            "agent", "-config", "/etc/nomad.d"]
+
+
 def check_jobs(root, name):
     def nomad(*arguments, text=None):
         return subprocess.run([root / "nomad-lite", *arguments], input=text, env=ENVIRONMENT, text=True, check=False,
@@ -128,9 +172,12 @@ def check_jobs(root, name):
     if name == "arm64":
         emulate_arm64()
     address = serve_https(root)
-    (root / "agent.hcl").write_text(AGENT)
+    has_docker = name not in ("arm64", "image") and shutil.which("dockerd") and os.path.exists(BUSYBOX)
+    if has_docker:
+        offer_docker(root, root.parent / "data")
+    command = start_in_image(root) if name == "image" else start_in_root(root, root.parent / "data")
     with open(root.parent / "agent.log", "wb") as log:
-        subprocess.Popen(["unshare", "--mount", "sh", "-ec", ENTER, root, "/nomad-lite", "agent", "-config", "/agent.hcl"], env=ENVIRONMENT, stdout=log, stderr=log)
+        subprocess.Popen(command, env=ENVIRONMENT, stdout=log, stderr=log)
     until("the node to be ready", lambda: " ready" in nomad("node", "status"))
     assert "nomad-lite v" in output("first", "raw_exec", "nobody", command="/nomad-lite", args=["version"])
     done = ["raw_exec"]
@@ -144,13 +191,17 @@ def check_jobs(root, name):
         assert output("isolated", "exec", "", command="/bin/echo", args=["inside"]) == "inside\n"
         assert output("user", "raw_exec", "remote", command="/usr/bin/id", args=["-G"]).split() == ["4321", "4400"]
         done += ["exec", "a user of another source"]
+    if has_docker:
+        script = "echo kept > /secrets/word; /busybox cat /secrets/word"
+        assert output("contained", "docker", "", image="busybox:local", network_mode="none", command="/busybox", args=["sh", "-c", script]) == "kept\n"
+        done.append("docker")
     print(f"{name}: {', '.join(done)}")
 
 
 def check_root(folder, name):
     with tempfile.TemporaryDirectory(prefix="nomad-lite-root.") as place:
         root = Path(place) / "root"
-        if name in ("empty", "arm64"):
+        if name in ("empty", "arm64", "image"):
             root.mkdir()
         else:
             run("cp", "-a", "--reflink=auto", str(debian(name)), str(root))
@@ -160,6 +211,8 @@ def check_root(folder, name):
                 (root / "var/lib/extrausers" / file).write_text(text)
         architecture = "arm64" if name == "arm64" else run("dpkg", "--print-architecture").strip()
         shutil.copy(folder / f"nomad-lite-linux-{architecture}", root / "nomad-lite")
+        if name == "image":
+            shutil.copy(folder / f"nomad-lite-linux-{architecture}.image.tar", root / "image.tar")
         inside = [sys.executable, __file__, "--inside", root, name]
         # Its processes, mounts and network end with it.
         if subprocess.run(["unshare", "--mount", "--net", "--pid", "--fork", "--kill-child", "--mount-proc", *inside], check=False).returncode != 0:

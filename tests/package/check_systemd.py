@@ -1,8 +1,10 @@
 #!/usr/bin/env python3
-"""The Debian package under systemd: a bare Debian 12 in a virtual machine, where it is installed and the commands of docs/installing.md are typed as they stand.
+"""The program and its Debian package under systemd, in a bare Debian 12: the commands of the README and of docs/installing.md are typed as they stand.
 
-usage: sudo check_systemd.py PACKAGE.deb
+usage: sudo check_systemd.py PACKAGE.deb [--container]
 
+In a virtual machine, which has control groups of version 2; or, much sooner, in namespaces of this machine.
+An rpm beside PACKAGE.deb is installed, too.
 The machine has no network: what the package depends on is installed before it starts. Ends with 0 where every command did.
 """
 import re
@@ -10,6 +12,7 @@ import shutil
 import sys
 from pathlib import Path
 
+import container
 from check_package import ROOT, SYSTEM, make_system, run
 
 sys.path.insert(0, str(ROOT / "tools"))
@@ -17,7 +20,7 @@ import virtual_machine  # noqa: E402  # it is found from here on
 
 BOOTABLE = Path(virtual_machine.WORK) / "systemd"
 # What a usual installation of Debian 12 has beyond the bare one.
-USUAL = ("systemd", "systemd-sysv", "dbus", "sudo", "python3", "curl", "procps", "iproute2")
+USUAL = ("systemd", "systemd-sysv", "dbus", "sudo", "python3", "curl", "procps", "iproute2", "rpm")
 UNIT = """[Unit]
 After=multi-user.target
 [Service]
@@ -25,22 +28,36 @@ Type=oneshot
 WorkingDirectory=/root
 Environment=HOME=/root
 ExecStart=/root/check
-StandardOutput=tty
-StandardError=tty
-TTYPath=/dev/ttyS0
+StandardOutput=append:/dev/console
 [Install]
 WantedBy=multi-user.target
 """
-# The commands of the page stand at %s.
+# Whoever follows the README is not root.
+README = """set -euo pipefail
+cd
+set -x
+%(readme)s
+curl -sf "http://$(nomad-lite service info site | grep -oE '[0-9.]+:[0-9]+')/" | grep Hello
+nomad-lite job stop -purge site
+nomad-lite node drain -self -enable -yes
+"""
 CHECK = r"""#!/bin/bash
-trap 'result=$?; [ $result = 0 ] || journalctl -u nomad-lite -n 40 --no-pager; echo "machine-ended $result"; systemctl poweroff --force --force' EXIT
+trap 'result=$?; { set +x; } 2> /dev/null; [ $result = 0 ] || journalctl -u nomad-lite -n 40 --no-pager; echo "machine-ended $result"; systemctl poweroff --force --force' EXIT
 set -euo pipefail
 wait_for() { for ((i = 0; i < 600; i++)); do if "$@" > /dev/null 2>&1; then return; fi; sleep 0.2; done; echo "waited in vain for: $*"; return 1; }
 answers() { for a in $(nomad-lite service info web | grep -oE '[0-9.]+:[0-9]+'); do curl -sf "http://$a/" || return 1; done; }
 servers() { pgrep -f 'http.server' | sort; }
-set -x
-sudo apt install ./out/nomad-lite_*.deb
+mkdir -p /etc/nomad.d
 echo 'client { options = { "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean" } }' > /etc/nomad.d/test.hcl
+useradd --create-home reader
+echo 'reader ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/reader
+dpkg-deb --fsys-tarfile out/nomad-lite_*.deb | tar -xO ./usr/bin/nomad-lite > /home/reader/nomad-lite-linux-amd64
+runuser --login reader -c 'bash -s' < readme
+set -x
+sudo nomad-lite uninstall -purge
+[ ! -e /var/lib/nomad-lite ]
+hash -r
+sudo apt install ./out/nomad-lite_*.deb
 sudo nomad-lite install
 nomad-lite job run web.nomad.hcl
 { set +x; } 2> /dev/null
@@ -50,7 +67,7 @@ wait_for answers
 mine=$(servers)
 [ "$(wc -w <<< "$mine")" -ge 2 ]
 set -x
-%s
+%(following)s
 systemctl restart nomad
 { set +x; } 2> /dev/null
 wait_for answers
@@ -98,6 +115,24 @@ sudo systemctl enable --now nomad-lite
 wait_for answers
 [ "$(servers)" = "$mine" ]
 [ "$(systemctl show -P FragmentPath nomad)" = /etc/systemd/system/nomad.service ]
+if compgen -G 'out/*.rpm' > /dev/null; then
+  set -x
+  dpkg --purge nomad-lite
+  # Debian's rpm knows nothing of /bin/sh, which dpkg has installed.
+  rpm --install --nodeps out/*.rpm
+  rpm --verify --nodeps nomad-lite
+  nomad-lite install
+  agent=$(systemctl show -P MainPID nomad-lite)
+  rpm --reinstall --nodeps out/*.rpm
+  [ "$(systemctl show -P MainPID nomad-lite)" != "$agent" ]
+  [ "$(systemctl is-enabled nomad-lite)" = enabled ]
+  nomad node status
+  rpm --erase nomad-lite
+  [ "$(systemctl show -P LoadState nomad-lite)" = not-found ]
+  [ ! -L /usr/bin/nomad ]
+  { set +x; } 2> /dev/null
+  [ "$(servers)" = "$mine" ] || { echo "the rpm ended the tasks"; exit 1; }
+fi
 echo "installed, started, reloaded, restarted, upgraded, removed and installed again; the tasks ran on"
 """
 
@@ -137,7 +172,8 @@ def make_root(package):
     tree = make_bootable()
     shutil.rmtree(tree / "root/out", ignore_errors=True)
     (tree / "root/out").mkdir()
-    shutil.copy(package, tree / "root/out")
+    for file in (package, *package.parent.glob("*.x86_64.rpm")):
+        shutil.copy(file, tree / "root/out")
     # An emulated processor takes minutes for what it depends on: that stays, and the package itself is installed in the machine.
     run("apt-get", "install", "-y", f"/root/out/{package.name}", root=tree)
     run("apt-get", "purge", "-y", "nomad-lite", root=tree)
@@ -146,7 +182,8 @@ def make_root(package):
     (tree / "root/web.nomad.hcl").write_text(job)
     check = tree / "root/check"
     following = commands("docs/installing.md", "nomad-lite node status", "sudo systemctl reload") + "\njournalctl -u nomad-lite -n 3 --no-pager"
-    check.write_text(CHECK % following)
+    check.write_text(CHECK % {"following": following})
+    (tree / "root/readme").write_text(README % {"readme": commands("README.md", "cp nomad-lite-linux", "nomad-lite deploy")})
     check.chmod(0o755)
     (tree / "etc/systemd/system/check.service").write_text(UNIT)
     run("systemctl", "enable", "check.service", root=tree)
@@ -154,9 +191,11 @@ def make_root(package):
 
 
 def main():
-    virtual_machine.need({"debootstrap": "debootstrap"})
-    if len(sys.argv) != 2 or sys.argv[1].startswith("-"):
+    if len(sys.argv) < 2 or sys.argv[1].startswith("-") or sys.argv[2:] not in ([], ["--container"]):
         sys.exit(__doc__)
+    if sys.argv[2:]:
+        return container.boot(make_root(Path(sys.argv[1]).resolve()), "/sbin/init", "--show-status=false")
+    virtual_machine.need({"debootstrap": "debootstrap"})
     return virtual_machine.run(str(make_root(Path(sys.argv[1]).resolve())), "/sbin/init", "systemd.show_status=false systemd.unified_cgroup_hierarchy=1")
 
 
