@@ -1,18 +1,18 @@
-// What consensus costs a user, on servers that are processes of their own with durable logs:
-//   consensus_bench w1         writes with 1, 16, 64 and 256 clients, on 3 and on 5 servers, for
-//   --seconds (10) each
-//   consensus_bench beside     the same on 3 servers, in turn with 3 servers of etcd, --rounds (3)
-//   times; prints the medians and their ratios, and what a write costs that a follower passes on
-//   consensus_bench b7         failover over 50 kills, then quiet for 10 minutes (--rounds,
-//   --seconds) consensus_bench writes     small durable writes a second (PUT /v1/namespace) with
-//   --clients connections to --to all|leader|followers of --servers servers, for --seconds (W1)
-//   consensus_bench register   jobs registered a second with --clients (1, 16 and 64) connections
-//   to all servers (W2) consensus_bench failover   the leader is killed with SIGKILL --rounds
-//   times; time to the next accepted write, and whether everything acknowledged is still there (B7)
-//   consensus_bench quiet      both cores saturated for --seconds by a load of writes and by
-//   threads that spin; elections that should not have been (B7)
-// Options: --binary PATH --servers N --clients N --seconds N --rounds N. Prints the machine's
-// limits first.
+// What consensus costs a user, on servers that are processes of their own with durable logs.
+// usage: consensus_bench WHAT [--binary PATH] [--servers N] [--clients N] [--seconds N]
+//                             [--rounds N]
+//   writes    small durable writes a second (PUT /v1/namespace), asking --to all|leader|followers
+//   w1        the same with 1, 16, 64 and 256 clients, on 3 and on 5 servers
+//   beside    the same in turn with etcd (and --nomad PATH): medians, their ratios, and what a
+//             write costs that a follower passes on
+//   register  jobs registered a second with 1, 16 and 64 clients (W2)
+//   compare   writes, then registrations, in turn with each --other PATH: another build of this
+//             program
+//   failover  the leader is killed --rounds times: the time to the next accepted write, and
+//             whether everything acknowledged is still there
+//   quiet     elections that should not have been, while writes and threads that spin saturate
+//             all cores
+//   b7        failover over 50 kills, then quiet for 10 minutes
 
 #include "bench/cluster.h"
 #include "bench/etcd.h"
@@ -39,6 +39,7 @@ struct Options {
     std::string to = "all";
     /// HashiCorp's program; "" measures without it.
     std::string nomad;
+    std::vector<std::string> others;
     int servers = 3;
     /// 0: what the measurement takes by itself.
     int clients = 0;
@@ -61,6 +62,8 @@ Options parse(int argc, char** argv) {
             out.to = next();
         } else if (word == "--nomad") {
             out.nomad = next();
+        } else if (word == "--other") {
+            out.others.push_back(next());
         } else if (word == "--servers") {
             out.servers = number();
         } else if (word == "--clients") {
@@ -389,6 +392,31 @@ void registrations(Options o) {
     }
 }
 
+// Many short rounds: two runs of one program differ by more than most changes save.
+void compare(Options o) {
+    o.others.insert(o.others.begin(), o.binary);
+    std::vector<std::unique_ptr<Servers>> clusters;
+    for (const std::string& binary : o.others) {
+        clusters.push_back(std::make_unique<Servers>(binary, o.servers));
+    }
+    const auto settle = [&] { std::ranges::for_each(clusters, &Servers::settle); };
+    const int clients = o.clients_or(64);
+    for (const auto protocol : {namespace_writes, job_registrations}) {
+        std::vector<std::function<Rate()>> targets;
+        for (const auto& servers : clusters) {
+            const WriteLoad load{
+                .addresses = addresses_of(*servers, o.to), .clients = clients, .protocol = protocol
+            };
+            targets.emplace_back([&, load] { return measure(*servers, load, o.seconds_or(1)); });
+        }
+        const std::vector<Rate> rates = measure_in_turn(o.rounds_or(5), targets, settle);
+        const char* what = protocol == namespace_writes ? "writes" : "jobs registered";
+        for (std::size_t i = 0; i < rates.size(); ++i) {
+            report_rate(fmt::format("{}, {}", o.others[i], what), clients, rates[i]);
+        }
+    }
+}
+
 // Kills the leader; milliseconds until one of the others has accepted a write.
 double kill_leader(Servers& servers, int leader, std::set<std::string>& acknowledged, int round) {
     std::vector<std::unique_ptr<io::http::HttpClient>> links;
@@ -575,6 +603,10 @@ int run(int argc, char** argv) {
         registrations(o);
         return 0;
     }
+    if (o.what == "compare") {
+        compare(o);
+        return 0;
+    }
     o.clients = o.clients_or(16);
     if (o.what == "b7") {
         b7(o);
@@ -590,10 +622,9 @@ int run(int argc, char** argv) {
         quiet(o);
     } else {
         give_up(
-            "usage: consensus_bench w1|beside|register|b7|writes|failover|quiet [--binary PATH] "
-            "[--servers "
-            "N] "
-            "[--to all|leader|followers] [--clients N] [--seconds N] [--rounds N] [--nomad PATH]"
+            "usage: consensus_bench w1|beside|register|compare|b7|writes|failover|quiet [--binary "
+            "PATH] [--other PATH] [--nomad PATH] [--servers N] [--to all|leader|followers] "
+            "[--clients N] [--seconds N] [--rounds N]"
         );
     }
     return 0;
