@@ -51,6 +51,7 @@ LIBRARIES = (
     Library("libgflags-dev", "BSD-3-Clause", ("gflags",)),
     Library("libgrpc++-dev", "Apache-2.0", ("grpc++",)),
     Library("libgrpc-dev", "Apache-2.0", ("grpc", "gpr", "upb", "address_sorting")),
+    Library("libjemalloc-dev", "BSD-2-Clause", ("jemalloc_pic",)),
     Library("liblz4-dev", "BSD-2-Clause", ("lz4",)),
     Library("liblzma-dev", "public domain", ("lzma",)),
     Library("libnghttp2-dev", "MIT", ("nghttp2",)),

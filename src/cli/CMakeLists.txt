@@ -24,6 +24,10 @@ if(NOT NL_CLI_NO_BINARY)
   nl_warnings(nomad-lite)
   target_compile_options(nomad-lite PRIVATE $<$<CONFIG:Release>:-O1> -fno-exceptions)
   target_link_libraries(nomad-lite PRIVATE nl_cli nl_agent)
+  # Sanitizers bring an allocator of their own.
+  if(NOT NL_SANITIZE)
+    target_link_libraries(nomad-lite PRIVATE jemalloc)
+  endif()
   set_target_properties(nomad-lite PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
   # The name by which Nomad's users and scripts call it.
   add_custom_command(TARGET nomad-lite POST_BUILD

@@ -9,6 +9,14 @@
 #include <string>
 #include <vector>
 
+// jemalloc's options. Most objects of a write are freed by another thread than the one that made
+// them, where glibc's allocator takes a fifth of the servers' processor. An agent has some 50
+// threads, most of them idle: few arenas and caches of small objects alone keep it small, and
+// pages that were free for a second go back to the system.
+extern "C" {
+const char* malloc_conf = "narenas:2,tcache_max:4096,dirty_decay_ms:1000";
+}
+
 int main(int argc, char** argv) {
     if (argc == 3 && std::string(argv[1]) == nl::agent::kNamesProcess) {
         // Started by an agent, for itself.
