@@ -15,9 +15,7 @@
 #include <cstddef>
 #include <cstdint>
 #include <deque>
-#include <optional>
 #include <string>
-#include <unordered_map>
 
 namespace nl::server {
 
@@ -51,6 +49,13 @@ public:
         }
     };
 
+    struct Kept {
+        Uuid request;
+        Outcome outcome;
+
+        NL_FIELDS(Kept, (1, request), (2, outcome))
+    };
+
     enum class Verdict : unsigned char {
         /// Apply it, then remember().
         Fresh,
@@ -66,23 +71,22 @@ public:
     };
     /// Nil requests are always fresh and need not be remembered.
     Judged judge(const Uuid& request, Index born) const;
+    /// Only what was judged fresh, in the order of the log.
     void remember(const Uuid& request, Outcome outcome);
 
-    std::size_t size() const { return order_.size(); }
+    std::size_t size() const { return kept_.size(); }
     /// Requests applied at or before this may have been forgotten.
     Index forgotten_through() const { return forgotten_through_; }
 
-    /// docs/formats/requests.md; empty when nothing was ever remembered.
+    /// docs/formats/saved_extra.md; empty when nothing was ever remembered.
     Bytes save() const;
     /// Errors: Corruption.
     static Result<RequestWindow> load(BytesView bytes, std::size_t kept_max = kKeptMax);
 
 private:
     std::size_t kept_max_;
-    /// Never walked: the order is that of order_.
-    std::unordered_map<Uuid, Outcome> outcomes_;
-    /// Oldest first.
-    std::deque<Uuid> order_;
+    /// In the order of the log.
+    std::deque<Kept> kept_;
     Index forgotten_through_;
 };
 

@@ -61,7 +61,7 @@ TEST(RequestWindow, ASnapshotRemembersTheSame) {
     EXPECT_FALSE(RequestWindow::load("\xff\xff\xff").has_value());
 }
 
-// docs/formats/requests.md.
+// docs/formats/saved_extra.md.
 TEST(RequestWindow, GoldenBytes) {
     RequestWindow window;
     window.remember(

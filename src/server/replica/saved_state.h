@@ -2,7 +2,7 @@
 // The content of a Raft snapshot: what the applier keeps besides the state (the requests applied
 // lately, and by how much the state's indexes run ahead of the log's), then the state
 // (state/store.h). Written by the applier, read by it, by `operator snapshot` and by recovery.
-// Format: docs/formats/requests.md. A snapshot without the first part, as servers wrote before
+// Format: docs/formats/saved_extra.md. A snapshot without the first part, as servers wrote before
 // there were request ids, is read as one that remembers none.
 
 #include "base/error.h"
