@@ -7,6 +7,7 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/env.h>
 #include <rocksdb/options.h>
+#include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
 
 #include <algorithm>
@@ -84,14 +85,6 @@ struct Entry {
     std::uint64_t sequence{0};
     env::LogRecord record;
 };
-Bytes entry_content(std::uint64_t sequence, const env::LogRecord& record) {
-    Bytes out;
-    codec::Writer w(out);
-    w.varint(sequence);
-    w.varint(record.term.value);
-    w.raw(record.data);
-    return out;
-}
 Result<Entry> parse_entry(BytesView key, BytesView value) {
     const Index index(number_of(key));
     const auto content = unseal(key, value);
@@ -141,6 +134,10 @@ rocksdb::Options make_options(rocksdb::WALRecoveryMode mode, rocksdb::Env* env) 
     options.manual_wal_flush = false;
     options.track_and_verify_wals_in_manifest = true;
     options.write_buffer_size = kWriteBufferBytes;
+    // Keys of one kind (their first letter) come in order: each goes behind the last of its kind
+    // without a search.
+    options.allow_concurrent_memtable_write = false;
+    options.memtable_insert_with_hint_prefix_extractor.reset(rocksdb::NewFixedPrefixTransform(1));
     options.max_write_buffer_number = 2;
     options.max_total_wal_size = kWalBytesMax;
     options.max_background_jobs = 1;
@@ -263,22 +260,26 @@ void LogDatabase::Batch::put_hard_state(BytesView bytes) {
     link_.hard_state_sequence = link_.sequence;
 }
 
-void LogDatabase::Batch::put_records(
-    const std::vector<std::shared_ptr<const env::LogRecord>>& records
-) {
+void LogDatabase::Batch::put_records(const std::vector<env::LogRecord>& records) {
     if (records.empty()) {
         return;
     }
-    const Index first = records.front()->index;
-    const Index last = records.back()->index;
+    const Index first = records.front().index;
+    const Index last = records.back().index;
     NL_ASSERT(first >= link_.first);
     NL_ASSERT(first <= link_.last.next());
     if (link_.last > last) {
         erase(entry_key(last.next()), entry_key(link_.last.next()));
     }
-    for (const auto& record : records) {
-        const std::string key = entry_key(record->index);
-        put(key, seal(key, entry_content(link_.sequence, *record)));
+    Bytes content;
+    for (const env::LogRecord& record : records) {
+        content.clear();
+        codec::Writer w(content);
+        w.varint(link_.sequence);
+        w.varint(record.term.value);
+        w.raw(record.data);
+        const std::string key = entry_key(record.index);
+        put(key, seal(key, content));
     }
     link_.last = last;
 }
@@ -715,14 +716,10 @@ std::optional<LogDatabase::Behind> LogDatabase::look_behind_damage(
 
 Result<void> LogDatabase::copy_whole(LogDatabase* old, const env::Recovered& whole) {
     for (Index next = whole.first; next <= whole.last;) {
-        NL_TRY(auto records, old->read(next, whole.last, kSalvageBatchBytes));
-        std::vector<std::shared_ptr<const env::LogRecord>> shared;
-        for (env::LogRecord& record : records) {
-            next = record.index.next();
-            shared.push_back(std::make_shared<const env::LogRecord>(std::move(record)));
-        }
+        NL_TRY(const auto records, old->read(next, whole.last, kSalvageBatchBytes));
+        next = records.back().index.next();
         Batch copy(*this);
-        copy.put_records(shared);
+        copy.put_records(records);
         NL_TRY_VOID(copy.commit());
     }
     if (whole.hard_state) {

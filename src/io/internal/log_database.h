@@ -72,7 +72,7 @@ public:
         explicit Batch(LogDatabase& database);
         void put_hard_state(BytesView bytes);
         /// Replaces what is at or after the first index.
-        void put_records(const std::vector<std::shared_ptr<const env::LogRecord>>& records);
+        void put_records(const std::vector<env::LogRecord>& records);
         void compact(Index through, Term term);
         void reset(Index through, Term term);
         void forget_damage();

@@ -65,26 +65,49 @@ Result<env::Recovered> RocksDbLogStore::recover() {
 }
 
 void RocksDbLogStore::append(env::LogBatch batch, Ticket ticket) {
-    Append work{.number = next_number_++, .hard_state = std::move(batch.hard_state), .records = {}};
-    std::size_t bytes = work.hard_state ? work.hard_state->size() : 0;
-    work.records.reserve(batch.records.size());
-    for (env::LogRecord& record : batch.records) {
-        NL_ASSERT(work.records.empty() || record.index == work.records.back()->index.next());
-        bytes += record.data.size() + kRecordOverhead;
-        work.records.push_back(std::make_shared<const env::LogRecord>(std::move(record)));
-    }
-    if (!work.records.empty()) {
-        const Index first = work.records.front()->index;
+    std::size_t bytes = batch.hard_state ? batch.hard_state->size() : 0;
+    if (!batch.records.empty()) {
+        const Index first = batch.records.front().index;
         NL_ASSERT(first >= first_);
         NL_ASSERT(first <= last_.next());
-        last_ = work.records.back()->index;
-        const std::lock_guard lock(mutex_);
-        pending_.erase(pending_.lower_bound(first), pending_.end());
-        for (const auto& record : work.records) {
-            pending_.emplace_hint(pending_.end(), record->index, Pending{work.number, record});
-        }
+        last_ = first - 1;
     }
-    enqueue({std::move(work), ticket, bytes});
+    for (const env::LogRecord& record : batch.records) {
+        NL_ASSERT(record.index == last_.next());
+        last_ = record.index;
+        bytes += record.data.size() + kRecordOverhead;
+    }
+    enqueue({std::move(batch), ticket, bytes});
+}
+
+// Of first..last, what is not on disk yet, as far as it fits; at least one if there is any.
+std::vector<env::LogRecord> RocksDbLogStore::unwritten(
+    Index first, Index last, std::size_t max_bytes
+) {
+    const std::lock_guard lock(mutex_);
+    std::vector<const env::LogRecord*> found;
+    const auto add = [&](const Job& job) {
+        const auto* batch = std::get_if<env::LogBatch>(&job.work);
+        if (batch == nullptr || batch->records.empty()) {
+            return;
+        }
+        // A batch replaces what stands at its first index and behind it.
+        while (!found.empty() && found.back()->index >= batch->records.front().index) {
+            found.pop_back();
+        }
+        for (const env::LogRecord& record : batch->records) {
+            if (record.index >= first && record.index <= last) {
+                found.push_back(&record);
+            }
+        }
+    };
+    std::ranges::for_each(taken_, add);
+    std::ranges::for_each(queue_, add);
+    std::vector<env::LogRecord> records;
+    for (std::size_t i = 0, bytes = 0; i < found.size() && bytes <= max_bytes; ++i) {
+        bytes += records.emplace_back(*found[i]).data.size();
+    }
+    return records;
 }
 
 Result<std::vector<env::LogRecord>> RocksDbLogStore::read(
@@ -104,17 +127,10 @@ Result<std::vector<env::LogRecord>> RocksDbLogStore::read(
             last_
         );
     }
-    std::vector<std::shared_ptr<const env::LogRecord>> waiting;
-    {
-        const std::lock_guard lock(mutex_);
-        for (auto it = pending_.lower_bound(first); it != pending_.end() && it->first <= last;
-             ++it) {
-            waiting.push_back(it->second.record);
-        }
-    }
+    std::vector<env::LogRecord> waiting = unwritten(first, last, max_bytes);
     std::vector<env::LogRecord> records;
     std::size_t bytes = 0;
-    const Index on_disk = waiting.empty() ? last : waiting.front()->index - 1;
+    const Index on_disk = waiting.empty() ? last : waiting.front().index - 1;
     if (first <= on_disk) {
         const std::lock_guard lock(database_mutex_);
         if (!database_) {
@@ -128,19 +144,19 @@ Result<std::vector<env::LogRecord>> RocksDbLogStore::read(
             bytes += record.data.size();
         }
     }
-    for (const auto& record : waiting) {
-        bytes += record->data.size();
+    for (env::LogRecord& record : waiting) {
+        bytes += record.data.size();
         if (!records.empty() && bytes > max_bytes) {
             break;
         }
-        records.push_back(*record);
+        records.push_back(std::move(record));
     }
     return records;
 }
 
 void RocksDbLogStore::compact(Index through, Ticket ticket) {
     if (through < first_) {
-        enqueue({Append{.number = next_number_++, .hard_state = {}, .records = {}}, ticket, 0});
+        enqueue({env::LogBatch{}, ticket, 0});
         return;
     }
     const auto entry = read(through, through, 0);
@@ -155,10 +171,6 @@ void RocksDbLogStore::compact(Index through, Ticket ticket) {
 void RocksDbLogStore::reset(Index through, Term term, Ticket ticket) {
     first_ = through.next();
     last_ = through;
-    {
-        const std::lock_guard lock(mutex_);
-        pending_.clear();
-    }
     enqueue({Reset{through, term}, ticket, 0});
 }
 
@@ -177,9 +189,10 @@ void RocksDbLogStore::enqueue(Job job) {
 
 void RocksDbLogStore::write_loop() {
     take_short_turns();
-    std::vector<Job> jobs;
     for (;;) {
         std::size_t bytes = 0;
+        // After a failure what was read before must still be there, so nothing is dropped.
+        const std::size_t failed = taken_.size();
         {
             std::unique_lock lock(mutex_);
             const auto has_work = [&] { return stopping_ || !queue_.empty(); };
@@ -194,44 +207,32 @@ void RocksDbLogStore::write_loop() {
                 return;
             }
             while (!queue_.empty() &&
-                   (jobs.empty() || bytes + queue_.front().bytes <= kBatchBytesMax)) {
+                   (taken_.size() == failed || bytes + queue_.front().bytes <= kBatchBytesMax)) {
                 bytes += queue_.front().bytes;
-                jobs.push_back(std::move(queue_.front()));
+                taken_.push_back(std::move(queue_.front()));
                 queue_.pop_front();
             }
         }
+        const auto jobs = std::span(taken_).subspan(failed);
         Result<void> result =
             failure_ ? std::unexpected(*failure_) : write_when_there_is_room(jobs);
         if (!result && !failure_) {
             failure_ = result.error();
-        }
-        {
-            const std::lock_guard lock(mutex_);
-            queued_bytes_ -= bytes;
-            room_.notify_one();
-            // After a failure what was read before must still be there, so nothing is dropped.
-            if (result) {
-                const auto* last = &jobs.back();
-                for (const Job& job : jobs) {
-                    if (std::holds_alternative<Append>(job.work)) {
-                        last = &job;
-                    }
-                }
-                if (const auto* append = std::get_if<Append>(&last->work)) {
-                    // Numbers never fall along the log, so what is done stands at the front.
-                    while (!pending_.empty() && pending_.begin()->second.number <= append->number) {
-                        pending_.erase(pending_.begin());
-                    }
-                }
-            }
         }
         std::vector<env::Completion> completions;
         completions.reserve(jobs.size());
         for (const Job& job : jobs) {
             completions.push_back({job.ticket, result});
         }
+        {
+            const std::lock_guard lock(mutex_);
+            queued_bytes_ -= bytes;
+            room_.notify_one();
+            if (result) {
+                taken_.clear();
+            }
+        }
         on_completion_(std::move(completions));
-        jobs.clear();
         unlooked_bytes_ += bytes;
         if (result &&
             (full_ || unlooked_bytes_ >= kLookEvery || now() - looked_ >= kLookInterval)) {
@@ -258,7 +259,7 @@ void RocksDbLogStore::look_at_space() {
     tell_space(!is_free(options_.reserve_bytes + (full_ ? kRoomToReturn : 0)));
 }
 
-Result<void> RocksDbLogStore::write_when_there_is_room(const std::vector<Job>& jobs) {
+Result<void> RocksDbLogStore::write_when_there_is_room(std::span<const Job> jobs) {
     Result<void> result = write(jobs);
     while (!result && result.error().code == ErrorCode::ResourceExhausted) {
         tell_space(true);
@@ -284,7 +285,7 @@ Result<void> RocksDbLogStore::write_when_there_is_room(const std::vector<Job>& j
 }
 
 // Whether the batch that found no room is on disk after all.
-Result<bool> RocksDbLogStore::reopen(const std::vector<Job>& jobs) {
+Result<bool> RocksDbLogStore::reopen(std::span<const Job> jobs) {
     const std::lock_guard lock(database_mutex_);
     if (database_) {
         known_link_ = std::make_unique<LogLink>(database_->link());
@@ -311,7 +312,7 @@ Result<bool> RocksDbLogStore::reopen(const std::vector<Job>& jobs) {
     return one_more;
 }
 
-Result<void> RocksDbLogStore::write(const std::vector<Job>& jobs) {
+Result<void> RocksDbLogStore::write(std::span<const Job> jobs) {
     if (!database_) {
         return fail(ErrorCode::ResourceExhausted, "the log is not open: its disk is full");
     }
@@ -319,7 +320,7 @@ Result<void> RocksDbLogStore::write(const std::vector<Job>& jobs) {
     for (const Job& job : jobs) {
         std::visit(
             Overloaded{
-                [&](const Append& append) {
+                [&](const env::LogBatch& append) {
                     if (append.hard_state) {
                         batch.put_hard_state(*append.hard_state);
                     }

@@ -16,10 +16,10 @@
 #include <cstdint>
 #include <deque>
 #include <functional>
-#include <map>
 #include <memory>
 #include <mutex>
 #include <optional>
+#include <span>
 #include <string>
 #include <thread>
 #include <variant>
@@ -80,11 +80,6 @@ public:
     void forget_damage(Ticket ticket) override;
 
 private:
-    struct Append {
-        std::uint64_t number;
-        std::optional<Bytes> hard_state;
-        std::vector<std::shared_ptr<const env::LogRecord>> records;
-    };
     struct Compact {
         Index through;
         Term term;
@@ -95,20 +90,17 @@ private:
     };
     struct ForgetDamage {};
     struct Job {
-        std::variant<Append, Compact, Reset, ForgetDamage> work;
+        std::variant<env::LogBatch, Compact, Reset, ForgetDamage> work;
         Ticket ticket;
         std::size_t bytes;
     };
-    struct Pending {
-        std::uint64_t number;
-        std::shared_ptr<const env::LogRecord> record;
-    };
 
     void enqueue(Job job);
+    std::vector<env::LogRecord> unwritten(Index first, Index last, std::size_t max_bytes);
     void write_loop();
-    Result<void> write(const std::vector<Job>& jobs);
-    Result<void> write_when_there_is_room(const std::vector<Job>& jobs);
-    Result<bool> reopen(const std::vector<Job>& jobs);
+    Result<void> write(std::span<const Job> jobs);
+    Result<void> write_when_there_is_room(std::span<const Job> jobs);
+    Result<bool> reopen(std::span<const Job> jobs);
     bool is_free(std::uint64_t bytes) const;
     void look_at_space();
     void tell_space(bool full);
@@ -125,15 +117,14 @@ private:
     // The owner's view, which runs ahead of the disk.
     Index first_{1};
     Index last_{0};
-    std::uint64_t next_number_{1};
 
     std::mutex mutex_;
     std::condition_variable work_;
     std::condition_variable room_;
+    /// What the writer has taken, then what waits for it: the end of the log, not on disk yet.
+    std::vector<Job> taken_;
     std::deque<Job> queue_;
     std::size_t queued_bytes_{0};
-    /// Records that are not on disk yet; read() looks here first. Always the end of the log.
-    std::map<Index, Pending> pending_;
     bool stopping_{false};
     /// Writer's own: why nothing is written any more.
     std::optional<Error> failure_;
