@@ -235,15 +235,16 @@ void ApiPump::forward_to_region(api::Request request, Asker asker, const std::st
 // ---- answering here
 
 void ApiPump::answer_here(api::Request request, Asker asker) {
-    if (forward_global_write(*this, request, asker)) {
+    const bool is_newest = backend_.holds_newest();
+    const api::Context current = context(asker);
+    if (forward_global_write(*this, request, current, asker)) {
         return;
     }
-    const bool is_newest = backend_.holds_newest();
     if (!is_newest && request.method == "GET") {
         ConfirmedRequest::begin(*this, std::move(asker), std::move(request));
         return;
     }
-    api::Outcome outcome = api::handle(request, context(asker));
+    api::Outcome outcome = api::handle(request, current);
     // A command meets the newest state when it is applied; an answer without one has to come from
     // it.
     const bool is_too_old = !is_newest && std::holds_alternative<api::Response>(outcome);

@@ -19,11 +19,12 @@ constexpr std::string_view kSenderHeader = "x-nomad-lite-authority";
 
 }  // namespace
 
-bool forward_global_write(ApiPump& pump, api::Request& request, Asker& asker) {
+bool forward_global_write(
+    ApiPump& pump, api::Request& request, const api::Context& context, Asker& asker
+) {
     if (!api::may_write_global_object(request)) {
         return false;
     }
-    const api::Context context = pump.context(asker);
     const std::string authority = api::other_authority(*context.agent);
     if (authority.empty() || !api::writes_global_object(request, context)) {
         return false;

@@ -9,6 +9,8 @@ namespace nl::agent {
 
 /// Sends such a request to the authoritative region, which checks the caller's token, and takes
 /// both arguments; false for any other request. On the leader. Any thread.
-bool forward_global_write(ApiPump& pump, api::Request& request, Asker& asker);
+bool forward_global_write(
+    ApiPump& pump, api::Request& request, const api::Context& context, Asker& asker
+);
 
 }  // namespace nl::agent
