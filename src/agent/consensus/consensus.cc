@@ -15,8 +15,8 @@ namespace {
 
 /// Under load the next append tells the followers; else they are this much behind.
 constexpr Duration kCommitNoticeDelay = milliseconds(2);
-/// Some clients that were answered together need as long to ask again.
-constexpr Duration kGatherMax = milliseconds(1);
+/// What waiting for a fuller batch adds to a write at most.
+constexpr Duration kGatherMax = milliseconds(4);
 constexpr Duration kHandOverPoll = milliseconds(10);
 
 bool leads_in(const raft::RoleChange& role, Term term) {

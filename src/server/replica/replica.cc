@@ -15,6 +15,10 @@ namespace {
 constexpr std::size_t kWaitingMax = 4096;
 /// Changes of the membership that wait for one another.
 constexpr std::size_t kChangesWaitingMax = 64;
+/// How long clients that were answered together take to ask again: a round trip in a datacenter,
+/// and the servers' work for each answer and request.
+constexpr Duration kGatherLeast = microseconds(300);
+constexpr Duration kGatherEach = microseconds(50);
 /// What one look into the log store brings back at most.
 constexpr std::size_t kReadBytesMax = 4 << 20;
 /// What is sent of a stretch of old log at once; the rest follows when it is acknowledged.
@@ -272,25 +276,23 @@ void Replica::handle(Propose& event, Effects& out) {
     });
 }
 
-// Clients that were answered together come back together, but not at the same moment.
-bool Replica::waits_for_more() {
-    if (held_.size() >= last_batch_ || held_bytes_ >= options_.batch_bytes || !core_.is_leader()) {
-        return false;
-    }
-    if (!gathers_until_) {
-        gathers_until_ = now_ + options_.gather_max;
-    }
-    return now_ < *gathers_until_;
-}
-
 // The next batch, if there is room for one: everything that waits goes into the log together.
 void Replica::release_held(Effects& out) {
     while (!batches_.empty() && batches_.front() <= core_.commit()) {
         batches_.pop_front();
+        // Those who are answered now come back soon. Without waiting for them, clients stay in two
+        // or three groups that take turns, each with syncs and messages of its own.
+        if (batches_.empty()) {
+            const Duration back =
+                kGatherLeast + kGatherEach * static_cast<std::int64_t>(last_batch_);
+            gathers_ = last_batch_ + held_.size();
+            gathers_until_ = now_ + std::min(back, options_.gather_max);
+        }
     }
-    if (held_.empty() || fatal_ ||
-        (batches_.size() >= options_.batches_max && held_bytes_ < options_.batch_bytes) ||
-        waits_for_more()) {
+    const bool gathers =
+        gathers_until_ && now_ < *gathers_until_ && held_.size() < gathers_ && core_.is_leader();
+    const bool waits = gathers || batches_.size() >= options_.batches_max;
+    if (held_.empty() || fatal_ || (waits && held_bytes_ < options_.batch_bytes)) {
         return;
     }
     gathers_until_.reset();

@@ -60,8 +60,8 @@ struct ReplicaOptions {
     /// proposal.
     std::size_t batches_max = 1;
     std::size_t batch_bytes = 256 << 10;
-    /// While many propose at once, a batch waits so long for as many as the last one had: all of
-    /// them share its disk writes, messages and wake-ups. Whoever proposes alone does not wait.
+    /// The longest that a batch waits for the proposers of the one before to come back: all of them
+    /// then share its disk writes, messages and wake-ups. Whoever proposes alone does not wait.
     Duration gather_max{};
     /// A snapshot is due when the log's bytes since the last one exceed the larger of this and the
     /// last one's size.
@@ -360,7 +360,6 @@ private:
     void change_role(const raft::RoleChange& change, Effects& out);
     void finish_read(raft::ReadId id, Result<Index> index, Instant valid_until, Effects& out);
     void release_held(Effects& out);
-    bool waits_for_more();
     void refuse_held(Held& held, const raft::ProposeError& why, Effects& out);
     void wait_for(Position position, Ticket ticket, Instant deadline);
     void make_change(ChangeMembership& event, Result<raft::Proposed> proposed, Effects& out);
@@ -389,8 +388,9 @@ private:
     std::size_t held_bytes_{0};
     /// The last entries of the batches that are under way.
     std::deque<Index> batches_;
-    /// Proposals in the last batch, and how long the next one waits for as many.
+    /// Proposals in the last batch; how many the next one waits for, and how long.
     std::size_t last_batch_{0};
+    std::size_t gathers_{0};
     std::optional<Instant> gathers_until_;
     std::deque<std::pair<Instant, Position>> deadlines_;
     /// Ids grow with time, so the first has the nearest deadline.

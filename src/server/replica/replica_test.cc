@@ -122,7 +122,7 @@ TEST(Replica, WhatComesWhileABatchIsUnderWayLeavesTogether) {
     EXPECT_EQ(group.violation, "");
 }
 
-TEST(Replica, ABatchWaitsAMomentForAsManyAsTheLastOneHad) {
+TEST(Replica, ABatchWaitsAMomentForThoseWhoWereJustAnswered) {
     ReplicaOptions options;
     options.gather_max = milliseconds(20);
     ReplicaGroup group({.options = options});
@@ -137,28 +137,36 @@ TEST(Replica, ABatchWaitsAMomentForAsManyAsTheLastOneHad) {
         group.run(microseconds(1));
         return tickets;
     };
-    // Alone: at once.
-    Index before = last();
-    propose(1);
-    EXPECT_EQ(last(), before + 1);
+    const auto wait_for = [&](Ticket ticket) {
+        for (int i = 0; i < 10'000 && !group.ended(ticket); ++i) {
+            group.run(microseconds(20));
+        }
+        expect_committed(group, ticket);
+    };
+    // Alone: at once, each time.
+    const Index before = last();
+    wait_for(propose(1).front());
+    const Ticket alone = propose(1).front();
+    EXPECT_EQ(last(), before + 2);
+    // Three come meanwhile, and wait until the first is back.
     propose(3);
-    group.run(milliseconds(15));
-    EXPECT_EQ(last(), before + 4);
-    // One of the three that were answered together is back: it waits for the others.
-    before = last();
-    propose(1);
-    EXPECT_EQ(last(), before);
-    propose(2);
-    EXPECT_EQ(last(), before + 3);
-    group.run(milliseconds(15));
-    // Two do not come back: the one waits no longer than it should, and the next one not at all.
+    wait_for(alone);
+    EXPECT_EQ(last(), before + 2);
+    const Ticket back = propose(1).front();
+    EXPECT_EQ(last(), before + 6);
+    // Three of the four do not come back: the one waits less than a millisecond.
+    wait_for(back);
     const Ticket lonely = propose(1).front();
-    group.run(milliseconds(15));
-    EXPECT_EQ(last(), before + 3);
-    group.run(milliseconds(20));
-    expect_committed(group, lonely);
+    EXPECT_EQ(last(), before + 6);
+    group.run(milliseconds(1));
+    EXPECT_EQ(last(), before + 7);
+    // Whoever comes long after a batch does not wait for it.
+    const Ticket first_of_two = propose(2).front();
+    wait_for(lonely);
+    wait_for(first_of_two);
+    group.run(milliseconds(1));
     propose(1);
-    EXPECT_EQ(last(), before + 5);
+    EXPECT_EQ(last(), before + 10);
     EXPECT_EQ(group.violation, "");
 }
 
