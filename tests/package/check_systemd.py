@@ -42,7 +42,8 @@ nomad-lite job stop -purge site
 nomad-lite node drain -self -enable -yes
 """
 CHECK = r"""#!/bin/bash
-trap 'result=$?; { set +x; } 2> /dev/null; [ $result = 0 ] || journalctl -u nomad-lite -n 40 --no-pager; echo "machine-ended $result"; systemctl poweroff --force --force' EXIT
+trap 'result=$?; { set +x; } 2> /dev/null; [ $result = 0 ] || journalctl -u nomad-lite -n 40 --no-pager
+  echo "machine-ended $result"; systemctl poweroff --force --force' EXIT
 set -euo pipefail
 wait_for() { for ((i = 0; i < 600; i++)); do if "$@" > /dev/null 2>&1; then return; fi; sleep 0.2; done; echo "waited in vain for: $*"; return 1; }
 answers() { for a in $(nomad-lite service info web | grep -oE '[0-9.]+:[0-9]+'); do curl -sf "http://$a/" || return 1; done; }

@@ -63,10 +63,10 @@ def boot(tree, *init):
                                   stdin=subprocess.DEVNULL, stdout=said, stderr=said)
         threading.Thread(target=lambda: (system.wait(), os.write(said, b"\nmachine-ended 1\n")), daemon=True).start()
         try:
-            for line in open(said, errors="replace", closefd=False):
-                if ended := re.search(r"^machine-ended (\d+)", line):
-                    return int(ended[1])
-                print(line, end="", flush=True)
+            with open(said, errors="replace", closefd=False) as lines:
+                while not (ended := re.match(r"machine-ended (\d+)", line := lines.readline())):
+                    print(line, end="", flush=True)
+            return int(ended[1])
         finally:
             system.kill()
             until("the container's processes to end", lambda: all(map(remove_groups, groups)))
