@@ -3,6 +3,7 @@
 #include "agent/config/client_options.h"
 #include "drivers/fingerprint/slow.h"
 #include "io/log.h"
+#include "model/agent_service.h"
 
 #include <algorithm>
 #include <utility>
@@ -84,8 +85,12 @@ void NodeFacts::tell_node() {
     for (const auto& [key, value] : vault_attributes_) {
         out.attributes.insert_or_assign(key, value);
     }
-    if (std::ranges::count(denied_fingerprints(setup_->options.config), "consul") == 0) {
-        out.attributes.merge(StringMap(setup_->options.consul_attributes));
+    const bool shows_consul =
+        std::ranges::count(denied_fingerprints(setup_->options.config), "consul") == 0;
+    for (const auto& one : setup_->options.consul_attributes) {
+        if (shows_consul || one.first == model::agent_service::kNodeAttribute) {
+            out.attributes.insert(one);
+        }
     }
     if (publisher_) {
         out.attributes.merge(publisher_->attributes());
