@@ -7,7 +7,6 @@
 #include <rocksdb/cache.h>
 #include <rocksdb/env.h>
 #include <rocksdb/options.h>
-#include <rocksdb/slice_transform.h>
 #include <rocksdb/table.h>
 
 #include <algorithm>
@@ -134,10 +133,6 @@ rocksdb::Options make_options(rocksdb::WALRecoveryMode mode, rocksdb::Env* env) 
     options.manual_wal_flush = false;
     options.track_and_verify_wals_in_manifest = true;
     options.write_buffer_size = kWriteBufferBytes;
-    // Keys of one kind (their first letter) come in order: each goes behind the last of its kind
-    // without a search.
-    options.allow_concurrent_memtable_write = false;
-    options.memtable_insert_with_hint_prefix_extractor.reset(rocksdb::NewFixedPrefixTransform(1));
     options.max_write_buffer_number = 2;
     options.max_total_wal_size = kWalBytesMax;
     options.max_background_jobs = 1;

@@ -1,5 +1,6 @@
 #include "io/storage/rocksdb_log_store.h"
 
+#include "base/rng.h"
 #include "io/files.h"
 #include "io/testing/temp_dir.h"
 
@@ -77,6 +78,8 @@ public:
             EXPECT_EQ(record.data, content(record.index.value, term, record.data.size()));
         }
     }
+    /// The writer stops behind its next write for as long as this lives.
+    std::unique_lock<std::mutex> hold() { return std::unique_lock(mutex_); }
     RocksDbLogStore& store() { return store_; }
 
 private:
@@ -174,6 +177,45 @@ TEST(RocksDbLogStore, AConflictingSuffixIsReplaced) {
     EXPECT_EQ(recovered.last, Index(8));
     EXPECT_EQ(recovered.last_term, Term(2));
     store.expect_entries(6, 8, 2);
+}
+
+TEST(RocksDbLogStore, WhatIsReadIsTheSameWhetherItIsOnDiskOrNot) {
+    const TempDir dir;
+    Store store(dir.path());
+    store.open();
+    Rng rng(1);
+    const auto pick = [&](std::uint64_t low, std::uint64_t high) {
+        return low + rng.next() % (high - low + 1);
+    };
+    // The model: the term of each entry. Every append has a term of its own.
+    std::vector<std::uint64_t> terms{0};
+    std::uint64_t first = 1;
+    for (std::uint64_t term = 1; term < 400; store.settle()) {
+        const auto held = store.hold();
+        for (int step = 0; step < 8; ++step, ++term) {
+            if (pick(0, 19) == 0) {
+                first = pick(first, terms.size() + 2);
+                terms.resize(first);
+                store.reset(first - 1, term);
+            }
+            const std::uint64_t from = std::max(first + 6, terms.size() + pick(0, 6)) - 6;
+            terms.resize(std::min(from, terms.size()));
+            const std::uint64_t begun = terms.size();
+            terms.insert(terms.end(), pick(1, 8), term);
+            store.append(begun, terms.size() - 1, term);
+
+            const std::uint64_t low = pick(first, terms.size() - 1);
+            const std::uint64_t high = pick(low, terms.size() - 1);
+            const std::uint64_t fit = pick(0, 30);
+            const auto read = store.store().read(Index(low), Index(high), fit * 20);
+            ASSERT_TRUE(read) << read.error().message;
+            ASSERT_EQ(read->size(), std::clamp<std::uint64_t>(fit, 1, high - low + 1));
+            for (std::uint64_t i = 0; i < read->size(); ++i) {
+                ASSERT_EQ((*read)[i].index, Index(low + i));
+                ASSERT_EQ((*read)[i].term, Term(terms[low + i]));
+            }
+        }
+    }
 }
 
 TEST(RocksDbLogStore, CompactionAndResetMoveTheBeginning) {
