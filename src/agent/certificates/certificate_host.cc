@@ -113,7 +113,7 @@ private:
     std::uint64_t last_number_{0};
     io::EventLoop::TimerId timer_{0};
 
-    io::EventLoop loop_{{.name = "certificates"}};
+    io::EventLoop loop_{{.name = "acme"}};
 };
 
 void CertificateHost::Work::wake(Duration gather) {
