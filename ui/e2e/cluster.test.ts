@@ -279,6 +279,7 @@ test('pages of the cluster look well', async () => {
     ['topology', '/ui/topology?job=web', 'on 1 node'],
     ['pool', '/ui/pools/default', '3 jobs'],
     ['node', `/ui/clients/${node?.ID}`, 'raw_exec'],
+    ['job-promotion', '/ui/jobs/web@default', 'The new version needs promotion'],
   ]);
   if (process.env.UI_SHOTS === undefined) {
     return;

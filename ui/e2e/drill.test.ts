@@ -19,7 +19,7 @@ test('the overview alone names the cause, the last error and the cure of each fa
     await ended;
   });
   const first = await createInterface(drill.stdout)[Symbol.asyncIterator]().next();
-  const { url, faults } = JSON.parse(first.value ?? '') as { url: string; faults: Fault[] };
+  const { url, faults } = JSON.parse(first.value ?? '') as { url: string; faults: Fault[][] };
   const front = process.env.UI_DIST ? await serveFiles(process.env.UI_DIST, url) : undefined;
   onTestFinished(() => front?.close());
   const { page, check } = await visit(`${front?.url ?? url}/ui/`);
@@ -38,10 +38,14 @@ test('the overview alone names the cause, the last error and the cure of each fa
           ),
         ),
       );
-    return faults.flatMap(({ name, word, reason, help, last_error }) => {
-      const [, said = '', cure = '', line, judged] = shown.find(([its]) => its === name) ?? [];
-      const named = judged === word && said.includes(reason) && cure.includes(help) && line === last_error;
-      return named ? [] : [[name, judged, said, cure, line].join(' | ')];
+    // Of a fault that turns into another by itself, either counts.
+    return faults.flatMap((stages) => {
+      const [, said = '', cure = '', line, judged] = shown.find(([its]) => its === stages[0]?.name) ?? [];
+      const named = stages.some(
+        ({ word, reason, help, last_error }) =>
+          judged === word && said.includes(reason) && cure.includes(help) && line === last_error,
+      );
+      return named ? [] : [[stages[0]?.name, judged, said, cure, line].join(' | ')];
     });
   };
   await expect.poll(unnamed, { interval: 250 }).toEqual([]);

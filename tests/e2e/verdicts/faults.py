@@ -69,6 +69,8 @@ class Fault:
     happen: object
     before: object = None
     kind: str = "job"
+    # What it turns into by itself, which a slow machine may be the first to see.
+    later: "Fault | None" = None
 
 
 class Drill:
@@ -83,7 +85,7 @@ class Drill:
         self.deaf.bind(("127.0.0.1", 0))
         with open(os.path.join(self.folder, "server.py"), "w", encoding="utf-8") as f:
             f.write(SERVER)
-        (self.agent,) = cluster.start_servers(1, more=lambda _: 'min_heartbeat_ttl = "3s"\n  heartbeat_grace = "3s"', agent=server)
+        (self.agent,) = cluster.start_servers(1, agent=server)
         docker = f'plugin "docker" {{\n  config {{\n    endpoint = "unix://{self.engine.path}"\n  }}\n}}\n'
         cluster.start_clients(1, more=docker, client=QUIET)
         self.node, self.spare = cluster.start_clients(1, more='datacenter = "spare"\n' + docker, client=QUIET)
@@ -161,7 +163,7 @@ FAULTS = [
           lambda d, name: d.answer(name, "close error: the listener is gone"), lambda d, name: d.served(name)),
     Fault("half", "degraded", "dependency-down", "in 1 of 2 allocations", "Start what the task connects to", "ERROR db:5432: connection refused",
           lambda d, name: d.answer(name + ".1", "500 ERROR db:5432: connection refused"), lambda d, name: d.served(name, count=2)),
-    Fault("no-variable", "waiting", "secret-missing", "nomad/jobs/no-variable", "var put", "",
+    Fault("no-variable", "waiting", "secret-missing", 'the variable "nomad/jobs/no-variable" does not exist', "nomad-lite var put nomad/jobs/no-variable", "",
           lambda d, name: job(name, task=template('{{ with nomadVar "nomad/jobs/no-variable" }}{{ .key }}{{ end }}'))),
     Fault("no-secret", "failing", "secret-missing", 'secret "db"', "Create the secret", "",
           lambda d, name: job(name, task='secret "db" {\n provider = "nomad"\n path = "nomad/jobs/no-secret"\n}')),
@@ -180,7 +182,8 @@ FAULTS = [
           lambda d, name: updated(name, SLEEP, "")),
     Fault("unpromoted", "needs promotion", "needs-promotion", "canaries of version 1 are healthy", "job promote unpromoted", "",
           lambda d, name: updated(name, "exec sleep 3601", CANARY), lambda d, name: updated(name, SLEEP, "")),
-    Fault("client2", "down", "node-down", "heartbeats", "its agent runs", "", lambda d, name: d.spare.kill(), kind="node"),
+    Fault("client2", "unreachable", "node-unreachable", "not connected", "its agent runs", "", lambda d, name: d.spare.kill(), kind="node",
+          later=Fault("client2", "down", "node-down", "heartbeats", "its agent runs", "", None)),
     Fault("invoices", "failed", "login-refused", "its last run failed: exit code 1", "credentials", "SMTP login refused (535)",
           lambda d, name: d.launch(name),
           lambda d, name: job(name, "echo 'sent 17 of 40'; echo 'SMTP login refused (535)' >&2; exit 1", kind="batch", group=ONCE,

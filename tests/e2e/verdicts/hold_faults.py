@@ -11,7 +11,8 @@ if __name__ == "__main__":
             drill.prepare(fault)
         for fault in FAULTS:
             drill.wait_prepared(fault)
-        said = [{key: getattr(fault, key) for key in ("name", "word", "reason", "help", "last_error")} for fault in FAULTS]
+        keys = ("name", "word", "reason", "help", "last_error")
+        said = [[{key: getattr(stage, key) for key in keys} for stage in (fault, fault.later) if stage] for fault in FAULTS]
         print(json.dumps({"url": "http://" + drill.agent.addresses()["http"], "faults": said}), flush=True)
         if sys.stdin.readline():
             for fault in FAULTS:

@@ -155,3 +155,12 @@ def test_it_keeps_what_it_knows_while_the_agent_is_away(agent):
         terminal.shows("^> mailer.*As of .* asking again")
         terminal.type("\x03")
         assert terminal.ended_tidily()
+
+
+def test_nodes_of_one_name_are_told_apart_by_their_ids():
+    with Cluster() as cluster:
+        (server,) = cluster.start_servers(1)
+        clients = cluster.start_clients(2, more='name = "twin"\n', client=QUIET)
+        nodes = server.api().wait("both nodes", "/v1/nodes", lambda found: len(found) == len(clients))
+        shown = server.cli("top").stdout
+        assert all(f"{node['ID'][:8]} twin" in shown for node in nodes), shown

@@ -13,6 +13,8 @@ LIMIT = 10.0
 
 
 def is_named(fault, verdict):
+    if fault.later and is_named(fault.later, verdict):
+        return True
     return (bool(verdict) and (verdict["Word"], verdict["Cause"], verdict["LastError"]) == (fault.word, fault.cause, fault.last_error)
             and fault.reason in verdict["Reason"] and fault.help in verdict["Help"])
 
@@ -51,6 +53,20 @@ def test_the_overview_names_cause_and_cure(drill, fault):
     # Tasks of an overloaded machine take their time to start and to fail.
     assert drill.took[fault.name] <= LIMIT * max(1.0, drill.load)
     assert abs(time.time() - verdict["Since"] / 1e9) < 300
+
+
+def test_the_lost_node_is_down_once_its_heartbeats_are_missed(drill):
+    until("it to be down", lambda: problems(drill.api)["client2"]["Word"] == "down", deadline=90)
+    node = next(one for one in drill.api.get("/v1/nodes") if one["Name"] == "client2")
+    assert [one["Message"] for one in drill.api.get(f"/v1/node/{node['ID']}")["Events"]][-2:] == ["Node connection lost", "Node heartbeat missed"]
+
+
+def test_explanations_begin_with_it(drill):
+    for name, verdict in problems(drill.api).items():
+        if name != "client2":
+            told = drill.api.get(f"/v1/job/{name}/explain")["Sentences"]
+            assert told[0].endswith(f"{verdict['Word']}: {verdict['Reason']}.") and verdict["Help"] in told
+    assert ": failed, submitted" in drill.agent.cli("job", "status", "invoices").stderr
 
 
 def test_lists_filters_and_search_say_the_same(drill):
@@ -117,7 +133,7 @@ def test_notifications_and_metrics_use_it(drill):
 
     def gauges():
         return {one["Labels"]["name"]: one["Labels"]["verdict"] for one in drill.api.get("/v1/metrics")["Gauges"] if one["Name"].endswith("verdict.problem")}
-    until("the metrics", lambda: gauges() == {fault.name: fault.word for fault in FAULTS})
+    until("the metrics", lambda: gauges() == {fault.name: (fault.later or fault).word for fault in FAULTS})
 
 
 def test_who_uses_what(drill):
