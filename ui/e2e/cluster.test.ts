@@ -61,6 +61,8 @@ test('a service that is not healthy says why', async () => {
   await page.getByRole('row', { name: /shop unhealthy 1 unhealthy/ }).waitFor();
   await page.getByRole('link', { name: 'shop' }).first().click();
   await page.getByRole('region', { name: 'Failing checks' }).getByText('connect').waitFor();
+  await page.goto(`${agent.url}/ui/pools/default`);
+  await page.getByRole('row', { name: /shop unhealthy/ }).waitFor();
   await check();
 });
 
@@ -294,7 +296,7 @@ test('pages of the cluster look well', async () => {
     ['job-clients', '/ui/jobs/every@default/clients', 'running'],
     ['variables', '/ui/variables', '1 variable'],
     ['variable', '/ui/variables/var/shop/mail@default', 'Show all'],
-    ['plugins', '/ui/storage/plugins', 'CSI plugins do not run here'],
+    ['plugins', '/ui/storage/plugins', 'No CSI plugin runs'],
     ['pools', '/ui/pools', 'default'],
     ['nodes', '/ui/clients', 'ready'],
     ['node-log', `/ui/clients/${node?.ID}/monitor`, '[INFO]'],

@@ -118,6 +118,21 @@ test('a web service from its template, under another name, turns healthy while o
   await check();
 });
 
+test('Hello runs isolated, as an installed agent wants it, unless nodes offer only raw_exec', async () => {
+  const { page, check } = await visit(`${agent.url}/ui/jobs/run`);
+  const hello = async (driver: string) => {
+    await page.getByRole('button', { name: 'Templates' }).click();
+    await page.getByRole('group', { name: 'Begin with a template' }).getByText('Hello').click();
+    return page.getByRole('textbox', { name: 'Job file' }).getByText(`"${driver}"`).isVisible();
+  };
+  await expect.poll(() => hello('exec')).toBe(true);
+  const trial = [{ Drivers: { raw_exec: { Healthy: true } } }];
+  await page.route('**/v1/nodes?*', (route) => route.fulfill({ json: trial }));
+  await page.reload();
+  await expect.poll(() => hello('raw_exec')).toBe(true);
+  await check();
+});
+
 /** As with "Open file". */
 const openFile = (page: Page, text: string) =>
   page

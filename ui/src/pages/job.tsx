@@ -119,6 +119,9 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
   const current = tabs.find((one) => one.name === place.tab);
   const Body = current?.Body ?? JobOverview;
   const running = row?.job ? tally(row.job).running : 0;
+  // The buttons of a job that crashes again and again stay where they are between two attempts.
+  const retrying = row?.job.Verdict?.Word === 'failing' ? tally(row.job).starting : 0;
+  const works = running + retrying > 0;
   const submit = may('submit-job', namespace);
   const named = { ID: data.ID, Namespace: data.Namespace };
   const parent = isParent(data);
@@ -217,7 +220,7 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
               Logs
             </Action>
           )}
-          {running > 0 && noTerminal !== undefined && (
+          {works && noTerminal !== undefined && (
             <Action icon="terminal" shortcut="x" href={href(to.exec(id, namespace, group))} refused={noTerminal}>
               Terminal
             </Action>
@@ -225,11 +228,11 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
           <Action icon="edit" shortcut="e" href={href(to.edit(id, namespace))} refused={submit}>
             Edit
           </Action>
-          {running > 0 && (
+          {works && (
             <Action
               icon="restart"
               refused={may('alloc-lifecycle', namespace)}
-              onClick={() => void restartJob(named, running)}
+              onClick={() => void restartJob(named, running + retrying)}
             >
               Restart
             </Action>

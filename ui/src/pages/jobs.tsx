@@ -66,7 +66,7 @@ function columnsOf(severalNamespaces: boolean, uses: Map<string, Use>): Column<J
     {
       id: 'allocations',
       title: 'Allocations',
-      width: '17%',
+      width: '124px',
       cell: (row) => <CountBar shares={shares(row)} wanted={row.job.Stop ? 0 : tally(row.job).wanted} />,
     },
     ...usedColumns<JobRow>(

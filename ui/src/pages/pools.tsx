@@ -1,13 +1,14 @@
 // Node pools: what room each has, how it is scheduled, and which jobs use it.
 import { useState } from 'preact/hooks';
 import { api } from '../data/client';
+import { type JobRow, useJobs } from '../data/jobs';
 import { useRead } from '../data/read';
 import { useRights } from '../data/rights';
-import type { JobListStub, NodeListStub, NodePool, NodeUsageSums } from '../data/types';
+import type { NodeListStub, NodePool, NodeUsageSums } from '../data/types';
 import { Age } from '../frame';
 import { go, href, param, setParams } from '../location';
 import { plural, time } from '../logic/format';
-import type { Status } from '../logic/status';
+import { isFilter } from '../logic/order';
 import { ChoiceField, Form, FormEnd, TextField } from '../parts/field';
 import { notify } from '../parts/notice';
 import { Page, Problem, Section } from '../parts/page';
@@ -34,14 +35,14 @@ const COLUMNS: Column<Row>[] = [
   {
     id: 'name',
     title: 'Name',
-    width: '12%',
+    width: '11%',
     sort: (one) => one.Name,
     cell: (one) => <a href={href(to.pool(one.Name))}>{one.Name}</a>,
   },
   {
     id: 'nodes',
     title: 'Nodes ready',
-    width: '104px',
+    width: '98px',
     sort: (one) => one.usage?.Nodes ?? 0,
     descending: true,
     cell: (one) => {
@@ -52,7 +53,7 @@ const COLUMNS: Column<Row>[] = [
   {
     id: 'allocs',
     title: 'Allocations',
-    width: '96px',
+    width: '90px',
     sort: (one) => one.usage?.Usage.Allocs ?? 0,
     descending: true,
     cell: (one) => one.usage?.Usage.Allocs ?? 0,
@@ -61,7 +62,7 @@ const COLUMNS: Column<Row>[] = [
   {
     id: 'scheduler',
     title: 'Placement',
-    width: '90px',
+    width: '84px',
     cell: (one) => one.SchedulerConfiguration?.SchedulerAlgorithm || <span class="dim">as cluster</span>,
     wideOnly: true,
   },
@@ -142,29 +143,22 @@ export default function PoolsPage({ place }: { place: Place }) {
   );
 }
 
-/** What the servers call it: how its allocations do is on its page. */
-function jobWord({ Stop, Status: word }: JobListStub): Status {
-  if (Stop) return { word: 'stopped', tone: 'off', reason: '' };
-  const tone = word === 'running' ? 'good' : word === 'pending' ? 'wait' : 'off';
-  return { word: word === 'dead' ? 'ended' : word, tone, reason: '' };
-}
-
-const JOB_COLUMNS: Column<JobListStub>[] = [
+const JOB_COLUMNS: Column<JobRow>[] = [
   {
     id: 'name',
     title: 'Job',
-    width: '40%',
-    sort: (one) => one.Name,
-    cell: (one) => <a href={href(to.job(one.ID, one.Namespace))}>{one.Name}</a>,
+    width: '24%',
+    sort: ({ job }) => job.Name,
+    cell: ({ job }) => <a href={href(to.job(job.ID, job.Namespace))}>{job.Name}</a>,
   },
-  { id: 'type', title: 'Type', cell: (one) => one.Type },
-  { id: 'status', title: 'Status', cell: (one) => <StatusText status={jobWord(one)} /> },
+  { id: 'status', title: 'Status', cell: ({ status }) => <StatusText status={status} /> },
+  { id: 'type', title: 'Type', width: '90px', cell: ({ job }) => job.Type },
   {
     id: 'submitted',
     title: 'Submitted',
     width: '110px',
     align: 'right',
-    cell: (one) => <Time at={time(one.SubmitTime)} />,
+    cell: ({ job }) => <Time at={time(job.SubmitTime)} />,
   },
 ];
 
@@ -180,7 +174,7 @@ function Pool({ pool }: { pool: Row }) {
     },
     { topics: ['Node', 'Allocation'] },
   );
-  const jobs = useRead<JobListStub[]>(`${part}/jobs`, { namespace: '*' }, { topics: ['Job'] });
+  const jobs = useJobs('*', isFilter('NodePool', pool.Name));
   const editing = param('edit') !== '';
   const refused = BUILT_IN.has(pool.Name) ? 'what no token has: this pool is built in' : may('management');
   const remove = () =>
@@ -238,7 +232,7 @@ function Pool({ pool }: { pool: Row }) {
             )}
             <Rest list={nodes} noun="node" which="first" only />
           </Section>
-          <Section title="Jobs" aside={jobs.data && plural(jobs.data.length, 'job')}>
+          <Section title="Jobs" aside={jobs.data && plural(jobs.total, 'job')}>
             {jobs.data?.length === 0 ? (
               <p class="dim">No job runs here.</p>
             ) : (
@@ -247,12 +241,13 @@ function Pool({ pool }: { pool: Row }) {
                 label="Jobs"
                 plain
                 columns={JOB_COLUMNS}
-                rows={jobs.data ?? []}
-                keyOf={(one) => `${one.ID}@${one.Namespace}`}
-                linkOf={(one) => to.job(one.ID, one.Namespace)}
+                rows={jobs.rows ?? []}
+                keyOf={({ job }) => `${job.ID}@${job.Namespace}`}
+                linkOf={({ job }) => to.job(job.ID, job.Namespace)}
                 sort="name"
               />
             )}
+            <Rest list={jobs} noun="job" only />
           </Section>
           <Section title="Scheduling">
             <Pairs

@@ -39,7 +39,7 @@ const NODES: Column<RebalanceMove>[] = [
   { id: 'from', title: 'From', width: '13%', cell: (one) => <NodeLink id={one.FromNodeID} name={one.FromNodeName} /> },
   { id: 'to', title: 'To', width: '13%', cell: (one) => <NodeLink id={one.ToNodeID} name={one.ToNodeName} /> },
 ];
-const WHY: Column<RebalanceMove> = { id: 'why', title: 'Why', cell: (one) => one.Reason };
+const WHY: Column<RebalanceMove> = { id: 'why', title: 'Why', cell: (one) => <span class="whole">{one.Reason}</span> };
 
 const PLANNED: Column<RebalanceMove>[] = [
   NAME,

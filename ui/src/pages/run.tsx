@@ -8,7 +8,6 @@ import { useRead } from '../data/read';
 import { mayVariable, namespaceFor, useRights } from '../data/rights';
 import type { Job, JobListStub, JobPlanResponse, JobSubmission } from '../data/types';
 import { go, param, setParams } from '../location';
-import { TEMPLATES } from '../logic/editing/templates';
 import { variableValues } from '../logic/editing/variable_values';
 import type { Finding } from '../parts/editor';
 import { lazyPart } from '../parts/lazy';
@@ -21,7 +20,7 @@ import './run.css';
 import { Command } from './run/command';
 import { Plan } from './run/plan';
 import { Resume } from './run/resume';
-import { saveTemplate, templatePath, useTemplates } from './run/templates';
+import { saveTemplate, templatePath, useBuiltIn, useTemplates } from './run/templates';
 
 const Editor = lazyPart(() => import('../parts/editor'));
 
@@ -95,14 +94,13 @@ export default function RunPage() {
     }
   }, [submission.data, submission.error, definition, original, copied, begun]);
 
-  const templates = useTemplates();
+  const chosen = [...useBuiltIn(), ...useTemplates()].find((one) => one.name === template);
   useEffect(() => {
-    const chosen = [...TEMPLATES, ...templates].find((one) => one.name === template);
     if (chosen) {
       load({ text: chosen.text, variables: '' });
       setParams({ template: '' });
     }
-  }, [template, templates]);
+  }, [chosen]);
 
   const anew = () => {
     keepDraft(key, undefined);
@@ -422,11 +420,12 @@ function Taken({ id, namespace }: { id: string; namespace: string }) {
 
 /** `byKeyboard`: the button goes away with the focus on it. */
 function Begin({ choose }: { choose: (text: string, byKeyboard: boolean) => void }) {
+  const templates = useBuiltIn();
   return (
     <div class="begin">
       <h2>Begin with</h2>
       <ul>
-        {TEMPLATES.map((one) => (
+        {templates.map((one) => (
           <li key={one.name}>
             <button type="button" onClick={(event) => choose(one.text, event.detail === 0)}>
               <b>{one.title}</b>
@@ -442,7 +441,7 @@ function Begin({ choose }: { choose: (text: string, byKeyboard: boolean) => void
 
 function Tools({ source, load, job }: { source: Source; load: (text: string) => void; job: Job | undefined }) {
   const file = useRef<HTMLInputElement>(null);
-  const templates = useTemplates();
+  const templates = [...useBuiltIn(), ...useTemplates()];
   const { rights } = useRights();
   const name = job?.ID || 'template';
   const read = async (given: File | undefined) => {
@@ -463,7 +462,7 @@ function Tools({ source, load, job }: { source: Source; load: (text: string) => 
         text="Templates"
         label="Begin with a template"
         kind="quiet"
-        items={[...TEMPLATES, ...templates].map((one) => ({
+        items={templates.map((one) => ({
           text: one.title,
           onClick: () => load(one.text),
         }))}

@@ -47,7 +47,7 @@ export default function RunsPage() {
           <Table
             name="runs"
             label="Runs"
-            columns={runColumns(true).filter((one) => one.id !== 'by' || data.some((run) => run.Submitter))}
+            columns={runColumns(data, true).filter((one) => one.id !== 'by' || data.some((run) => run.Submitter))}
             rows={shown}
             keyOf={(one) => `${one.ID}@${one.Namespace}`}
             linkOf={(one) => to.job(one.ID, one.Namespace)}

@@ -29,6 +29,7 @@ import { Tabs } from '../parts/tabs';
 import { type Place, to } from '../router';
 import { allocationColumns } from './job/allocation_rows';
 import { Filter, kept, Rest } from './shared/filter';
+import { NodeName } from './shared/node_name';
 import { Backups } from './storage/backups';
 import { type Claim, Claims } from './storage/claims';
 
@@ -312,8 +313,8 @@ function HostVolumePage({ id, namespace: own }: { id: string; namespace: string 
           <StatusText status={hostStatus(data)} />
           <span>
             node{' '}
-            <a class="mono" href={href(to.node(data.NodeID))}>
-              {short(data.NodeID)}
+            <a href={href(to.node(data.NodeID))}>
+              <NodeName id={data.NodeID} />
             </a>
           </span>
           <a href={href('/ui/storage/volumes')}>All volumes</a>
@@ -444,8 +445,11 @@ function Plugins() {
       {!data ? (
         <Problem error={error} what="plugins" />
       ) : data.length === 0 ? (
-        <Empty title="CSI plugins do not run here">
-          <p>Data that has to stay goes into host volumes: directories of nodes, which need no plugin of this kind.</p>
+        <Empty title="No CSI plugin runs">
+          <p>
+            A plugin is a job with a <code>csi_plugin</code> block, and brings volumes of a storage system. Host
+            volumes, which are directories of nodes, need none.
+          </p>
         </Empty>
       ) : (
         <Table

@@ -17,8 +17,17 @@ export interface Template {
   text: string;
 }
 
+/** The example is written for a trial agent, and says so. An installed one has raw_exec switched off. */
+export const helloFor = (driver: 'exec' | 'raw_exec'): Template => ({
+  name: 'hello',
+  title: 'Hello',
+  about: 'One command that runs once',
+  text: hello
+    .replace(/^(#.*\n)+/, '# The smallest useful job: one task that runs once, says something, and ends.\n')
+    .replace('"raw_exec"', `"${driver}"`),
+});
+
 export const TEMPLATES: Template[] = [
-  { name: 'hello', title: 'Hello', about: 'One command that runs once', text: hello },
   { name: 'service', title: 'Web service', about: 'Copies that are kept running, with ports', text: service },
   {
     name: 'canary',

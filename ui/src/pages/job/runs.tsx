@@ -48,7 +48,7 @@ export function JobRuns({ job }: { job: Job }) {
     ),
   };
   // The clock gives no values, and what takes values is always dispatched.
-  const columns = runColumns(false).filter((one) => one.id !== (periodic ? 'values' : 'trigger'));
+  const columns = runColumns(data ?? [], false).filter((one) => one.id !== (periodic ? 'values' : 'trigger'));
   if (!periodic) columns.push(again);
   return (
     <Section

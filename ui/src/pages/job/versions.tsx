@@ -75,7 +75,7 @@ export default function JobVersions({ job, row }: JobTabProps) {
                 <b>Version {one.Version}</b>
                 {one.VersionTag && <span class="version-tag">{one.VersionTag.Name}</span>}
                 {one.Stable && <span class="good-word">stable</span>}
-                {judged && <span class="bad-word">{judged.Word}</span>}
+                {judged && <span class={`${judged.Tone}-word`}>{judged.Word}</span>}
                 {failed && !judged && <span class="bad-word">its update failed</span>}
                 {one.Stop && <span class="dim">stopped</span>}
                 <span class="dim">
@@ -104,7 +104,7 @@ export default function JobVersions({ job, row }: JobTabProps) {
                 )}
               </div>
               {judged && (
-                <p class="reasons bad">
+                <p class={`reasons ${judged.Tone}`}>
                   <span>{judged.Reason}</span>
                   <LastError verdict={judged} />
                 </p>

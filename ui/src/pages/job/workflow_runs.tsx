@@ -44,7 +44,7 @@ export default function WorkflowRuns({ job, allocations }: JobTabProps) {
             name="launches"
             label="Runs"
             plain
-            columns={runColumns(false, (one) => linkOf(one))}
+            columns={runColumns(data, false, (one) => linkOf(one))}
             rows={data}
             keyOf={(one) => String(one.JobVersion)}
             linkOf={(one) => linkOf(one)}

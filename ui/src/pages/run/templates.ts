@@ -1,10 +1,11 @@
-// Templates of the cluster: variables below nomad/job-templates/, as Nomad's page keeps them.
+// Templates to begin with: ours, and those of the cluster, which are variables below nomad/job-templates/, as Nomad's page keeps them.
 
 import { useEffect, useState } from 'preact/hooks';
 import { api } from '../../data/client';
 import { useRead } from '../../data/read';
-import type { VariableMetadata } from '../../data/types';
-import type { Template } from '../../logic/editing/templates';
+import { useRights } from '../../data/rights';
+import type { NodeListStub, VariableMetadata } from '../../data/types';
+import { helloFor, TEMPLATES, type Template } from '../../logic/editing/templates';
 import { notify } from '../../parts/notice';
 
 const FOLDER = 'nomad/job-templates/';
@@ -12,6 +13,16 @@ const FOLDER = 'nomad/job-templates/';
 interface Variable {
   Path: string;
   Items: Record<string, string>;
+}
+
+const NODES_ASKED = 20;
+
+/** Hello runs without isolation only where nodes offer nothing else for it. */
+export function useBuiltIn(): Template[] {
+  const path = useRights().reads('node:read') ? '/v1/nodes' : '';
+  const { data } = useRead<NodeListStub[]>(path, { filter: 'Status == "ready"', per_page: NODES_ASKED });
+  const offers = (driver: string) => data?.some((one) => one.Drivers?.[driver]?.Healthy);
+  return [helloFor(offers('raw_exec') && !offers('exec') ? 'raw_exec' : 'exec'), ...TEMPLATES];
 }
 
 export function useTemplates(): Template[] {

@@ -34,18 +34,17 @@ export const EVALUATION_COLUMNS: Column<Evaluation>[] = [
   {
     id: 'job',
     title: 'Job',
-    width: '24%',
+    width: '18%',
     sort: (one) => one.JobID,
     cell: (one) => one.JobID && <a href={href(to.job(one.JobID, one.Namespace))}>{one.JobID}</a>,
   },
   {
     id: 'status',
     title: 'Status',
-    width: '34%',
     sort: (one) => one.Status,
     cell: (one) => <StatusText status={evaluationStatus(one)} />,
   },
-  { id: 'trigger', title: 'Trigger', sort: (one) => one.TriggeredBy, cell: (one) => one.TriggeredBy },
+  { id: 'trigger', title: 'Trigger', width: '172px', sort: (one) => one.TriggeredBy, cell: (one) => one.TriggeredBy },
   { id: 'priority', title: 'Priority', sort: (one) => one.Priority, cell: (one) => one.Priority, extra: true },
   {
     id: 'created',

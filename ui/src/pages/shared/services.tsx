@@ -1,9 +1,8 @@
 // Services as a list, and one of them with its instances and what its failing checks say.
 
 import { useRead } from '../../data/read';
-import { useRights } from '../../data/rights';
 import type { ServiceRow } from '../../data/services';
-import type { CheckQueryResult, NodeListStub, PublishedPorts, ServiceRegistration } from '../../data/types';
+import type { CheckQueryResult, PublishedPorts, ServiceRegistration } from '../../data/types';
 import { href } from '../../location';
 import { short } from '../../logic/format';
 import { isRoute, publishedAt } from '../../logic/published';
@@ -15,6 +14,7 @@ import { StatusText } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
 import { to } from '../../router';
 import { CheckHistory } from './check_history';
+import { NodeName } from './node_name';
 import { Advice } from './verdict';
 import './services.css';
 
@@ -34,7 +34,7 @@ export function serviceColumns(
     {
       id: 'name',
       title: 'Service',
-      width: published ? '17%' : '22%',
+      width: published ? '15%' : '22%',
       sort: (one) => one.name,
       cell: (one) => <a href={href(linkOf(one))}>{one.name}</a>,
     },
@@ -48,7 +48,7 @@ export function serviceColumns(
     {
       id: 'instances',
       title: 'Instances',
-      width: published ? '17%' : '21%',
+      width: published ? '13%' : '21%',
       sort: (one) => one.instances.length,
       descending: true,
       cell: (one) => (
@@ -90,7 +90,7 @@ export function serviceColumns(
     columns.push({
       id: 'published',
       title: 'Published at',
-      width: '19%',
+      width: '25%',
       cell: (one) => <PublishedAt tags={one.tags} />,
     });
   }
@@ -128,13 +128,6 @@ export function PublishedAt({ tags }: { tags: string[] }) {
       )}
     </span>
   );
-}
-
-/** Registrations have the node's id only; who may not read nodes has to do with it. */
-function NodeName({ id }: { id: string }) {
-  const path = useRights().reads('node:read') ? '/v1/nodes' : '';
-  const { data } = useRead<NodeListStub[]>(path, {}, { topics: ['Node'] });
-  return data?.find((one) => one.ID === id)?.Name ?? <span class="mono">{short(id)}</span>;
 }
 
 const INSTANCE_COLUMNS: Column<ServiceRegistration>[] = [

@@ -147,10 +147,10 @@ const took = (one: Pick<Run | Attempt, 'Began' | 'Ended'>): string =>
 
 function stepColumns(linkOf: (step: string) => string, begun: boolean): Column<Step>[] {
   const columns: Column<Step>[] = [
-    { id: 'name', title: 'Step', width: '16%', cell: (one) => <a href={href(linkOf(one.Name))}>{one.Name}</a> },
-    { id: 'state', title: 'State', width: '26%', cell: (one) => <StatusText status={stepStatus(one)} /> },
+    { id: 'name', title: 'Step', width: '14%', cell: (one) => <a href={href(linkOf(one.Name))}>{one.Name}</a> },
+    { id: 'state', title: 'State', cell: (one) => <StatusText status={stepStatus(one)} /> },
     { id: 'after', title: 'Comes after', width: '19%', cell: (one) => (one.After ?? []).map(after).join(', ') },
-    { id: 'copies', title: 'Copies', cell: copies },
+    { id: 'copies', title: 'Copies', width: '124px', cell: copies },
   ];
   return begun
     ? [
@@ -164,13 +164,19 @@ function stepColumns(linkOf: (step: string) => string, begun: boolean): Column<S
         {
           id: 'took',
           title: 'Took',
-          width: '90px',
+          width: '80px',
           cell: (one) => {
             const last = one.Attempts?.at(-1);
             return last ? took(last) : '';
           },
         },
-        { id: 'values', title: 'Values', cell: (one) => Object.keys(one.Values ?? {}).join(', ') },
+        {
+          id: 'values',
+          title: 'Values',
+          width: '12%',
+          wideOnly: true,
+          cell: (one) => Object.keys(one.Values ?? {}).join(', '),
+        },
       ]
     : columns.filter((one) => one.id !== 'state');
 }

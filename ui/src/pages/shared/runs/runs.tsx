@@ -14,9 +14,11 @@ type LinkOf = (run: JobRun) => string;
 const toJob: LinkOf = (one) => to.job(one.ID, one.Namespace);
 
 /** `several`: runs of different jobs, each with its name. Those of a workflow are told apart by their version. */
-export function runColumns(several: boolean, linkOf = toJob): Column<JobRun>[] {
+export function runColumns(runs: JobRun[], several: boolean, linkOf = toJob): Column<JobRun>[] {
   const versions = linkOf !== toJob;
-  return [
+  // Without values, their room goes to the reason of a failure.
+  const valued = runs.some((one) => Object.keys(one.Meta ?? {}).length > 0);
+  const columns: Column<JobRun>[] = [
     {
       id: 'run',
       title: 'Run',
@@ -35,7 +37,7 @@ export function runColumns(several: boolean, linkOf = toJob): Column<JobRun>[] {
     {
       id: 'result',
       title: 'Result',
-      width: several ? '17%' : '28%',
+      ...(valued && { width: several ? '17%' : '18%' }),
       sort: (one) => one.Verdict?.Rank ?? 0,
       cell: (one) => <StatusText status={runStatus(one)} />,
     },
@@ -87,6 +89,7 @@ export function runColumns(several: boolean, linkOf = toJob): Column<JobRun>[] {
       cell: (one) => (one.AllocID ? <a href={href(to.job(one.ID, one.Namespace, 'logs'))}>Logs</a> : null),
     },
   ];
+  return columns.filter((one) => valued || one.id !== 'values');
 }
 
 const BARS = 60;
