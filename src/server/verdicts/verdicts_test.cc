@@ -254,7 +254,11 @@ TEST_F(OneAllocation, WhatATemplateWaitsForIsToldInPlainWords) {
     };
     task_.state = "pending";
     for (const Case& one : cases) {
-        task_.events = {{.type = "Template", .message = "Missing: " + one.missing}};
+        task_.events = {
+            {.type = "Received"},
+            {.type = "Task Setup"},
+            {.type = "Template", .message = "Missing: " + one.missing}
+        };
         report();
         const model::Verdict verdict = verdict_in({});
         EXPECT_EQ(verdict.reason, "a template waits: " + one.reason);

@@ -25,6 +25,7 @@ SLEEP = "exec sleep 3600"
 SERVER = '''
 import os, socket, sys, time
 listener = socket.create_server(("127.0.0.1", int(os.environ["NOMAD_PORT_http"])))
+written = False
 while True:
     client, _ = listener.accept()
     client.recv(4096)
@@ -32,6 +33,8 @@ while True:
     status, _, line = open(own if os.path.exists(own) else sys.argv[1]).read().partition(" ")
     if line:
         print(line, file=sys.stderr, flush=True)
+        # A notification is sent once, at the first failure: the line gets a check's interval to reach the log.
+        status, written = status if written else "200", True
     if status == "close":
         listener.close()
         client.sendall(b"HTTP/1.0 200 x\\r\\nContent-Length: 0\\r\\n\\r\\n")

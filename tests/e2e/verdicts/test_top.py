@@ -161,6 +161,6 @@ def test_nodes_of_one_name_are_told_apart_by_their_ids():
     with Cluster() as cluster:
         (server,) = cluster.start_servers(1)
         clients = cluster.start_clients(2, more='name = "twin"\n', client=QUIET)
-        nodes = server.api().wait("both nodes", "/v1/nodes", lambda found: len(found) == len(clients))
+        nodes = server.api().wait("both nodes", "/v1/nodes", lambda found: len(found) == len(clients) and found)
         shown = server.cli("top").stdout
         assert all(f"{node['ID'][:8]} twin" in shown for node in nodes), shown
