@@ -82,8 +82,12 @@ def noticed(log: Path, began: float, ended: float) -> str:
     return "; ".join(out)
 
 
-def back_up(agent: Agent, name: str, folder: Path, size: int) -> None:
+def back_up(agent: Agent, name: str, folder: Path, files: list[Path]) -> None:
+    size = len(files) * FILE_MB * MB
     os.sync()
+    for file in files:  # Read from the disk, as is most of a large volume.
+        with open(file, "rb") as f:
+            os.posix_fadvise(f.fileno(), 0, 0, os.POSIX_FADV_DONTNEED)
     before, began = bytes_below(folder / "shared"), time.time()
     shell(agent, f"{shlex.quote(os.environ['NOMAD_LITE'])} volume backup data", patience=24 * 3600)
     ended = time.time()
@@ -105,8 +109,8 @@ def measure(folder: Path) -> None:
         began = time.time()
         time.sleep(min(IDLE_S, args.gb * IDLE_S))
         print(f"{size / MB:.0f} MB; the task without a backup: {noticed(folder / 'probe', began, time.time())}", flush=True)
-        back_up(agent, "first backup", folder, size)
-        back_up(agent, f"after {change(files, chance) / MB:.0f} MB changed", folder, size)
+        back_up(agent, "first backup", folder, files)
+        back_up(agent, f"after {change(files, chance) / MB:.0f} MB changed", folder, files)
 
 
 def main() -> None:

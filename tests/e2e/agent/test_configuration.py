@@ -211,3 +211,13 @@ EOF
             nomad("job", "run", "-detach", "-", text=source % name)
         until("the reader to have read", lambda: "shared/db ann\nann\n" in nomad("alloc", "logs", "-job", "reader", "t"))
         until("the stranger to be refused", lambda: "Permission denied" in nomad("operator", "api", "/v1/job/stranger/allocations"))
+
+
+def test_a_stray_key_in_a_block_with_a_label_is_named_and_a_typo_refused(tmp_path):
+    with Cluster() as cluster:
+        agent = cluster.ready('plugin "docker" {\n  pull_activity_timeout = "15m"\n}\n', f'host_volume "v" {{\n  path = "{tmp_path}"\n  owner = "me"\n}}\n')
+        for said in (agent.cli("config", "validate", agent.config_path).stderr, until("the warnings", lambda: "plugin.docker" in agent.log() and agent.log())):
+            assert "plugin.docker.pull_activity_timeout has no effect: options of a plugin stand in its config block" in said
+            assert "client.host_volume.v.owner has no effect: there is no such setting" in said
+        (tmp_path / "typo.hcl").write_text('plugin "docker" {\n  confg {}\n}\n')
+        assert 'did you mean "config"' in agent.cli("config", "validate", str(tmp_path / "typo.hcl"), check=False).stderr

@@ -1,8 +1,11 @@
 """Services by Consul's HTTP API and DNS, asked of a node that has no server of its own."""
 import concurrent.futures
+import contextlib
+import glob
 import os
 import time
 import urllib.parse
+from pathlib import Path
 
 import pytest
 from consul_client import CONSUL_API, Consul
@@ -51,7 +54,8 @@ class World:
         self.folder = cluster.folder
         self.server = cluster.start_servers(1)[0]
         self.server.api().wait_leader()
-        self.consul = Consul(cluster.start_clients(1, CONSUL_API)[0])
+        self.client = cluster.start_clients(1, CONSUL_API)[0]
+        self.consul = Consul(self.client)
 
     def sick(self, name):
         return os.path.join(self.folder, name + ".sick")
@@ -70,7 +74,20 @@ def world():
 
 
 def test_nothing_listens_without_the_block(world):
-    assert "consul_http" not in world.server.addresses() and "consul_dns" not in world.server.addresses()
+    def open_ports(agent):
+        pid = agent.popen.pid
+        own = set()
+        for number in os.listdir(f"/proc/{pid}/fd"):
+            with contextlib.suppress(FileNotFoundError):
+                own.add(os.readlink(f"/proc/{pid}/fd/{number}"))
+        rows = [line.split() for table in ("tcp", "tcp6", "udp", "udp6") for path in glob.glob(f"/proc/{pid}/net/{table}")
+                for line in Path(path).read_text(encoding="ascii").splitlines()[1:]]
+        return {int(row[1].split(":")[1], 16) for row in rows if f"socket:[{row[9]}]" in own and row[2].endswith(":0000")}
+
+    def port(agent, name):
+        return int(agent.addresses()[name].rsplit(":", 1)[1])
+    assert open_ports(world.server) == {port(world.server, "http"), port(world.server, "rpc")}
+    assert {port(world.client, "consul_http"), port(world.client, "consul_dns")} <= open_ports(world.client)
 
 
 def test_an_instance_has_what_clients_read(world):
@@ -115,7 +132,7 @@ def test_selecting(world, query, count):
     ("GET", "health/service/", 400, "Missing service name"), ("GET", "health/service/web?passing=x", 400, "?passing"),
     ("GET", "catalog/nodes?stale&consistent", 400, "conflicting"), ("GET", "catalog/nodes?index=x", 400, "Invalid index"),
     ("GET", "catalog/nodes?dc=mars", 500, "No path to datacenter"), ("DELETE", "catalog/nodes", 405, "not allowed"),
-    ("PUT", "agent/service/register", 501, "registered by jobs"), ("GET", "jobs", 404, "not among the routes of Consul")])
+    ("PUT", "catalog/register", 501, "registered by jobs"), ("GET", "jobs", 404, "not among the routes of Consul")])
 def test_refusals(world, method, path, status, words):
     reply = world.consul.call(method, path)
     assert reply.status == status and words in reply.body.decode()
