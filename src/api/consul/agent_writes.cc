@@ -7,6 +7,7 @@
 #include "model/agent_service.h"
 #include "server/nodes/consul_instance.h"
 #include "state/commands/records.h"
+#include "state/features.h"
 
 namespace nl::api::consul {
 namespace {
@@ -15,6 +16,8 @@ namespace registered = model::agent_service;
 
 /// Paths from outside have a slash after the prefix.
 constexpr std::string_view kAgentServicePath = "consul:agent/service";
+/// Below it, a server removes all rows without an allocation when one node is down.
+constexpr std::uint64_t kAgentServicesLevel = 6;
 
 Uuid asking_node(const Request& request) {
     return Uuid::parse(text_param(request, kAgentNode)).value_or(Uuid());
@@ -29,6 +32,13 @@ Outcome put_agent_service(const Request& request, const PathValues&, const Conte
     if (node == nullptr || node->status == model::NodeStatus::Down) {
         return coded_response(
             503, "the servers do not know this agent as a node that is up: try again"
+        );
+    }
+    if (state::feature_level(c.state) < kAgentServicesLevel) {
+        return coded_response(
+            503,
+            "services can be registered once all servers run a version that keeps them: "
+            "`nomad-lite server members` shows the versions"
         );
     }
     NL_TRY(const auto given, decode<model::ServiceRegistration>(request.body));
