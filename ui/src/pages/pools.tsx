@@ -42,7 +42,7 @@ const COLUMNS: Column<Row>[] = [
   {
     id: 'nodes',
     title: 'Nodes ready',
-    width: '98px',
+    width: '104px',
     sort: (one) => one.usage?.Nodes ?? 0,
     descending: true,
     cell: (one) => {
@@ -53,7 +53,7 @@ const COLUMNS: Column<Row>[] = [
   {
     id: 'allocs',
     title: 'Allocations',
-    width: '90px',
+    width: '96px',
     sort: (one) => one.usage?.Usage.Allocs ?? 0,
     descending: true,
     cell: (one) => one.usage?.Usage.Allocs ?? 0,
