@@ -31,6 +31,8 @@ public:
     /// SIGKILL, as a crash.
     void end(int i);
     const std::string& http(int i) const { return at(i).http; }
+    int rpc_port(int i) const { return at(i).rpc; }
+    int serf_port(int i) const { return at(i).serf; }
     std::unique_ptr<io::http::HttpClient> connect(int i);
     /// Waits until one of the living knows of a living leader.
     int leader();
