@@ -55,7 +55,7 @@ bool is_old_news(const model::AllocStatus& report, const state::Snapshot& snapsh
     const bool tells_health = report.deployment_status && report.deployment_status->healthy;
     return (!tells_health || report.deployment_status->healthy == alloc->healthy()) &&
            (!report.network_status || report.network_status == alloc->details().network_status) &&
-           report.task_states == alloc->task_states();
+           state::PackedStates(report.task_states).bytes() == alloc->row().task_states.bytes();
 }
 
 ErrorCode code_of(std::uint64_t wire) {

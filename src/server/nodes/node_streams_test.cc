@@ -109,13 +109,14 @@ TEST(NodeStreams, AReconnectWritesOnlyWhatIsNewToTheLog) {
     s.world.add_node(1);
     s.world.add_job(state::testing::job("web"));
     const Uuid alloc = s.world.place("web", 1, 1).front();
-    s.world.report(alloc, model::AllocClientStatus::Running);
+    model::AllocStatus status{
+        .alloc_id = alloc, .client_status = model::AllocClientStatus::Running
+    };
+    status.task_states["server"].state = "running";
+    status.task_states["server"].events.emplace_back().type = "Started";
+    s.world.apply(commands::AllocClientUpdate{{status}, {}});
     const model::Node node = *s.world.store.snapshot().node(state::testing::id_of(1001));
     const auto report = [&](SessionId session, std::int64_t restarts) {
-        model::AllocStatus status{
-            .alloc_id = alloc, .client_status = model::AllocClientStatus::Running
-        };
-        status.task_states["server"].state = "running";
         status.task_states["server"].restarts = restarts;
         status.modify_time = 77;
         return s.step([&](const NodeStreams::Now& at) {
