@@ -2,6 +2,7 @@
 
 #include "base/codec.h"
 #include "io/clock.h"
+#include "io/peer/gather_sends.h"
 #include "telemetry/traces/alloc_trace.h"
 
 #include <type_traits>
@@ -85,7 +86,7 @@ private:
 
 io::SessionHandlers NodeSessions::open(std::shared_ptr<io::ServerSession> session, Admit admit) {
     auto receiver = std::make_shared<Receiver>(*this, session, std::move(admit));
-    loop_.must_post([this, receiver] {
+    loop_.run_or_post([this, receiver] {
         receiver->id = server::SessionId(next_session_++);
         sessions_.emplace(receiver->id, receiver->session);
         handle_(server::NodeOpened{receiver->id});
@@ -94,7 +95,7 @@ io::SessionHandlers NodeSessions::open(std::shared_ptr<io::ServerSession> sessio
         .on_frame = [receiver](io::Frame frame) { receiver->take(receiver, std::move(frame)); },
         .on_end =
             [this, receiver] {
-                loop_.must_post([this, receiver] {
+                loop_.run_or_post([this, receiver] {
                     times_.closed(receiver->id);
                     if (sessions_.erase(receiver->id) > 0) {
                         handle_(server::NodeClosed{receiver->id});
@@ -125,6 +126,8 @@ void NodeSessions::feed(server::LeaderEvent event) {
 }
 
 void NodeSessions::carry_out(server::LeaderEffects& effects) {
+    // A node that registers gets its answer and its allocations in one write.
+    const io::peer::GatherSends gather;
     const auto send = [this](server::SessionId to, const char* kind, Bytes data) {
         if (const auto found = sessions_.find(to); found != sessions_.end()) {
             static_cast<void>(found->second->send({.kind = kind, .id = 0, .data = std::move(data)})
