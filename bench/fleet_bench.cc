@@ -103,6 +103,14 @@ Fleet::Options plan_fleet(const Options& o, const Servers& servers) {
     return plan;
 }
 
+/// Resident, without the pages of the program's file, which come and go.
+std::int64_t own_kb(pid_t pid) {
+    const std::string status = file_text(fmt::format("/proc/{}/status", pid));
+    const std::string key = "RssAnon:";
+    const std::size_t at = status.find(key);
+    return at == std::string::npos ? 0 : std::atoll(status.c_str() + at + key.size());
+}
+
 std::int64_t number_in(const Value& object, const char* key) {
     const auto* number = object.as_map()->at(key).as_int();
     return number == nullptr ? 0 : *number;
@@ -133,7 +141,7 @@ public:
         fmt::print("fdatasync of 4 KiB p50 {:.0f} us\n", limits.fdatasync_p50_us);
         servers_.settle();
         for (int i = 0; i < kServers; ++i) {
-            empty_kb_.push_back(resident_kb(servers_.pid(i)));
+            empty_kb_.push_back(own_kb(servers_.pid(i)));
         }
         return connect() && idle() && run_allocations() && failovers() && rack() &&
                rolling_restart() && nothing_is_lost();
@@ -239,7 +247,7 @@ private:
         };
         const auto kb = [&](int server) {
             const std::int64_t empty = empty_kb_[static_cast<std::size_t>(server)];
-            return static_cast<double>(resident_kb(servers_.pid(server)) - empty) / nodes;
+            return static_cast<double>(own_kb(servers_.pid(server)) - empty) / nodes;
         };
         const double leader_us = us(leader, leader_cpu);
         const double follower_us = us(follower, follower_cpu);
@@ -320,7 +328,10 @@ private:
     /// One client writes all the while, to a server that lives.
     bool failover(int leader) {
         const auto client = servers_.connect((leader + 1) % kServers);
-        const std::int64_t first_index = write_one(*client);
+        std::int64_t first_index = 0;
+        if (!wait_for("a write", [&] { return (first_index = write_one(*client)) > 0; })) {
+            return false;
+        }
         const std::int64_t arrivals = fleet_.totals().arrivals;
         const std::int64_t ends = fleet_.totals().ends;
         const int elections = servers_.elections();
