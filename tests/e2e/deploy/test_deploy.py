@@ -225,6 +225,47 @@ def test_what_a_folder_is(agent, tmp_path, files, words):
     agent.cli("fmt", "-check", str(folder / "app.nomad.hcl"))
 
 
+@pytest.mark.parametrize(
+    ("files", "flags", "others"),
+    [
+        (THREE_FILES, {"-host": "again.test", "-name": "again", "-health": "/style.css"}, {"-host": "again.tes", "-name": "agai", "-health": "/"}),
+        ({"run": ""}, {"-command": "./run --fast", "-port": "8123"}, {"-command": "./run", "-port": "812"}),
+        ({"run": ""}, {"-command": "./run > out", "-schedule": "@daily"}, {"-command": "./run", "-schedule": "@hourly"}),
+        ({"run": ""}, {"-command": "./run", "-port": "0"}, {"-port": "80"}),
+        ({"Dockerfile": "FROM a"}, {"-port": "3000"}, {"-port": "0"}),
+        ({"requirements.txt": "flask"}, {"-command": "flask run"}, {"-command": "flask"}),
+    ],
+)
+def test_the_first_command_can_be_repeated(agent, tmp_path, files, flags, others):
+    """Also after it has failed, here for want of a builder."""
+    folder, words = write(tmp_path / "app", files), [word for pair in flags.items() for word in pair]
+    if "Dockerfile" in files or "requirements.txt" in files:
+        deploy(agent, folder, *words, code=1, PATH=str(tmp_path))
+    else:
+        write(folder, {"app.nomad.hcl": deploy(agent, folder, *words, "-output").stdout})
+    assert deploy(agent, folder, *words, "-output").stdout == (folder / "app.nomad.hcl").read_text()
+    for flag, value in others.items():
+        assert f"{flag} is only for writing the job file" in deploy(agent, folder, flag, value, "-output", code=1).stderr
+
+
+@pytest.mark.parametrize(
+    ("files", "steps"),
+    [
+        ({"requirements.txt": "flask==3.1 \\\n  --hash=sha256:00 # see a/b\n"}, "COPY requirements.txt .\nRUN pip install"),
+        ({"requirements.txt": "-r base.txt"}, "WORKDIR /app\nCOPY . .\nRUN pip install"),
+        ({"requirements.txt": "flask\nvendor/own"}, "WORKDIR /app\nCOPY . .\nRUN pip install"),
+        ({"pyproject.toml": "[project]\n"}, "COPY pyproject.toml .\nRUN python3 -c"),
+        ({"pyproject.toml": "[project]\n[build-system]\n"}, "COPY . .\nRUN pip install --no-cache-dir .\n"),
+        ({"package.json": '{"scripts": {"start": "x"}}', "package-lock.json": "{}"}, "COPY package*.json ./\nRUN npm ci\nCOPY . .\n"),
+        ({"package.json": '{"scripts": {"start": "x", "postinstall": "y"}}'}, "WORKDIR /app\nCOPY . .\nRUN npm install\n"),
+    ],
+)
+def test_a_written_dockerfile_copies_what_installing_reads(agent, tmp_path, files, steps):
+    folder = write(tmp_path / "app", files | {"app.py": ""})
+    deploy(agent, folder, code=1, PATH=str(tmp_path))
+    assert steps in (folder / "Dockerfile").read_text()
+
+
 def test_what_is_refused(agent, tmp_path):
     says(
         deploy(agent, write(tmp_path / "notes", {"README": ""}), code=1),

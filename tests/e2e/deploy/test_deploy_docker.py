@@ -3,8 +3,11 @@
 import collections
 import concurrent.futures
 import contextlib
+import http.client
 import os
 import shutil
+import socket
+import ssl
 import subprocess
 import tempfile
 import threading
@@ -17,7 +20,7 @@ from driver_support import finished, output, run, start_agent, wait_driver
 from driver_support import job as one_task
 from drivers.test_driver_containerd import Containerd
 from drivers.test_driver_docker import IMAGE, RealEngine, usable
-from harness import Cluster, free_port, unmount_leftovers, until
+from harness import DEADLINE, Cluster, free_port, unmount_leftovers, until
 
 YOURS = "it is yours, change it as you like."
 SERVE = """#!/bin/sh
@@ -70,26 +73,35 @@ def world():
         builder = engines[2]
         builder.load_image()
         cluster = stack.enter_context(Cluster())
-        http, https, addresses = free_port(), free_port(), own_addresses(2)
+        plain, https, addresses = free_port(), free_port(), own_addresses(2)
         server = cluster.start_servers(1)[0]
         for engine, address in zip(engines[:2], addresses, strict=True):
             cluster.start_clients(
                 1,
                 f'plugin "docker" {{\n config {{\n endpoint = "unix://{engine.socket}"\n volumes {{\n enabled = true\n}}\n}}\n}}\n',
-                f'cpu_total_compute = 20000\nmemory_total_mb = 20000\npublish {{\n http = "{address}:{http}"\n https = "{address}:{https}"\n}}\n',
+                f'cpu_total_compute = 20000\nmemory_total_mb = 20000\npublish {{\n http = "{address}:{plain}"\n https = "{address}:{https}"\n}}\n',
             )
-        pebble = stack.enter_context(Pebble(cluster.folder, http, https))
+        pebble = stack.enter_context(Pebble(cluster.folder, plain, https))
         pebble.point_all(addresses[0])
         pebble.point("www.example.org", *addresses)
         server.api().wait("two nodes with docker", "/v1/nodes", lambda nodes: sum(n["Drivers"].get("docker", {}).get("Healthy", False) for n in nodes) == 2)
         server.cli("operator", "publishing", "apply", pebble.settings(domain="apps.example.org"))
+        trust = pebble.trust()
+
+        def connect(host, address):
+            connection = http.client.HTTPConnection(host, https, timeout=DEADLINE)
+            connection.sock = trust.wrap_socket(socket.create_connection((address, https), DEADLINE), server_hostname=host)
+            return connection
+
         yield types.SimpleNamespace(
             server=server,
+            pebble=pebble,
+            connect=connect,
             engines=engines[:2],
             addresses=addresses,
             deploy=lambda where, *flags, **more: deploy(server, where, *flags, **{"DOCKER_HOST": "unix://" + builder.socket} | more),
             url=lambda host: f"https://{host}:{https}/",
-            page=lambda url, at=addresses[1]: visit(url, at, pebble.trust())[:2],
+            page=lambda url, at=addresses[1]: visit(url, at, trust)[:2],
         )
 
 
@@ -97,27 +109,47 @@ def application(folder, **more):
     return write(folder, {"Dockerfile": DOCKERFILE, "serve": SERVE, "www/index.html": "one"} | more)
 
 
-@contextlib.contextmanager
-def visitors(world, url):
-    """What requests at both publishing nodes were answered meanwhile."""
-    answers, enough = [], threading.Event()
+Answer = collections.namedtuple("Answer", "address keeps certificate page")
 
-    def visit_again(address):
+
+@contextlib.contextmanager
+def visitors(world, host):
+    """What requests at both publishing nodes were answered meanwhile, on new connections and on one that is kept; none may be lost."""
+    answers, lost, enough = [], [], threading.Event()
+
+    def visit_again(address, keeps):
+        connection = None
         while not enough.is_set():
             try:
-                answers.append(world.page(url, address))
+                connection = connection or world.connect(host, address)
+                certificate = connection.sock.getpeercert(True)
+                connection.request("GET", "/")
+                answer = connection.getresponse()
+                answers.append(Answer(address, keeps, certificate, (answer.status, answer.read())))
             except Exception as error:
-                answers.append(repr(error))
+                lost.append(repr(error))
+                return
+            if not keeps:
+                connection.close()
+                connection = None
 
-    threads = [threading.Thread(target=visit_again, args=(address,)) for address in world.addresses * 2]
+    threads = [threading.Thread(target=visit_again, args=(address, keeps)) for address in world.addresses for keeps in (False, True)]
     for thread in threads:
         thread.start()
     try:
+        until("every visitor's first answer", lambda: len({one[:2] for one in answers[:]}) == len(threads) or lost)
         yield answers
     finally:
         enough.set()
         for thread in threads:
             thread.join()
+        lost += [one.page for one in answers if one.page[0] != 200]
+        print(f"{len(answers)} requests, {len(lost)} lost")
+        assert lost == []
+
+
+def pages(answers):
+    return {one.page[1] for one in answers}
 
 
 def replaced(server, job):
@@ -136,11 +168,28 @@ def test_a_static_site(world, tmp_path):
     )
     url = world.url("www.example.org")
     assert done.stdout == url + "\n" and [world.page(url, at) for at in world.addresses] == [(200, b"one")] * 2
-    with visitors(world, url) as answers:
+    with visitors(world, "www.example.org") as answers:
         done = world.deploy(write(site, {"index.html": "two"}))
         replaced(world.server, "site")
     says(done, "Packed 12 files, 129 KiB; sent 2 KiB.", "site, version 1: 1 of 1 healthy after N s.")
-    assert done.stdout == url + "\n" and set(answers) == {(200, b"one"), (200, b"two")}
+    assert done.stdout == url + "\n" and pages(answers) == {b"one", b"two"}
+
+
+def renewed_and_replaced(world, shop):
+    """Under one load the certificate is renewed while the next version is rolled out. Returns what `deploy` did."""
+    with visitors(world, "shop.apps.example.org") as answers, concurrent.futures.ThreadPoolExecutor() as pool:
+        first = answers[0].certificate
+        world.pebble.suggest_renewal(ssl.DER_cert_to_PEM_cert(first), "2020-01-01T00:00:00Z", "2020-01-02T00:00:00Z")
+        deploying = pool.submit(world.deploy, shop)
+        world.server.api().wait("the next version", "/v1/job/shop", lambda job: job["Version"] == 1)
+        assert "shop.apps.example.org is being ordered" in world.server.cli("operator", "publishing", "renew", "-due").stdout
+        done = deploying.result()
+        replaced(world.server, "shop")
+        until("both nodes to give the new version with the new certificate",
+              lambda: len({one.address for one in answers[:] if one.certificate != first and one.page == (200, b"two")}) == 2)
+    kept = [one for one in answers if one.keeps]
+    assert pages(answers) == pages(kept) == {b"one", b"two"} and {one.certificate for one in kept} == {first}
+    return done
 
 
 def test_a_dockerfile_a_branch_a_return_and_a_push(world, tmp_path):
@@ -159,12 +208,8 @@ def test_a_dockerfile_a_branch_a_return_and_a_push(world, tmp_path):
     assert world.page(url + "secret") == (200, b"production\n") and world.page(url + ".env")[0] == 404
     says(world.deploy(shop), "Building with docker ... N s. Sent 0 of 3 layers, 0 KiB.", "Nothing has changed since version 0.")
 
-    with visitors(world, url) as answers:
-        done = world.deploy(write(shop, {"www/index.html": "two"}))
-        replaced(world.server, "shop")
+    done = renewed_and_replaced(world, write(shop, {"www/index.html": "two"}))
     says(done, "Building with docker ... N s. Sent 1 of 3 layers, N KiB.", "shop, version 1: 1 of 1 healthy after N s.")
-    print("under load:", collections.Counter(answers))
-    assert set(answers) == {(200, b"one"), (200, b"two")}
 
     git(shop, "init", "-q", "-b", "fix-cart")
     preview = world.deploy(write(shop, {"www/index.html": "three"}), "-preview").stdout.strip()

@@ -6,6 +6,7 @@ import http.client
 import json
 import os
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
@@ -176,3 +177,27 @@ def test_layers_lie_in_the_store_for_outputs():
         swept(server, "them to go again", lambda: not layers_of(server))
         api.delete("/v1/job/web?purge=true")
         swept(server, "the store's to go", lambda: image.config not in s3.shell("fs.ls /buckets/tests/p/.images/global/default"))
+
+
+@pytest.mark.skipif(os.geteuid() != 0 or not (shutil.which("buildah") and shutil.which("skopeo")), reason="needs root, buildah and skopeo")
+def test_buildah_builds_and_pushes_and_skopeo_copies(tmp_path):
+    write(tmp_path, {"storage.conf": f'[storage]\ndriver = "vfs"\ngraphroot = "{tmp_path}/built"\nrunroot = "{tmp_path}/building"\n'})
+    storage = {"CONTAINERS_STORAGE_CONF": str(tmp_path / "storage.conf")}
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/buildah").symlink_to(shutil.which("buildah"))
+
+    def tool(line, code=0):
+        done = subprocess.run(line.split(), env=os.environ | storage, cwd=tmp_path, capture_output=True, text=True, timeout=DEADLINE, check=False)
+        assert (done.returncode != 0) == code, done.stderr
+        return done.stdout + done.stderr
+
+    with Cluster() as cluster:
+        server = cluster.start_servers(1)[0]
+        server.api().wait_leader()
+        source = write(tmp_path / "hello", {"Containerfile": "FROM scratch\nCOPY word /\n", "word": "hello"})
+        assert "Building with buildah ... " in deploy(server, source, "-schedule", "@yearly", PATH=str(tmp_path / "bin"), **storage).stderr
+        registry, push = "docker://" + server.addresses()["http"], "buildah push --tls-verify=false localhost/nomad-lite/hello"
+        tool(f"{push} {registry}/default/pushed:1")
+        assert "images are named NAMESPACE/NAME" in tool(f"{push} {registry}/pushed:1", code=1)
+        tool(f"skopeo copy --src-tls-verify=false --dest-tls-verify=false {registry}/default/pushed:1 {registry}/default/copied:2")
+        assert json.loads(tool(f"skopeo inspect --tls-verify=false {registry}/default/copied:2"))["RepoTags"] == ["2"]

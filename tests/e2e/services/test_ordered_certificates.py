@@ -174,49 +174,20 @@ def test_a_published_name_is_enough(fleet):
     assert "PRIVATE KEY" not in told and MAC_KEY not in told and "certificates/acme" not in told
 
 
-def test_no_request_is_lost_while_a_certificate_is_renewed(fleet):
+def test_renewal_when_it_is_due_and_by_hand(fleet):
+    """Under load: tests/e2e/deploy/test_deploy_docker.py."""
     site, pebble, _ = fleet
-    name, trust = "load.example.org", pebble.trust()
+    name, trust = "renewed.example.org", pebble.trust()
     first = with_certificate(site, pebble, name)
-    over, wrong, seen = threading.Event(), [], []
-
-    def load(node, keeps):
-        connection = None
-        while not over.is_set():
-            try:
-                connection = connection if keeps and connection else site.connect(name, trust, node)
-                certificate = connection.sock.getpeercert(True)
-                connection.request("GET", "/")
-                answer = connection.getresponse()
-                if (answer.status, answer.read()) != (200, b"the service"):
-                    wrong.append(answer.status)
-                seen.append((keeps, certificate))
-            except (OSError, http.client.HTTPException) as error:
-                wrong.append(error)
-                return
-
-    threads = [threading.Thread(target=load, args=(node, keeps)) for node in (0, 1) for keeps in (False, True)]
-    for thread in threads:
-        thread.start()
-    try:
-        until("requests", lambda: len(seen) > 20 and (True, first) in seen or wrong)
-        assert name not in site.command("renew", "-due").stdout
-        pebble.suggest_renewal(ssl.DER_cert_to_PEM_cert(first), "2020-01-01T00:00:00Z", "2020-01-02T00:00:00Z")
-        assert f"{name} is being ordered from pebble" in site.command("renew", "-due").stdout
-        second = site.served(name, trust, other_than=first)
-        site.wait(name)
-        assert "two or more certificates in 7 days" in site.command("renew", name, input="n\n").stdout
-        assert site.wait(name, lambda _: True)["State"] == "valid"
-        site.command("renew", name, input="y\n")
-        third = site.served(name, trust, other_than=second)
-        until("requests with the last certificate", lambda: (False, third) in seen or wrong)
-    finally:
-        over.set()
-        for thread in threads:
-            thread.join()
-    print(f"{len(seen)} requests, {len(wrong)} lost")
-    assert wrong == []
-    assert (True, third) not in seen
+    assert name not in site.command("renew", "-due").stdout
+    pebble.suggest_renewal(ssl.DER_cert_to_PEM_cert(first), "2020-01-01T00:00:00Z", "2020-01-02T00:00:00Z")
+    assert f"{name} is being ordered from pebble" in site.command("renew", "-due").stdout
+    second = site.served(name, trust, other_than=first)
+    site.wait(name)
+    assert "two or more certificates in 7 days" in site.command("renew", name, input="n\n").stdout
+    assert site.wait(name, lambda _: True)["State"] == "valid"
+    site.command("renew", name, input="y\n")
+    site.served(name, trust, other_than=second)
     assert pebble.log().count("is a replacement of") == 2
 
 
@@ -382,6 +353,16 @@ def test_rights_and_mistakes(alone, tmp_path):
     with pytest.raises(ApiError, match="403"):
         site.agent.api().get("/v1/services/publishing")
     assert site.agent.cli("var", "get", "nomad/publishing/account", token=token_file.read_text(), check=False).returncode != 0
+
+
+def test_a_node_without_https_answers_once_it_is_told_to_read_the_variables(alone):
+    site = alone
+    site.agent = site.cluster.ready(client=site.block(more='certificate_variables = "certificates"', protocols=["http"]))
+    site.publish("www.example.org")
+    with Pebble(site.cluster.folder, site.http, site.https) as pebble:
+        pebble.point_all(site.addresses[0])
+        site.command("apply", pebble.settings())
+        site.wait("www.example.org")
 
 
 def test_the_pages_of_the_manual(alone):

@@ -157,6 +157,16 @@ def test_cancel_cleans_up(agent, tmp_path):
     assert states(agent, "long") == {"work": "stopped", "next": "stopped", "clean": "succeeded"}
 
 
+def test_steps_that_serve_are_shown_as_running_also_by_job_start(agent, tmp_path):
+    task = 'task "t" {\n driver = "raw_exec"\n run = "exec sleep 600"\n}\n'
+    job = f'job "served" {{\nupdate {{\n min_healthy_time = "10ms"\n}}\ngroup "db" {{\n{task}}}\ngroup "web" {{\nafter = ["db"]\ncount = 2\n{task}}}\n}}\n'
+    assert "succeeded (2 of 2 running; " in run(agent, tmp_path, job, "served").stdout
+    agent.cli("job", "stop", "-detach", "served")
+    started = agent.cli("job", "start", "served").stdout
+    assert started.count("succeeded (2 of 2 running; ") == 1 and "Desired" not in started, started
+    agent.cli("job", "stop", "-detach", "-purge", "served")
+
+
 def test_mistakes_are_told_with_their_place(agent, tmp_path):
     path = tmp_path / "wrong.nomad.hcl"
     path.write_text("""job "wrong" {
