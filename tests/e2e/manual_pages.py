@@ -10,14 +10,15 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from harness import BINARY, stop_leftovers
+from harness import BINARY, ROOT, stop_leftovers
 
 LONGEST_S = "200"
 # What the lines of a shell begin with; other text in an indented block is configuration, or what a command prints.
 COMMANDS = re.compile(
     r"((nomad-lite|nomad|export|cat|cd|cp|mkdir|curl|until|id=|sudo|bash|bao|journalctl|cmake|ctest|dig|fuzz|git|npm|openssl|python|sim|\w+_bench)\b"
-    r"|[A-Z_]+=\S* |(tools|tests|ui|bench|build)/)"
+    r"|[A-Z_]+=\S* |cluster=|(tools|tests|ui|bench|build)/)"
 )
+NAMED = re.compile(r"# \S+\.\w+\n")
 AGENT = """bind_addr = "127.0.0.1"
 server {
   enabled          = true
@@ -34,12 +35,6 @@ plugin "raw_exec" {
     enabled = true
   }
 }
-"""
-
-# Where the first configuration keeps its data.
-USUAL_PLACE = """mount -t tmpfs none /var/lib
-mkdir data
-ln -s "$PWD/data" /var/lib/nomad-lite
 """
 
 # A machine as `nomad-lite install` leaves it, below the test's folder, with an address of a private network. /etc and /var/lib are this shell's own, so that
@@ -59,6 +54,7 @@ ip link set eth0 up
 ip link set eth0-peer up
 ip route add default dev eth0
 echo 'client { options = { "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean" } }' > /etc/nomad.d/test.hcl
+ready() { nomad-lite node status -self 2> /dev/null | grep -q '^Status *= ready'; }
 systemctl() {
   case "$*" in
     "start nomad-lite") ;;
@@ -67,7 +63,7 @@ systemctl() {
   esac
   nomad-lite agent -config "$NOMAD_LITE_ROOT/etc/nomad.d" >> "$HOME/agent.log" 2>&1 &
   agent=$!
-  until nomad-lite node status -self 2> /dev/null | grep -q '^Status *= ready'; do kill -0 $agent; sleep 0.1; done
+  until ready; do kill -0 $agent; sleep 0.1; done
 }
 sudo() {
   "$@"
@@ -75,6 +71,20 @@ sudo() {
 }
 """
 INSTALLED = MACHINE + "sudo nomad-lite install > install.log\n"
+# A further machine at 10.1.0.5, with a root folder and a network of its own: `other COMMAND` runs there, `start_other` starts what was installed.
+OTHER_MACHINE = """unshare --net sleep infinity &
+other_network=$!
+until [ "$(readlink /proc/$other_network/ns/net)" != "$(readlink /proc/$$/ns/net)" ]; do sleep 0.01; done
+other() { NOMAD_LITE_ROOT=$HOME/other nsenter --target $other_network --net "$@"; }
+start_other() {
+  NOMAD_LITE_ROOT=$HOME/other nsenter --target $other_network --net nomad-lite agent -config "$HOME/other/etc/nomad.d" >> "$HOME/other.log" 2>&1 &
+  until other nomad-lite "$@" > /dev/null 2>&1; do kill -0 $!; sleep 0.1; done
+}
+ip link set eth0-peer netns $other_network
+other sh -ec 'ip link set lo up; ip address add 10.1.0.5/24 dev eth0-peer; ip link set eth0-peer up; ip route add default dev eth0-peer'
+mkdir -p other/etc/nomad.d
+(cat /etc/nomad.d/test.hcl; echo 'name = "other"') > other/etc/nomad.d/test.hcl
+"""
 
 
 def file_step(text):
@@ -83,44 +93,66 @@ def file_step(text):
     return name, text.split("\n", 1)[1] if name.endswith(".json") else text
 
 
-def steps(text):
-    """("file", text with its name) and ("commands", text), in the page's order."""
-    for block in re.finditer(r"^```(\w+)\n(.*?)^```$|((?:^ {4}[^\n]*\n(?:[ \t]*\n(?= {4}))*)+)", text, flags=re.M | re.S):
+def blocks(text):
+    """All blocks of code in the page's order, as (kind, text). The kinds are "commands", "file" (its first line names it), "output" (fenced
+    as `text`) and "other". Of a transcript, the lines with a prompt count."""
+    for block in re.finditer(r"^```(\w*)\n(.*?)^```$|((?:^ {4}[^\n]*\n(?:[ \t]*\n(?= {4}))*)+)", text, flags=re.M | re.S):
         language, fenced, indented = block.groups()
-        if language == "sh":
-            yield "commands", fenced
-        elif language in ("hcl", "python"):
-            yield "file", fenced
-        elif indented:
-            plain = re.sub(r"^ {4}", "", indented, flags=re.M)
-            # A file written in place has empty lines of its own.
-            for part in [plain] if "<<'END'" in plain else re.split(r"\n\s*\n", plain):
-                if re.match(r"# \S+\.\w+\n", part):
-                    yield "file", part.rstrip("\n") + "\n"
-                elif COMMANDS.match(part):
-                    yield "commands", part
+        if not indented:
+            yield "file" if NAMED.match(fenced) else {"sh": "commands", "text": "output"}.get(language, "other"), fenced
+            continue
+        plain = re.sub(r"^ {4}", "", indented, flags=re.M)
+        # A file written in place has empty lines of its own.
+        for part in [plain] if "<<'END'" in plain else re.split(r"\n\s*\n", plain):
+            if NAMED.match(part):
+                yield "file", part.rstrip("\n") + "\n"
+            elif part.startswith("$ "):
+                yield "commands", "".join(re.findall(r"^\$ (.*\n?)", part, re.M))
+            else:
+                yield "commands" if COMMANDS.match(part) else "other", part
 
 
-def run_page(path, before="", elsewhere=(), filled_in=(), sentences=(), after=""):
-    """What the page's commands print. `before` sets up what the page takes for granted; lines that begin as in `elsewhere` are left out;
-    `filled_in` are the places that a reader fills in, as pairs, the second for the shell to expand; `sentences` are commands that stand in a
-    sentence; `after` looks at what has become of it all. Fails if a command does."""
-    script = [before]
+def steps(text):
+    """The files and commands among them."""
+    return [(kind, block) for kind, block in blocks(text) if kind in ("file", "commands")]
+
+
+def block_of(page, beginning):
+    """The one block of a page in docs/ that begins so."""
+    (found,) = [text for _, text in blocks(Path(ROOT, "docs", page).read_text(encoding="utf-8")) if text.startswith(beginning)]
+    return found
+
+
+def writing(name, content):
+    """The command that writes a file."""
+    return f"cat > {name} << 'END OF FILE'\n{content}END OF FILE\n"
+
+
+def page_lines(path, filled_in=(), sentences=()):
+    """The lines of a shell that does what the page says. `filled_in` are the places that a reader fills in, as pairs, the second for the shell
+    to expand; `sentences` are commands that stand in a sentence."""
+    script = []
     page = Path(path).read_text(encoding="utf-8")
-    assert all(f"`{command}`" in page for command in sentences)
+    assert all(f"`{command}`" in page for command in sentences) and all(old in page for old, _ in filled_in)
     for kind, text in [*steps(page), *(("commands", command) for command in sentences)]:
         if kind == "file":
             name, content = file_step(text)
             places = [(old, f"@{number}@", new) for number, (old, new) in enumerate(filled_in) if old in content]
             for old, mark, _ in places:
                 content = content.replace(old, mark)
-            script.append(f"cat > {name} << 'END OF FILE'\n{content}END OF FILE")
+            script.append(writing(name, content))
             script += [f'sed -i "s#{mark}#{new}#" {name}' for _, mark, new in places]
             continue
         for old, new in filled_in:
             text = text.replace(old, new)
-        script += told([line for line in text.split("\n") if not line.startswith(tuple(elsewhere))])
-    return run_script([*script, after])
+        script += told(text.split("\n"))
+    return script
+
+
+def run_page(path, before="", after="", **reader):
+    """What the page's commands print. `before` sets up what the page takes for granted, `after` looks at what has become of it all; the rest
+    is for page_lines. Fails if a command does."""
+    return run_script([before, *page_lines(path, **reader), after])
 
 
 def told(lines):

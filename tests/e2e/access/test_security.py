@@ -1,48 +1,14 @@
-"""docs/security.md, run as it stands, and what it promises; and planted secrets, which may show up nowhere.
-
-The page's commands have a network namespace of their own, so that nothing else on the machine has the default ports.
-"""
+"""Planted secrets, which may show up nowhere."""
 
 import http.server
 import json
 import os
-import re
-import shutil
 import threading
 import urllib.error
 import urllib.request
 
-import pytest
 from access.test_acl import ACL, TokenApi, bootstrap
-from harness import ROOT, Cluster, until
-from manual_pages import USUAL_PLACE, run_page, steps
-
-TLS = "-address https://127.0.0.1:4646 -ca-cert nomad-agent-ca.pem"
-CLI = TLS + " -client-cert global-cli-nomad.pem -client-key global-cli-nomad-key.pem"
-# What somebody finds who has not all of it; then what the record says.
-CHECKS = f"""
-set +e
-nomad-lite node status {TLS} 2>&1 | sed 's/^/no certificate: /'
-nomad-lite node status {CLI} 2>&1 | sed 's/^/no token: /'
-nomad-lite node status -address http://127.0.0.1:4646 2>&1 | sed 's/^/no TLS: /'
-NOMAD_TOKEN=$(sed -n 's/^Secret ID *= //p' said) nomad-lite server members {CLI}
-nomad-lite operator audit verify data/audit/audit.log
-"""
-
-
-@pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("unshare"), reason="a network namespace needs root and unshare")
-def test_the_five_commands_of_the_page():
-    with open(os.path.join(ROOT, "docs", "security.md"), encoding="utf-8") as f:
-        commands = [text for kind, text in steps(f.read()) if kind == "commands"]
-    assert len(commands) == 1 and len(commands[0].strip().split("\n")) == 5
-    # The last one's output is kept, as the page says.
-    said = run_page(os.path.join(ROOT, "docs", "security.md"), before=USUAL_PLACE, filled_in=[("sleep 1; done", "sleep 1; done > said")], after=CHECKS)
-    assert re.search(r"no certificate: .*asks for a client certificate", said), said
-    assert re.search(r"no token: .*Permission denied", said), said
-    assert re.search(r"no TLS: .*as one that speaks TLS does", said), said
-    assert re.search(r"\.global +127\.0\.0\.1 .*alive", said), said
-    assert "are as they were written" in said, said
-
+from harness import Cluster, until
 
 PLANT = "pl4nted"
 

@@ -9,7 +9,7 @@ import sys
 
 import pytest
 from harness import BINARY, E2E, ROOT
-from manual_pages import AGENT, INSTALLED, MACHINE, run_page, run_script, steps
+from manual_pages import AGENT, INSTALLED, MACHINE, OTHER_MACHINE, block_of, run_page, run_script, writing
 
 PAGES = sorted([*glob.glob(f"{ROOT}/*.md"), *glob.glob(f"{ROOT}/docs/**/*.md", recursive=True)])
 
@@ -23,8 +23,15 @@ def is_generated(page):
     return "<!-- made by tools/manual -->" in read(page)
 
 
+# Those for developers aside: their commands run for minutes, and test_programs_of_developers looks whether what they name is there.
+USER_PAGES = [
+    os.path.relpath(page, ROOT) for page in [f"{ROOT}/README.md", *sorted(glob.glob(f"{ROOT}/docs/*.md"))]
+    if not is_generated(page) and not os.path.basename(page).startswith(("benchmarks", "testing", "simulator", "job-language"))
+]
+
+
 def own_tests(page):
-    """The tests that run a page's commands, where it needs more than one agent: the page names them, as `<!-- tested by PATH -->`."""
+    """The tests that have what the commands in a page's sentences need: the page names them, as `<!-- tested by PATH -->`."""
     return re.findall(r"^<!-- tested by (\S+) -->$", read(page), re.M)
 
 
@@ -127,44 +134,51 @@ PROVIDER = f"""{sys.executable} {E2E}/manual_provider.py > provider.log 2>&1 &
 until [ -f provider.env ]; do kill -0 $! && sleep 0.1; done
 . ./provider.env
 """
-# Two clusters under the names of the page, with the same token. An agent on loopback answers to no name but localhost.
-OLD_AND_NEW = f"""printf '127.0.0.1 localhost\\n10.9.0.2 new nomad-lite\\n10.9.0.3 old nomad\\n' > hosts
-mount --bind hosts /etc/hosts
-ip address add 10.9.0.2/24 dev lo
-ip address add 10.9.0.3/24 dev lo
-cat > agent.hcl << 'END OF FILE'
-{AGENT}acl {{
-  enabled = true
-}}
-END OF FILE
-echo 2b778dd9-f5f1-6f29-b4b4-9a5fa948757a > secret
-for name in new old; do
-  export NOMAD_ADDR=http://$name:4646
-  nomad-lite agent -config agent.hcl -bind "$(getent hosts $name | cut -d ' ' -f 1)" -data-dir "$PWD/$name" > $name.log 2>&1 &
-  until nomad-lite acl bootstrap secret > /dev/null 2>&1; do sleep 0.1; done
-done
-cp secret new.token
-cp secret old.token
-export NOMAD_TOKEN=$(cat secret)
+# Beside the installed machine, a cluster that is configured as those of Nomad's users are.
+OLD_AND_NEW = INSTALLED + OTHER_MACHINE + writing("other/etc/nomad.d/nomad.hcl", AGENT.replace("127.0.0.1", "10.1.0.5")) + """\
+printf 'data_dir = "%s"\\nacl { enabled = true }\\n' "$PWD/other/data" >> other/etc/nomad.d/nomad.hcl
+echo '10.1.0.5 old' >> /etc/hosts
+echo 2b778dd9-f5f1-6f29-b4b4-9a5fa948757a > old.token
+export NOMAD_ADDR=http://old:4646
+start_other acl bootstrap old.token
+export NOMAD_TOKEN=$(cat old.token)
 nomad-lite namespace apply apps
-printf 'namespace "apps" {{\\n  policy = "read"\\n}}\\n' | nomad-lite acl policy apply dev -
+printf 'namespace "apps" {\\n  policy = "read"\\n}\\n' | nomad-lite acl policy apply dev -
 until nomad-lite var put -namespace apps app/secret word=swordfish > /dev/null 2>&1; do sleep 0.1; done
 until nomad-lite node status -self > /dev/null 2>&1; do sleep 0.1; done
 for name in web backup; do
   type=$([ $name = web ] && echo service || echo batch)
   command=$([ $name = web ] && echo '"/bin/sleep", "1000"' || echo '"/bin/true"')
-  echo '{{"ID": "'$name'", "Name": "'$name'", "Type": "'$type'", "Datacenters": ["*"], "TaskGroups": [{{"Name": "g", "Tasks": [{{"Name": "t", "Driver": "raw_exec",
-    "Config": {{"command": "/usr/bin/env", "args": ['"$command"']}}}}]}}]}}' > $name.json
-  nomad-lite job run -json $name.json > /dev/null
+  echo '{"ID": "'$name'", "Name": "'$name'", "Type": "'$type'", "Datacenters": ["*"], "TaskGroups": [{"Name": "g", "Tasks": [{"Name": "t", "Driver": "exec",
+    "Config": {"command": "/usr/bin/env", "args": ['"$command"']}}]}]}' > $name.json
+  nomad-lite job run -detach -json $name.json > /dev/null
 done
 until nomad-lite job status backup | grep -q '^Status *= dead'; do sleep 0.1; done
+unset NOMAD_ADDR NOMAD_TOKEN
+"""
+# The other machine is the first region, and the page's has what a reader copies from there.
+FIRST_REGION = MACHINE + OTHER_MACHINE + """other nomad-lite install > other-install.log
+start_other node status -self
+cp other/var/lib/nomad-lite/cluster/{ca.pem,ca-key.pem} .
+other nomad-lite acl token create -global -type management -t '{{.SecretID}}' > global.token
+other nomad-lite namespace apply of-global
+"""
+OWN_TLS = "-address https://127.0.0.1:4646 -ca-cert nomad-agent-ca.pem"
+OWN_CLI = OWN_TLS + " -client-cert global-cli-nomad.pem -client-key global-cli-nomad-key.pem"
+# What somebody finds who has not all of it; then what the record says.
+STRANGERS = f"""
+nomad-lite node status {OWN_TLS} 2>&1 | sed 's/^/no certificate: /'
+nomad-lite node status {OWN_CLI} 2>&1 | sed 's/^/no token: /'
+nomad-lite node status -address http://127.0.0.1:4646 2>&1 | sed 's/^/no TLS: /'
+export NOMAD_TOKEN=$(sed -n 's/^Secret ID *= //p' said)
+nomad-lite server members {OWN_CLI}
+nomad-lite operator audit verify /var/lib/nomad-lite/audit/audit.log
 """
 
 
 def file_of(page, name):
     """The command that writes a file as a page shows it."""
-    text = next(text for kind, text in steps(read(f"{ROOT}/docs/{page}")) if kind == "file" and text.startswith(f"# {name}\n"))
-    return f"cat > {name} << 'END OF FILE'\n{text}END OF FILE\n"
+    return writing(name, block_of(page, f"# {name}\n"))
 
 
 def running(name, job):
@@ -188,6 +202,10 @@ until nomad-lite job status nightly-report | grep -q '^Status *= dead'; do sleep
 ID=$(nomad-lite job allocs -t '{{range .}}{{.ID}}{{end}}' nightly-report)
 nomad-lite system gc
 until ! nomad-lite job status nightly-report > /dev/null 2>&1; do sleep 0.1; done
+"""
+FAILED = running("invoices", 'type = "batch"\nreschedule {\n attempts = 0\n}\n'
+                 'task "t" {\n run = "echo SMTP login refused >&2; exit 1"\n restart {\n attempts = 0\n}\n}') + """\
+until nomad-lite job status invoices 2> /dev/null | grep -q '^Status *= dead'; do sleep 0.1; done
 """
 # What a backfill of the page catches up with.
 DAILY = running("report", 'type = "batch"\nperiodic {\n crons = ["0 3 * * *"]\n}\ntask "t" {\n run = "true"\n}')
@@ -236,14 +254,32 @@ until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 10.0; do sleep 0.1;
 """},
     "docs/rebalancing.md": {},
     "docs/notifications.md": {"before": installed_with('notify "pager" {\n type = "command"\n command = ["/bin/cat"]\n}')},
-    # Two clusters that are configured as those of Nomad's users are.
     "docs/coming-from-nomad.md": {
         "before": OLD_AND_NEW,
         "sentences": ("nomad job stop -address=http://old:4646 web",),
+        "filled_in": [("nomad job stop", "NOMAD_TOKEN=$(cat old.token) nomad job stop -detach")],
         # As the page says, a job that was stopped there is copied by its name.
         "after": "nomad-lite job stop -purge web > /dev/null\n"
                  "nomad-lite operator import -from http://old:4646 -only job/default/web -apply | grep '^job .*created'\n",
     },
+    "docs/security.md": {
+        # No command can ask this agent without the page's flags; its last command waits for it, and its output is kept.
+        "before": MACHINE + "ready() { true; }\n",
+        "filled_in": [("sleep 1; done", "sleep 1; done > said")],
+        "after": STRANGERS,
+    },
+    "docs/regions.md": {
+        "before": FIRST_REGION,
+        "filled_in": [('"..."', r'\"$(cat global.token)\"')],
+        "after": "until nomad-lite namespace list | grep of-global; do sleep 0.1; done\nuntil nomad-lite node status -region global; do sleep 0.1; done",
+    },
+    "docs/cluster.md": {
+        "before": MACHINE + OTHER_MACHINE + f"ln -s {BINARY} nomad-lite\n",
+        "filled_in": [("invite -server", "invite -server | tee line"),
+                      ("sudo ./nomad-lite install -join 10.0.0.5:4646 -pin sha256:9f2c… -token server.1798…", "other ./$(cat line)")],
+        "after": "start_other server members\nuntil nomad-lite node status | grep 'other.*ready'; do sleep 0.1; done\nnomad-lite server members",
+    },
+    "docs/verdicts.md": {"before": INSTALLED + FAILED, "filled_in": [("nomad-lite top", "nomad-lite top -once")]},
     "docs/access.md": {},
     "docs/quotas.md": {},
     "docs/logins.md": {
@@ -258,17 +294,6 @@ until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 10.0; do sleep 0.1;
         "filled_in": [("nomad.example.com", "127.0.0.1"), ("https://vault.example.com:8200", "$VAULT_ADDR")],
     },
 }
-# Pages whose commands need more than that, and the test that has it.
-ELSEWHERE = {
-    "docs/compose.md": "tests/e2e/commands/test_compose.py",
-    "docs/regions.md": "tests/e2e/cluster/test_regions.py",
-    "docs/security.md": "tests/e2e/access/test_security.py",
-    "docs/installing.md": "tests/package/check_package.py",
-    "CONTRIBUTING.md": ".ci/run",
-    "ui/README.md": "ui/check",
-}
-# Runs of minutes and hours; test_programs_of_developers looks whether what they name is there.
-BY_HAND = {"docs/testing.md"}
 # What the commands print, among other things.
 WANTED = {
     "README.md": [r"A static site \(index.html\). Wrote site.nomad.hcl: it is yours", r"site, version 0: 1 of 1 healthy after", r"\nhttp://10.0.0.5:\d+/\n", r"Hello\n$"],
@@ -297,9 +322,13 @@ WANTED = {
     "docs/logins.md": [r"Policies +.*\bdev\b", r'"Roles"'],
     "docs/quotas.md": ["default-quota"],
     "docs/vault.md": ["The password is there"],
+    "docs/security.md": ["no certificate: .*asks for a client certificate", "no token: .*Permission denied", "no TLS: .*as one that speaks TLS does",
+                         r"\.global +127\.0\.0\.1 .*alive", "are as they were written"],
+    "docs/regions.md": [r"other\.global +10\.1\.0\.5 .*alive", r"\.west +10\.0\.0\.5 .*alive", "\nof-global", "other .*ready"],
+    "docs/cluster.md": [r"other\.global +10\.1\.0\.5 .*alive"],
+    "docs/verdicts.md": [r"Verdict += failed"],
     # What the page shows that the command prints.
-    "docs/coming-from-nomad.md": [r"\s+".join(map(re.escape, line.split())) for line in
-                                  re.findall(r"^    ((?:Kind|namespace|policy|variable|job)  .*)$", read(f"{ROOT}/docs/coming-from-nomad.md"), re.M)],
+    "docs/coming-from-nomad.md": [r"\s+".join(map(re.escape, line.split())) for line in block_of("coming-from-nomad.md", "Kind").splitlines()],
 }
 
 
@@ -328,14 +357,6 @@ def test_the_examples_start_on_an_installed_machine():
                   f"""until nomad-lite job allocs -json {job} | grep -q '"Type": "Started"'; do sleep 0.1; done""",
                   f"nomad-lite job stop -detach -purge {job}; echo started {name}"]
     assert re.findall(r"^started (.*)$", run_script(lines), re.M) == names and len(names) > 15
-
-
-def test_every_page_with_commands_is_run():
-    pages = [*PAGES, f"{ROOT}/ui/README.md"]
-    with_commands = {os.path.relpath(page, ROOT) for page in pages if not is_generated(page) and any(kind == "commands" for kind, _ in steps(read(page)))}
-    own = {os.path.relpath(page, ROOT): own_tests(page) for page in pages if own_tests(page)}
-    assert with_commands - set(own) == (set(RUNS) | set(ELSEWHERE) | BY_HAND) - set(own)
-    assert [test for test in [*ELSEWHERE.values(), *sum(own.values(), [])] if not os.path.exists(f"{ROOT}/{test}")] == []
 
 
 def test_programs_of_developers():

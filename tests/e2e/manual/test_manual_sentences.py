@@ -102,7 +102,7 @@ TYPED = [
 ]
 # The page whose blocks have the same command, or the test that has what it needs.
 ELSEWHERE = {
-    "agent -config": "tests/e2e/access/test_security.py",
+    "agent -config": "tests/e2e/manual_pages.py",
     "job dispatch -wait": "docs/volumes.md",
     "operator notify test [RECEIVER]": "docs/notifications.md",
     "scaling policy status POLICY": "docs/autoscaling.md",

@@ -1,0 +1,73 @@
+"""No block of a user's page is left untried: it runs with its page, or as a setting here, or has a row that says why not."""
+import os
+import re
+
+from harness import ROOT
+from manual.test_manual import RUNS, USER_PAGES, needs_namespaces, own_tests, read
+from manual_pages import INSTALLED, blocks, run_script, writing
+
+# test_manual_containers.py runs their commands and files.
+WITH_DOCKER = {"docs/compose.md", "docs/deploy.md", "docs/deploy-folders.md", "docs/previews.md", "docs/images.md"}
+# What the settings of an agent begin with, and what stands around them.
+SETTINGS = {
+    r"(client|server|telemetry|notify|consul|consul_api|acl|plugin) ": "%s",
+    r"filter ": "audit {\n%s}\n",
+    r"apm ": "autoscaler {\n%s}\n",
+    r"title = ": 'notify "text" {\ntype = "command"\ncommand = ["/bin/cat"]\n%s}\n',
+}
+# Other parts of a file, by their page and beginning: the lines of a shell that try the file `part`.
+PARTS = {
+    ("docs/multiregion.md", "multiregion {"): """(echo 'job "j" {'; cat part; printf 'task "t" {\\nrun = "true"\\n}\\n}\\n') | nomad-lite job run -output -""",
+    ("docs/admission-policies.md", '{ "namespace"'):
+        """echo 'main = rule { namespace.name is "prod" and "dev" in nomad_acl_token.policies }' > data.sentinel
+printf 'job "j" {\\ntask "t" {\\nrun = "true"\\n}\\n}\\n' > j.nomad.hcl
+nomad-lite sentinel test -data part -job j.nomad.hcl data.sentinel""",
+}
+# Why it cannot run on an installed machine here, and what tries it: page, beginnings of its blocks, reason, test.
+NOT_HERE = [
+    ("README.md", ["./run "], "they build the program, and run these tests", ".ci/run"),
+    ("docs/web-app.md", ['task "postgres"'], "part of a job, which needs docker", "tests/e2e/manual/test_manual_containers.py"),
+    ("docs/installing.md", ["ssh-keygen "], "needs the signed files of a release", "tests/package/check_release.py"),
+    ("docs/installing.md", ["sudo ./nomad-lite install", "nomad-lite node status"], "needs systemd and its journal", "tests/package/check_systemd.py"),
+    ("docs/certificates.md", ["# publishing.hcl", "nomad-lite operator publishing apply", "nomad-lite operator publishing renew"],
+     "names Let's Encrypt; Pebble takes its place", "tests/e2e/services/test_ordered_certificates.py"),
+    ("docs/certificate-authorities.md", ["# wildcard.hcl", "# authorities.hcl", "nomad-lite operator publishing apply", "/usr/local/bin/dns-record"],
+     "names public authorities and a program of the reader's", "tests/e2e/services/test_ordered_certificates.py"),
+    ("docs/csi-volumes.md", ["# nfs.nomad.hcl", "# db.volume.hcl", "# db.nomad.hcl", "nomad-lite volume create"],
+     "needs a plugin's image and an NFS server; a plugin of the test's takes their place", "tests/e2e/volumes/test_csi.py"),
+    ("docs/backups.md", ["nomad-lite operator store key", "# db.volume.hcl", "nomad-lite volume ", "nomad-lite job stop db", "export RESTIC"],
+     "needs a database that writes, a store and a second cluster", "tests/e2e/volumes/test_backups.py"),
+]
+BLOCKS = [(page, kind, text) for page in USER_PAGES for kind, text in blocks(read(f"{ROOT}/{page}")) if kind != "output"]
+
+
+def as_setting(kind, text):
+    """The file of the configuration that has this block; None if it is no setting."""
+    return next((around % (text.rstrip("\n") + "\n") for start, around in SETTINGS.items() if kind == "other" and re.match(start, text)), None)
+
+
+def test_every_block_is_tried():
+    named = [*PARTS, *((page, start) for page, starts, _, _ in NOT_HERE for start in starts)]
+    untried = [
+        (page, text) for page, kind, text in BLOCKS
+        if not (kind != "other" and (page in RUNS or page in WITH_DOCKER) or as_setting(kind, text)
+                or any(page == of and text.startswith(start) for of, start in named))
+    ]
+    assert untried == [] and len(BLOCKS) > 100
+    assert [row for row in named if not any(page == row[0] and text.startswith(row[1]) for page, _, text in BLOCKS)] == []
+    tests = [*(row[3] for row in NOT_HERE), *(test for page in USER_PAGES for test in own_tests(f"{ROOT}/{page}"))]
+    assert [test for test in tests if not os.path.exists(f"{ROOT}/{test}")] == []
+    containers = read(f"{ROOT}/tests/e2e/manual/test_manual_containers.py")
+    assert [page for page in WITH_DOCKER if f'page("{os.path.basename(page)}"' not in containers] == []
+
+
+@needs_namespaces
+def test_an_installed_agent_starts_with_all_settings():
+    settings = list(filter(None, (as_setting(kind, text) for _, kind, text in BLOCKS)))
+    lines = [INSTALLED, "mkdir -p /etc/nomad-lite; echo http://127.0.0.1:9/ > /etc/nomad-lite/ops-webhook; echo word > /etc/nomad-lite/mail-password"]
+    lines += [writing(f"/etc/nomad.d/page{number}.hcl", text) for number, text in enumerate(settings)]
+    lines += ["nomad-lite config validate /etc/nomad.d", "sudo systemctl restart nomad-lite"]
+    for (of, start), trial in PARTS.items():
+        lines += [writing("part", next(text for page, _, text in BLOCKS if page == of and text.startswith(start)).rstrip("\n") + "\n"), trial]
+    said = run_script(lines)
+    assert "Configuration is valid!" in said and "no effect" not in said and "PASS" in said and len(settings) > 5, said

@@ -1,0 +1,119 @@
+"""The pages that need docker, one after the other on one installed machine. Its dockerd is in the namespaces of the shell, and reaches no registry."""
+import os
+import re
+import shutil
+
+import pytest
+from deploy_support import GIT
+from drivers.test_driver_docker import usable
+from harness import ROOT
+from manual.test_manual import file_of, needs_namespaces
+from manual_pages import INSTALLED, MACHINE, block_of, page_lines, run_script, told, writing
+
+# What the entry point of PostgreSQL's own image does for a user who is not root.
+POSTGRES = """#!/bin/sh -e
+if [ ! -s "$PGDATA/PG_VERSION" ]; then
+  echo "$POSTGRES_PASSWORD" > /tmp/password
+  initdb --no-sync -U "$POSTGRES_USER" --pwfile=/tmp/password -A scram-sha-256
+  echo "host all all all scram-sha-256" >> "$PGDATA/pg_hba.conf"
+fi
+exec postgres -h '*' -k /tmp
+"""
+# Two images of this machine's programs: `base:1` is busybox, and `postgres:17` has Debian's PostgreSQL.
+DOCKER = writing("entry", POSTGRES) + """mount -t tmpfs none /run
+unset DOCKER_HOST
+# A question to the machine's resolvers fails at once, not after their timeouts.
+for resolver in $(awk '/^nameserver/ { print $2 }' /etc/resolv.conf); do ip route replace unreachable $resolver; done
+dockerd --storage-driver vfs > docker.log 2>&1 &
+dockerd=$!
+PS4='+ $SECONDS s: '
+trap 'docker ps -q | xargs -r docker rm -f > /dev/null; kill $(jobs -p) 2> /dev/null || true; wait' EXIT
+mkdir -p image/{bin,etc,www}
+mkdir -m 1777 image/tmp
+cp "$(command -v busybox)" image/bin
+for tool in sh httpd wget sleep; do ln -s busybox image/bin/$tool; done
+echo 'nobody:x:65534:65534::/:/bin/sh' > image/etc/passwd
+until docker version > /dev/null 2>&1; do kill -0 $dockerd; sleep 0.1; done
+tar -C image -c . | docker import - base:1
+programs=$(ls -d /usr/lib/postgresql/*/bin | tail -1)
+install entry image/bin
+cp -rL --parents $programs/{postgres,initdb} ${programs%bin}lib/{plpgsql,dict_snowball}.so /usr/share/postgresql/*/{*.*,tsearch_data,timezonesets,extension/plpgsql*} \\
+  /usr/share/zoneinfo/UTC $(ldd $programs/{postgres,initdb} | grep -o '\\s/\\S*' | sort -u) image
+tar -C image -c . | docker import -c "ENV PATH=/bin:$programs" -c 'ENTRYPOINT ["/bin/entry"]' - postgres:17
+"""
+SETTINGS = """printf 'client { publish { http = "0.0.0.0:80" } }\\n' > /etc/nomad.d/publish.hcl
+visit() { curl -fsS --retry 60 --retry-delay 1 --retry-all-errors "$@" 2> /dev/null; }
+"""
+COMPOSE = writing("docker-compose.yml", """name: shop
+services:
+  web:
+    image: base:1
+    init: true
+    ports: ["8080:80"]
+    command: [sh, -c, "until wget -qO /www/index.html http://db:5432/; do sleep 0.1; done; exec httpd -f -h /www"]
+  db:
+    image: base:1
+    init: true
+    command: [sh, -c, "echo from the database > /www/index.html; exec httpd -f -p 5432 -h /www"]
+""")
+# What the page's settings allow.
+WITH_A_VOLUME = """echo '{name: kept, services: {db: {image: "base:1", command: [sleep, "0"], volumes: ["data:/www"]}}, volumes: {data: {}}}' > kept.yml
+nomad-lite job import compose -run -detach kept.yml
+until docker volume ls | grep kept_data; do sleep 0.1; done
+nomad-lite job stop -detach -purge kept
+nomad-lite job stop -detach -purge shop
+"""
+APPLICATION = f"""echo 'domain = "apps.example.org"' | nomad-lite operator publishing apply -
+git() {{ command {" ".join(GIT)} "$@"; }}
+mkdir "$HOME/shop" && cd "$HOME/shop"
+echo from the Dockerfile > index.html
+printf 'FROM base:1\\nCOPY index.html /www/\\nEXPOSE 8000\\nSTOPSIGNAL SIGKILL\\nCMD ["httpd", "-f", "-p", "8000", "-h", "/www"]\\n' > Dockerfile
+"""
+BRANCH = """echo from git > index.html
+git init -q && git add . && git commit -qm first && git checkout -qb fix-cart
+git remote add cluster "$PWD/shop.git"
+"""
+
+
+def page(name, **reader):
+    return page_lines(f"{ROOT}/docs/{name}", **reader)
+
+
+def web_app():
+    """The page's job, changed as its last section says."""
+    job = block_of("web-app.md", "# shop.nomad.hcl").replace('port "sql" {}', 'port "sql" { to = 5432 }')
+    job, changed = re.subn(r'^    task "postgres" {\n.*?^    }\n', lambda _: block_of("web-app.md", 'task "postgres"'), job, flags=re.M | re.S)
+    assert changed == 1
+    return [file_of("web-app.md", "db.volume.hcl"), file_of("web-app.md", "app.py"), writing("shop.nomad.hcl", job),
+            *told([block_of("web-app.md", "nomad-lite volume create"), block_of("web-app.md", "nomad-lite job run")])]
+
+
+def deploying():
+    return [
+        APPLICATION, *page("deploy.md"), "visit -H 'Host: shop.apps.example.org' localhost",
+        BRANCH, *page("previews.md"), "visit -H 'Host: shop-fix-cart.apps.example.org' localhost",
+        "docker save -o shop.tar localhost/nomad-lite/shop", *page("images.md"),
+        # Each transcript is that of a folder of its own.
+        'mkdir "$HOME"/{site,report}; echo from the site > ../site/index.html; touch ../report/report.py',
+        *page("deploy-folders.md", filled_in=[("nomad-lite deploy -host", "cd ../site; nomad-lite deploy -host"),
+                                              ("nomad-lite deploy -schedule", "cd ../report; nomad-lite deploy -schedule")]),
+        "visit -H 'Host: www.example.org' localhost",
+    ]
+
+
+@needs_namespaces
+@pytest.mark.skipif(bool(usable("docker")) or not shutil.which("skopeo") or not os.path.isdir("/usr/lib/postgresql"), reason="needs docker, skopeo and PostgreSQL")
+def test_the_pages_run():
+    said = run_script([
+        INSTALLED.replace(MACHINE, MACHINE + DOCKER + SETTINGS),
+        # The answer shows sooner than the deployment that the containers run.
+        COMPOSE, *page("compose.md", filled_in=[("job run shop", "job run -detach shop")]), "visit 10.0.0.5:8080", WITH_A_VOLUME,
+        *web_app(), "nomad-lite job stop -detach -purge shop; nomad-lite var purge nomad/jobs/shop",
+        *deploying(),
+    ])
+    for wanted in (
+        "\nfrom the database\n", "\nvisits: 1\n", "\nhttp://shop.apps.example.org/\n", "\nfrom the Dockerfile\n",
+        "\nhttp://shop-fix-cart.apps.example.org/\n", "\nremote: http://shop.apps.example.org/", "\nfrom git\n", '"shop:1"',
+        "report, version 0: runs at 30 3 * * *", "from the site\n",
+    ):
+        assert wanted in said, f"{wanted}\n{said}"
