@@ -6,6 +6,7 @@ import subprocess
 import pytest
 from access.test_acl import TokenApi, bootstrap
 from harness import BINARY, ROOT, Api, ApiError, Cluster
+from manual_pages import block_of
 
 # What is marked may not run; a batch command's text stands in its job's meta.
 MARKED = """
@@ -141,7 +142,7 @@ def test_who_may_write_and_override():
 def test_the_manual(tmp_path):
     with open(f"{ROOT}/docs/admission-policies.md", encoding="utf-8") as f:
         blocks = [re.sub(r"^    ", "", block, flags=re.M) for block in re.findall(r"\n\n?((?:    .*\n|\n(?=    ))+)", f.read())]
-    source, command, answer = blocks[0], blocks[1].split(), next(b for b in blocks if "error(s) occurred" in b)
+    source, command, answer = blocks[0], blocks[1].split(), block_of("admission-policies.md", "1 error(s) occurred")
     (tmp_path / "drivers.sentinel").write_text(source)
     with open(f"{ROOT}/docs/first-day.md", encoding="utf-8") as f:
         web = re.search(r"```hcl\n(.*?)```", f.read(), re.S).group(1)

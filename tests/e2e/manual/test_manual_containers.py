@@ -107,7 +107,7 @@ def test_the_pages_run():
     said = run_script([
         INSTALLED.replace(MACHINE, MACHINE + DOCKER + SETTINGS),
         # The answer shows sooner than the deployment that the containers run.
-        COMPOSE, *page("compose.md", filled_in=[("job run shop", "job run -detach shop")]), "visit 10.0.0.5:8080", WITH_A_VOLUME,
+        COMPOSE, *page("compose.md", filled_in=[("job run shop.nomad.hcl\n", "job run -detach shop.nomad.hcl; visit 10.0.0.5:8080\n")]), WITH_A_VOLUME,
         *web_app(), "nomad-lite job stop -detach -purge shop; nomad-lite var purge nomad/jobs/shop",
         *deploying(),
     ])
