@@ -3,7 +3,7 @@
 #include "bench/support.h"
 #include "client/node.h"
 #include "io/clock.h"
-#include "io/session/session_stream.h"
+#include "io/peer/reactor.h"
 
 #include <map>
 #include <set>
@@ -58,13 +58,20 @@ model::Node facts_of(std::size_t number, std::int64_t tasks) {
     return facts;
 }
 
+/// The thread of all nodes' cores. As on a real node it is not that of the connections, whose pings
+/// do not wait for tasks to be started.
+io::peer::Reactor& cores() {
+    static io::peer::Reactor thread("nodes", io::peer::Reactor::Turns::Usual);
+    return thread;
+}
+
 client::Now both_clocks() {
     return {io::now(), io::wall_now()};
 }
 
 }  // namespace
 
-/// On the thread of the sessions, io::node_reactor().
+/// On the thread cores().
 class FleetNode : public std::enable_shared_from_this<FleetNode> {
 public:
     FleetNode(std::size_t number, std::int64_t tasks_each, Fleet::Totals& totals)
@@ -111,7 +118,7 @@ public:
 
     void end() {
         set_served(false);
-        io::node_reactor().cancel(timer_);
+        cores().cancel(timer_);
         due_ = Instant::max();
         client_ = nullptr;
         core_.reset();
@@ -133,9 +140,9 @@ private:
             arrive(client::FromServer{std::move(*said)});
         }
     }
-    /// Any thread. Always posted, so that events of gRPC's threads keep their order.
+    /// Any thread.
     void arrive(client::Event event) {
-        io::node_reactor().post([self = shared_from_this(), e = std::move(event)]() mutable {
+        cores().post([self = shared_from_this(), e = std::move(event)]() mutable {
             self->feed(std::move(e));
         });
     }
@@ -156,9 +163,9 @@ private:
             }
         }
         if (const Instant due = core_->next_deadline(); due < due_) {
-            io::node_reactor().cancel(timer_);
+            cores().cancel(timer_);
             due_ = due;
-            timer_ = io::node_reactor().run_at(due, [this] {
+            timer_ = cores().run_at(due, [this] {
                 due_ = Instant::max();
                 feed(client::Tick{});
             });
@@ -255,7 +262,7 @@ Fleet::~Fleet() {
 }
 
 void Fleet::start(std::size_t node) {
-    io::node_reactor().post([this, node] {
+    cores().post([this, node] {
         clients_[node] = nodes_[node]->begin(
             {.servers = options_.servers[node % options_.servers.size()],
              .tls = {},
@@ -266,7 +273,7 @@ void Fleet::start(std::size_t node) {
 
 void Fleet::stop(std::size_t node) {
     std::unique_ptr<io::NodeClient> client;
-    io::node_reactor().run_and_wait([&] {
+    cores().run_and_wait([&] {
         nodes_[node]->end();
         client = std::move(clients_[node]);
     });
@@ -274,7 +281,7 @@ void Fleet::stop(std::size_t node) {
 
 void Fleet::switch_off(std::size_t node) {
     stop(node);
-    io::node_reactor().post([one = nodes_[node]] { one->lose_tasks(); });
+    cores().post([one = nodes_[node]] { one->lose_tasks(); });
 }
 
 }  // namespace nl::bench
