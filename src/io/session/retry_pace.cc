@@ -9,7 +9,7 @@ void RetryPace::served(std::uint64_t sessions) {
     constexpr auto kNodesMax =
         static_cast<std::uint64_t>(kNodesPerSecond * (kSpreadMax.ns / seconds(1).ns));
     // A new leader has few sessions at first, so a lower number is believed only step by step.
-    nodes_ = std::max(std::min(sessions, kNodesMax), nodes_ * 15 / 16);
+    nodes_ = std::max(std::min(sessions, kNodesMax), nodes_ * 63 / 64);
     failures_ = 0;
 }
 
@@ -23,9 +23,13 @@ Duration RetryPace::next_wait(std::size_t servers) {
     if (failed % round != 0) {
         return wait;
     }
+    // One round may fall into the election. After more, the servers may be overloaded, and would
+    // stay so if the nodes kept coming at the same rate.
+    const auto rounds = static_cast<std::int64_t>(std::min<std::uint64_t>(failed / round, 100));
+    const Duration crowd = seconds(1) * static_cast<std::int64_t>(nodes_) / kNodesPerSecond;
     const Duration spread = std::max(
-        seconds(1) * static_cast<std::int64_t>(nodes_) / kNodesPerSecond,
-        std::min(kSpreadPerRound * static_cast<std::int64_t>(failed / round), kWaitMax)
+        std::min(crowd * std::clamp<std::int64_t>(rounds, 1, 8), kSpreadMax),
+        kSpreadPerRound * rounds
     );
     return wait + Duration{rng_.between(0, spread.ns)};
 }

@@ -17,7 +17,7 @@ public:
     static constexpr Duration kWaitMin = milliseconds(50);
     static constexpr Duration kWaitMax = seconds(1);
     /// The rate at which the nodes of a cluster come back together.
-    static constexpr std::int64_t kNodesPerSecond = 5'000;
+    static constexpr std::int64_t kNodesPerSecond = 2'500;
     /// A third of what a new leader gives nodes by default before it takes them for lost.
     static constexpr Duration kSpreadMax = seconds(20);
 

@@ -28,12 +28,12 @@ TEST(RetryPace, ASmallClusterLooksForItsLeaderAtOnce) {
 }
 
 TEST(RetryPace, TheNodesOfALargeClusterComeBackAtAnEvenRate) {
-    std::array<int, 4> by_second{};
+    std::array<int, 8> by_second{};
     for (std::uint64_t node = 0; node < 20'000; ++node) {
         RetryPace pace(node);
         pace.served(20'000);
         const Duration wait = pace.next_wait(3) - RetryPace::kWaitMin;
-        ASSERT_LT(wait, seconds(4));
+        ASSERT_LT(wait, seconds(8));
         ++by_second[static_cast<std::size_t>(wait.ns / seconds(1).ns)];
         pace.reached();
         ASSERT_EQ(pace.next_wait(3), RetryPace::kWaitMin) << "a follower sends it on at once";
@@ -54,6 +54,19 @@ TEST(RetryPace, TheFirstNodesOfANewLeaderStillKnowHowManyTheyAre) {
     }
     EXPECT_GT(longest, seconds(10));
     EXPECT_LE(longest, RetryPace::kSpreadMax);
+}
+
+TEST(RetryPace, ALargeClusterComesMoreSlowlyToServersThatDoNotKeepUp) {
+    int late = 0;
+    for (std::uint64_t node = 0; node < 1'000; ++node) {
+        RetryPace pace(node);
+        pace.served(20'000);
+        for (int tries = 0; tries < 6; ++tries) {
+            pace.next_wait(3);
+        }
+        late += pace.next_wait(3) > seconds(9) ? 1 : 0;
+    }
+    EXPECT_NEAR(late, 500, 100);
 }
 
 TEST(RetryPace, NodesAskMoreRarelyTheLongerNobodyLeads) {
