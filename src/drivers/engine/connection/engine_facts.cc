@@ -89,7 +89,9 @@ model::DriverInfo look_at_engine(
     // Podman looks at the packages of the node before it tells its version: that is a detail.
     const auto version = engine.call("GET", docker ? "/version" : "/_ping", {}, timeout, &stop);
     if (!version) {
-        out.detected = was_detected;
+        // An engine that is slow, as just after a boot, is there: without it, the tasks that this
+        // node starts again would be refused for good.
+        out.detected = was_detected || version.error().code == ErrorCode::Timeout;
         out.health_description = fmt::format(
             "Failed to connect to {} daemon: {}", own, with_advice(version.error().message)
         );
