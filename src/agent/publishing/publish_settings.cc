@@ -67,9 +67,8 @@ void read_certificates(BlockReader& in, PublishSettings& out) {
             in.refuse("certificate \"{}\" needs a cert_file and a key_file", name);
         }
     }
-    out.variables = in.has("certificate_variables") ? in.text("certificate_variables")
-                    : out.proxy.https.empty()       ? ""
-                                                    : "certificates";
+    out.variables =
+        in.has("certificate_variables") ? in.text("certificate_variables") : "certificates";
     while (out.variables.ends_with('/')) {
         out.variables.pop_back();
     }

@@ -355,9 +355,9 @@ def test_rights_and_mistakes(alone, tmp_path):
     assert site.agent.cli("var", "get", "nomad/publishing/account", token=token_file.read_text(), check=False).returncode != 0
 
 
-def test_a_node_without_https_answers_once_it_is_told_to_read_the_variables(alone):
+def test_a_node_without_https_answers_the_authority_too(alone):
     site = alone
-    site.agent = site.cluster.ready(client=site.block(more='certificate_variables = "certificates"', protocols=["http"]))
+    site.agent = site.cluster.ready(client=site.block(protocols=["http"]))
     site.publish("www.example.org")
     with Pebble(site.cluster.folder, site.http, site.https) as pebble:
         pebble.point_all(site.addresses[0])
