@@ -23,7 +23,7 @@ class FakeEngine:
         self.containers = {}
         self.changed = threading.Condition()
         self.removal_seconds = 0
-        self.version_seconds = 0
+        self.slow = {}  # Seconds before the answer, by path.
         self.made = 0
         engine = self
 
@@ -81,9 +81,9 @@ class Connection(BaseHTTPRequestHandler):
         path = version.group(2) if version else url.path
         if version and int(version.group(1)) < int(e.version["MinAPIVersion"][2:]):
             return self.answer(400, {"message": "client version is too old"})
+        with e.changed:
+            e.changed.wait_for(lambda: False, e.slow.get(path, 0))
         if path == "/version":
-            with e.changed:
-                e.changed.wait_for(lambda: False, e.version_seconds)
             return self.answer(200, e.version)
         if path == "/info":
             return self.answer(200, {"OSType": "linux", "Runtimes": {"runc": {}}, "SecurityOptions": []})

@@ -60,18 +60,15 @@ def test_a_container_that_is_restarted_waits_for_its_name(place):
     assert "already in progress" not in agent.log()
 
 
-def test_a_task_starts_again_after_a_reboot_though_the_engine_is_slow(place):
+def test_a_task_starts_after_a_restart_of_the_agent_though_the_engine_is_slow(place):
     engine, agent = place()
-    request = job("reboot", "docker", {"image": "app:1"}, kind="service")
-    request["Job"]["TaskGroups"][0]["RestartPolicy"].update(Attempts=2, Delay=1_000_000)
-    name = run(agent, request)
-    alloc = running(agent, name)["ID"]
+    engine.slow = {"/images/create": 60}
+    name = run(agent, job("late", "docker", {"image": "app:2"}, kind="service"))
+    until("the pull", lambda: any("/images/create" in path for _, path in engine.requests))
     agent.kill()
-    engine.end(next(iter(engine.containers)), 255)
-    engine.version_seconds = 1
+    engine.slow = {"/version": 1}
     agent.start()
-    until("another container", lambda: engine.made >= 2)
-    assert running(agent, name)["ID"] == alloc
+    running(agent, name)
 
 
 def test_an_end_for_lack_of_memory_is_told(place):
