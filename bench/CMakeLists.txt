@@ -76,6 +76,10 @@ add_executable(fleet_bench fleet_bench.cc fleet.cc cluster.cc support.cc)
 nl_warnings(fleet_bench)
 target_include_directories(fleet_bench PRIVATE ${CMAKE_SOURCE_DIR})
 target_link_libraries(fleet_bench PRIVATE nl_client nl_io_http nl_io nl_wire Threads::Threads)
+# As a real node allocates.
+if(NOT NL_SANITIZE)
+  target_link_libraries(fleet_bench PRIVATE jemalloc)
+endif()
 set_target_properties(fleet_bench PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 add_test(NAME bench/fleet
   COMMAND fleet_bench --binary ${CMAKE_BINARY_DIR}/bin/nomad-lite --nodes 20 --idle 1 --failovers 1 --limit 60)

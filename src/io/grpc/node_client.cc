@@ -34,6 +34,8 @@ public:
         server_ = servers_[next_ % servers_.size()];
         is_busy_ = true;
         const auto self = shared_from_this();
+        // Giving up on a server that is busy with the others would only add to its work.
+        route_.patience = pace_.crowd_time();
         stream_ = open_session(
             route_,
             server_,
@@ -160,9 +162,8 @@ private:
         });
     }
 
-    const SessionRoute route_;
-
     mutable std::mutex mutex_;
+    SessionRoute route_;
     std::condition_variable quiet_;
     std::vector<std::string> servers_;
     NodeClient::Handlers handlers_;

@@ -136,7 +136,9 @@ namespace {
 class Dial final : public Handshake {
 public:
     Dial(Reactor& reactor, DialOptions options, std::function<void(Dialled)> done)
-        : Handshake(reactor, kConnectMax), options_(std::move(options)), done_(std::move(done)) {}
+        : Handshake(reactor, kConnectMax + options.patience),
+          options_(std::move(options)),
+          done_(std::move(done)) {}
     ~Dial() override { close_socket(); }
 
     void start() {

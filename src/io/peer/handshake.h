@@ -65,6 +65,8 @@ struct DialOptions {
     std::shared_ptr<TlsIdentity> tls;
     /// The name in the other side's certificate, in place of TlsOptions::expected_name.
     std::string expected_name;
+    /// Beyond Handshake::kConnectMax.
+    Duration patience{};
 };
 struct Dialled {
     enum class Outcome : unsigned char {

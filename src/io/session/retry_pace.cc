@@ -13,6 +13,10 @@ void RetryPace::served(std::uint64_t sessions) {
     failures_ = 0;
 }
 
+Duration RetryPace::crowd_time() const {
+    return seconds(1) * static_cast<std::int64_t>(nodes_) / kNodesPerSecond;
+}
+
 Duration RetryPace::next_wait(std::size_t servers) {
     // Nodes that have never been served do not know how many they are.
     constexpr Duration kSpreadPerRound = milliseconds(10);
@@ -26,9 +30,8 @@ Duration RetryPace::next_wait(std::size_t servers) {
     // One round may fall into the election. After more, the servers may be overloaded, and would
     // stay so if the nodes kept coming at the same rate.
     const auto rounds = static_cast<std::int64_t>(std::min<std::uint64_t>(failed / round, 100));
-    const Duration crowd = seconds(1) * static_cast<std::int64_t>(nodes_) / kNodesPerSecond;
     const Duration spread = std::max(
-        std::min(crowd * std::clamp<std::int64_t>(rounds, 1, 8), kSpreadMax),
+        std::min(crowd_time() * std::clamp<std::int64_t>(rounds, 1, 8), kSpreadMax),
         kSpreadPerRound * rounds
     );
     return wait + Duration{rng_.between(0, spread.ns)};

@@ -29,6 +29,8 @@ public:
     void served(std::uint64_t sessions);
     /// A session or a try has ended; the node goes through `servers` of them in turn.
     Duration next_wait(std::size_t servers);
+    /// How long all nodes of the cluster take to come back; at most kSpreadMax.
+    Duration crowd_time() const;
 
 private:
     Rng rng_;

@@ -37,7 +37,8 @@ public:
              .purpose = peer::Purpose::Session,
              .hello = {.channel = kSessionChannel},
              .tls = route_.tls,
-             .expected_name = {}},
+             .expected_name = {},
+             .patience = route_.patience},
             [self = shared_from_this()](peer::Dialled d) { self->on_dialled(std::move(d)); }
         );
     }

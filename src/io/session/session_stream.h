@@ -21,6 +21,8 @@ struct SessionRoute {
     /// Null: plain.
     std::shared_ptr<peer::TlsIdentity> tls{};
     bool is_grpc_only{false};
+    /// How much longer than usual the server may take to answer.
+    Duration patience{};
     /// For gRPC; null: a connection of its own.
     std::shared_ptr<SharedConnections> shared{};
 };
