@@ -191,8 +191,11 @@ void Reactor::run_tasks() {
     }
 }
 
+// Few at a time: timers that keep coming would leave sockets unread, and some of them end
+// connections from which nothing was read.
 void Reactor::run_timers() {
-    while (true) {
+    constexpr int kTimersAtOnce = 16;
+    for (int n = 0; n < kTimersAtOnce; ++n) {
         Task task;
         {
             const std::lock_guard lock(mutex_);
@@ -218,7 +221,7 @@ int Reactor::timeout_ms() {
         return -1;
     }
     sleeps_until_ = timers_.begin()->first.first;
-    const std::int64_t ms = (sleeps_until_ - now()).ns / 1'000'000 + 1;
+    const std::int64_t ms = ((sleeps_until_ - now()).ns + 999'999) / 1'000'000;
     return static_cast<int>(std::clamp<std::int64_t>(ms, 0, INT32_MAX));
 }
 
