@@ -388,6 +388,36 @@ TEST(PeerCalls, AClientThatStopsCancelsItsCalls) {
     EXPECT_EQ(heard.error().code, ErrorCode::Cancelled);
 }
 
+TEST(Reactor, TimersThatKeepComingLeaveRoomForSockets) {
+    struct Reader final : peer::Reactor::Watcher {
+        void on_ready(std::uint32_t /*events*/) override { was_told = true; }
+        bool was_told{false};
+    };
+    int ends[2];
+    ASSERT_EQ(::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends), 0);
+    const auto reader = std::make_shared<Reader>();
+    std::promise<int> done;
+    int timers = 0;
+    std::function<void()> again;
+    {
+        peer::Reactor reactor("test");
+        again = [&] {
+            if (timers++ == 0) {
+                reactor.watch(ends[0], reader);
+            }
+            if (reader->was_told || timers == 10'000) {
+                done.set_value(timers);
+            } else {
+                reactor.run_at(Instant{}, again);
+            }
+        };
+        reactor.run_at(Instant{}, again);
+        EXPECT_LT(done.get_future().get(), 100);
+    }
+    ::close(ends[0]);
+    ::close(ends[1]);
+}
+
 TEST(PeerPort, RefusesWhatIsNeitherFramesNorGrpc) {
     const auto server = start_server(echo());
     const auto address = peer::resolve(at_port(*server), peer::LookUp::Connect)->front();
