@@ -17,8 +17,11 @@ constexpr std::size_t kWaitingMax = 4096;
 constexpr std::size_t kChangesWaitingMax = 64;
 /// How long clients that were answered together take to ask again: a round trip in a datacenter,
 /// and the servers' work for each answer and request.
-constexpr Duration kGatherLeast = microseconds(300);
+constexpr Duration kGatherLeast = milliseconds(1);
 constexpr Duration kGatherEach = microseconds(50);
+/// A smaller batch may be the leader's own plan, after which nobody comes back: those who came
+/// meanwhile do not wait for more than it had.
+constexpr std::size_t kGatherCrowd = 4;
 /// What one look into the log store brings back at most.
 constexpr std::size_t kReadBytesMax = 4 << 20;
 /// What is sent of a stretch of old log at once; the rest follows when it is acknowledged.
@@ -285,7 +288,7 @@ void Replica::release_held(Effects& out) {
         if (batches_.empty()) {
             const Duration back =
                 kGatherLeast + kGatherEach * static_cast<std::int64_t>(last_batch_);
-            gathers_ = last_batch_ + held_.size();
+            gathers_ = last_batch_ + (last_batch_ >= kGatherCrowd ? held_.size() : 0);
             gathers_until_ = now_ + std::min(back, options_.gather_max);
         }
     }

@@ -148,25 +148,31 @@ TEST(Replica, ABatchWaitsAMomentForThoseWhoWereJustAnswered) {
     wait_for(propose(1).front());
     const Ticket alone = propose(1).front();
     EXPECT_EQ(last(), before + 2);
-    // Three come meanwhile, and wait until the first is back.
-    propose(3);
+    // Four come meanwhile, and do not wait for the one.
+    const Ticket of_four = propose(4).front();
     wait_for(alone);
-    EXPECT_EQ(last(), before + 2);
-    const Ticket back = propose(1).front();
     EXPECT_EQ(last(), before + 6);
-    // Three of the four do not come back: the one waits less than a millisecond.
-    wait_for(back);
+    // Two more come, and wait until the four are back.
+    propose(2);
+    wait_for(of_four);
+    propose(3);
+    EXPECT_EQ(last(), before + 6);
+    const Ticket of_six = propose(1).front();
+    EXPECT_EQ(last(), before + 12);
+    // Five of the six do not come back: the one waits no longer than it should.
+    wait_for(of_six);
     const Ticket lonely = propose(1).front();
-    EXPECT_EQ(last(), before + 6);
     group.run(milliseconds(1));
-    EXPECT_EQ(last(), before + 7);
+    EXPECT_EQ(last(), before + 12);
+    group.run(microseconds(400));
+    EXPECT_EQ(last(), before + 13);
     // Whoever comes long after a batch does not wait for it.
-    const Ticket first_of_two = propose(2).front();
+    const Ticket of_two = propose(2).front();
     wait_for(lonely);
-    wait_for(first_of_two);
-    group.run(milliseconds(1));
+    wait_for(of_two);
+    group.run(milliseconds(2));
     propose(1);
-    EXPECT_EQ(last(), before + 10);
+    EXPECT_EQ(last(), before + 16);
     EXPECT_EQ(group.violation, "");
 }
 
