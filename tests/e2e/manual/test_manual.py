@@ -86,7 +86,7 @@ def test_commands():
     groups = {" ".join(name.split()[:n]) for name in known for n in range(1, 4)}
     wrong, seen = [], 0
     for page in PAGES:
-        if page.endswith(("benchmarks.md", "messages.md")):
+        if page.endswith(("benchmarks.md", "benchmarks-features.md", "messages.md")):
             continue
         for words in shown_commands(read(page)):
             path = next((" ".join(words[:n]) for n in range(4, 0, -1) if " ".join(words[:n]) in known), None)
