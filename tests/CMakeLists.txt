@@ -23,7 +23,7 @@ foreach(file IN LISTS e2e)
   add_test(NAME e2e/${name}
     COMMAND ${CMAKE_BINARY_DIR}/venv/bin/python -m pytest -q -x -p no:cacheprovider ${file})
   set_tests_properties(e2e/${name} PROPERTIES LABELS e2e FIXTURES_REQUIRED venv TIMEOUT 900
-    ENVIRONMENT "NOMAD_LITE=${NL_TESTED_PROGRAM};PYTHONDONTWRITEBYTECODE=1")
+    ENVIRONMENT "NOMAD_LITE=${NL_TESTED_PROGRAM};NL_SIM=${CMAKE_BINARY_DIR}/bin/sim;PYTHONDONTWRITEBYTECODE=1")
 endforeach()
 
 # Builds Prometheus the first time.
