@@ -6,6 +6,7 @@ import os
 import socket
 import ssl
 import subprocess
+import sys
 import urllib.request
 
 from harness import DEADLINE, free_port, until
@@ -13,6 +14,13 @@ from http_api.test_go_client import go_program
 
 ADDRESSES = itertools.count(2)
 BUILT = {}
+DNS_COMMAND = """#!{python}
+import json, sys, urllib.request
+verb, host, value = sys.argv[1:]
+path = "set-txt" if verb == "present" else "clear-txt"
+urllib.request.urlopen("{management}/" + path, json.dumps(dict(host=host, value=value)).encode())
+print(*sys.argv, file=open("{calls}", "a"))
+"""
 
 
 def own_addresses(count):
@@ -28,20 +36,22 @@ def program(name, folder):
     return BUILT[name]
 
 
-def listens(port):
+def listens(address, port):
     with socket.socket() as s:
-        return s.connect_ex(("127.0.0.1", port)) == 0
+        return s.connect_ex((address, port)) == 0
 
 
 class Pebble:
-    """Asks for proofs at `http_port` and `tls_port` of a name. `config`: further keys of Pebble's file. With `beside`, it has that one's name server."""
+    """Asks for proofs at `http_port` and `tls_port` of a name. `config`: further keys of Pebble's file. With `beside`, it has that one's name server.
 
-    def __init__(self, folder, http_port, tls_port, name="pebble", beside=None, **config):
+    `hosts` are names that its own certificate has beside `address`."""
+
+    def __init__(self, folder, http_port, tls_port, name="pebble", beside=None, address="127.0.0.1", dns_port=None, hosts=(), **config):
         self.folder, self.name, self.http_port, self.tls_port = os.path.join(folder, "authority-" + name), name, http_port, tls_port
         os.makedirs(self.folder)
-        self.port, self.management = free_port(), free_port()
-        self.dns, self.dns_management = (beside.dns, beside.dns_management) if beside else (free_port(), free_port())
-        self.directory = f"https://127.0.0.1:{self.port}/dir"
+        self.address, self.hosts, self.port, self.management = address, hosts, free_port(), free_port()
+        self.dns, self.dns_management = (beside.dns, beside.dns_management) if beside else (dns_port or free_port(), free_port())
+        self.directory = f"https://{self.address}:{self.port}/dir"
         self.ca_file, self.key_file, self.root_file = (os.path.join(self.folder, file) for file in ("own.pem", "own.key", "root.pem"))
         self.has_name_server, self.config, self.processes = beside is None, config, []
 
@@ -61,16 +71,16 @@ class Pebble:
     def start(self):
         subprocess.run(
             ["openssl", "req", "-x509", "-newkey", "ec", "-pkeyopt", "ec_paramgen_curve:prime256v1", "-nodes", "-subj", f"/CN={self.name}"]
-            + ["-addext", "subjectAltName=IP:127.0.0.1", "-keyout", self.key_file, "-out", self.ca_file],
+            + ["-addext", ",DNS:".join([f"subjectAltName=IP:{self.address}", *self.hosts]), "-keyout", self.key_file, "-out", self.ca_file],
             check=True,
             capture_output=True,
         )
         if self.has_name_server:
             unused = [word for flag in ("-http01", "-https01", "-tlsalpn01", "-doh", "-defaultIPv4", "-defaultIPv6") for word in (flag, "")]
-            self.run("pebble-challtestsrv", "-dnsserver", f"127.0.0.1:{self.dns}", "-management", f"127.0.0.1:{self.dns_management}", *unused)
+            self.run("pebble-challtestsrv", "-dnsserver", f"{self.address}:{self.dns}", "-management", f"{self.address}:{self.dns_management}", *unused)
         config = {
-            "listenAddress": f"127.0.0.1:{self.port}",
-            "managementListenAddress": f"127.0.0.1:{self.management}",
+            "listenAddress": f"{self.address}:{self.port}",
+            "managementListenAddress": f"{self.address}:{self.management}",
             "certificate": self.ca_file,
             "privateKey": self.key_file,
             "httpPort": self.http_port,
@@ -82,10 +92,10 @@ class Pebble:
         path = os.path.join(self.folder, "pebble.json")
         with open(path, "w", encoding="utf-8") as f:
             json.dump({"pebble": config | self.config}, f)
-        self.run("pebble", "-config", path, "-dnsserver", f"127.0.0.1:{self.dns}")
-        until("Pebble to listen", lambda: all(map(listens, (self.port, self.management, self.dns, self.dns_management))))
+        self.run("pebble", "-config", path, "-dnsserver", f"{self.address}:{self.dns}")
+        until("Pebble to listen", lambda: all(listens(self.address, port) for port in (self.port, self.management, self.dns, self.dns_management)))
         with open(self.root_file, "wb") as f:
-            f.write(self.ask(f"https://127.0.0.1:{self.management}/roots/0"))
+            f.write(self.ask(f"https://{self.address}:{self.management}/roots/0"))
 
     def run(self, name, *arguments):
         command = [program(name, self.folder), *arguments]
@@ -107,16 +117,25 @@ class Pebble:
         return self.log().count("Added order ")
 
     def point(self, name, *addresses):
-        self.ask(f"http://127.0.0.1:{self.dns_management}/clear-a", {"host": name})
-        self.ask(f"http://127.0.0.1:{self.dns_management}/add-a", {"host": name, "addresses": addresses})
+        self.ask(f"http://{self.address}:{self.dns_management}/clear-a", {"host": name})
+        self.ask(f"http://{self.address}:{self.dns_management}/add-a", {"host": name, "addresses": addresses})
 
     def point_all(self, address):
-        self.ask(f"http://127.0.0.1:{self.dns_management}/set-default-ipv4", {"ip": address})
+        self.ask(f"http://{self.address}:{self.dns_management}/set-default-ipv4", {"ip": address})
 
     def suggest_renewal(self, certificate, start, end):
         """`certificate` in PEM, the window in RFC 3339."""
         window = json.dumps({"suggestedWindow": {"start": start, "end": end}})
-        self.ask(f"https://127.0.0.1:{self.management}/set-renewal-info/", {"Certificate": certificate, "ARIResponse": window})
+        self.ask(f"https://{self.address}:{self.management}/set-renewal-info/", {"Certificate": certificate, "ARIResponse": window})
+
+    def dns_command(self, path=None):
+        """Writes a program that sets records in the name server, and notes each call in `dns-record.calls` of the folder."""
+        path = path or os.path.join(self.folder, "dns-record")
+        calls = os.path.join(self.folder, "dns-record.calls")
+        with open(path, "w", encoding="utf-8") as f:
+            f.write(DNS_COMMAND.format(python=sys.executable, management=f"http://{self.address}:{self.dns_management}", calls=calls))
+        os.chmod(path, 0o755)
+        return path
 
     def trust(self):
         return ssl.create_default_context(cafile=self.root_file)
@@ -129,6 +148,6 @@ class Pebble:
         path = os.path.join(self.folder, "publishing.hcl")
         with open(path, "w", encoding="utf-8") as f:
             f.write(f'domain = "{domain}"\n' if domain else "")
-            f.write(f'certificates {{\n email = "ops@example.org"\n agree = true\n resolvers = ["127.0.0.1:{self.dns}"]\n')
+            f.write(f'certificates {{\n email = "ops@example.org"\n agree = true\n resolvers = ["{self.address}:{self.dns}"]\n')
             f.write(f" http_port = {self.http_port}\n tls_port = {self.tls_port}\n {more}\n {authorities or self.authority()}}}\n")
         return path

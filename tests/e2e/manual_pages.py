@@ -15,7 +15,7 @@ from harness import BINARY, ROOT, stop_leftovers
 LONGEST_S = "200"
 # What the lines of a shell begin with; other text in an indented block is configuration, or what a command prints.
 COMMANDS = re.compile(
-    r"((nomad-lite|nomad|export|cat|cd|cp|mkdir|curl|until|id=|sudo|bash|bao|journalctl|cmake|ctest|dig|fuzz|git|npm|openssl|python|sim|\w+_bench)\b"
+    r"((nomad-lite|nomad|export|cat|cd|cp|mkdir|curl|until|id=|ssh-keygen|sudo|bash|bao|journalctl|cmake|ctest|dig|fuzz|git|npm|openssl|python|sim|\w+_bench)\b"
     r"|[A-Z_]+=\S* |cluster=|(tools|tests|ui|bench|build)/)"
 )
 NAMED = re.compile(r"# \S+\.\w+\n")
@@ -58,6 +58,7 @@ ready() { nomad-lite node status -self 2> /dev/null | grep -q '^Status *= ready'
 systemctl() {
   case "$*" in
     "start nomad-lite") ;;
+    "reload nomad-lite") kill -HUP $agent; return ;;
     "restart nomad-lite") kill $agent && wait $agent || true ;;
     *) return 1 ;;
   esac
@@ -128,12 +129,14 @@ def writing(name, content):
     return f"cat > {name} << 'END OF FILE'\n{content}END OF FILE\n"
 
 
-def page_lines(path, filled_in=(), sentences=()):
+def page_lines(path, filled_in=(), sentences=(), meanwhile=()):
     """The lines of a shell that does what the page says. `filled_in` are the places that a reader fills in, as pairs, the second for the shell
-    to expand; `sentences` are commands that stand in a sentence."""
+    to expand; `sentences` are commands that stand in a sentence. `meanwhile` is what happens before the reader goes on, as pairs: the beginning
+    of a block of commands, and the lines of a shell that follow it."""
     script = []
     page = Path(path).read_text(encoding="utf-8")
     assert all(f"`{command}`" in page for command in sentences) and all(old in page for old, _ in filled_in)
+    assert all(any(kind == "commands" and text.startswith(start) for kind, text in steps(page)) for start, _ in meanwhile)
     for kind, text in [*steps(page), *(("commands", command) for command in sentences)]:
         if kind == "file":
             name, content = file_step(text)
@@ -143,9 +146,10 @@ def page_lines(path, filled_in=(), sentences=()):
             script.append(writing(name, content))
             script += [f'sed -i "s#{mark}#{new}#" {name}' for _, mark, new in places]
             continue
+        following = [lines for start, lines in meanwhile if text.startswith(start)]
         for old, new in filled_in:
             text = text.replace(old, new)
-        script += told(text.split("\n"))
+        script += told(text.split("\n")) + following
     return script
 
 

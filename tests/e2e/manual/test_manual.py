@@ -209,6 +209,13 @@ until nomad-lite job status invoices 2> /dev/null | grep -q '^Status *= dead'; d
 """
 # What a backfill of the page catches up with.
 DAILY = running("report", 'type = "batch"\nperiodic {\n crons = ["0 3 * * *"]\n}\ntask "t" {\n run = "true"\n}')
+# A release of the tested program, signed as tools/release does it; downloads lose their mode. The agent's log is the journal, which its reader follows
+# until the reload shows.
+DOWNLOADED = f"""install -m 644 {BINARY} nomad-lite-linux-amd64
+PYTHONPATH={ROOT}/tools {sys.executable} -B -c 'import pathlib, runpy, sys
+runpy.run_path(sys.argv[1])["sign"]([pathlib.Path("nomad-lite-linux-amd64")], pathlib.Path("key"), pathlib.Path())' {ROOT}/tools/release
+journalctl() {{ until grep reloaded agent.log; do sleep 0.1; done; }}
+"""
 
 
 def installed_with(settings):
@@ -222,6 +229,7 @@ RUNS = {
         "before": MACHINE + f"ln -s {BINARY} nomad-lite-linux-amd64\n",
         "after": 'curl --fail "$(nomad-lite deploy 2> /dev/null)"\n',
     },
+    "docs/installing.md": {"before": MACHINE + DOWNLOADED, "after": "nomad-lite node status -self"},
     "docs/first-day.md": {},
     "docs/web-app.md": {},
     "docs/nightly.md": {},
@@ -297,6 +305,8 @@ until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 10.0; do sleep 0.1;
 # What the commands print, among other things.
 WANTED = {
     "README.md": [r"A static site \(index.html\). Wrote site.nomad.hcl: it is yours", r"site, version 0: 1 of 1 healthy after", r"\nhttp://10.0.0.5:\d+/\n", r"Hello\n$"],
+    "docs/installing.md": ['Good "file" signature for nomad-lite', "nomad-lite-linux-amd64: OK", r"https://\S+\?ott=", "configuration reloaded",
+                           r"\nStatus += ready"],
     "docs/first-day.md": ["ended with 1", "The first failure was of task", r"https://\S+/ui/"],
     "docs/web-app.md": [r"(?s)visits: 1\n.*visits: 2\n"],
     "docs/nightly.md": ["exporting users", "exporting orders", r"report +all tables are exported"],

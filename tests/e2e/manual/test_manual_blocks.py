@@ -6,8 +6,11 @@ from harness import ROOT
 from manual.test_manual import RUNS, USER_PAGES, needs_namespaces, own_tests, read
 from manual_pages import INSTALLED, blocks, run_script, writing
 
-# test_manual_containers.py runs their commands and files.
-WITH_DOCKER = {"docs/compose.md", "docs/deploy.md", "docs/deploy-folders.md", "docs/previews.md", "docs/images.md"}
+# Tests beside this one, and the pages whose commands and files they run.
+RUN_BY = {
+    "test_manual_containers.py": ["compose.md", "deploy.md", "deploy-folders.md", "previews.md", "images.md"],
+    "test_manual_certificates.py": ["certificates.md", "certificate-authorities.md"],
+}
 # What the settings of an agent begin with, and what stands around them.
 SETTINGS = {
     r"(client|server|telemetry|notify|consul|consul_api|acl|plugin) ": "%s",
@@ -27,12 +30,6 @@ nomad-lite sentinel test -data part -job j.nomad.hcl data.sentinel""",
 NOT_HERE = [
     ("README.md", ["./run "], "they build the program, and run these tests", ".ci/run"),
     ("docs/web-app.md", ['task "postgres"'], "part of a job, which needs docker", "tests/e2e/manual/test_manual_containers.py"),
-    ("docs/installing.md", ["ssh-keygen "], "needs the signed files of a release", "tests/package/check_release.py"),
-    ("docs/installing.md", ["sudo ./nomad-lite install", "nomad-lite node status"], "needs systemd and its journal", "tests/package/check_systemd.py"),
-    ("docs/certificates.md", ["# publishing.hcl", "nomad-lite operator publishing apply", "nomad-lite operator publishing renew"],
-     "names Let's Encrypt; Pebble takes its place", "tests/e2e/services/test_ordered_certificates.py"),
-    ("docs/certificate-authorities.md", ["# wildcard.hcl", "# authorities.hcl", "nomad-lite operator publishing apply", "/usr/local/bin/dns-record"],
-     "names public authorities and a program of the reader's", "tests/e2e/services/test_ordered_certificates.py"),
     ("docs/csi-volumes.md", ["# nfs.nomad.hcl", "# db.volume.hcl", "# db.nomad.hcl", "nomad-lite volume create"],
      "needs a plugin's image and an NFS server; a plugin of the test's takes their place", "tests/e2e/volumes/test_csi.py"),
     ("docs/backups.md", ["nomad-lite operator store key", "# db.volume.hcl", "nomad-lite volume ", "nomad-lite job stop db", "export RESTIC"],
@@ -46,19 +43,24 @@ def as_setting(kind, text):
     return next((around % (text.rstrip("\n") + "\n") for start, around in SETTINGS.items() if kind == "other" and re.match(start, text)), None)
 
 
+def runs(test, page):
+    """Whether that file hands the page to `run_page`, `page_lines` or a `page` of its own."""
+    return re.search(rf'page(_lines)?\(\s*f?"(\S*/)?{re.escape(page)}"', read(f"{ROOT}/tests/e2e/manual/{test}"))
+
+
 def test_every_block_is_tried():
     named = [*PARTS, *((page, start) for page, starts, _, _ in NOT_HERE for start in starts)]
+    run = {*RUNS, *(f"docs/{page}" for pages in RUN_BY.values() for page in pages)}
     untried = [
         (page, text) for page, kind, text in BLOCKS
-        if not (kind != "other" and (page in RUNS or page in WITH_DOCKER) or as_setting(kind, text)
+        if not (kind != "other" and page in run or as_setting(kind, text)
                 or any(page == of and text.startswith(start) for of, start in named))
     ]
     assert untried == [] and len(BLOCKS) > 100
     assert [row for row in named if not any(page == row[0] and text.startswith(row[1]) for page, _, text in BLOCKS)] == []
     tests = [*(row[3] for row in NOT_HERE), *(test for page in USER_PAGES for test in own_tests(f"{ROOT}/{page}"))]
     assert [test for test in tests if not os.path.exists(f"{ROOT}/{test}")] == []
-    containers = read(f"{ROOT}/tests/e2e/manual/test_manual_containers.py")
-    assert [page for page in WITH_DOCKER if f'page("{os.path.basename(page)}"' not in containers] == []
+    assert [page for test, pages in RUN_BY.items() for page in pages if not runs(test, page)] == []
 
 
 @needs_namespaces

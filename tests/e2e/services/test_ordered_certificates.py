@@ -8,24 +8,15 @@ import re
 import socket
 import ssl
 import subprocess
-import sys
 import threading
 from pathlib import Path
 
 import pytest
 from acme_authority import Pebble, own_addresses
-from harness import ROOT, ApiError, Cluster, free_port, until
-from manual_pages import file_step, steps
+from harness import ApiError, Cluster, free_port, until
 
 MAC_KEY = "c2VjcmV0LXNlY3JldC1zZWNyZXQtc2VjcmV0LXNlY3JldA"
 CHALLENGES = "/.well-known/acme-challenge/"
-DNS_COMMAND = """#!{python}
-import json, sys, urllib.request
-verb, host, value = sys.argv[1:]
-path = "set-txt" if verb == "present" else "clear-txt"
-urllib.request.urlopen("http://127.0.0.1:{port}/" + path, json.dumps(dict(host=host, value=value)).encode())
-print(verb, host, file=open(__file__ + ".calls", "a"))
-"""
 
 
 class Server(http.server.ThreadingHTTPServer):
@@ -242,13 +233,6 @@ def alone():
             yield site
 
 
-def dns_command(pebble):
-    path = Path(pebble.folder, "dns-record")
-    path.write_text(DNS_COMMAND.format(python=sys.executable, port=pebble.dns_management))
-    path.chmod(0o755)
-    return path
-
-
 def test_without_port_80_by_handshake_and_wildcards_by_a_command(alone):
     site = alone
     site.agent = site.cluster.ready(client=site.block(protocols=["https"]))
@@ -257,7 +241,7 @@ def test_without_port_80_by_handshake_and_wildcards_by_a_command(alone):
         site.publish("www.example.org", "a.apps.example.org", "b.apps.example.org")
         off = site.wait("www.example.org", lambda one: one["State"] == "waiting")
         assert off["Problem"] == "certificates are not ordered yet: nomad-lite operator publishing apply"
-        site.command("apply", pebble.settings(domain="apps.example.org", more=f'dns_command = "{dns_command(pebble)}"'))
+        site.command("apply", pebble.settings(domain="apps.example.org", more=f'dns_command = "{pebble.dns_command()}"'))
         site.wait("www.example.org")
         site.wait("a.apps.example.org")
         site.served("www.example.org", pebble.trust())
@@ -265,7 +249,7 @@ def test_without_port_80_by_handshake_and_wildcards_by_a_command(alone):
         assert pebble.orders() == 2
         calls = Path(pebble.folder, "dns-record.calls")
         until("the record to be removed", lambda: "cleanup" in calls.read_text())
-        assert calls.read_text() == "present _acme-challenge.apps.example.org.\ncleanup _acme-challenge.apps.example.org.\n"
+        assert [line.split()[1:3] for line in calls.read_text().splitlines()] == [[verb, "_acme-challenge.apps.example.org."] for verb in ("present", "cleanup")]
         until("no answer to be left", lambda: sorted(site.variable("certificates/acme")) == ["managed", "thumbprint"])
 
 
@@ -363,25 +347,3 @@ def test_a_node_without_https_answers_the_authority_too(alone):
         pebble.point_all(site.addresses[0])
         site.command("apply", pebble.settings())
         site.wait("www.example.org")
-
-
-def test_the_pages_of_the_manual(alone):
-    """With Pebble in place of every authority that they name."""
-    site = alone
-    site.agent = site.cluster.ready(client=site.block())
-    with Pebble(site.cluster.folder, site.http, site.https) as pebble:
-        pebble.point_all(site.addresses[0])
-        site.publish("www.example.org")
-        here = f'resolvers = ["127.0.0.1:{pebble.dns}"]\nhttp_port = {site.http}\ntls_port = {site.https}\n'
-        for page in ("certificates.md", "certificate-authorities.md"):
-            for kind, text in steps(Path(ROOT, "docs", page).read_text(encoding="utf-8")):
-                if kind == "file":
-                    name, content = file_step(text)
-                    content, named = re.subn(r'authority "([\w-]+)" {', rf'\g<0>\ndirectory = "{pebble.directory}?\1"\nca_file = "{pebble.ca_file}"\n', content)
-                    content = content.replace("certificates {", "certificates {\n" + here + ("" if named else pebble.authority()))
-                    Path(pebble.folder, name).write_text(content.replace("/usr/local/bin/dns-record", str(dns_command(pebble))))
-                    continue
-                for line in text.strip().split("\n"):
-                    site.agent.cli(*line.split()[1:], cwd=pebble.folder)
-                    site.wait("*.apps.example.org" if "wildcard" in line else "www.example.org")
-        assert pebble.orders() == 3

@@ -1,0 +1,118 @@
+"""The pages on certificates run word for word on an installed machine. Its name server and its trusted roots make Pebbles the authorities that they name.
+
+Those are on a second machine of the shell's own network, from which no way leads outside.
+"""
+import re
+import sys
+
+import pytest
+from acme_authority import program
+from harness import E2E, ROOT
+from manual.test_manual import file_of, needs_namespaces
+from manual_pages import MACHINE, OTHER_MACHINE, block_of, run_page, writing
+
+pytestmark = needs_namespaces
+
+# The files of /etc are removed first: as links, they would lead out of the shell's own copy.
+WORLD = """unset SSL_CERT_FILE SSL_CERT_DIR CURL_CA_BUNDLE {http,https,all}_proxy {HTTP,HTTPS,ALL}_PROXY
+nsenter --target $other_network --net %s > authorities.log 2>&1 &
+until [ -f trusted.pem ]; do kill -0 $!; sleep 0.1; done
+rm -f /etc/resolv.conf /etc/nsswitch.conf /etc/ssl/certs/ca-certificates.crt
+echo 'nameserver 10.1.0.5' > /etc/resolv.conf
+echo 'hosts: files dns' > /etc/nsswitch.conf
+cp trusted.pem /etc/ssl/certs/ca-certificates.crt
+"""
+# `visit LABEL NAME AUTHORITY` waits until a visitor who trusts only that authority gets the site, and tells what certificate it has.
+LOOKS = """certificate() { openssl s_client -connect $1:443 < /dev/null 2> /dev/null | openssl x509; }
+visit() {
+  until [ "$(curl --silent --cacert authority-$3/root.pem https://$2/)" = Hello ]; do sleep 0.1; done
+  certificate $2 > $1.pem
+  echo "visited $1" $(openssl x509 -in $1.pem -noout -ext subjectAltName | sed -n 's/ *DNS://p') $(openssl x509 -in $1.pem -noout -pubkey | sha256sum)
+}
+settled() { until nomad-lite operator publishing status $1 | grep -q ' valid '; do sleep 0.1; done; }
+"""
+ORDERS = "echo orders $(grep -c 'Added order ' authority-letsencrypt/pebble.log) $(grep -c 'Added order ' authority-zerossl/pebble.log)\n"
+
+
+@pytest.fixture(scope="module")
+def machine(tmp_path_factory):
+    """The lines that install a machine which publishes. Pebble is built here, because the shell reaches no module proxy."""
+    built = [program(name, tmp_path_factory.mktemp("go")) for name in ("pebble", "pebble-challtestsrv")]
+    world = WORLD % " ".join([sys.executable, f"{E2E}/manual_authorities.py", *built])
+    return MACHINE + OTHER_MACHINE + world + LOOKS + file_of("publishing.md", "/etc/nomad.d/publish.hcl") + "sudo nomad-lite install > install.log\n"
+
+
+def publishing(job, *hosts):
+    """The lines that run the site of publishing.md under these names."""
+    text = block_of("publishing.md", "# web.nomad.hcl").replace('job "web"', f'job "{job}"').replace("www.example.org", '", "'.join(hosts))
+    return writing(f"{job}.nomad.hcl", text) + f"nomad-lite job run -detach {job}.nomad.hcl > /dev/null\n"
+
+
+def visits(said):
+    """By their labels: the names in the certificates, and their keys."""
+    found = re.findall(r"^visited (\S+) (\S+) (\w{64}) -$", said, re.M)
+    return {label: name for label, name, _ in found}, {label: key for label, _, key in found}
+
+
+def test_certificates_are_ordered_and_renewed(machine):
+    said = run_page(
+        f"{ROOT}/docs/certificates.md",
+        before=machine + publishing("web", "www.example.org", "revoked.example.org", "kept.example.org"),
+        # After `renew -due` the leader does not ask the authority for hours, so that only the page's command can learn of the revocation.
+        meanwhile=[("nomad-lite operator publishing apply", """
+for name in www revoked kept; do visit $name $name.example.org letsencrypt; settled $name.example.org; done
+nomad-lite operator publishing renew -due
+curl --silent --show-error --fail --data-binary @revoked.pem https://10.1.0.5/
+""")],
+        after="""
+for name in www revoked; do
+  while certificate $name.example.org | cmp -s - $name.pem; do sleep 0.1; done
+  settled $name.example.org
+done
+for name in www revoked kept; do visit $name-later $name.example.org letsencrypt; done
+nomad-lite operator publishing status
+nomad-lite var list -out json
+""" + ORDERS,
+    )
+    names, keys = visits(said)
+    assert names == {name + when: f"{name}.example.org" for name in ("www", "revoked", "kept") for when in ("", "-later")}, said
+    assert [name for name in ("www", "revoked", "kept") if keys[name] != keys[name + "-later"]] == ["www", "revoked"], said
+    for wanted in (
+        r"get one below apps\.example\.org\nCertificates for published names are ordered from letsencrypt\n",
+        r"\nNo certificate is due\n",
+        r"renew www\.example\.org\nwww\.example\.org is being ordered from letsencrypt\n",
+        r"\+ nomad-lite operator publishing renew -due\nrevoked\.example\.org is being ordered from letsencrypt\n",
+        r"\nwww\.example\.org +valid +letsencrypt ",
+        r"\norders 5 0\n",
+    ):
+        assert re.search(wanted, said), f"{wanted}\n{said}"
+    with open(f"{ROOT}/docs/certificates.md", encoding="utf-8") as page:
+        paths = re.findall(r"`((?:nomad|certificates)/[\w/]+)`", page.read().split("## Where it is kept")[1])
+    assert len(paths) == 5 and [path for path in paths if f'"Path": "{path}"' not in said] == [], said
+
+
+def test_a_wildcard_and_a_second_authority(machine):
+    said = run_page(
+        f"{ROOT}/docs/certificate-authorities.md",
+        before=machine + "mount -t tmpfs none /usr/local/bin\ncp dns-record /usr/local/bin\n" + publishing("apps", "a.apps.example.org", "b.apps.example.org"),
+        meanwhile=[("nomad-lite operator publishing apply wildcard.hcl", """
+for name in a b; do visit $name $name.apps.example.org letsencrypt; done
+until grep -q cleanup authority-letsencrypt/dns-record.calls; do sleep 0.1; done
+cat authority-letsencrypt/dns-record.calls
+""" + ORDERS)],
+        after=publishing("web", "www.example.org", "refused.example.org") + """
+visit www www.example.org letsencrypt
+visit refused refused.example.org zerossl
+settled refused.example.org
+nomad-lite operator publishing status
+""",
+    )
+    names, keys = visits(said)
+    assert names == {"a": "*.apps.example.org", "b": "*.apps.example.org", "www": "www.example.org", "refused": "refused.example.org"}, said
+    assert keys["a"] == keys["b"], said
+    # As the page says, a call may come twice.
+    calls = list(dict.fromkeys(re.findall(r"^/usr/local/bin/dns-record .*", said, re.M)))
+    value = calls[0].split()[-1]
+    assert calls == block_of("certificate-authorities.md", "/usr/local/bin/dns-record").replace("VALUE", value).splitlines(), said
+    for wanted in (r"\norders 1 0\n", r"are ordered from letsencrypt, then zerossl\n", r"\nrefused\.example\.org +valid +zerossl "):
+        assert re.search(wanted, said), f"{wanted}\n{said}"
