@@ -21,6 +21,9 @@ from pathlib import Path
 
 from check_package import ROOT, run, until
 
+sys.path.insert(0, str(ROOT / "tests" / "e2e"))
+from manual_pages import block_of  # noqa: E402  # it is found from here on
+
 AGENT = """data_dir = "%s"
 server {
   enabled          = true
@@ -49,9 +52,18 @@ ENTER = """mount --rbind "$0" "$0"; cd "$0"; mkdir -p proc sys dev tmp run old
 mount -t proc proc proc; mount --rbind /sys sys; mount --rbind /dev dev; pivot_root . old; exec "$@" """
 
 
+def check_download(folder):
+    """The manual's commands, on copies of the files that it tells its reader to take."""
+    program = "nomad-lite-linux-" + run("dpkg", "--print-architecture").strip()
+    commands = block_of("installing.md", "ssh-keygen ").replace("nomad-lite-linux-amd64", program)
+    with tempfile.TemporaryDirectory(prefix="nomad-lite-download.") as place:
+        for name in (program, "SHA256SUMS", "SHA256SUMS.sig", "release-key.pub"):
+            shutil.copyfile(folder / name, Path(place, name))
+        subprocess.run(["sh", "-ec", commands + "./nomad-lite version"], cwd=place, check=True)
+
+
 def check_files(folder):
-    with open(folder / "SHA256SUMS", "rb") as sums:
-        subprocess.run("ssh-keygen -Y verify -f release-key.pub -I nomad-lite -n file -s SHA256SUMS.sig", shell=True, cwd=folder, stdin=sums, check=True)
+    check_download(folder)
     subprocess.run(["sha256sum", "--check", "--quiet", "SHA256SUMS"], cwd=folder, check=True)
     for name, processor in (("amd64", "x86_64"), ("arm64", "aarch64")):
         if not (folder / f"nomad-lite-linux-{name}").exists():

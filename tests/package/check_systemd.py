@@ -15,8 +15,9 @@ from pathlib import Path
 import container
 from check_package import ROOT, SYSTEM, make_system, run
 
-sys.path.insert(0, str(ROOT / "tools"))
+sys.path[:0] = [str(ROOT / "tools"), str(ROOT / "tests" / "e2e")]
 import virtual_machine  # noqa: E402  # it is found from here on
+from manual_pages import block_of  # noqa: E402
 
 BOOTABLE = Path(virtual_machine.WORK) / "systemd"
 # What a usual installation of Debian 12 has beyond the bare one.
@@ -86,7 +87,7 @@ wait_for answers
 [ "$(servers)" = "$mine" ] || { echo "the tasks ended with the agent"; exit 1; }
 [ "$(systemctl show -P LogRateLimitIntervalUSec nomad-lite)" = 0 ]
 if journalctl -b --no-pager | grep -E 'nomad(-lite)?\.service: .*(nknown|invalid|cycle|dropped|deprecated|left-over)'; then exit 1; fi
-cp /usr/bin/nomad-lite download
+cp /usr/bin/nomad-lite nomad-lite
 set -x
 sudo apt remove nomad-lite
 { set +x; } 2> /dev/null
@@ -96,7 +97,7 @@ sudo apt remove nomad-lite
 [ "$(systemctl show -P ActiveState nomad-lite)" = inactive ]
 # The downloaded file in the package's place.
 set -x
-sudo ./download install
+%(install)s
 systemctl restart nomad
 { set +x; } 2> /dev/null
 wait_for answers
@@ -182,8 +183,10 @@ def make_root(package):
     job = re.search(r"^# web.nomad.hcl\n.*?^}\n", (ROOT / "docs/first-day.md").read_text(), re.M | re.S)[0]
     (tree / "root/web.nomad.hcl").write_text(job)
     check = tree / "root/check"
-    following = commands("docs/installing.md", "nomad-lite node status", "sudo systemctl reload") + "\njournalctl -u nomad-lite -n 3 --no-pager"
-    check.write_text(CHECK % {"following": following})
+    # Nobody is there to end a journal that is followed.
+    following = block_of("installing.md", "nomad-lite node status").replace(" -f ", " -n 3 --no-pager ")
+    assert "--no-pager" in following
+    check.write_text(CHECK % {"following": following, "install": block_of("installing.md", "sudo ./nomad-lite install")})
     (tree / "root/readme").write_text(README % {"readme": commands("README.md", "cp nomad-lite-linux", "nomad-lite deploy")})
     check.chmod(0o755)
     (tree / "etc/systemd/system/check.service").write_text(UNIT)
