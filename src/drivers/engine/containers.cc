@@ -117,6 +117,11 @@ void Containers::remove(const std::string& container) {
             std::this_thread::sleep_for(kRemovalLook);
             const auto left = engine_.call("GET", path + "/json", {}, policy_.short_call_timeout);
             gone = !left && left.error().code == ErrorCode::NotFound;
+            // An engine that has ended finishes nothing, and a stopping agent waits for this.
+            if (!left && left.error().code == ErrorCode::Unavailable &&
+                !engine_.call("GET", "/_ping", {}, policy_.short_call_timeout)) {
+                break;
+            }
         }
     }
     if (!gone) {
