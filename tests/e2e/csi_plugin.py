@@ -24,6 +24,7 @@ parser.add_argument("--data", type=Path)
 parser.add_argument("--node")
 parser.add_argument("--folder", default="", help="TYPE/PLUGIN, for a plugin that sees the node's files")
 parser.add_argument("--no-attach", action="store_true")
+parser.add_argument("--mode", default="0777", help="of a new volume without the parameter mountPermissions")
 ARGS = parser.parse_args()
 sys.path.insert(0, str(ARGS.data))
 import csi_pb2 as csi  # noqa: E402
@@ -71,7 +72,7 @@ def create(request):
     folder = ARGS.data / "volumes" / f"vol-{request.name}"
     (folder / "on").mkdir(parents=True, exist_ok=True)
     (folder / "files").mkdir(exist_ok=True)
-    (folder / "files").chmod(0o777)
+    (folder / "files").chmod(int(request.parameters.get("mountPermissions", ARGS.mode), 8))
     return {"volume": {"volume_id": folder.name, "capacity_bytes": request.capacity_range.required_bytes,
                        "accessible_topology": request.accessibility_requirements.requisite}}
 

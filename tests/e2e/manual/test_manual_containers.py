@@ -19,22 +19,25 @@ if [ ! -s "$PGDATA/PG_VERSION" ]; then
 fi
 exec postgres -h '*' -k /tmp
 """
-# Two images of this machine's programs: `base:1` is busybox, and `postgres:17` has Debian's PostgreSQL.
-DOCKER = writing("entry", POSTGRES) + """mount -t tmpfs none /run
+# A dockerd, and the folder `image` with busybox, of which images are made.
+DOCKERD = """mount -t tmpfs none /run
 unset DOCKER_HOST
 # A question to the machine's resolvers fails at once, not after their timeouts.
 for resolver in $(awk '/^nameserver/ { print $2 }' /etc/resolv.conf); do ip route replace unreachable $resolver; done
 dockerd --storage-driver vfs > docker.log 2>&1 &
 dockerd=$!
 PS4='+ $SECONDS s: '
-trap 'docker ps -q | xargs -r docker rm -f > /dev/null; kill $(jobs -p) 2> /dev/null || true; wait' EXIT
+# The agent ends before its engine, as under systemd: else it may wait for a removal that nobody finishes.
+trap 'kill $agent && wait $agent || true; docker ps -q | xargs -r docker rm -f > /dev/null; kill $(jobs -p) 2> /dev/null || true; wait' EXIT
 mkdir -p image/{bin,etc,www}
 mkdir -m 1777 image/tmp
 cp "$(command -v busybox)" image/bin
 for tool in sh httpd wget sleep; do ln -s busybox image/bin/$tool; done
 echo 'nobody:x:65534:65534::/:/bin/sh' > image/etc/passwd
 until docker version > /dev/null 2>&1; do kill -0 $dockerd; sleep 0.1; done
-tar -C image -c . | docker import - base:1
+"""
+# Two images of this machine's programs: `base:1` is busybox, and `postgres:17` has Debian's PostgreSQL.
+DOCKER = DOCKERD + writing("entry", POSTGRES) + """tar -C image -c . | docker import - base:1
 programs=$(ls -d /usr/lib/postgresql/*/bin | tail -1)
 install entry image/bin
 cp -rL --parents $programs/{postgres,initdb} ${programs%bin}lib/{plpgsql,dict_snowball}.so /usr/share/postgresql/*/{*.*,tsearch_data,timezonesets,extension/plpgsql*} \\

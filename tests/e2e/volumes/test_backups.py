@@ -88,7 +88,7 @@ def run_database_with_backups(agent, folder):
     """Rows that were acknowledged before the last scheduled backup began."""
     specification = re.sub(r"before .*", 'before = "kill -STOP $(cat /tmp/pid)"\n  after = "kill -CONT $(cat /tmp/pid)"', of_the_page("plugin_id"))
     # Every third second is a night.
-    specification = specification.replace("0 3 * * *", "*/3 * * * * * *") + f'parameters {{\n  uid = "{NOBODY}"\n  mode = "0750"\n}}\n'
+    specification = specification.replace("0 3 * * *", "*/3 * * * * * *").replace("parameters {", 'parameters {\n  mode = "0750"')
     (folder / "db.volume.hcl").write_text(specification, encoding="utf-8")
     (folder / "db.nomad.hcl").write_text(DATABASE, encoding="utf-8")
     shell(agent, of_the_page("store key > backup.key"), folder)

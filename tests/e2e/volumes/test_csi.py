@@ -54,7 +54,7 @@ def test_the_page_of_the_manual(site, tmp_path):
     agent, api, storage = site
     with open(os.path.join(ROOT, "docs", "csi-volumes.md"), encoding="utf-8") as f:
         page = f.read()
-    files = dict(re.findall(r"```hcl\n# (\S+)\n(.*?)```", page, re.S))
+    files = dict(re.findall(r"```hcl\n# ([\w.]+)\n(.*?)```", page, re.S))
     for name, text in files.items():
         # The page's plugin and database are images, which no test can fetch.
         (tmp_path / name).write_text(text.replace('plugin_id = "nfs"', 'plugin_id = "disks"'))
