@@ -32,11 +32,8 @@ set_tests_properties(e2e/prometheus PROPERTIES PROCESSORS 2 TIMEOUT 1800 COST 10
 # Long, because they wait for what users would wait for: deadlines, delays, schedules. They begin early.
 set_tests_properties(e2e/job_lives e2e/steps_cases e2e/job_operators e2e/multiregion e2e/manual PROPERTIES COST 500)
 
-# These look at the whole machine: its control groups, mounts, rules of the firewall, processes left behind.
-foreach(file IN LISTS e2e)
-  get_filename_component(name ${file} NAME_WE)
-  if(name MATCHES "test_(driver_.*|deploy_docker|crash|node|faults|example_cluster|compose|dns)")
-    string(REPLACE "test_" "" name ${name})
-    set_tests_properties(e2e/${name} PROPERTIES RUN_SERIAL TRUE)
-  endif()
+# These change what the machine has only once (rules of the firewall, bridges, device files), so one of them runs at a time, beside other tests.
+# One after the other they take half of the suite's time, so they begin first.
+foreach(name compose deploy_docker dns driver_containerd driver_csi driver_docker driver_examples driver_exec driver_network isolation node_reboot)
+  set_tests_properties(e2e/${name} PROPERTIES RESOURCE_LOCK machine COST 1500)
 endforeach()
