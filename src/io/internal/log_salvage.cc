@@ -1,0 +1,293 @@
+// What LogDatabase does with a damaged log: what is whole goes into a new one, which takes its
+// place.
+
+#include "io/files.h"
+#include "io/internal/log_database.h"
+#include "io/internal/log_layout.h"
+#include "io/log.h"
+
+#include <algorithm>
+#include <cstdio>
+#include <utility>
+
+namespace nl::io {
+namespace {
+
+using log_layout::get_struct;
+using log_layout::HardState;
+using log_layout::kBaseKey;
+using log_layout::kHardStateKey;
+using log_layout::link_key;
+using log_layout::make_options;
+using log_layout::to_error;
+using log_layout::unseal;
+using log_layout::vote_lost;
+
+constexpr std::size_t kSalvageBatchBytes = 1024 * 1024;
+constexpr int kSetAsideMax = 1'000;
+
+/// The write-ahead log after the last whole batch: does a later batch stand behind what cannot be
+/// read? Then acknowledged writes are damaged. If not, it is a write that was cut off by a crash
+/// and was never acknowledged. Looks for the keys of the links that would follow.
+bool has_later_batch(const std::string& directory, std::uint64_t last_sequence) {
+    constexpr std::uint64_t kFollowersTried = 64;
+    const auto names = list_directory(directory);
+    if (!names) {
+        return true;
+    }
+    for (const std::string& name : *names) {
+        if (!name.ends_with(".log")) {
+            continue;
+        }
+        const auto content = read_file(directory + "/" + name);
+        if (!content) {
+            return true;
+        }
+        // last + 1 is the batch that cannot be read; a key may be split by RocksDB's blocks, so
+        // several are tried.
+        for (std::uint64_t i = 2; i < 2 + kFollowersTried; ++i) {
+            if (content->contains(link_key(last_sequence + i))) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
+/// The newest link and the newest term and vote, from wherever they can be read.
+struct Newest {
+    std::optional<LogLink> link;
+    std::optional<HardState> hard;
+
+    void take(BytesView key, BytesView value) {
+        const auto content = unseal(key, value);
+        if (!content) {
+            return;
+        }
+        if (key == kHardStateKey) {
+            codec::Reader r(*content);
+            HardState found;
+            found.sequence = r.varint();
+            if (!r.failed() && (!hard || found.sequence > hard->sequence)) {
+                found.bytes = content->substr(content->size() - r.left());
+                hard = std::move(found);
+            }
+        } else if (const auto found = decode<LogLink>(*content)) {
+            if (!link || found->sequence > link->sequence) {
+                link = *found;
+            }
+        }
+    }
+};
+
+// RocksDB's reader gives up the rest of a block behind a record that fails its checksum. What our
+// own values hold is sealed by itself, so the block's records are walked by their lengths alone,
+// put together, and searched for them. Format: RocksDB's wiki, "Write Ahead Log File Format".
+void search_wal(BytesView file, Newest& newest) {
+    constexpr std::size_t kBlock = 32'768;
+    constexpr std::size_t kHeader = 7;
+    constexpr char kValueTag = 1;
+    Bytes payload;
+    for (; !file.empty(); file.remove_prefix(std::min(kBlock, file.size()))) {
+        BytesView block = file.substr(0, kBlock);
+        while (block.size() > kHeader) {
+            const auto length = static_cast<std::size_t>(
+                static_cast<unsigned char>(block[4]) | static_cast<unsigned char>(block[5]) << 8
+            );
+            if (length > block.size() - kHeader || block[6] < 1 || block[6] > 4) {
+                break;
+            }
+            payload += block.substr(kHeader, length);
+            block.remove_prefix(kHeader + length);
+        }
+    }
+    const BytesView all = payload;
+    for (std::size_t at = 0; at + 1 < all.size(); ++at) {
+        if (all[at] != kValueTag) {
+            continue;
+        }
+        const auto key_size = static_cast<std::size_t>(static_cast<unsigned char>(all[at + 1]));
+        const BytesView key = all.substr(at + 2, key_size);
+        const bool ours = key.size() == key_size &&
+                          ((key_size == 9 && key.front() == 'b') || key == kHardStateKey);
+        if (!ours) {
+            continue;
+        }
+        codec::Reader r(all.substr(at + 2 + key_size));
+        const BytesView value = r.sized();
+        if (!r.failed()) {
+            newest.take(key, value);
+        }
+    }
+}
+
+/// Under which a damaged directory is kept.
+std::string name_aside(const std::string& directory) {
+    std::string aside;
+    for (int i = 1; i <= kSetAsideMax; ++i) {
+        aside = fmt::format("{}.damaged-{}", directory, i);
+        if (!exists(aside)) {
+            break;
+        }
+    }
+    return aside;
+}
+
+}  // namespace
+
+std::optional<LogDatabase::Behind> LogDatabase::look_behind_damage(
+    const std::string& directory, rocksdb::Env* env
+) {
+    Newest newest;
+    rocksdb::DB* raw = nullptr;
+    auto options = make_options(rocksdb::WALRecoveryMode::kSkipAnyCorruptedRecords, env);
+    options.create_if_missing = false;
+    options.track_and_verify_wals_in_manifest = false;
+    options.paranoid_checks = false;
+    if (rocksdb::DB::OpenForReadOnly(options, directory, &raw).ok()) {
+        const std::unique_ptr<rocksdb::DB> db(raw);
+        const std::unique_ptr<rocksdb::Iterator> it(db->NewIterator({}));
+        for (it->Seek(link_key(0)); it->Valid() && it->key().starts_with("b"); it->Next()) {
+            newest.take(
+                BytesView(it->key().data(), it->key().size()),
+                BytesView(it->value().data(), it->value().size())
+            );
+        }
+        std::string hard;
+        if (db->Get({}, kHardStateKey, &hard).ok()) {
+            newest.take(kHardStateKey, hard);
+        }
+    }
+    const auto names = list_directory(directory);
+    for (const std::string& name : names ? *names : std::vector<std::string>()) {
+        if (!name.ends_with(".log")) {
+            continue;
+        }
+        const auto content = read_file(directory + "/" + name);
+        if (!content) {
+            return std::nullopt;
+        }
+        search_wal(*content, newest);
+    }
+    if (!newest.link) {
+        return std::nullopt;
+    }
+    Behind behind{.last = newest.link->last, .hard_state = {}};
+    if (newest.link->hard_state_sequence == 0) {
+        return behind;
+    }
+    if (!newest.hard || newest.hard->sequence != newest.link->hard_state_sequence) {
+        // A vote may be lost with it.
+        return std::nullopt;
+    }
+    behind.hard_state = newest.hard->bytes;
+    return behind;
+}
+
+Result<void> LogDatabase::copy_whole(LogDatabase* old, const env::Recovered& whole) {
+    for (Index next = whole.first; next <= whole.last;) {
+        NL_TRY(const auto records, old->read(next, whole.last, kSalvageBatchBytes));
+        next = records.back().index.next();
+        Batch copy(*this);
+        copy.put_records(records);
+        NL_TRY_VOID(copy.commit());
+    }
+    if (whole.hard_state) {
+        Batch hard(*this);
+        hard.put_hard_state(*whole.hard_state);
+        NL_TRY_VOID(hard.commit());
+    }
+    return {};
+}
+
+Result<std::unique_ptr<LogDatabase>> LogDatabase::salvage(
+    const std::string& directory,
+    const Error& reason,
+    End end,
+    env::Recovered& recovered,
+    rocksdb::Env* env
+) {
+    const std::string aside = name_aside(directory);
+    const auto behind = look_behind_damage(directory, env);
+    if (!behind && end == End::Lost) {
+        return vote_lost(directory, reason.message);
+    }
+    if (std::rename(directory.c_str(), aside.c_str()) != 0) {
+        return fail(
+            ErrorCode::Corruption,
+            "{}; and the directory cannot be set aside as \"{}\"",
+            reason.message,
+            aside
+        );
+    }
+
+    // Everything up to the damage, in the order of writing: a prefix of what was acknowledged.
+    env::Recovered whole;
+    Index lost_through{0};
+    bool is_torn_tail = false;
+    rocksdb::DB* raw = nullptr;
+    auto options = make_options(rocksdb::WALRecoveryMode::kPointInTimeRecovery, env);
+    options.create_if_missing = false;
+    options.track_and_verify_wals_in_manifest = false;
+    options.paranoid_checks = false;
+    std::unique_ptr<LogDatabase> old;
+    if (rocksdb::DB::OpenForReadOnly(options, aside, &raw).ok()) {
+        old.reset(new LogDatabase(std::unique_ptr<rocksdb::DB>(raw)));
+        const auto scanned = old->scan(whole);
+        lost_through = old->link_.last;
+        is_torn_tail = end == End::MayBeTorn && scanned.has_value() &&
+                       !has_later_batch(aside, old->link_.sequence);
+    }
+    whole.fresh = false;
+
+    rocksdb::DB* fresh = nullptr;
+    const rocksdb::Status made = rocksdb::DB::Open(
+        make_options(rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords, env),
+        directory,
+        &fresh
+    );
+    if (!made.ok()) {
+        return std::unexpected(to_error(made, fmt::format("make a log in \"{}\"", directory)));
+    }
+    std::unique_ptr<LogDatabase> database(new LogDatabase(std::unique_ptr<rocksdb::DB>(fresh)));
+    NL_TRY_VOID(database->put_format());
+    Batch begin(*database);
+    const Index base(whole.first.value - 1);
+    Term base_term;
+    if (old) {
+        base_term = get_struct<LogBase>(*old->db_, kBaseKey).value_or(LogBase{}).term;
+    }
+    begin.reset(base, base_term);
+    if (!is_torn_tail) {
+        // How far the log went, and the newest term and vote, stand behind the damage.
+        if (!behind) {
+            return vote_lost(aside, reason.message);
+        }
+        lost_through = std::max(lost_through, behind->last);
+        if (behind->hard_state) {
+            whole.hard_state = behind->hard_state;
+        }
+        const LogDamage damage{
+            whole.last.next(),
+            std::max(lost_through, whole.last.next()),
+            fmt::format("{} (kept as \"{}\")", reason.message, aside)
+        };
+        begin.put_damage({{damage}});
+        whole.damaged.push_back({damage.first, damage.last, damage.reason});
+    }
+    NL_TRY_VOID(begin.commit());
+    NL_TRY_VOID(database->copy_whole(old.get(), whole));
+    log_warn(
+        "log",
+        "{}: {}; entries {} to {} are whole, the old directory is \"{}\"",
+        is_torn_tail ? "a write cut off by a crash was dropped" : "the log is damaged",
+        reason.message,
+        whole.first,
+        whole.last,
+        aside
+    );
+    recovered = std::move(whole);
+    return database;
+}
+
+}  // namespace nl::io
