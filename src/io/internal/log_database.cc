@@ -335,9 +335,22 @@ Result<void> LogDatabase::put_format() {
     return {};
 }
 
+Result<std::unique_ptr<LogDatabase>> LogDatabase::open_unchecked(
+    const std::string& directory, rocksdb::Env* env
+) {
+    rocksdb::DB* raw = nullptr;
+    const auto options = make_options(rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords, env);
+    const rocksdb::Status status = rocksdb::DB::Open(options, directory, &raw);
+    if (!status.ok()) {
+        return std::unexpected(to_error(status, fmt::format("open the log in \"{}\"", directory)));
+    }
+    return std::unique_ptr<LogDatabase>(new LogDatabase(std::unique_ptr<rocksdb::DB>(raw)));
+}
+
 Result<std::unique_ptr<LogDatabase>> LogDatabase::open(
     const std::string& directory, env::Recovered& recovered, rocksdb::Env* env
 ) {
+    NL_TRY_VOID(finish_salvage(directory));
     NL_TRY_VOID(make_directories(directory));
     NL_TRY(const auto names, list_directory(directory));
     const auto has_content = [](const std::string& name) {
@@ -348,18 +361,11 @@ Result<std::unique_ptr<LogDatabase>> LogDatabase::open(
     if (!exists(directory + "/CURRENT") && std::ranges::any_of(names, has_content)) {
         return vote_lost(directory, "it has lost its file CURRENT");
     }
-    rocksdb::DB* raw = nullptr;
-    const auto options = make_options(rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords, env);
-    const rocksdb::Status status = rocksdb::DB::Open(options, directory, &raw);
-    std::unique_ptr<rocksdb::DB> db(raw);
-    if (!status.ok()) {
-        const Error error = to_error(status, fmt::format("open the log in \"{}\"", directory));
-        if (error.code == ErrorCode::Corruption) {
-            return salvage(directory, error, End::MayBeTorn, recovered, env);
-        }
-        return std::unexpected(error);
+    auto opened = open_unchecked(directory, env);
+    if (!opened && opened.error().code == ErrorCode::Corruption) {
+        return salvage(directory, opened.error(), End::MayBeTorn, recovered, env);
     }
-    std::unique_ptr<LogDatabase> database(new LogDatabase(std::move(db)));
+    NL_TRY(auto database, std::move(opened));
 
     std::string format;
     const rocksdb::Status read = database->db_->Get({}, kFormatKey, &format);

@@ -96,9 +96,15 @@ public:
 private:
     explicit LogDatabase(std::unique_ptr<rocksdb::DB> db) : db_(std::move(db)) {}
 
+    static Result<std::unique_ptr<LogDatabase>> open_unchecked(
+        const std::string& directory, rocksdb::Env* env
+    );
     /// Fills `recovered` from what is whole; an error says where it ceases to be.
     Result<void> scan(env::Recovered& recovered);
     Result<void> scan_links(const LogBase& base);
+    Result<void> put_format();
+
+    // log_salvage.cc
     /// Whether what cannot be read may be a write that a crash cut off.
     enum class End { MayBeTorn, Lost };
     static Result<std::unique_ptr<LogDatabase>> salvage(
@@ -109,7 +115,11 @@ private:
         rocksdb::Env* env
     );
     /// What a salvage found whole in `old`, which is null only if that is nothing.
-    Result<void> copy_whole(LogDatabase* old, const env::Recovered& whole);
+    Result<void> copy_whole(
+        LogDatabase* old, const env::Recovered& whole, const LogDamages& damages
+    );
+    /// Puts a salvaged log in the place of the damaged one, if that has been set aside.
+    static Result<void> finish_salvage(const std::string& directory);
     /// What can still be read behind damage in the middle: how far the log went, term and vote.
     struct Behind {
         Index last;
@@ -118,7 +128,6 @@ private:
     static std::optional<Behind> look_behind_damage(
         const std::string& directory, rocksdb::Env* env
     );
-    Result<void> put_format();
 
     std::unique_ptr<rocksdb::DB> db_;
     LogLink link_;

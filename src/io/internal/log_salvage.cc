@@ -7,7 +7,7 @@
 #include "io/log.h"
 
 #include <algorithm>
-#include <cstdio>
+#include <filesystem>
 #include <utility>
 
 namespace nl::io {
@@ -16,15 +16,18 @@ namespace {
 using log_layout::get_struct;
 using log_layout::HardState;
 using log_layout::kBaseKey;
+using log_layout::kDamageKey;
 using log_layout::kHardStateKey;
 using log_layout::link_key;
 using log_layout::make_options;
-using log_layout::to_error;
 using log_layout::unseal;
 using log_layout::vote_lost;
 
 constexpr std::size_t kSalvageBatchBytes = 1024 * 1024;
 constexpr int kSetAsideMax = 1'000;
+/// Behind the directory's name: the new log while it is written, and once it is whole.
+constexpr const char* kSalvaging = ".salvaging";
+constexpr const char* kSalvaged = ".salvaged";
 
 /// The write-ahead log after the last whole batch: does a later batch stand behind what cannot be
 /// read? Then acknowledged writes are damaged. If not, it is a write that was cut off by a crash
@@ -133,6 +136,23 @@ std::string name_aside(const std::string& directory) {
     return aside;
 }
 
+/// What cannot be removed makes the next step fail, which says why.
+void remove_tree(const std::string& path) {
+    std::error_code ignored;
+    std::filesystem::remove_all(path, ignored);
+}
+
+Result<void> rename_durably(const std::string& from, const std::string& to) {
+    std::error_code error;
+    std::filesystem::rename(from, to, error);
+    if (error) {
+        return fail(
+            ErrorCode::Unavailable, "cannot rename \"{}\" to \"{}\": {}", from, to, error.message()
+        );
+    }
+    return sync_directory(to + "/..");
+}
+
 }  // namespace
 
 std::optional<LogDatabase::Behind> LogDatabase::look_behind_damage(
@@ -184,7 +204,21 @@ std::optional<LogDatabase::Behind> LogDatabase::look_behind_damage(
     return behind;
 }
 
-Result<void> LogDatabase::copy_whole(LogDatabase* old, const env::Recovered& whole) {
+Result<void> LogDatabase::copy_whole(
+    LogDatabase* old, const env::Recovered& whole, const LogDamages& damages
+) {
+    NL_TRY_VOID(put_format());
+    const LogBase base =
+        old != nullptr ? get_struct<LogBase>(*old->db_, kBaseKey).value_or(LogBase{}) : LogBase{};
+    Batch begin(*this);
+    begin.reset(Index(whole.first.value - 1), base.term);
+    if (!damages.ranges.empty()) {
+        begin.put_damage(damages);
+    }
+    if (whole.hard_state) {
+        begin.put_hard_state(*whole.hard_state);
+    }
+    NL_TRY_VOID(begin.commit());
     for (Index next = whole.first; next <= whole.last;) {
         NL_TRY(const auto records, old->read(next, whole.last, kSalvageBatchBytes));
         next = records.back().index.next();
@@ -192,12 +226,12 @@ Result<void> LogDatabase::copy_whole(LogDatabase* old, const env::Recovered& who
         copy.put_records(records);
         NL_TRY_VOID(copy.commit());
     }
-    if (whole.hard_state) {
-        Batch hard(*this);
-        hard.put_hard_state(*whole.hard_state);
-        NL_TRY_VOID(hard.commit());
-    }
     return {};
+}
+
+Result<void> LogDatabase::finish_salvage(const std::string& directory) {
+    const bool is_due = exists(directory + kSalvaged) && !exists(directory + "/CURRENT");
+    return is_due ? rename_durably(directory + kSalvaged, directory) : Result<void>();
 }
 
 Result<std::unique_ptr<LogDatabase>> LogDatabase::salvage(
@@ -207,22 +241,9 @@ Result<std::unique_ptr<LogDatabase>> LogDatabase::salvage(
     env::Recovered& recovered,
     rocksdb::Env* env
 ) {
-    const std::string aside = name_aside(directory);
-    const auto behind = look_behind_damage(directory, env);
-    if (!behind && end == End::Lost) {
-        return vote_lost(directory, reason.message);
-    }
-    if (std::rename(directory.c_str(), aside.c_str()) != 0) {
-        return fail(
-            ErrorCode::Corruption,
-            "{}; and the directory cannot be set aside as \"{}\"",
-            reason.message,
-            aside
-        );
-    }
-
     // Everything up to the damage, in the order of writing: a prefix of what was acknowledged.
     env::Recovered whole;
+    LogDamages damages;
     Index lost_through{0};
     bool is_torn_tail = false;
     rocksdb::DB* raw = nullptr;
@@ -231,52 +252,49 @@ Result<std::unique_ptr<LogDatabase>> LogDatabase::salvage(
     options.track_and_verify_wals_in_manifest = false;
     options.paranoid_checks = false;
     std::unique_ptr<LogDatabase> old;
-    if (rocksdb::DB::OpenForReadOnly(options, aside, &raw).ok()) {
+    if (rocksdb::DB::OpenForReadOnly(options, directory, &raw).ok()) {
         old.reset(new LogDatabase(std::unique_ptr<rocksdb::DB>(raw)));
         const auto scanned = old->scan(whole);
         lost_through = old->link_.last;
         is_torn_tail = end == End::MayBeTorn && scanned.has_value() &&
-                       !has_later_batch(aside, old->link_.sequence);
+                       !has_later_batch(directory, old->link_.sequence);
+        // Those of an earlier salvage that have not been made good.
+        damages = get_struct<LogDamages>(*old->db_, kDamageKey).value_or(LogDamages{});
     }
-    whole.fresh = false;
-
-    rocksdb::DB* fresh = nullptr;
-    const rocksdb::Status made = rocksdb::DB::Open(
-        make_options(rocksdb::WALRecoveryMode::kTolerateCorruptedTailRecords, env),
-        directory,
-        &fresh
-    );
-    if (!made.ok()) {
-        return std::unexpected(to_error(made, fmt::format("make a log in \"{}\"", directory)));
-    }
-    std::unique_ptr<LogDatabase> database(new LogDatabase(std::unique_ptr<rocksdb::DB>(fresh)));
-    NL_TRY_VOID(database->put_format());
-    Batch begin(*database);
-    const Index base(whole.first.value - 1);
-    Term base_term;
-    if (old) {
-        base_term = get_struct<LogBase>(*old->db_, kBaseKey).value_or(LogBase{}).term;
-    }
-    begin.reset(base, base_term);
+    const std::string aside = name_aside(directory);
     if (!is_torn_tail) {
         // How far the log went, and the newest term and vote, stand behind the damage.
+        const auto behind = look_behind_damage(directory, env);
         if (!behind) {
-            return vote_lost(aside, reason.message);
+            return vote_lost(directory, reason.message);
         }
-        lost_through = std::max(lost_through, behind->last);
         if (behind->hard_state) {
             whole.hard_state = behind->hard_state;
         }
-        const LogDamage damage{
-            whole.last.next(),
-            std::max(lost_through, whole.last.next()),
-            fmt::format("{} (kept as \"{}\")", reason.message, aside)
-        };
-        begin.put_damage({{damage}});
-        whole.damaged.push_back({damage.first, damage.last, damage.reason});
+        damages.ranges.push_back(
+            {whole.last.next(),
+             std::max({lost_through, behind->last, whole.last.next()}),
+             fmt::format("{} (kept as \"{}\")", reason.message, aside)}
+        );
     }
-    NL_TRY_VOID(begin.commit());
-    NL_TRY_VOID(database->copy_whole(old.get(), whole));
+
+    // The damaged log stays in its place until the new one is whole: half of a copy, left by a
+    // crash or a full disk, would pass for a log that never had the rest.
+    const std::string copy = directory + kSalvaging;
+    remove_tree(copy);
+    remove_tree(directory + kSalvaged);
+    const auto copied = [&]() -> Result<void> {
+        NL_TRY(const auto fresh, open_unchecked(copy, env));
+        return fresh->copy_whole(old.get(), whole, damages);
+    }();
+    old.reset();
+    if (!copied) {
+        remove_tree(copy);
+        return std::unexpected(copied.error());
+    }
+    NL_TRY_VOID(rename_durably(copy, directory + kSalvaged));
+    NL_TRY_VOID(rename_durably(directory, aside));
+    NL_TRY_VOID(finish_salvage(directory));
     log_warn(
         "log",
         "{}: {}; entries {} to {} are whole, the old directory is \"{}\"",
@@ -286,7 +304,8 @@ Result<std::unique_ptr<LogDatabase>> LogDatabase::salvage(
         whole.last,
         aside
     );
-    recovered = std::move(whole);
+    NL_TRY(auto database, open_unchecked(directory, env));
+    NL_TRY_VOID(database->scan(recovered));
     return database;
 }
 

@@ -2,6 +2,7 @@
 
 #include "base/rng.h"
 #include "io/files.h"
+#include "io/testing/faulty_env.h"
 #include "io/testing/temp_dir.h"
 
 #include <gmock/gmock.h>
@@ -425,6 +426,61 @@ TEST(RocksDbLogStore, DamageThatWasMadeGoodIsForgotten) {
     }
     Store store(path);
     EXPECT_TRUE(store.open().damaged.empty());
+}
+
+/// Fifty entries and a vote, of which entry 20 is damaged.
+void make_damaged_log(const std::string& path) {
+    {
+        Store store(path);
+        store.open();
+        store.hard_state("term 1, voted");
+        for (std::uint64_t i = 1; i <= 50; ++i) {
+            store.append(i, i, 1, 2'000);
+            store.settle();
+        }
+    }
+    flip(find_in_wal(path, "entry-20-1-"));
+}
+
+void expect_salvaged(const std::string& path) {
+    Store store(path);
+    const env::Recovered recovered = store.open();
+    EXPECT_EQ(recovered.hard_state, "term 1, voted");
+    ASSERT_EQ(recovered.last, Index(19));
+    ASSERT_EQ(recovered.damaged.size(), 1U);
+    EXPECT_EQ(recovered.damaged[0].last, Index(50));
+    store.expect_entries(1, 19, 1);
+}
+
+TEST(RocksDbLogStore, ASalvageThatRunsOutOfRoomLosesNothing) {
+    const TempDir dir;
+    const std::string damaged = dir.path() + "/damaged";
+    make_damaged_log(damaged);
+    bool had_room = false;
+    for (std::size_t room = 0; !had_room; room += 20'000) {
+        SCOPED_TRACE(room);
+        ASSERT_LT(room, 1'000'000U);
+        const std::string path = fmt::format("{}/log-{}", dir.path(), room);
+        std::filesystem::copy(damaged, path);
+        {
+            testing::FaultyEnv faulty;
+            faulty.set_full(true, room);
+            RocksDbLogStore store(
+                {.directory = path, .env = faulty.env()}, [](const std::vector<env::Completion>&) {}
+            );
+            had_room = store.recover().has_value();
+        }
+        expect_salvaged(path);
+    }
+}
+
+TEST(RocksDbLogStore, ASalvageThatEndedBetweenItsTwoRenamesIsFinished) {
+    const TempDir dir;
+    const std::string path = dir.path() + "/log";
+    make_damaged_log(path);
+    expect_salvaged(path);
+    std::filesystem::rename(path, path + ".salvaged");
+    expect_salvaged(path);
 }
 
 // Without its newest part nobody knows what this server voted for: it must not take part.
