@@ -5,6 +5,7 @@
 #include "io/clock.h"
 #include "io/log.h"
 #include "state/commands/records.h"
+#include "state/features.h"
 
 #include <algorithm>
 #include <charconv>
@@ -87,6 +88,22 @@ const state::ServerRow* find_row(const state::Snapshot& state, const std::string
     return nullptr;
 }
 
+/// Keeps a row that is on its way into the log from overwriting one that says "left". Rows that say
+/// so themselves expect nothing, since nobody says it twice.
+std::vector<Index> expected_of(
+    const state::Snapshot* made_of, const std::vector<state::ServerRow>& rows
+) {
+    std::vector<Index> out;
+    if (made_of != nullptr && state::commands_may_expect(*made_of) &&
+        std::ranges::any_of(rows, [](const auto& row) { return row.status != kServerLeft; })) {
+        for (const state::ServerRow& row : rows) {
+            const state::ServerRow* old = find_row(*made_of, row.name);
+            out.push_back(old == nullptr ? Index(0) : old->modify_index);
+        }
+    }
+    return out;
+}
+
 std::set<std::string> regions_in(const state::Snapshot& state, const std::string& own) {
     std::set<std::string> out;
     for (const state::ServerRow& row : state.servers()) {
@@ -162,7 +179,10 @@ RegionGreeting RegionExchange::greeting(const api::Context& context) const {
 // ---- what is told
 
 void RegionExchange::change(
-    std::vector<state::ServerRow> rows, std::vector<std::string> gone, const Done& done
+    std::vector<state::ServerRow> rows,
+    std::vector<std::string> gone,
+    const Done& done,
+    const state::Snapshot* made_of
 ) {
     if (rows.empty() && gone.empty()) {
         done({});
@@ -173,7 +193,8 @@ void RegionExchange::change(
         parts_.propose(state::make_command(command, io::wall_now()), done);
         return;
     }
-    const state::commands::ServerUpsert command{.rows = std::move(rows), .expected = {}};
+    state::commands::ServerUpsert command{.expected = expected_of(made_of, rows)};
+    command.rows = std::move(rows);
     parts_.propose(
         state::make_command(command, io::wall_now()),
         [this, gone = std::move(gone), done](Result<void> kept) {
@@ -213,14 +234,17 @@ void RegionExchange::learn(
     }
     std::erase_if(told, [&](const state::ServerRow& row) {
         const state::ServerRow* old = find_row(state, row.name);
-        return old != nullptr && is_same(*old, row);
+        // The greeting may have been on its way when the server ended and was sent away.
+        const bool has_just_left =
+            is_whole && old != nullptr && old->status == kServerLeft && !is_older(*old, kTimeout);
+        return has_just_left || (old != nullptr && is_same(*old, row));
     });
     if (!known.contains(region) && !told.empty()) {
         io::log_info(
             "server", "region {} can be reached through {}", region, told.front().rpc_address
         );
     }
-    change(std::move(told), std::move(gone), done);
+    change(std::move(told), std::move(gone), done, is_whole ? &state : nullptr);
 }
 
 void RegionExchange::learn_of_others(const std::vector<state::ServerRow>& told) {
@@ -468,7 +492,7 @@ void RegionExchange::judge_silent(const api::Context& context) {
     for (const std::string& region : silent) {
         io::log_warn("server", "region {} has not answered for {}", region, to_string(kSilentMax));
     }
-    change(std::move(failed), std::move(forgotten), [](const Result<void>&) {});
+    change(std::move(failed), std::move(forgotten), [](const Result<void>&) {}, &context.state);
 }
 
 }  // namespace nl::agent

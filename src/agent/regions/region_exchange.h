@@ -81,7 +81,7 @@ public:
     void start();
 
     /// Keeps what a region says of its own servers. Any thread; `done` once it is kept, or was
-    /// known. `is_whole`: servers that it does not name are no longer there.
+    /// known. `is_whole`: its leader's greeting; servers that it does not name are no longer there.
     void learn(
         const std::string& region,
         std::vector<state::ServerRow> told,
@@ -122,9 +122,13 @@ private:
     void answered(Call call, const std::string& address, const Result<Bytes>& answer);
     void learn_of_others(const std::vector<state::ServerRow>& told);
     void judge_silent(const api::Context& context);
-    /// Puts and removes rows, the first before the others; either may be none.
+    /// Puts and removes rows, the first before the others; either may be none. With `made_of`,
+    /// nothing changes if one of the rows has changed since that state: the next round looks again.
     void change(
-        std::vector<state::ServerRow> rows, std::vector<std::string> gone, const Done& done
+        std::vector<state::ServerRow> rows,
+        std::vector<std::string> gone,
+        const Done& done,
+        const state::Snapshot* made_of = nullptr
     );
 
     Parts parts_;

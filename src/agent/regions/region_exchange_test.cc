@@ -2,12 +2,15 @@
 #include "agent/regions/region_exchange.h"
 
 #include "io/clock.h"
+#include "state/commands/settings.h"
+#include "state/features.h"
 #include "state/store.h"
 
 #include <gtest/gtest.h>
 
 #include <future>
 #include <mutex>
+#include <optional>
 #include <thread>
 
 namespace nl::agent {
@@ -35,6 +38,8 @@ public:
             peer.address = fmt::format("10.0.{}.{}:4647", place, id);
             peers_.push_back(peer);
         }
+        const state::commands::ClusterMetaSet meta{.feature_level = state::kFeatureLevel};
+        EXPECT_TRUE(store_.apply(store_.index().next(), state::make_command(meta, {})).result);
         calls.regions[address()] = this;
         loop.start();
     }
@@ -89,6 +94,8 @@ public:
     RegionExchange exchange;
     /// Do not know the key for joining.
     std::set<std::string> strangers;
+    /// What this server sees while it has not yet applied the newest entries.
+    std::optional<state::Snapshot> behind;
 
 private:
     RegionExchange::Parts parts(const std::string& name, DirectCalls& calls) {
@@ -100,7 +107,7 @@ private:
             .context =
                 [this] {
                     api::Context out;
-                    out.state = snapshot();
+                    out.state = behind.value_or(snapshot());
                     out.cluster.self = out.cluster.leader = ServerId(1);
                     out.cluster.peers = peers_;
                     return out;
@@ -206,6 +213,30 @@ TEST(RegionExchange, WhoWasSentAwayIsForgottenWhereItHasFailed) {
     // It comes back by itself.
     east.learn(gone);
     EXPECT_EQ(east.paths.order(east.snapshot(), "gone", io::now()).size(), 1);
+}
+
+TEST(RegionExchange, AGreetingThatWasOnItsWayBringsNobodyBack) {
+    DirectCalls calls;
+    Region east("east", 1, calls);
+    Region west("west", 2, calls);
+    const Stopped stopped{{&east, &west}};
+    const RegionGreeting greeting{.region = "west", .servers = west.rows(), .leads = true};
+    ASSERT_TRUE(east.exchange.answer(greeting));
+    ASSERT_TRUE(east.exchange.send_away("1.west", [](const Result<void>&) {}));
+    ASSERT_TRUE(east.exchange.answer(greeting));
+    EXPECT_EQ(east.known(), (std::vector<std::string>{"1.west left", "2.west alive"}));
+}
+
+TEST(RegionExchange, WhatWasDecidedOnAnOlderStateBringsNobodyBack) {
+    DirectCalls calls;
+    Region east("east", 1, calls);
+    Region west("west", 2, calls);
+    const Stopped stopped{{&east, &west}};
+    east.learn(west, kServerFailed);
+    east.behind = east.snapshot();
+    ASSERT_TRUE(east.exchange.send_away("1.west", [](const Result<void>&) {}));
+    ASSERT_TRUE(east.exchange.answer({.region = "west", .servers = west.rows(), .leads = true}));
+    EXPECT_EQ(east.known(), (std::vector<std::string>{"1.west left"}));
 }
 
 TEST(RegionExchange, TheLastServerOfARegionTakesItsLeave) {

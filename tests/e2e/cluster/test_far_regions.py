@@ -425,12 +425,6 @@ def test_the_next_region_takes_over_from_one_that_is_cut_off(world):
 def test_a_region_that_is_gone_is_forgotten(world):
     east, north, west = world.east, world.north, world.west
     west.lose()
-
-    # A greeting that is still on its way would bring back a server that has just been sent away.
-    def statuses():
-        members = (read(north.servers[0], "/v1/agent/members") or {}).get("Members", [])
-        return {member["Status"] for member in members if member["Name"].endswith(".west")}
-    until("the region to be missed", lambda: statuses() == {"failed"}, 90)
     for server in west.servers:
         assert cli(north.clients[0], "server", "force-leave", f"{server.name}.west").returncode == 0
     # Regions that were not asked wait until they have missed it for half a minute themselves.
