@@ -139,6 +139,8 @@ struct TaskSpec {
     /// When this version of the job was registered: with job, group and index it names one piece of
     /// work over all its attempts.
     std::int64_t job_submitted{};
+    /// For a shutdown of the machine, when no agent is there to stop the task.
+    Duration kill_timeout{};
     NL_FIELDS(
         TaskSpec,
         (1, id),
@@ -166,7 +168,8 @@ struct TaskSpec {
         (23, mounts),
         (24, devices),
         (25, network),
-        (26, job_submitted)
+        (26, job_submitted),
+        (27, kill_timeout)
     )
 };
 

@@ -202,6 +202,8 @@ struct SpawnSpec {
     /// `cwd` is the task's own folder: its user enters it, and executes a program in it, also where
     /// a folder above is closed to that user.
     bool own_cwd{};
+    /// How long it may take to end when the machine shuts down; 0: as long as the machine waits.
+    std::int64_t kill_timeout_ns{};
 
     std::string encode() const {
         FieldWriter w;
@@ -231,6 +233,7 @@ struct SpawnSpec {
         w.text(19, net_ns);
         w.list(65, owned_cgroups);
         w.number(66, own_cwd ? 1 : 0);
+        w.number(67, kill_timeout_ns);
         return w.out();
     }
     static std::optional<SpawnSpec> decode(std::string_view payload) {
@@ -315,6 +318,9 @@ struct SpawnSpec {
                     break;
                 case 66:
                     s.own_cwd = r.number() != 0;
+                    break;
+                case 67:
+                    s.kill_timeout_ns = r.number();
                     break;
                 default:
                     break;

@@ -229,6 +229,7 @@ void TaskRunner::start(RunnerContext& c) {
     spec_.node_id = c.node.id.str();
     spec_.node_name = c.node.name;
     spec_.job_submitted = alloc_->job->submit_time;
+    spec_.kill_timeout = kill_timeout(c);
     phase_ = Phase::Starting;
     tokens_changed_ = {};
     for (const auto& hook : hooks_) {

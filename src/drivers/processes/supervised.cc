@@ -166,6 +166,7 @@ void Supervised::start(
     Confirm confirm
 ) {
     spec.id = task.id.str();
+    spec.kill_timeout_ns = task.kill_timeout.ns;
     if (spec.owned_cgroups.empty() && !spec.borrowed_cgroups) {
         add_cgroup(cgroups_, task, cores_for(task), spec);
     }

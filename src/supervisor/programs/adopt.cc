@@ -72,6 +72,7 @@ bool Server::write_record(const Task& task) {
     w.number(55, task.kill_at_ns);
     w.text(56, boot_id_);
     w.number(57, task.owns_cgroups ? 1 : 0);
+    w.number(59, task.kill_timeout_ns);
     if (task.state == Task::State::Exited) {
         task.exit.write(w);
     }
@@ -189,6 +190,9 @@ void Server::adopt(const std::string& file, std::uint64_t serial) {
                 break;
             case 58:
                 ended = r.number() != 0;
+                break;
+            case 59:
+                task->kill_timeout_ns = r.number();
                 break;
             default:
                 break;

@@ -306,6 +306,7 @@ std::unique_ptr<Task> Server::make_task(const SpawnSpec& spec, std::uint64_t ser
     task->stderr_prefix = spec.stderr_prefix;
     task->log_max_files = spec.log_max_files;
     task->log_max_bytes = spec.log_max_bytes;
+    task->kill_timeout_ns = spec.kill_timeout_ns;
     return task;
 }
 

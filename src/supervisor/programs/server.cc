@@ -182,8 +182,27 @@ void Server::pump(Task& task, LogStream& stream, Source source) {
     }
 }
 
+// Every process has been told to end, and systemd waits 90 seconds for those that do not: a task
+// that ignores the signal, as the first process of a container does without a handler, and
+// ourselves.
+void Server::hurry_shutdown(std::int64_t now) {
+    if (is_idle()) {
+        leave();
+    }
+    for (const auto& [serial, task] : tasks_) {
+        if (task->state != Task::State::Exited && task->kill_at_ns == 0 &&
+            task->kill_timeout_ns > 0) {
+            task->kill_at_ns = now + task->kill_timeout_ns;
+            timed_.insert(serial);
+        }
+    }
+}
+
 void Server::timers() {
     const std::int64_t now = monotonic_ns();
+    if (machine_shuts_down()) {
+        hurry_shutdown(now);
+    }
     // Ends that no agent has heard of are on the disk.
     idle_since_ns_ = !is_idle() ? 0 : idle_since_ns_ == 0 ? now : idle_since_ns_;
     if (idle_since_ns_ != 0 && now - idle_since_ns_ >= kIdleNs) {

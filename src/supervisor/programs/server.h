@@ -29,6 +29,7 @@ namespace nl::supervisor {
 /// For SIGTERM. From the machine's first process it means that everything ends, and from then on a
 /// task's end says nothing about the task.
 void note_shutdown(int signal, siginfo_t* info, void* context);
+bool machine_shuts_down();
 
 /// Where agents connect, in the current directory.
 inline constexpr const char* kSocketName = "agent.sock";
@@ -74,6 +75,7 @@ struct Task {
     LogStream out;
     LogStream err;
     ExitInfo exit;
+    std::int64_t kill_timeout_ns{};
     /// Monotonic; 0: no.
     std::int64_t kill_at_ns{};
     std::int64_t recheck_at_ns{};
@@ -126,6 +128,7 @@ private:
     void dispatch(Source source, std::uint64_t serial, std::uint32_t events);
     void pump(Task& task, LogStream& stream, Source source);
     void timers();
+    void hurry_shutdown(std::int64_t now);
     bool is_idle() const;
     [[noreturn]] static void leave();
     int timeout_ms() const;

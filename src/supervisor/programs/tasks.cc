@@ -28,6 +28,10 @@ void note_shutdown(int, siginfo_t* info, void*) {
     }
 }
 
+bool machine_shuts_down() {
+    return machine_ends != 0;
+}
+
 TaskInfo info_of(const Task& task) {
     TaskInfo info;
     info.id = task.id;

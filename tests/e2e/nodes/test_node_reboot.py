@@ -9,6 +9,7 @@ import subprocess
 import pytest
 from driver_support import start_agent, wait_output, wait_ready
 from harness import Cluster, stop_leftovers, until
+from manual_pages import AGENT, run_script, writing
 
 pytestmark = [
     pytest.mark.skipif(os.geteuid() != 0, reason="mounts are made by root"),
@@ -140,3 +141,36 @@ def test_tasks_are_back_with_all_that_was_prepared_for_them():
                 a["ClientStatus"] == "complete" for a in agent.api().get("/v1/allocations")))
         finally:
             subprocess.run(["ip", "link", "del", BRIDGE], check=False, capture_output=True)
+
+
+DEAF = """
+job "deaf" {
+  task "t" {
+    driver       = "raw_exec"
+    kill_timeout = "1s"
+    config {
+      command = "/bin/sh"
+      args    = ["-c", "trap '' TERM; echo ready; exec sleep 900"]
+    }
+  }
+}
+"""
+# What systemd does last: the agent has been stopped, and the first process tells all that are left to end. Then it waits for them.
+FIRST_PROCESS = """set -e
+[ $$ = 1 ]
+nomad-lite agent -config agent.hcl -data-dir "$PWD/data" > agent.log 2>&1 &
+until nomad-lite node status -self 2> /dev/null | grep -q '^Status *= ready'; do kill -0 $!; sleep 0.1; done
+nomad-lite job run -detach deaf.nomad.hcl
+until grep -qs ready data/alloc/*/alloc/logs/t.stdout.0; do sleep 0.1; done
+kill $!
+wait $! || true
+kill -TERM -1
+end=$((SECONDS + 60))
+while kill -0 -1 2> /dev/null; do [ $SECONDS -lt $end ]; sleep 0.1; done
+echo "all have ended"
+"""
+
+
+def test_a_task_that_ignores_the_shutdown_holds_it_up_for_its_kill_timeout_only():
+    files = {"agent.hcl": AGENT, "deaf.nomad.hcl": DEAF, "first.sh": FIRST_PROCESS}
+    assert "all have ended" in run_script([*(writing(*file) for file in files.items()), "unshare --pid --fork --kill-child --mount-proc bash first.sh"])
