@@ -26,7 +26,8 @@ namespace {
 namespace pb = ::nomadlite::v1;
 using Context = ::grpc::CallbackServerContext;
 
-/// A node or server that is gone without a word is noticed after both: it gets no more work then.
+/// The peer of an open call that is gone without a word is noticed after both. Connections without
+/// a call are not asked: a blocking client of Python or C++ hardly reads between its calls.
 constexpr int kKeepaliveMs = 3'000;
 constexpr int kKeepaliveTimeoutMs = 5'000;
 /// Clients ping every two seconds; faster is not punished, so that clocks may differ.
@@ -532,7 +533,7 @@ public:
         builder.SetMaxSendMessageSize(static_cast<int>(kFrameBytesMax) + kMessageOverhead);
         builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIME_MS, kKeepaliveMs);
         builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_TIMEOUT_MS, kKeepaliveTimeoutMs);
-        builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 1);
+        builder.AddChannelArgument(GRPC_ARG_KEEPALIVE_PERMIT_WITHOUT_CALLS, 0);
         builder.AddChannelArgument(GRPC_ARG_HTTP2_MAX_PINGS_WITHOUT_DATA, 0);
         builder.AddChannelArgument(
             GRPC_ARG_HTTP2_MIN_RECV_PING_INTERVAL_WITHOUT_DATA_MS, kPingIntervalMinMs

@@ -147,6 +147,8 @@ private:
                 // to a node would wait 40 ms for the acknowledgement of the one before.
                 const int on = 1;
                 ::setsockopt(fd, IPPROTO_TCP, TCP_NODELAY, &on, sizeof on);
+                // Nothing else ends the idle connection of a gRPC client whose machine is gone.
+                ::setsockopt(fd, SOL_SOCKET, SO_KEEPALIVE, &on, sizeof on);
                 take(fd);
                 continue;
             }

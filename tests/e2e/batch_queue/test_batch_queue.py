@@ -4,7 +4,9 @@ import importlib
 import json
 import os
 import re
+import select
 import shutil
+import socket
 import subprocess
 import sys
 import tempfile
@@ -220,6 +222,19 @@ def test_a_job_is_over_when_its_output_can_be_read(cluster, pb):
         for channel in channels:
             channel.close()
     assert ended == 24
+
+
+def test_a_client_that_does_not_read_between_its_calls_keeps_its_connection(cluster):
+    """As the blocking clients of Python and C++ do. Its connection is watched for longer than an unanswered ping would leave it."""
+    cluster.ready()
+    with socket.create_connection(("127.0.0.1", cluster.ports[0])) as connection:
+        settings, acknowledgement = b"\0\0\0\4\0\0\0\0\0", b"\0\0\0\4\1\0\0\0\0"
+        connection.sendall(b"PRI * HTTP/2.0\r\n\r\nSM\r\n\r\n" + settings)
+        assert connection.recv(4096)[3] == settings[3]
+        connection.sendall(acknowledgement)
+        watch = select.poll()
+        watch.register(connection, select.POLLRDHUP)
+        assert watch.poll(10_000) == []
 
 
 def test_thousands_of_jobs_in_one_grpc_call(pb):
