@@ -296,10 +296,13 @@ private:
                 if (c.operand.starts_with("distinct") || !seen.insert(text).second) {
                     continue;
                 }
+                // A task's vault block brings this one, so its author cannot drop it.
+                const bool is_implied = c.l_target.starts_with("${attr.vault.");
                 judge(
                     "constraint",
                     fmt::format("the constraint \"{}\"", text),
-                    fmt::format("drop the constraint \"{}\"", text),
+                    is_implied ? "let a node reach Vault (the vault block of its configuration)"
+                               : fmt::format("drop the constraint \"{}\"", text),
                     [&](model::Job&, model::TaskGroup& group) { group.constraints = {c}; }
                 );
             }
@@ -669,7 +672,7 @@ std::vector<ExplainedGroup> explain_job(const state::Snapshot& snapshot, const m
         }
     }
     std::vector<ExplainedGroup> out;
-    if (newest == nullptr || job.stop) {
+    if (job.stop || (newest == nullptr && job.type != "system")) {
         return out;
     }
     for (const model::TaskGroup& group : job.task_groups) {
@@ -682,14 +685,17 @@ std::vector<ExplainedGroup> explain_job(const state::Snapshot& snapshot, const m
         // Where as many run as are wanted, an update may wait to replace them.
         const std::int64_t missing = is_counted(job) ? group.count - live : 0;
         const model::Evaluation* eval = missing > 0 ? newest : open;
-        if (eval == nullptr) {
-            continue;
-        }
-        const auto failed = eval->failed_tg_allocs.find(group.name);
-        if (failed != eval->failed_tg_allocs.end()) {
-            const std::int64_t queued =
-                missing > 0 ? missing : failed->second.coalesced_failures + 1;
+        if (eval != nullptr && eval->failed_tg_allocs.contains(group.name)) {
+            const model::AllocMetric& failed = eval->failed_tg_allocs.find(group.name)->second;
+            const std::int64_t queued = missing > 0 ? missing : failed.coalesced_failures + 1;
             out.push_back(explain_group(snapshot, job, group, queued));
+        } else if (job.type == "system" && live == 0 && group.count > 0) {
+            // Nodes that a system job does not fit are no failure to the scheduler, even all of
+            // them.
+            if (ExplainedGroup nowhere = explain_group(snapshot, job, group, 1);
+                nowhere.nodes_fitting == 0) {
+                out.push_back(std::move(nowhere));
+            }
         }
     }
     return out;

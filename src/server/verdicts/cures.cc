@@ -61,6 +61,7 @@ constexpr KnownCause kSaidByScheduler[] = {
     {{"port collision"}, "port-taken", "Use a dynamic port, stop what holds the port, or add a node.", ""},
     {{"missing drivers"}, "driver-missing", "Install and enable the task's driver on a node, or choose another driver.", ""},
     {{"volume"}, "volume-missing", "Create the volume, free it, or correct its source in the job.", ""},
+    {{"${attr.vault."}, "vault-missing", "Let a node reach Vault: it needs a vault block with the address in its configuration.", ""},
     {{"constraint"}, "constraint-unmet", "Loosen the constraint, or add a node that meets it.", ""},
     {{"no node is ready", "no connection"}, "no-node", "Bring a node of its pool and datacenters back, or correct these in the job.", ""},
 };
