@@ -111,7 +111,9 @@ Result<std::unique_ptr<FileBlobStore>> FileBlobStore::open(std::string directory
     if (fd < 0) {
         return write_failed(path);
     }
-    return std::unique_ptr<FileBlobStore>(new FileBlobStore(std::move(directory), fd));
+    std::unique_ptr<FileBlobStore> store(new FileBlobStore(std::move(directory), fd));
+    NL_TRY_VOID(io::sync_directory(store->directory_));
+    return store;
 }
 
 FileBlobStore::~FileBlobStore() {
@@ -191,7 +193,8 @@ Result<void> FileBlobStore::maybe_compact() {
     places_ = std::move(places);
     size_ = size;
     live_ = size;
-    return {};
+    // Or a loss of power could bring the old file back, without what is synced into this one.
+    return io::sync_directory(directory_);
 }
 
 Result<env::BlobsLoaded> FileBlobStore::load() {
