@@ -60,5 +60,20 @@ TEST(BackupFolder, ARestoreThatFailsLeavesWhatWasThere) {
     EXPECT_EQ(io::list_directory(volume.path).value(), SnapshotIds{"new"});
 }
 
+TEST(BackupFolder, WhatARestoreHadMovedAsideWhenItBrokeOffStaysUntilOneSucceeds) {
+    const io::TempDir temp;
+    const std::string aside = fmt::format("{}/{}/old", temp.path(), kRestoreFolder);
+    ASSERT_TRUE(io::make_directories(aside));
+    ASSERT_TRUE(io::write_file_atomic(aside + "/data", "1"));
+    const VolumeFolder volume = look_at_volume(temp.path(), "").value();
+    Result<void> outcome = fail(ErrorCode::Unavailable, "the store is away");
+    const auto fill = [&](const std::string&) { return outcome; };
+    EXPECT_FALSE(replace_volume_content(volume, "", fill));
+    EXPECT_TRUE(io::exists(aside + "/data"));
+    outcome = {};
+    EXPECT_TRUE(replace_volume_content(volume, "", fill));
+    EXPECT_TRUE(io::list_directory(volume.path).value().empty());
+}
+
 }  // namespace
 }  // namespace nl::cli

@@ -9,6 +9,7 @@
 
 #include <cerrno>
 #include <cstdio>
+#include <cstdlib>
 #include <cstring>
 #include <filesystem>
 #include <sstream>
@@ -132,20 +133,23 @@ Result<void> replace_volume_content(
     NL_TRY_VOID(check_no_mounts_in(volume.path));
     const std::string work = fmt::format("{}/{}", volume.path, kRestoreFolder);
     const std::string fresh = work + "/new";
-    const std::string old = work + "/old";
+    // A restore that broke off may have left part of the volume's files in a folder `old-*`.
+    std::string old = work + "/old-XXXXXX";
     std::error_code error;
-    std::filesystem::remove_all(work, error);  // Of a restore that broke off.
-    for (const std::string& folder : {work, fresh, old}) {
-        if (::mkdir(folder.c_str(), S_IRWXU) != 0) {
-            return volume_trouble("make", folder);
-        }
+    const bool is_left =
+        std::filesystem::is_directory(std::filesystem::symlink_status(work, error));
+    std::filesystem::remove_all(is_left ? fresh : work, error);
+    if ((!is_left && ::mkdir(work.c_str(), S_IRWXU) != 0) || ::mkdir(fresh.c_str(), S_IRWXU) != 0 ||
+        ::mkdtemp(old.data()) == nullptr) {
+        return volume_trouble("make a folder in", work);
     }
     Result<void> done = fill(fresh);
     done = done ? sync_volume(volume.path) : done;
     done = done ? swap_volume_content(volume.path, fresh, old) : done;
-    if (done || done.error().code != ErrorCode::Corruption) {
-        std::filesystem::remove_all(work, error);
-    }
+    std::filesystem::remove_all(done ? work : fresh, error);
+    // These go only if they are empty.
+    ::rmdir(old.c_str());
+    ::rmdir(work.c_str());
     NL_TRY_VOID(done);
     NL_TRY_VOID(set_volume_root(volume.path, root));
     return sync_volume(volume.path);
