@@ -1,10 +1,10 @@
 #include "cli/deploy/words.h"
 
+#include "base/calendar.h"
 #include "base/letters.h"
 #include "base/strings.h"
 
 #include <algorithm>
-#include <array>
 
 namespace nl::cli {
 
@@ -27,22 +27,8 @@ std::string seconds_words(Duration time) {
 }
 
 std::string day_words(WallTime time) {
-    constexpr std::array<const char*, 12> kMonthNames{
-        "January",
-        "February",
-        "March",
-        "April",
-        "May",
-        "June",
-        "July",
-        "August",
-        "September",
-        "October",
-        "November",
-        "December"
-    };
     const CivilTime day = to_civil(time);
-    return fmt::format("{} {}", day.day, kMonthNames[static_cast<std::size_t>(day.month - 1)]);
+    return fmt::format("{} {}", day.day, calendar::month_name(day.month));
 }
 
 std::string last_lines(std::string_view text, std::size_t count) {

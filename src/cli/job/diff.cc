@@ -1,6 +1,7 @@
 #include "cli/job/diff.h"
 
 #include "cli/output/format.h"
+#include "jobspec/validate/findings.h"
 
 #include <algorithm>
 
@@ -33,36 +34,13 @@ struct Columns {
     }
 };
 
-/// In quotes, with what a terminal would act on escaped.
-std::string quoted(const std::string& text) {
-    std::string out = "\"";
-    for (const char c : text) {
-        const auto byte = static_cast<unsigned char>(c);
-        if (c == '"' || c == '\\') {
-            out += '\\';
-            out += c;
-        } else if (c == '\n') {
-            out += "\\n";
-        } else if (c == '\t') {
-            out += "\\t";
-        } else if (c == '\r') {
-            out += "\\r";
-        } else if (byte < 0x20 || byte == 0x7F) {
-            out += fmt::format("\\x{:02x}", byte);
-        } else {
-            out += c;
-        }
-    }
-    return out + "\"";
-}
-
 class DiffPrinter {
 public:
     DiffPrinter(const Ui& ui, DiffStyle style) : ui_(ui), style_(style) {}
 
     std::string job(Doc diff) {
         out_ += marker(diff);
-        out_ += ui_.bold(fmt::format("Job: {}", quoted(diff["ID"].text()))) + "\n";
+        out_ += ui_.bold(fmt::format("Job: {}", jobspec::quoted(diff["ID"].text()))) + "\n";
         const Columns columns(diff);
         if (opened(diff)) {
             members(diff, 0, columns, 0);
@@ -98,7 +76,7 @@ private:
     void group(Doc diff, std::size_t padding) {
         out_ += marker(diff);
         spaces(padding);
-        out_ += ui_.bold(fmt::format("Task Group: {}", quoted(diff["Name"].text())));
+        out_ += ui_.bold(fmt::format("Task Group: {}", jobspec::quoted(diff["Name"].text())));
         std::vector<std::string> updates;
         for (const auto& [kind, count] : diff["Updates"].map()) {
             const std::string text = fmt::format("{} {}", Doc(count).integer(), kind);
@@ -129,7 +107,7 @@ private:
         spaces(indent);
         out_ += marker(diff);
         spaces(padding);
-        out_ += ui_.bold(fmt::format("Task: {}", quoted(diff["Name"].text())));
+        out_ += ui_.bold(fmt::format("Task: {}", jobspec::quoted(diff["Name"].text())));
         out_ += annotations(diff);
         if (diff["Type"].text() == "None" || !opened(diff)) {
             return;
@@ -180,9 +158,10 @@ private:
         spaces(columns.name - name.size());
         const std::string type = diff["Type"].text();
         if (type == "Edited") {
-            out_ += quoted(diff["Old"].text()) + " => " + quoted(diff["New"].text());
+            out_ +=
+                jobspec::quoted(diff["Old"].text()) + " => " + jobspec::quoted(diff["New"].text());
         } else {
-            out_ += quoted(diff[type == "Deleted" ? "Old" : "New"].text());
+            out_ += jobspec::quoted(diff[type == "Deleted" ? "Old" : "New"].text());
         }
         out_ += annotations(diff);
     }
