@@ -10,6 +10,7 @@ from manual_pages import INSTALLED, blocks, run_script, writing
 RUN_BY = {
     "test_manual_containers.py": ["compose.md", "deploy.md", "deploy-folders.md", "previews.md", "images.md"],
     "test_manual_certificates.py": ["certificates.md", "certificate-authorities.md"],
+    "test_manual_volumes.py": ["csi-volumes.md", "backups.md"],
 }
 # What the settings of an agent begin with, and what stands around them.
 SETTINGS = {
@@ -30,10 +31,6 @@ nomad-lite sentinel test -data part -job j.nomad.hcl data.sentinel""",
 NOT_HERE = [
     ("README.md", ["./run "], "they build the program, and run these tests", ".ci/run"),
     ("docs/web-app.md", ['task "postgres"'], "part of a job, which needs docker", "tests/e2e/manual/test_manual_containers.py"),
-    ("docs/csi-volumes.md", ["# nfs.nomad.hcl", "# db.volume.hcl", "# db.nomad.hcl", "nomad-lite volume create"],
-     "needs a plugin's image and an NFS server; a plugin of the test's takes their place", "tests/e2e/volumes/test_csi.py"),
-    ("docs/backups.md", ["nomad-lite operator store key", "# db.volume.hcl", "nomad-lite volume ", "nomad-lite job stop db", "export RESTIC"],
-     "needs a database that writes, a store and a second cluster", "tests/e2e/volumes/test_backups.py"),
 ]
 BLOCKS = [(page, kind, text) for page in USER_PAGES for kind, text in blocks(read(f"{ROOT}/{page}")) if kind != "output"]
 
