@@ -14,7 +14,6 @@ import http.client
 import json
 import os
 import shutil
-import socket
 import subprocess
 import sys
 import tempfile
@@ -25,7 +24,7 @@ from functools import partial
 from typing import Any
 
 sys.path.insert(0, os.path.join(os.path.dirname(os.path.abspath(__file__)), "..", "tests", "e2e"))
-from harness import stop_leftovers  # type: ignore[import-not-found]  # noqa: E402
+from harness import free_port, stop_leftovers  # type: ignore[import-not-found]  # noqa: E402
 
 Json = Any  # whatever an agent answers
 HERE = os.path.dirname(os.path.abspath(__file__))
@@ -34,13 +33,6 @@ parser.add_argument("binary", nargs="?", default=os.path.join(HERE, "..", "build
 parser.add_argument("--count", type=int, default=500)
 parser.add_argument("--delay", type=float, action="append")
 args = parser.parse_args()
-
-
-def free_port() -> int:
-    with socket.socket() as s:
-        s.bind(("127.0.0.1", 0))
-        port: int = s.getsockname()[1]
-        return port
 
 
 def percentile(values: list[float], share: float) -> float:

@@ -9,11 +9,13 @@
 #include <spawn.h>
 #include <sys/mount.h>
 #include <sys/socket.h>
+#include <sys/un.h>
 #include <sys/wait.h>
 #include <time.h>
 #include <unistd.h>
 
 #include <algorithm>
+#include <cstddef>
 #include <cstdio>
 #include <cstdlib>
 #include <filesystem>
@@ -123,14 +125,39 @@ void pause_ms(int ms) {
     std::this_thread::sleep_for(std::chrono::milliseconds(ms));
 }
 
+namespace {
+
+/// For the life of this process, by the name that the end-to-end tests use too.
+bool claim_ports(int first) {
+    const std::string name = fmt::format("nomad-lite-ports-{}", first);
+    sockaddr_un address{};
+    address.sun_family = AF_UNIX;
+    name.copy(address.sun_path + 1, name.size());
+    const auto size = static_cast<socklen_t>(offsetof(sockaddr_un, sun_path) + 1 + name.size());
+    const int fd = socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0);
+    if (bind(fd, reinterpret_cast<sockaddr*>(&address), size) != 0) {
+        close(fd);
+        return false;
+    }
+    return true;
+}
+
+}  // namespace
+
 int free_port() {
     // Below those that the kernel gives to connections, or the load's own would take one before its
-    // server has started. Benchmarks that run at the same time begin at different places.
+    // server has started. A block is claimed first, or whoever runs beside this could find the same
+    // port free.
     constexpr int kFirst = 10'000;
     constexpr int kCount = 10'000;
-    static int next = getpid() * 50;
+    constexpr int kBlock = 50;
+    static int next = getpid() * kBlock;
     for (int tries = 0; tries < kCount; ++tries) {
         const int port = kFirst + next++ % kCount;
+        if (port % kBlock == 0 && !claim_ports(port)) {
+            next += kBlock - 1;
+            continue;
+        }
         const int fd = socket(AF_INET, SOCK_STREAM | SOCK_CLOEXEC, 0);
         sockaddr_in address{};
         address.sin_family = AF_INET;

@@ -139,13 +139,21 @@ class Process:
 
 
 def ports_to_try():
-    """Below those that the kernel gives to connections and those that jobs get: nobody takes one while its agent restarts. Tests that run
-    at the same time begin at different places."""
-    first, count = 10000, 10000
-    start = os.getpid() * 50 % count
-    while True:
-        for number in range(count):
-            yield first + (start + number) % count
+    """Below those that the kernel gives to connections and those that jobs get: nobody takes one while its agent restarts. They come in blocks,
+    each claimed for the life of this process by an abstract socket, so that no test or benchmark beside it finds the same port free."""
+    first, size, blocks = 10000, 50, 200
+    claims = []
+    for number in range(blocks):
+        start = first + (os.getpid() + number) % blocks * size
+        claim = socket.socket(socket.AF_UNIX)
+        try:
+            claim.bind(f"\0nomad-lite-ports-{start}")
+        except OSError:
+            claim.close()
+            continue
+        claims.append(claim)
+        yield from range(start, start + size)
+    raise AssertionError("there is no free port")
 
 
 PORTS = ports_to_try()
