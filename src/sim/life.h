@@ -3,6 +3,7 @@
 // job for whoever reads of a violation. Private to sim.
 
 #include "server/testing/cluster.h"
+#include "server/verdicts/verdicts.h"
 #include "sim/lives/job_life.h"
 
 #include <fmt/format.h>
@@ -166,6 +167,7 @@ public:
             }
         }
         cluster.advance(span);
+        check_verdicts();
     }
 
     /// False where the command was lost.
@@ -230,6 +232,20 @@ public:
     LifeOutcome outcome;
 
 private:
+    /// Every server judges every job all the time, so a state that it cannot judge would end them
+    /// all.
+    void check_verdicts() {
+        const state::Snapshot snapshot = cluster.snapshot();
+        for (const state::JobRow& row : snapshot.jobs()) {
+            const model::Verdict verdict = server::job_verdict(snapshot, *row.job, cluster.wall);
+            if (verdict.problem && (verdict.reason.empty() || verdict.help.empty())) {
+                violate(fmt::format(
+                    "job {} has the problem {} without reason or help", row.job->id, verdict.cause
+                ));
+            }
+        }
+    }
+
     LifeFaults faults_;
     bool faulty_{false};
     bool leader_is_full_{false};

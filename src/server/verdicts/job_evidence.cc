@@ -1,6 +1,7 @@
 #include "server/verdicts/job_evidence.h"
 
 #include "base/check.h"
+#include "base/strings.h"
 #include "model/runs/steps.h"
 #include "server/runs/dispatcher.h"
 #include "server/runs/run_waits.h"
@@ -378,6 +379,7 @@ private:
         }
         if (complete == 0 && failed > 0) {
             seen_.run.what = "its allocations failed, and are forgotten by now";
+            seen_.run.cure.help = "Keep runs longer with retain, so that their logs tell why.";
         } else if (complete == 0 && is_per_node()) {
             seen_.run.what = why_no_room(state_, job_, true);
             seen_.run.cure = cure_of_no_room(seen_.run);
@@ -402,6 +404,9 @@ private:
         } else if (failed) {
             seen_.states.run = Run::Failed;
             seen_.run = failure_of(state_, *failed);
+            if (seen_.run.what.empty()) {
+                seen_.run.what = "an allocation failed, and its node has not told why";
+            }
         } else if (newest_) {
             seen_.states.run = ended_well ? Run::Succeeded : Run::Stopped;
         } else {
@@ -449,7 +454,8 @@ bool blame_child(
     parent.run.what = verdict.reason;
     parent.run.run_id = child.id;
     if (parent.run.cure.help.empty()) {
-        parent.run.cure.help = ruling->help;
+        // A cure that named itself would be filled in without end.
+        parent.run.cure.help = strings::trim(strings::replace_all(ruling->help, "{cure}", ""));
     }
     parent.states.run = verdict.word == "failed"    ? Run::Failed
                         : verdict.word == "waiting" ? Run::Blocked

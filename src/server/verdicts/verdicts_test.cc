@@ -104,6 +104,29 @@ TEST(VerdictTable, NoHarmGoesUntold) {
     }
 }
 
+TEST(VerdictOfRuns, AFailedRunWhoseAllocationsAreCollectedIsStillTold) {
+    state::testing::World world;
+    world.add_node(1);
+    model::Job parent = state::testing::job("nightly", 1, "batch");
+    model::Job run = parent;
+    parent.periodic = model::PeriodicConfig{.enabled = true};
+    world.apply(state::commands::JobRegister{.job = std::make_shared<const model::Job>(parent)});
+    run.id = "nightly/periodic-1";
+    run.parent_id = parent.id;
+    world.add_job(run);
+    const Uuid alloc = world.place(run.id, 1, 1).front();
+    world.report(alloc, model::AllocClientStatus::Failed, true);
+    const Uuid eval = state::testing::eval(world.evals, run.id).id;
+    world.apply(state::commands::EvalDelete{.evals = {eval}, .allocs = {alloc}});
+
+    const state::Snapshot state = world.store.snapshot();
+    const model::Verdict verdict = job_verdict(state, *state.job("default", parent.id), world.time);
+    EXPECT_EQ(
+        verdict.reason, "its last run failed: its allocations failed, and are forgotten by now"
+    );
+    EXPECT_TRUE(verdict.help.contains("retain")) << verdict.help;
+}
+
 // ---- calm
 
 class OneAllocation : public ::testing::Test {
