@@ -82,7 +82,8 @@ class Api:
                 answer, index = error, 0
                 time.sleep(POLL)
                 continue
-            got = wanted(answer)
+            # Null, as of a job's deployment: it is not there yet either.
+            got = answer is not None and wanted(answer)
             if got:
                 return got
         raise AssertionError(f"waited {deadline:.0f} s in vain for {what}; last answer: {answer}")
@@ -236,9 +237,8 @@ class Cluster:
         for process in self.clients + self.servers:
             if kind is not None:
                 print(f"--- {process.name}\n{process.log()[-4000:]}")
-            if kind is not None or not process.alive():
                 process.kill()
-            elif -process.terminate() in CRASHES:
+            if -process.terminate() in CRASHES:
                 crashed.append(f"{process.name} ended by signal {-process.popen.returncode}:\n{process.log()[-3000:]}")
         stop_leftovers(self.folder)
         shutil.rmtree(self.folder, ignore_errors=True)

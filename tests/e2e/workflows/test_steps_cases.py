@@ -287,7 +287,7 @@ def test_a_service_is_updated_after_its_migration(agent, tmp_path):
     assert [a["JobVersion"] for a in serving(agent)] == [0] * 4
     flag.touch()
     until("the new version", lambda: [a["JobVersion"] for a in serving(agent)] == [1] * 4)
-    until("its deployment", lambda: agent.api().get("/v1/job/api/deployment")["Status"] == "successful")
+    agent.api().wait("its deployment", "/v1/job/api/deployment", lambda d: d["Status"] == "successful")
     # One at a time: each of the old ones served until the new one before it was well.
     events = [(a["JobVersion"], e["Type"], e["Time"]) for a in allocs(agent, "api", "api") for e in a["TaskStates"]["api"]["Events"]]
     told_to_end = sorted(when for version, kind, when in events if (version, kind) == (0, "Killing"))
@@ -299,12 +299,12 @@ def test_a_service_is_updated_after_its_migration(agent, tmp_path):
     assert len(allocs(agent, "api", "migrate")) == 2
     agent.cli("job", "scale", "api", "api", "4", check=False)
     until("four", lambda: len(serving(agent)) == 4)
-    until("its deployment", lambda: agent.api().get("/v1/job/api/deployment")["Status"] == "successful")
+    agent.api().wait("its deployment", "/v1/job/api/deployment", lambda d: d["Status"] == "successful")
 
     # A migration that fails replaces nothing.
     version = serving(agent)[0]["JobVersion"]
     run(agent, tmp_path, "api", api_job(3, "false"), "-detach")
-    until("the failure", lambda: agent.api().get("/v1/job/api/deployment")["Status"] == "failed")
+    agent.api().wait("the failure", "/v1/job/api/deployment", lambda d: d["Status"] == "failed")
     assert agent.api().get("/v1/job/api/deployment")["StatusDescription"].startswith('Failed due to step "migrate"')
     victim = serving(agent)[0]
     agent.cli("alloc", "stop", "-detach", victim["ID"])
