@@ -218,6 +218,10 @@ std::expected<Intake, Response> take_job(
     if (spec->priority.value_or(0) == 0) {
         spec->priority = limits.job_priority_default;
     }
+    // Only a launch gives a job a parent: its tasks have that one's identity and variables.
+    const auto old =
+        context.state ? context.state.job(*spec->namespace_, spec->id.value_or("")) : nullptr;
+    spec->parent_id = old != nullptr ? old->parent_id : "";
     // Without a state this agent only reads job files: it is a client, or knows no cluster yet.
     if (context.state) {
         if (const auto* ns = context.state.namespace_(*spec->namespace_); ns != nullptr) {

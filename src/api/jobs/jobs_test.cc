@@ -41,6 +41,13 @@ TEST(Jobs, RegisterAnswersAsNomadDoes) {
     EXPECT_EQ(*list[1].as_map()->at("Version").as_int(), 0);
 }
 
+TEST(Jobs, NobodyChoosesTheParentOfAJob) {
+    ClusterRig rig;
+    ASSERT_EQ(rig.ask("PUT", "/v1/jobs", job_json("web", R"(,"ParentID":"other")")).status, 200);
+    const Value job = parsed(rig.ask("GET", "/v1/job/web"));
+    EXPECT_EQ(*job.as_map()->at("ParentID").as_string(), "");
+}
+
 // A server that does not know the words keeps the job without them.
 TEST(Jobs, WhatWaitsForOtherWorkWaitsForAllServersToKnowIt) {
     ClusterRig rig;

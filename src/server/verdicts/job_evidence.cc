@@ -471,7 +471,8 @@ void look_at_children(
     std::vector<const model::Job*> live;
     for (const state::JobRow& row : state.jobs_of_parent(job.namespace_, job.id)) {
         const model::Job& child = *row.job;
-        if (child.stop) {
+        // A run's id continues its parent's. Stored jobs may name any parent, also in a circle.
+        if (child.stop || child.id.size() <= job.id.size()) {
             continue;
         }
         if (child.status != "dead") {

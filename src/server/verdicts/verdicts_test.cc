@@ -127,6 +127,16 @@ TEST(VerdictOfRuns, AFailedRunWhoseAllocationsAreCollectedIsStillTold) {
     EXPECT_TRUE(verdict.help.contains("retain")) << verdict.help;
 }
 
+TEST(VerdictOfRuns, AJobThatIsStoredAsItsOwnParentIsNoRunOfItself) {
+    state::testing::World world;
+    model::Job job = state::testing::job("nightly", 1, "batch");
+    job.periodic = model::PeriodicConfig{.enabled = true};
+    job.parent_id = job.id;
+    world.apply(state::commands::JobRegister{.job = std::make_shared<const model::Job>(job)});
+    const state::Snapshot state = world.store.snapshot();
+    EXPECT_FALSE(job_verdict(state, *state.job("default", job.id), world.time).problem);
+}
+
 // ---- calm
 
 class OneAllocation : public ::testing::Test {
