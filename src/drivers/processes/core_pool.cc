@@ -36,10 +36,14 @@ CorePool::CorePool(const CgroupRoot& root, std::string file)
         std::string name;
         std::string cores;
         words >> name >> cores;
+        was_divided_ = true;
         // What ended while nobody looked has no group any more.
         if (!name.empty() && group_is_there(folder_ + "/" + name)) {
             reserved_.emplace(name, parse_cores(cores));
         }
+    }
+    if (was_divided_) {
+        write_all_shared();
     }
 }
 
@@ -52,6 +56,7 @@ std::string CorePool::add(const std::string& name, const std::vector<std::int64_
         return shared();
     }
     reserved_[name] = cores;
+    was_divided_ = true;
     save();
     write_all_shared();
     return list_of(cores);
@@ -59,7 +64,7 @@ std::string CorePool::add(const std::string& name, const std::vector<std::int64_
 
 void CorePool::settle(const std::string& name) {
     const std::scoped_lock lock(mutex_);
-    if (!reserved_.empty() && !reserved_.contains(name)) {
+    if (was_divided_ && !reserved_.contains(name)) {
         write_shared(folder_ + "/" + name);
     }
 }

@@ -47,6 +47,8 @@ private:
     std::vector<std::int64_t> all_;
     std::mutex mutex_;
     std::map<std::string, std::vector<std::int64_t>> reserved_;
+    /// Some cores are or were reserved: an instance that is starting may have been given too few.
+    bool was_divided_{false};
     std::map<const void*, std::function<void(const std::string&)>> watchers_;
 };
 

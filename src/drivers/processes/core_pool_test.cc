@@ -54,9 +54,20 @@ TEST(CorePool, MovesOthersOffReservedCoresAndRemembersThem) {
     make("third");
     pool.settle("third");
     EXPECT_EQ(cores("third"), "0,3");
+    // It is still starting, on the cores that were left, when the last reservation ends.
+    EXPECT_EQ(pool.add("slow", {}), "0,3");
     pool.remove("owner");
     EXPECT_EQ(cores("first"), "0,1,2,3");
     EXPECT_EQ(cores("third"), "0,1,2,3");
+    make("slow");
+    pool.settle("slow");
+    EXPECT_EQ(cores("slow"), "0,1,2,3");
+
+    // The owner's group goes while no agent runs.
+    pool.add("brief", {0});
+    EXPECT_EQ(cores("first"), "1,2,3");
+    const CorePool next(root, dir + "/cores");
+    EXPECT_EQ(cores("first"), "0,1,2,3");
     std::filesystem::remove_all(dir);
 }
 
