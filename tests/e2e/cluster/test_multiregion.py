@@ -126,7 +126,12 @@ def test_a_file_runs_in_all_its_regions(regions, tmp_path):
 
 def test_a_failure_ends_it_in_all_regions(regions):
     east, _, west = regions
-    east.api().put("/v1/jobs", {"Job": job("bad", {"east": 1, "west": 1}, '[ "$NOMAD_REGION" = west ] && exit 1; exec sleep 600')})
+    bad = job("bad", {"east": 1, "west": 1})
+    # It fails before the main task starts, which on a busy machine would run long enough to count as healthy.
+    tasks = bad["TaskGroups"][0]["Tasks"]
+    check = {"command": "/bin/sh", "args": ["-c", '[ "$NOMAD_REGION" != west ]']}
+    tasks.append({**tasks[0], "Name": "check", "Config": check, "Lifecycle": {"Hook": "prestart"}})
+    east.api().put("/v1/jobs", {"Job": bad})
     assert "Failed" in deployed(west, "bad", "failed")["StatusDescription"]
     assert "peer region" in deployed(east, "bad", "failed")["StatusDescription"]
 

@@ -72,8 +72,8 @@ def test_what_failed_its_update_is_tried_again_when_asked(agent, tmp_path):
     api = agent.api()
     job = {"ID": "mended", "Name": "mended", "Type": "service", "Datacenters": ["*"], "TaskGroups": [{
         "Name": "g", "RestartPolicy": {"Attempts": 0, "Mode": "fail"}, "ReschedulePolicy": {"Attempts": 0, "Unlimited": False},
-        "Update": {"MaxParallel": 1, "HealthCheck": "task_states", "MinHealthyTime": SECOND // 10, "HealthyDeadline": 20 * SECOND,
-                   "ProgressDeadline": 30 * SECOND},
+        # Longer than a busy machine takes to let the task fail: it would count as healthy, and the update would succeed.
+        "Update": {"MaxParallel": 1, "HealthCheck": "task_states", "MinHealthyTime": 50 * SECOND},
         "Tasks": [{"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sh", "args": ["-c", f"cat {tmp_path}/cause && exec sleep 600"]},
                    "Resources": {"CPU": 20, "MemoryMB": 16}}]}]}
     register(api, job)
