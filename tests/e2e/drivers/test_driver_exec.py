@@ -29,6 +29,13 @@ def agent():
         yield start_agent(cluster)
 
 
+@pytest.fixture
+def agent_apart():
+    """A reservation moves every task below the agent's parent group, so those of the tests beside this one must not be there."""
+    with Cluster() as cluster:
+        yield start_agent(cluster, client='  cgroup_parent = "nomad-lite-cores-test"\n')
+
+
 def said(agent, name, script, config=None, **more):
     """What a script says from inside."""
     alloc, state = finished(agent, run(agent, job(name, "exec", {**sh(script), **(config or {})}, **more)))
@@ -334,9 +341,12 @@ def test_what_keeps_a_program_from_starting_is_told(agent, driver):
 
 
 @pytest.mark.skipif((os.cpu_count() or 1) < 2, reason="one core cannot be shared out")
-def test_reserved_cores_are_one_task_s_alone(agent):
+def test_reserved_cores_are_one_task_s_alone(agent_apart):
+    agent = agent_apart
+
     def cores(alloc):
-        found = until("its cores", lambda: re.findall(r"cores (\S+)\n", output(agent, alloc)))
+        # Not output(), which would hide an error of the API.
+        found = until(f"the cores of {alloc}", lambda: re.findall(r"cores (\S+)\n", agent.api().logs(alloc, "t")))
         return found[-1]
     look = "while :; do echo cores $(grep Cpus_allowed_list /proc/self/status | cut -f 2); sleep 0.1; done"
     others = {name: running(agent, run(agent, job(name, name, sh(look), kind="service")))["ID"] for name in ("exec", "raw_exec")}
