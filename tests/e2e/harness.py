@@ -224,19 +224,28 @@ RAW_EXEC = 'plugin "raw_exec" {\n  config {\n    enabled = true\n  }\n}\n'
 class Cluster:
     """Servers and clients in a temporary folder. Use as a context manager."""
 
+    entered = []
+
     def __init__(self):
         self.folder = tempfile.mkdtemp(prefix="nomad-lite-e2e-")
         self.servers = []
         self.clients = []
 
     def __enter__(self):
+        Cluster.entered.append(self)
         return self
 
+    def logs(self):
+        """The last lines of each agent."""
+        return "\n".join(f"--- {process.name}\n{process.log()[-4000:]}" for process in self.clients + self.servers)
+
     def __exit__(self, kind, value, trace):
+        Cluster.entered[:] = [cluster for cluster in Cluster.entered if cluster is not self]
+        if kind is not None:
+            print(self.logs())
         crashed = []
         for process in self.clients + self.servers:
             if kind is not None:
-                print(f"--- {process.name}\n{process.log()[-4000:]}")
                 process.kill()
             if -process.terminate() in CRASHES:
                 crashed.append(f"{process.name} ended by signal {-process.popen.returncode}:\n{process.log()[-3000:]}")
