@@ -2,6 +2,8 @@
 
 Every wait has a deadline and says what it waited for. Processes are ended by id when the test ends, whatever happens.
 """
+import contextlib
+import glob
 import json
 import os
 import shutil
@@ -250,6 +252,7 @@ class Cluster:
             if -process.terminate() in CRASHES:
                 crashed.append(f"{process.name} ended by signal {-process.popen.returncode}:\n{process.log()[-3000:]}")
         stop_leftovers(self.folder)
+        remove_leftovers_of_allocations(self.folder)
         shutil.rmtree(self.folder, ignore_errors=True)
         assert not crashed, "\n".join(crashed)
 
@@ -311,6 +314,17 @@ def unmount_leftovers(folder):
         points = [line.split(" ")[4] for line in f]
     for point in sorted((p for p in points if p.startswith(folder + "/")), key=len, reverse=True):
         subprocess.run(["umount", "-l", point], check=False)
+
+
+def remove_leftovers_of_allocations(folder):
+    """The control groups and network namespaces of tasks that were killed with their agent: hundreds in a run of the suite."""
+    for alloc in map(os.path.basename, glob.glob(f"{folder}/*/alloc/*-*-*-*-*")):
+        for parent in ("*/nomad.slice", "nomad.slice/share.slice"):
+            for group in glob.glob(f"/sys/fs/cgroup/{parent}/{alloc}.*"):
+                with contextlib.suppress(OSError):
+                    os.rmdir(group)
+        if os.path.exists(f"/run/netns/{alloc}"):
+            subprocess.run(["ip", "netns", "delete", alloc], check=False)
 
 
 def stop_leftovers(folder):
