@@ -278,6 +278,8 @@ const COMING = [/^\/v1\/acl\/rights$/, /^\/v1\/job\/.*\/(stats|logs)$/, /^\/v1\/
 /** Each window would load pages of its own for the address bar, which take longer than those that are looked at. */
 const BROWSER = [
   '--no-sandbox',
+  // A graphics card that is emulated costs a tenth of the tests' time.
+  '--disable-gpu',
   '--disable-features=WebUIOmniboxPopup,WebUIOmniboxAimPopup,HttpsUpgrades,PaintHolding',
 ];
 let browser: Promise<Browser> | undefined;
