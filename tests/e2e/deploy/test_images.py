@@ -135,8 +135,8 @@ def test_an_image_outlives_the_server_that_took_it():
         until("the image", lambda: Registry(away).has(image, "default/web"))
         swept(witness, "the server that was away to have it too", lambda: layers_of(away) == layers_in(image))
 
-        # A leader that lacks a layer asks the others.
-        shutil.rmtree(Path(witness.data_dir, "server/images"))
+        # A leader that lacks a layer asks the others. Its folder goes in one step, since a sweep may still be writing there.
+        Path(witness.data_dir, "server/images").rename(Path(witness.data_dir, "lost"))
         assert Registry(witness).has(image, "default/web")
 
 
