@@ -38,6 +38,8 @@ def test_recorded_scenario(tmp_path):
         agent.api().wait_leader()
         # Its RSA part takes seconds to make on a busy machine.
         until("the first key", lambda: [k for k in (answered(lambda: agent.api().get("/.well-known/jwks.json")) or {}).get("keys", []) if k.get("n")])
+        # The recorded agent had run for a while: its node had been measured.
+        until("the node's metrics", lambda: [g for g in agent.api().get("/v1/metrics")["Gauges"] if "device" in g["Labels"]])
         ours = tmp_path / "ours.json"
         done = subprocess.run([sys.executable, os.path.join(WIRE, "record.py"), "http://" + agent.addresses()["http"], str(ours), "--acl"],
                               capture_output=True, text=True, timeout=600, check=False)
