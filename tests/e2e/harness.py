@@ -31,15 +31,26 @@ class ApiError(Exception):
         self.text = text
 
 
+def _attempt(condition, *arguments):
+    """What a condition of a wait says, and its error if it met data that is not complete yet.
+
+    Only a busy machine shows the steps between: an evaluation without its result, a list that is still empty, a file half written.
+    """
+    try:
+        return condition(*arguments), None
+    except (LookupError, StopIteration, TypeError, AttributeError, ValueError) as error:
+        return None, error
+
+
 def until(what, look, deadline=DEADLINE):
     """The first true answer of look(); for things without an index."""
     end = time.monotonic() + deadline
     while True:
-        answer = look()
+        answer, problem = _attempt(look)
         if answer:
             return answer
         if time.monotonic() > end:
-            raise AssertionError(f"waited {deadline:.0f} s in vain for {what}")
+            raise AssertionError(f"waited {deadline:.0f} s in vain for {what}") from problem
         time.sleep(POLL)
 
 
@@ -74,7 +85,7 @@ class Api:
         """Blocking reads of `path` until wanted(answer) is true."""
         end = time.monotonic() + deadline
         index = 0
-        answer = None
+        answer = problem = None
         while time.monotonic() < end:
             separator = "&" if "?" in path else "?"
             try:
@@ -85,10 +96,10 @@ class Api:
                 time.sleep(POLL)
                 continue
             # Null, as of a job's deployment: it is not there yet either.
-            got = answer is not None and wanted(answer)
+            got, problem = (None, None) if answer is None else _attempt(wanted, answer)
             if got:
                 return got
-        raise AssertionError(f"waited {deadline:.0f} s in vain for {what}; last answer: {answer}")
+        raise AssertionError(f"waited {deadline:.0f} s in vain for {what}; last answer: {answer}") from problem
 
     def wait_leader(self):
         return self.wait("a leader", "/v1/status/leader", lambda a: a)

@@ -193,7 +193,7 @@ def test_connect_says_what_is_not_there_before_it_runs(user, tmp_path):
         done = user.agent.cli("job", *command, "-json", str(path), check=False)
         for word in ("service mesh (Connect) is not part", "db.service.nomad", "publish", "not encrypted"):
             assert word in done.stdout + done.stderr, command
-    user.agent.api().wait("no placement", "/v1/job/meshed/evaluations", lambda evals: any(one["FailedTGAllocs"] for one in evals))
+    user.agent.api().wait("no placement", "/v1/job/meshed/evaluations", lambda evals: any(one.get("FailedTGAllocs") for one in evals))
     assert user.agent.api().get("/v1/job/meshed/allocations") == []
 
 
