@@ -118,8 +118,10 @@ test('a canary that crashes says so in every place, and so does what it leaves',
   await release('echo "cannot open shop.conf" >&2; exit 4');
   const { page, check } = await visit(`${agent.url}/ui/jobs/hasty@default`);
   const reason = page.getByText('the canary of version 1 failed: exit code 4');
+  // The changes of the version, which come a moment later, have these words in the script.
+  const output = page.getByText('cannot open shop.conf', { exact: true });
   await reason.waitFor();
-  await page.getByText('cannot open shop.conf').waitFor();
+  await output.waitFor();
   await page.getByText(/next attempt in \d+ s/).waitFor();
   await page.getByRole('region', { name: 'The new version fails' }).getByText('1 unhealthy').waitFor();
   await shots(agent, [['job-canary-failed', '/ui/jobs/hasty@default', 'cannot open shop.conf']]);
@@ -134,7 +136,7 @@ test('a canary that crashes says so in every place, and so does what it leaves',
   await agent.call('PUT', `/v1/deployment/fail/${ID}`, {});
   const left = page.getByText('the update to version 1 failed, an older one runs');
   await left.waitFor();
-  await page.getByText('cannot open shop.conf').waitFor();
+  await output.waitFor();
   expect(await page.getByText('next attempt').count()).toBe(0);
   await shots(agent, [['job-outdated', '/ui/jobs/hasty@default', 'cannot open shop.conf']]);
   await page.goto(`${agent.url}/ui/`);
