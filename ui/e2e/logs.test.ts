@@ -129,6 +129,19 @@ test('three instances are read at once, each line with its own, and one is hidde
   await agent.call('DELETE', '/v1/job/trio?purge=true');
 });
 
+test('who has gone to the first line of a short log stays there', async () => {
+  await agent.run(shellJob('brief', { script: 'echo "all there is"; exec sleep 1000' }));
+  const { page, check } = await visit(`${agent.url}/ui/jobs/brief@default/logs`);
+  const log = page.getByRole('region', { name: 'Log' });
+  await log.getByText('all there is').waitFor();
+  await log.press('Home');
+  // A busy browser tells late of scrolling that came before the key.
+  await log.dispatchEvent('scroll');
+  expect(await page.getByRole('button', { name: '↓' }).count()).toBe(1);
+  await check();
+  await agent.call('DELETE', '/v1/job/brief?purge=true');
+});
+
 test('a job shows what runs, offers what has ended, and the newest lines stand last', async () => {
   const says = (word: string) =>
     shellJob('changed', { script: `echo "${word} starts" >&2; sleep 0.3; echo "${word} works"; exec sleep 1000` });

@@ -200,7 +200,8 @@ export function LogView({ store, names, hidden, errors, empty, earlier, tools, p
     }
     atTop.current &&= node.scrollTop === 0;
     const atEnd = node.scrollTop + node.clientHeight >= node.scrollHeight - AT_END;
-    if (atEnd && !following) {
+    // The top of a short log is its end, too: who went there does not want to follow.
+    if (atEnd && !following && !atTop.current) {
       setFollowing(true);
     } else if (!atEnd && following) {
       leave();
