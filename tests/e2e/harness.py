@@ -124,8 +124,8 @@ class Api:
 class Process:
     """One nomad-lite process; its output is kept in a file."""
 
-    def __init__(self, arguments, folder, name):
-        self.arguments = [BINARY, *arguments]
+    def __init__(self, arguments, folder, name, binary=None):
+        self.arguments = [binary or BINARY, *arguments]
         self.log_path = os.path.join(folder, name + ".log")
         self.popen = None
         self.start()
@@ -198,7 +198,7 @@ class Agent(Process):
         self.config_path = os.path.join(cluster.folder, name + ".hcl")
         with open(self.config_path, "w", encoding="utf-8") as f:
             f.write(f'data_dir = "{self.data_dir}"\nname = "{name}"\nbind_addr = "127.0.0.1"\n{NO_CLOUD}{config}')
-        super().__init__(["agent", "-config", self.config_path], cluster.folder, name)
+        super().__init__(["agent", "-config", self.config_path], cluster.folder, name, cluster.binary)
 
     def start(self):
         try:
@@ -235,11 +235,12 @@ RAW_EXEC = 'plugin "raw_exec" {\n  config {\n    enabled = true\n  }\n}\n'
 
 
 class Cluster:
-    """Servers and clients in a temporary folder. Use as a context manager."""
+    """Servers and clients in a temporary folder. Use as a context manager. `binary`: another program for its agents."""
 
     entered = []
 
-    def __init__(self):
+    def __init__(self, binary=None):
+        self.binary = binary
         self.folder = tempfile.mkdtemp(prefix="nomad-lite-e2e-")
         self.servers = []
         self.clients = []

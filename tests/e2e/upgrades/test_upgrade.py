@@ -35,10 +35,8 @@ def written(api, path, body):
 
 
 def test_servers_are_upgraded_one_by_one(old):
-    with Cluster() as cluster:
+    with Cluster(old) as cluster:
         cluster.start_servers(3)
-        for server in cluster.servers:
-            use(server, old)
         cluster.leader()
         rounds = [(None, None), *[(server, BINARY) for server in cluster.servers]]
         for number, (server, binary) in enumerate(rounds):
@@ -86,11 +84,9 @@ class Writer(threading.Thread):
 
 
 def test_a_cluster_is_upgraded_under_load(old):
-    with Cluster() as cluster:
+    with Cluster(old) as cluster:
         cluster.start_servers(3)
         cluster.start_clients(2)
-        for agent in cluster.servers + cluster.clients:
-            use(agent, old)
         api = cluster.leader().api()
         api.wait("both nodes", "/v1/nodes", lambda n: sum(x["Status"] == "ready" for x in n) == 2)
         written(api, "/v1/jobs", {"Job": {"ID": "web", "Name": "web", "Type": "service", "Datacenters": ["*"], "TaskGroups": [
