@@ -31,6 +31,11 @@ class ApiError(Exception):
         self.text = text
 
 
+def slowdown():
+    """What a limit on time is multiplied by: the processes that want each core, 1 on an idle machine."""
+    return max(1.0, os.getloadavg()[0] / os.cpu_count())
+
+
 def _attempt(condition, *arguments):
     """What a condition of a wait says, and its error if it met data that is not complete yet.
 

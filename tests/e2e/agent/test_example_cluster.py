@@ -11,7 +11,7 @@ import tempfile
 import time
 
 import pytest
-from harness import ROOT, BINARY, Api, ApiError, stop_leftovers, until
+from harness import ROOT, BINARY, Api, ApiError, slowdown, stop_leftovers, until
 
 START = os.path.join(ROOT, "examples", "cluster", "start")
 HTTP = (4646, 4656, 4666)
@@ -93,8 +93,8 @@ def test_the_example_survives_its_leader_and_then_everybody():
             "Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/true"}, "Resources": {"CPU": 20, "MemoryMB": 16}}]}]}
         took = first_accepted(others, new)
         print(f"accepted {took * 1000:.0f} ms after the leader's death")
-        # The machine may be busy with other tests; an idle one takes some 300 ms.
-        assert took < 3.0
+        # An idle machine takes some 300 ms.
+        assert took < 3.0 * slowdown()
         now = others[0].wait_allocs("web", running_allocs("web", 3))
         assert {a["ID"] for a in now} >= {a["ID"] for a in web}
         others[0].wait_allocs("after", lambda allocs: [a for a in allocs if a["ClientStatus"] == "complete"])

@@ -1,11 +1,10 @@
 """The drill: for each of the faults the overview's answer alone names cause and cure within 10 s, and all other ways of asking agree with it."""
 import json
-import os
 import time
 import urllib.parse
 
 import pytest
-from harness import Cluster, until
+from harness import Cluster, slowdown, until
 from observability.test_notifications import Webhook, webhook
 from verdicts.faults import FAULTS, Drill
 
@@ -30,7 +29,7 @@ def drill():
             made.prepare(fault)
         for fault in FAULTS:
             made.wait_prepared(fault)
-        made.hook, made.began, made.took, made.load = hook, {}, {}, 0.0
+        made.hook, made.began, made.took, made.load = hook, {}, {}, 1.0
         for fault in FAULTS:
             made.began[fault.name] = time.monotonic()
             made.cause(fault)
@@ -40,7 +39,7 @@ def drill():
             for fault in FAULTS:
                 if is_named(fault, found.get(fault.name)):
                     made.took.setdefault(fault.name, time.monotonic() - made.began[fault.name])
-            made.load = max(made.load, os.getloadavg()[0] / os.cpu_count())
+            made.load = max(made.load, slowdown())
             time.sleep(0.1)
         yield made
 
@@ -51,7 +50,7 @@ def test_the_overview_names_cause_and_cure(drill, fault):
     assert is_named(fault, verdict), json.dumps(verdict or drill.api.get(f"/v1/job/{fault.name}/verdict"), indent=1)
     print(f"{fault.name}: {drill.took[fault.name]:.1f} s")
     # Tasks of an overloaded machine take their time to start and to fail.
-    assert drill.took[fault.name] <= LIMIT * max(1.0, drill.load)
+    assert drill.took[fault.name] <= LIMIT * drill.load
     assert abs(time.time() - verdict["Since"] / 1e9) < 300
 
 

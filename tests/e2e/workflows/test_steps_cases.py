@@ -8,7 +8,7 @@ import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
-from harness import E2E, ApiError, Cluster, processes_in, until
+from harness import E2E, ApiError, Cluster, processes_in, slowdown, until
 
 ONCE = "restart {\n attempts = 0\n }\n reschedule {\n attempts = 0\n }"
 SMALL = "resources {\n cpu = 10\n memory = 10\n }"
@@ -423,4 +423,4 @@ def test_a_chain_on_three_servers(tmp_path):
         assert run(server, tmp_path, "chain", 'type = "batch"\nin_order = true\n' + chain).returncode == 0
         took = time.monotonic() - began
         print(f"100 steps in {took:.1f} s")
-        assert took < 10
+        assert took < 10 * slowdown()

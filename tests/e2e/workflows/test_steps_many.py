@@ -5,11 +5,11 @@ import tempfile
 import time
 import urllib.request
 
-from harness import Cluster
+from harness import Cluster, slowdown
 
 # With the last step 10,000 allocations.
 COPIES = 99 * 101
-# What each answer with the run's state may take.
+# What each answer with the run's state may take on an idle machine.
 READ_WITHIN = 0.2
 
 
@@ -68,4 +68,4 @@ def test_ten_thousand_allocations(tmp_path, monkeypatch):
         assert found["ExitCode"] == 0
         assert {s["Name"]: (s["State"], s["Done"]) for s in found["Steps"]} == {"copies": ("succeeded", COPIES), "last": ("succeeded", 1)}
         assert [len(set(a["AllocIDs"])) for s in found["Steps"] for a in s["Attempts"]] == [COPIES, 1]
-        assert reads[-1] < READ_WITHIN
+        assert reads[-1] < READ_WITHIN * slowdown()

@@ -4,7 +4,7 @@ import os
 import time
 
 import pytest
-from harness import ROOT, Cluster, until
+from harness import ROOT, Cluster, slowdown, until
 
 EXAMPLES = os.path.join(ROOT, "examples", "workflows")
 ONCE = "restart {\n attempts = 0\n }\n reschedule {\n attempts = 0\n }"
@@ -169,7 +169,7 @@ def test_a_service_after_another(agent, tmp_path):
     until("an instance", lambda: agent.api().get("/v1/service/postgres"))
     began = time.monotonic()
     agent.api().wait_allocs("wiki", lambda allocs: allocs and allocs[0]["ClientStatus"] == "running")
-    assert time.monotonic() - began < 2
+    assert time.monotonic() - began < 2 * slowdown()
     agent.cli("job", "stop", "-purge", "wiki")
     agent.cli("job", "stop", "-purge", "db")
 
