@@ -273,7 +273,9 @@ Outcome register_job(const Request& request, const PathValues& path, const Conte
     return registers(context);
 }
 
-Outcome deregister(const Request& request, const PathValues& path, const Context& context) {
+Outcome deregister_once(
+    const Request& request, const PathValues& path, const Context& context, int decisions
+) {
     const auto purge = flag(request, "purge");
     const auto global = flag(request, "global");
     const auto no_delay = flag(request, "no_shutdown_delay");
@@ -314,7 +316,8 @@ Outcome deregister(const Request& request, const PathValues& path, const Context
         return denied(needed, ns);
     }
     if (*global) {
-        if (auto stopped = stop_in_regions(ns, path[0], *purge, context)) {
+        const Answering refused = again(deregister_once, request, path, decisions);
+        if (auto stopped = stop_in_regions(ns, path[0], *purge, context, refused)) {
             return std::move(*stopped);
         }
     }
@@ -359,6 +362,10 @@ Outcome deregister(const Request& request, const PathValues& path, const Context
             return write_envelope(std::move(json), applied.index);
         }
     );
+}
+
+Outcome deregister(const Request& request, const PathValues& path, const Context& context) {
+    return deregister_once(request, path, context, kDecisionsMax);
 }
 
 Outcome validate(const Request& request, const PathValues&, const Context& context) {

@@ -371,7 +371,11 @@ std::string stopped_here(const model::Job& job, const Context& context) {
 }
 
 std::optional<Outcome> stop_in_regions(
-    const std::string& ns, const std::string& id, bool purge, const Context& context
+    const std::string& ns,
+    const std::string& id,
+    bool purge,
+    const Context& context,
+    Answering refused
 ) {
     const model::RegionJob* held = state::region_job(context.state, ns, id);
     if (held == nullptr || (held->stop && !purge)) {
@@ -405,7 +409,8 @@ std::optional<Outcome> stop_in_regions(
                     return write_envelope(wire::to_json(out), applied.index);
                 }
             );
-        }
+        },
+        std::move(refused)
     );
 }
 

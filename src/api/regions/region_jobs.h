@@ -55,8 +55,13 @@ std::shared_ptr<const model::Job> given_to_regions(
 std::string stopped_here(const model::Job& job, const Context& context);
 
 /// Stops a job in all its regions. Nothing if it is of this region alone.
+/// `refused` decides again when the job was changed at the same time.
 std::optional<Outcome> stop_in_regions(
-    const std::string& ns, const std::string& id, bool purge, const Context& context
+    const std::string& ns,
+    const std::string& id,
+    bool purge,
+    const Context& context,
+    Answering refused
 );
 
 }  // namespace nl::api

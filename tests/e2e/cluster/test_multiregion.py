@@ -1,4 +1,5 @@
 """Jobs with a `multiregion` block in three regions: what each runs, whose turn it is, who takes over, and what is left after losses."""
+from concurrent.futures import ThreadPoolExecutor
 from urllib.parse import quote
 
 import pytest
@@ -239,3 +240,13 @@ def test_nothing_acknowledged_is_lost():
         for region in (east, north, west):
             server = next(s for s in region.servers if s.alive())
             until(f"{region.name} to have all jobs", lambda server=server: set(acknowledged) <= {j["ID"] for j in server.api().get("/v1/jobs")})
+
+
+def test_a_stop_in_all_regions_is_not_refused_for_a_write_beside_it():
+    """Servers note how far a job is at any time. Stops that meet each other stand in for that."""
+    with one_agent_regions("east", "west") as (east, west):
+        api = east.api()
+        api.put("/v1/jobs", {"Job": job("gone", {"east": 1, "west": 1})})
+        with ThreadPoolExecutor(12) as pool:
+            list(pool.map(api.delete, ["/v1/job/gone?global=true&purge=true"] * 12))
+        assert api.get("/v1/jobs") == west.api().get("/v1/jobs") == []
