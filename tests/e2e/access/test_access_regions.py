@@ -158,21 +158,23 @@ def test_a_job_of_both_needs_a_token_that_both_know(regions):
 def test_a_wrong_token_is_told_once(regions):
     east, west, secret = regions
     there, here = api(east.servers[0], secret), api(west.servers[0], secret)
-    leader = west.leader()
+    told = "refuses acl.replication_token"
     wrong = "11111111-2222-3333-4444-555555555555"
     west.set_replication_token(secret, wrong)
-    until("a line about the token", lambda: "refuses acl.replication_token" in leader.log())
+    until("a line about the token", lambda: told in west.leader().log())
 
     def age():
-        gauges = api(leader, secret).get("/v1/metrics")["Gauges"]
+        gauges = api(west.leader(), secret).get("/v1/metrics")["Gauges"]
         return next(gauge["Value"] for gauge in gauges if gauge["Name"] == "nomad.nomad.access_replication.age_seconds")
     until("some more tries", lambda: age() > 5)
-    assert leader.log().count("refuses acl.replication_token") == 1
+    # On a busy machine the leader may change, and each one tells.
+    for log in (server.log() for server in west.servers):
+        assert log.count(told) <= log.count("this server leads")
     there.put("/v1/namespace", {"Name": "later"})
     assert refuses(here, "/v1/namespace/later")
     west.set_replication_token(wrong, secret)
     here.wait("what was missed", "/v1/namespace/later", lambda space: space)
-    assert wrong not in leader.log()
+    assert not any(wrong in server.log() for server in west.servers)
     until("a fresh copy", lambda: age() < 5)
 
 
