@@ -67,5 +67,6 @@ def test_ten_thousand_allocations(tmp_path, monkeypatch):
         print(f"{COPIES} allocations in {time.monotonic() - began:.1f} s; their run read in {reads[len(reads) // 2]:.3f} s, at most {reads[-1]:.3f} s")
         assert found["ExitCode"] == 0
         assert {s["Name"]: (s["State"], s["Done"]) for s in found["Steps"]} == {"copies": ("succeeded", COPIES), "last": ("succeeded", 1)}
-        assert [len(set(a["AllocIDs"])) for s in found["Steps"] for a in s["Attempts"]] == [COPIES, 1]
+        failures = [line for line in one.log().splitlines() if "fail" in line.lower()]
+        assert [len(set(a["AllocIDs"])) for s in found["Steps"] for a in s["Attempts"]] == [COPIES, 1], "\n".join(failures[:20])
         assert reads[-1] < READ_WITHIN * slowdown()
