@@ -390,7 +390,9 @@ void Node::upsert(std::shared_ptr<const model::Allocation> alloc, Effects& out) 
         after(*known, out);
         return;
     }
-    if (model::is_terminal(alloc->client_status) || leaving_) {
+    // A report without a runner is of an allocation that has ended and was collected. The servers
+    // send it as running until they have that report, and it must not run a second time.
+    if (model::is_terminal(alloc->client_status) || batcher_.holds(alloc->id) || leaving_) {
         return;
     }
     if (alloc->desired_status != model::AllocDesiredStatus::Run || group_of(*alloc) == nullptr ||

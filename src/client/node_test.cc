@@ -438,6 +438,28 @@ TEST(Node, OldFinishedAllocationsAreCollected) {
     EXPECT_TRUE(w.node->alloc_status(ids[3]).has_value());
 }
 
+TEST(Node, ACollectedAllocationWhoseEndTheServersMissedDoesNotRunAgain) {
+    World w;
+    w.crash();
+    w.gc_max_allocs = 1;
+    w.boot();
+    w.connect();
+    const auto job = make_job("batch", {make_task("main")}, restart_policy(0, seconds(1)));
+    const Uuid first = w.push(job);
+    const Uuid second = w.push(job);
+    w.feed(SessionDown{"test"});
+    w.exit(first, "main", 0);
+    w.exit(second, "main", 0);
+    ASSERT_FALSE(w.node->alloc_status(first).has_value());
+
+    // The servers send what they hold before they have taken the node's report.
+    w.hold_acks = true;
+    w.connect();
+    w.push(job, first);
+    EXPECT_EQ(w.started.size(), 2U);
+    EXPECT_EQ(w.reported.at(first).client_status, AllocClientStatus::Complete);
+}
+
 TEST(Node, StatusesAreBatchedOnlyWhileABatchIsInFlight) {
     World w;
     w.connect();

@@ -44,9 +44,8 @@ void StatusBatcher::session_lost() {
     in_flight_.clear();
 }
 
-void StatusBatcher::forget(const Uuid& alloc) {
-    pending_.erase(alloc);
-    in_flight_.erase(alloc);
+bool StatusBatcher::holds(const Uuid& alloc) const {
+    return pending_.contains(alloc) || in_flight_.contains(alloc);
 }
 
 }  // namespace nl::client

@@ -21,7 +21,8 @@ public:
     void acknowledged(std::uint64_t sequence);
     /// The session ended: what was in flight may not have arrived.
     void session_lost();
-    void forget(const Uuid& alloc);
+    /// Whether a state of this allocation is not acknowledged yet.
+    bool holds(const Uuid& alloc) const;
     std::size_t waiting() const { return pending_.size() + in_flight_.size(); }
 
 private:
