@@ -117,8 +117,9 @@ int open_confined(int root, const std::string& path, int flags, unsigned mode, C
         rule == Confinement::BeneathWithoutLinks ? RESOLVE_NO_SYMLINKS : RESOLVE_NO_MAGICLINKS;
     const long fd = ::syscall(SYS_openat2, root, path.c_str(), &how, sizeof how);
     // Some filters answer EPERM to what they don't know. Where the file is the reason, it comes
-    // again.
-    if (fd < 0 && (errno == ENOSYS || errno == EPERM)) {
+    // again. EAGAIN: at "..", also in a link, the kernel gives up if anything on the machine was
+    // renamed or mounted meanwhile.
+    if (fd < 0 && (errno == ENOSYS || errno == EPERM || errno == EAGAIN)) {
         return open_by_walking(root, path, flags, mode, rule);
     }
     return static_cast<int>(fd);

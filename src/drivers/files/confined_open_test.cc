@@ -13,6 +13,7 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <thread>
 #include <vector>
 
 namespace nl::drivers {
@@ -75,15 +76,25 @@ TEST_F(ConfinedOpenTest, WalkingGivesWhatTheKernelGives) {
         for (const Confinement rule : {Beneath, BeneathWithoutLinks, AsRoot}) {
             for (const int flags :
                  {O_RDONLY, O_NOFOLLOW, O_PATH, O_PATH | O_NOFOLLOW, O_DIRECTORY | O_NOFOLLOW}) {
-                std::string wanted;
-                // With "..", the kernel gives up when anything on the machine is renamed meanwhile.
-                do {
-                    wanted = outcome(open_confined(root_, path, flags, 0, rule));
-                } while (wanted == std::strerror(EAGAIN));
+                const std::string wanted = outcome(open_confined(root_, path, flags, 0, rule));
                 ASSERT_EQ(outcome(open_by_walking(root_, path, flags, 0, rule)), wanted)
                     << path << ", flags " << flags << ", rule " << static_cast<int>(rule);
             }
         }
+    }
+}
+
+TEST_F(ConfinedOpenTest, RenamesElsewhereFailNoPathWithALinkUpwards) {
+    const std::jthread renames([&](const std::stop_token& stop) {
+        while (!stop.stop_requested()) {
+            std::filesystem::rename(top_ / "f", top_ / "g");
+            std::filesystem::rename(top_ / "g", top_ / "f");
+        }
+    });
+    const std::string wanted = std::filesystem::canonical(top_) / "root/f";
+    for (int i = 0; i < 50'000; ++i) {
+        const int fd = open_confined(root_, "d/up/f", O_RDONLY, 0, Confinement::Beneath);
+        ASSERT_EQ(outcome(fd), wanted);
     }
 }
 
