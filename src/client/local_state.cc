@@ -7,6 +7,7 @@ namespace {
 
 constexpr std::string_view kAlloc = "alloc/";
 constexpr std::string_view kTask = "task/";
+constexpr std::string_view kReport = "report/";
 constexpr std::size_t kUuidText = 36;
 
 }  // namespace
@@ -18,6 +19,13 @@ RestoredState restore(const env::BlobsLoaded& loaded) {
         if (record.key.starts_with(kMountRecordPrefix)) {
             if (auto mount = decode<MountRecord>(record.data)) {
                 state.mounts.push_back(std::move(*mount));
+            } else {
+                state.damaged.push_back(record.key);
+            }
+        }
+        if (record.key.starts_with(kReport)) {
+            if (auto report = decode<model::AllocStatus>(record.data)) {
+                state.reports.push_back(std::move(*report));
             } else {
                 state.damaged.push_back(record.key);
             }
@@ -62,12 +70,20 @@ StateWrite save_task(const Uuid& alloc, const std::string& task, const TaskRecor
     return {fmt::format("{}{}/{}", kTask, alloc.str(), task), encode(record)};
 }
 
+StateWrite save_report(const model::AllocStatus& report) {
+    return {std::string(kReport) + report.alloc_id.str(), encode(report)};
+}
+
 StateWrite erase_alloc(const Uuid& alloc) {
     return {std::string(kAlloc) + alloc.str(), std::nullopt};
 }
 
 StateWrite erase_task(const Uuid& alloc, const std::string& task) {
     return {fmt::format("{}{}/{}", kTask, alloc.str(), task), std::nullopt};
+}
+
+StateWrite erase_report(const Uuid& alloc) {
+    return {std::string(kReport) + alloc.str(), std::nullopt};
 }
 
 }  // namespace nl::client

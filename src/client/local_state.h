@@ -1,8 +1,9 @@
 #pragma once
 // The node's local state: one record for each allocation and one for each of its tasks, written as
 // they change, so that a restart finds its tasks again. A record that cannot be read costs that
-// task or allocation only: the servers push it again. Keys: "alloc/<id>", "task/<id>/<task>".
-// Values: the binary form of the structs below (base/codec.h).
+// task or allocation only: the servers push it again. Keys: "alloc/<id>", "task/<id>/<task>", and
+// "report/<id>" for the last status of a collected allocation until the servers have it.
+// Values: the binary form of the structs below and of model::AllocStatus (base/codec.h).
 
 #include "client/csi/mount_record.h"
 #include "client/driver.h"
@@ -10,6 +11,7 @@
 #include "client/task/restart_tracker.h"
 #include "client/vault/vault_token.h"
 #include "env/blob_store.h"
+#include "model/allocation/alloc_status.h"
 #include "model/allocation/allocation.h"
 
 #include <cstdint>
@@ -92,6 +94,7 @@ struct RestoredAlloc {
 struct RestoredState {
     std::map<Uuid, RestoredAlloc> allocs;
     std::vector<MountRecord> mounts;
+    std::vector<model::AllocStatus> reports;
     /// Keys that could not be read, for the log.
     std::vector<std::string> damaged;
 };
@@ -100,7 +103,9 @@ RestoredState restore(const env::BlobsLoaded& loaded);
 
 StateWrite save_alloc(const AllocRecord& record);
 StateWrite save_task(const Uuid& alloc, const std::string& task, const TaskRecord& record);
+StateWrite save_report(const model::AllocStatus& report);
 StateWrite erase_alloc(const Uuid& alloc);
 StateWrite erase_task(const Uuid& alloc, const std::string& task);
+StateWrite erase_report(const Uuid& alloc);
 
 }  // namespace nl::client

@@ -88,6 +88,10 @@ Effects Node::start(Now now) {
         slot = std::make_unique<AllocRunner>(restored.alloc, &restored);
         waiting_.insert(id);
     }
+    for (model::AllocStatus& report : restored_.reports) {
+        stored_reports_.insert(report.alloc_id);
+        batcher_.add(std::move(report));
+    }
     restored_ = {};
     start_csi(out);
     begin_waiting(out);
@@ -264,6 +268,7 @@ void Node::handle(FromServer& event, Effects& out) {
     }
     if (frame.status_ack) {
         batcher_.acknowledged(frame.status_ack->sequence);
+        erase_acknowledged_reports(out);
     }
     if (frame.call) {
         serve(*frame.call, out);
@@ -542,6 +547,11 @@ void Node::remove_now(const Uuid& id, Effects& out) {
     if (at == runners_.end()) {
         return;
     }
+    // Whether the servers heard of an end before the agent's restart is not known.
+    const bool unreported = batcher_.holds(id) || (at->second->restored() && !servers_heard_);
+    if (unreported && !at->second->to_be_removed()) {
+        store_last_report(*at->second, out);
+    }
     for (const model::Task& task : group_of(at->second->alloc())->tasks) {
         out.state.push_back(erase_task(id, task.name));
     }
@@ -557,6 +567,27 @@ void Node::remove_now(const Uuid& id, Effects& out) {
     waiting_.erase(id);
     held_.erase(id);
     runners_.erase(at);
+}
+
+/// The files cannot wait for the servers: the disk may be full. The report has to, also over a
+/// restart, or the allocation would be sent again and run a second time.
+void Node::store_last_report(const AllocRunner& r, Effects& out) {
+    model::AllocStatus status = r.status();
+    status.modify_time = now_.wall.unix_ns;
+    out.state.push_back(save_report(status));
+    stored_reports_.insert(status.alloc_id);
+    batcher_.add(std::move(status));
+}
+
+void Node::erase_acknowledged_reports(Effects& out) {
+    for (auto at = stored_reports_.begin(); at != stored_reports_.end();) {
+        if (batcher_.holds(*at)) {
+            ++at;
+        } else {
+            out.state.push_back(erase_report(*at));
+            at = stored_reports_.erase(at);
+        }
+    }
 }
 
 // ---- answers

@@ -186,6 +186,8 @@ private:
     void answer(std::uint64_t call, Bytes item, Effects& out);
     void collect_garbage(std::size_t keep, Effects& out);
     void remove_now(const Uuid& id, Effects& out);
+    void store_last_report(const AllocRunner& r, Effects& out);
+    void erase_acknowledged_reports(Effects& out);
     void say_hello(Effects& out);
     void lay_meta();
     void serve_meta(const protocol::Call& call, Effects& out);
@@ -232,6 +234,8 @@ private:
     std::optional<std::set<Uuid>> full_set_;
     Tickets tickets_;
     StatusBatcher batcher_;
+    /// Collected allocations whose last report is in the local state.
+    std::set<Uuid> stored_reports_;
     ServiceBatcher services_;
     Watches watches_;
     ServiceCatalogue catalogue_;

@@ -460,6 +460,40 @@ TEST(Node, ACollectedAllocationWhoseEndTheServersMissedDoesNotRunAgain) {
     EXPECT_EQ(w.reported.at(first).client_status, AllocClientStatus::Complete);
 }
 
+TEST(Node, TheEndOfACollectedAllocationIsReportedAfterARestart) {
+    const auto job = make_job("batch", {make_task("main")}, restart_policy(0, seconds(1)));
+    // Collected before the first restart, or only after it.
+    for (const std::size_t kept : {0U, 1U}) {
+        SCOPED_TRACE(kept);
+        World w;
+        w.crash();
+        w.gc_max_allocs = kept;
+        w.boot();
+        w.connect();
+        w.push_full_set({});
+        const Uuid id = w.push(job);
+        w.feed(SessionDown{"test"});
+        w.exit(id, "main", 0);
+        w.gc_max_allocs = 0;
+        for (int restart = 0; restart < 2; ++restart) {
+            w.crash();
+            w.boot();
+        }
+        ASSERT_FALSE(w.node->alloc_status(id).has_value());
+
+        w.hold_acks = true;
+        w.connect();
+        w.push(job, id);
+        EXPECT_EQ(w.started.size(), 1U);
+        EXPECT_EQ(w.reported.at(id).client_status, AllocClientStatus::Complete);
+
+        protocol::ServerToNode ack;
+        ack.status_ack.ensure().sequence = w.batches.back().sequence;
+        w.feed(FromServer{ack});
+        EXPECT_TRUE(w.state.empty());
+    }
+}
+
 TEST(Node, StatusesAreBatchedOnlyWhileABatchIsInFlight) {
     World w;
     w.connect();
