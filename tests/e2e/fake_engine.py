@@ -25,6 +25,7 @@ class FakeEngine:
         self.removal_seconds = 0
         self.slow = {}  # Seconds before the answer, by path.
         self.made = 0
+        self.events = []
         engine = self
 
         class Handler(Connection):
@@ -106,6 +107,10 @@ class Connection(BaseHTTPRequestHandler):
                 e.containers[container["Id"]] = container
                 e.changed.notify_all()
             return self.answer(201, {"Id": container["Id"]})
+        if path == "/events":
+            wanted = json.loads(query["filters"])
+            found = [one for one in e.events if one["Action"] in wanted["event"] and one["Actor"]["ID"] in wanted["container"]]
+            return self.answer(200, found[0] if found and "since" in query else None)
         if path == "/containers/json":
             return self.answer(200, [{"Id": c["Id"], "Names": ["/" + c["name"]], "Created": 1, "Labels": c["asked"].get("Labels", {})} for c in e.containers.values()])
         if match := re.match(r"/containers/([^/]+)(/.*)?", path):

@@ -17,6 +17,9 @@ constexpr std::chrono::milliseconds kLongestCreatePause{2000};
 /// How long an engine may take to remove a container that it is removing already.
 constexpr std::chrono::seconds kRemovalPatience{30};
 constexpr std::chrono::milliseconds kRemovalLook{100};
+/// How long after a container's exit its "oom" event is waited for, and the engine's answer.
+constexpr Duration kOomEventDelay = milliseconds(250);
+constexpr Duration kEventsTimeout = seconds(5);
 
 std::string label_filter(const std::string& label) {
     return query_escape(wire::write_json(Value(Value::Map{{"label", Value::List{Value(label)}}})));
@@ -149,6 +152,30 @@ std::vector<std::string> Containers::of_task(const client::TaskId& task, const E
         }
     }
     return out;
+}
+
+bool Containers::has_oom_event(const std::string& container, const EngineCancel& stop) const {
+    constexpr std::int64_t kSecond = seconds(1).ns;
+    const std::int64_t until = (io::wall_now() + kOomEventDelay).unix_ns;
+    const Value filters(Value::Map{
+        {"container", Value::List{Value(container)}},
+        {"event", Value::List{Value(std::string("oom"))}}
+    });
+    EngineRequest request;
+    // Without `since` only new events are sent. No container is started twice, so all are its own.
+    request.target = fmt::format(
+        "/events?since=1&until={}.{:09}&filters={}",
+        until / kSecond,
+        until % kSecond,
+        query_escape(wire::write_json(filters))
+    );
+    bool found = false;
+    const auto read = [&](std::string_view bytes) {
+        found = bytes.contains("\"oom\"");
+        return !found;
+    };
+    static_cast<void>(engine_.stream(request, kEventsTimeout, read, &stop));
+    return found;
 }
 
 void Containers::remove_dangling(

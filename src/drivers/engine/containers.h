@@ -29,6 +29,8 @@ public:
     void remove(const std::string& container);
     /// Ids of a task's containers, if nothing was written down of them.
     std::vector<std::string> of_task(const client::TaskId& task, const EngineCancel& stop) const;
+    /// Whether the engine's events say that a container ran out of memory. Waits a moment for one.
+    bool has_oom_event(const std::string& container, const EngineCancel& stop) const;
 
     /// Who still wants a container.
     struct Owners {

@@ -87,7 +87,7 @@ private:
     void adopt(std::shared_ptr<Task> task);
     void reap_threads(bool all);
     void watch(const std::shared_ptr<Task>& task);
-    client::ExitResult exit_of(const Value& state) const;
+    client::ExitResult exit_of(const Task& task, const Value& state) const;
     void follow_logs(const std::shared_ptr<Task>& task);
     void end_task(const std::shared_ptr<Task>& task, client::ExitResult result);
     void end_sharers(const client::TaskId& over);

@@ -77,7 +77,7 @@ void EngineDriver::watch(const std::shared_ptr<Task>& task) {
                 engine_.call("GET", base + "/json", {}, policy_.call_timeout, &task->cancel)) {
             note_presence();
             if (!flag_at(*state, {"State", "Running"}) && over) {
-                end_task(task, exit_of(*state));
+                end_task(task, exit_of(*task, *state));
                 return;
             }
         } else if (state.error().code == ErrorCode::NotFound) {
@@ -96,11 +96,16 @@ void EngineDriver::watch(const std::shared_ptr<Task>& task) {
     }
 }
 
-client::ExitResult EngineDriver::exit_of(const Value& state) const {
+client::ExitResult EngineDriver::exit_of(const Task& task, const Value& state) const {
     client::ExitResult out;
     out.finished_at = io::wall_now();
     out.exit_code = int_at(state, {"State", "ExitCode"});
     out.oom_killed = flag_at(state, {"State", "OOMKilled"});
+    // Docker hears of the kill and of the exit apart. Where the exit comes first, as it may on a
+    // busy machine, the state lacks the flag.
+    if (!out.oom_killed && out.exit_code == 128 + SIGKILL && policy_.engine == Engine::Docker) {
+        out.oom_killed = containers_.has_oom_event(task.kept.container, task.cancel);
+    }
     out.error = text_at(state, {"State", "Error"});
     if (out.oom_killed) {
         out.error = "OOM Killed";

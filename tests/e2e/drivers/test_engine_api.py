@@ -71,14 +71,17 @@ def test_a_task_starts_after_a_restart_of_the_agent_though_the_engine_is_slow(pl
     running(agent, name)
 
 
-def test_an_end_for_lack_of_memory_is_told(place):
+@pytest.mark.parametrize("told_by", ["state", "event", None])
+def test_an_end_for_lack_of_memory_is_told(place, told_by):
     engine, agent = place()
     name = run(agent, job("oom", "docker", {"image": "app:1"}))
     running(agent, name)
-    engine.end(next(iter(engine.containers)), 137, oom=True)
+    container = next(iter(engine.containers))
+    engine.events += [{"Action": "die", "Actor": {"ID": container}}, {"Action": "oom", "Actor": {"ID": container if told_by == "event" else "other"}}]
+    engine.end(container, 137, oom=told_by == "state")
     alloc, _ = finished(agent, name)
     end = next(text for kind, text in events(agent, alloc["ID"]) if kind == "Terminated")
-    assert "OOM Killed" in end, end
+    assert "Exit Code: 137" in end and ("OOM Killed" in end) == (told_by is not None), end
 
 
 def test_logins_of_the_nodes_own_file(place):
