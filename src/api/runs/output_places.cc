@@ -62,6 +62,7 @@ WaitNode call_there(const Uuid& node, protocol::CallMethod method, protocol::Out
     query.here = true;
     WaitNode call;
     call.node = node;
+    call.patience = kNodePatience;
     call.request.method = method;
     call.request.path = encode(query);
     return call;
@@ -175,6 +176,7 @@ Outcome find_outputs(std::string prefix, const Context& context, WithOutputs the
     query.grant = grant_outputs(*store, std::move(prefix), context.wall);
     WaitNode call;
     call.node = *node;
+    call.patience = kNodePatience;
     call.request.method = protocol::kOutputList;
     call.request.path = encode(query);
     return ask_node(
@@ -206,6 +208,7 @@ Result<WaitNode> output_read_call(
     NL_TRY(const OutputStoreConfig store, output_store(context));
     WaitNode call;
     NL_TRY(call.node, node_for(store, context));
+    call.patience = kNodePatience;
     query.grant = grant_outputs(store, prefix, context.wall);
     call.request.method = protocol::kOutputRead;
     call.request.path = encode(query);

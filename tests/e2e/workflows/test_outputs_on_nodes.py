@@ -1,4 +1,6 @@
 """Outputs of steps in a cluster without a store: they stay on the nodes that made them. And results that are taken over from earlier runs."""
+from concurrent.futures import ThreadPoolExecutor
+
 import pytest
 from harness import ApiError, Cluster, until
 
@@ -85,6 +87,20 @@ def test_an_unchanged_step_is_reused_with_its_files(cluster, tmp_path):
         taken = ("succeeded", "unchanged since an earlier run")
         assert [found["fetch"] == taken, found["make"] == taken] == [number == 2] * 2, found
     assert len(server.api().get("/v1/job/reused/allocations")) == 7
+
+
+def test_a_ready_node_that_is_not_connected_yet_is_waited_for(tmp_path):
+    with Cluster() as made, ThreadPoolExecutor(1) as pool:
+        server = made.start_servers(1, more=lambda _: 'heartbeat_grace = "5m"')[0]
+        client = made.start_clients(1, client=LO)[0]
+        api = server.api()
+        node = api.wait("a node", "/v1/nodes", lambda nodes: [n for n in nodes if n["Status"] == "ready"])[0]["ID"]
+        assert run(server, tmp_path, "back", step("make", "echo x > local/x", 'output = ["local/x"]')).returncode == 0
+        client.kill()
+        api.wait("the lost connection", f"/v1/node/{node}", lambda one: one["Events"][-1]["Message"] == "Node connection lost")
+        answer = pool.submit(api.get, "/v1/job/back/output/make/x")
+        client.start()
+        assert answer.result() == "x\n"
 
 
 def test_who_is_away_is_named(cluster, tmp_path):
