@@ -139,21 +139,20 @@ LogDelivery LogSocket::away(std::string why, std::size_t taken) {
 }
 
 LogDelivery LogSocket::send(const std::vector<Bytes>& messages) {
-    if (fd_ >= 0 && !datagrams_) {
-        const End end = other_end();
-        if (end == End::Closed) {
-            // It has read everything: otherwise the connection is reset.
-            recent_.clear();
-            recent_bytes_ = 0;
-        }
-        if (end != End::Open) {
-            disconnect();
-        }
+    const End end = fd_ >= 0 && !datagrams_ ? other_end() : End::Open;
+    if (end != End::Open) {
+        disconnect();
     }
     if (fd_ < 0) {
         if (const auto connected = connect(); !connected) {
             return away(connected.error().message);
         }
+    }
+    // A close without a reset says that everything was read, not that it was stored: the kernel
+    // closes like that for a killed process too. So only a server that still listens is believed.
+    if (end == End::Closed) {
+        recent_.clear();
+        recent_bytes_ = 0;
     }
     return datagrams_ ? send_datagrams(messages) : send_stream(messages);
 }

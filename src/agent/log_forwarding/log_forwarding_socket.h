@@ -1,8 +1,9 @@
 #pragma once
 // Messages to a socket: one datagram each (unix, UDP), or one after another: with their lengths
 // (TCP, TLS; RFC 6587, octet counting), or each ended by a NUL (unix, as syslog(3) does it). A
-// stream's messages count as taken when the other machine has acknowledged them; after a reset the
-// last ones are sent again, because nobody may have read them. One thread.
+// stream's messages count as taken when the other machine has acknowledged them; after a reset, or
+// when the server has gone, the last ones are sent again, because it may not have stored them. One
+// thread.
 
 #include "agent/log_forwarding/log_forwarding_receiver.h"
 #include "agent/log_forwarding/log_forwarding_settings.h"

@@ -5,11 +5,12 @@ With NL_LONG=1 they are away for ten minutes instead of a few seconds.
 import contextlib
 import os
 import signal
+import socket
 import subprocess
 import sys
 import time
 
-from harness import BINARY, E2E, Cluster, free_port, until
+from harness import BINARY, DEADLINE, E2E, Cluster, free_port, until
 from observability.test_log_forwarding import forwards, job, metric
 
 AWAY = 600 if "NL_LONG" in os.environ else 3
@@ -96,12 +97,50 @@ def test_a_receiver_that_is_away_costs_no_line_and_no_task():
         wanted = {f"steady {i + 1}" for i in range(last)} | {f"steady end {last}"}
         wanted |= {f"short{number + 1} {i + 1}" for number in range(shorts) for i in range(SHORT)}
         for one in receivers:
-            until(f"every line at {one.kind}", lambda one=one: wanted <= set(one.lines()))
+            # The comparison below says which lines are missing.
+            with contextlib.suppress(AssertionError):
+                until(f"every line at {one.kind}", lambda one=one: wanted <= set(one.lines()))
             assert set(one.lines()) == wanted
             assert metric(api, "nomad.client.logs.dropped_bytes", one.kind) == 0
             print(f"{one.kind}: away for {time.monotonic() - begun:.0f} s, {len(wanted)} lines, {len(one.lines()) - len(wanted)} of them twice")
         [after] = api.get("/v1/job/steady/allocations")
         assert (after["ID"], after["ClientStatus"], after["TaskStates"]["main"]["Restarts"]) == (alloc["ID"], "running", 0)
+
+
+def test_what_a_syslog_server_read_is_sent_again_only_if_it_has_gone():
+    def read_and_close(listener, last):
+        """The lines of the next connection. All is read, so the close is no reset."""
+        connection, _ = listener.accept()
+        connection.settimeout(DEADLINE)
+        lines = []
+        with connection, connection.makefile("rb", buffering=0) as stream:
+            while last not in lines:
+                size = b"".join(iter(lambda: stream.read(1) or b" ", b" "))
+                lines.append(connection.recv(int(size), socket.MSG_WAITALL).partition(b"] ")[2].decode())
+        return lines
+
+    def listen(port):
+        listener = socket.create_server(("127.0.0.1", port))
+        listener.settimeout(DEADLINE)
+        return listener
+
+    with Cluster() as cluster:
+        receiver = Receiver(cluster.folder, "tcp")
+        api = cluster.single(client=forwards(receiver.block())).api()
+        api.wait_leader()
+
+        def say(line):
+            api.put("/v1/jobs", job(line, f"echo {line}"))
+
+        with listen(receiver.port) as listener:
+            say("one")
+            assert read_and_close(listener, "one") == ["one"]
+            say("two")
+            assert read_and_close(listener, "two") == ["two"]
+        say("three")
+        until("the server to be missed", lambda: metric(api, "nomad.client.logs.up", "tcp") == 0)
+        with listen(receiver.port) as listener:
+            assert read_and_close(listener, "three") == ["two", "three"]
 
 
 def test_a_syslog_server_that_refuses_the_certificate_loses_nothing():
