@@ -415,7 +415,6 @@ WaitNode output_call(const JobView& job, std::string_view stream) {
     call.request.log_type = stream;
     call.request.origin = "start";
     call.request.limit = kOutputBytesMax;
-    call.patience = kNodePatience;
     return call;
 }
 

@@ -363,6 +363,7 @@ std::expected<StreamSource, Response> log_source(
     }
     WaitNode call;
     call.node = *id;
+    call.patience = kNodePatience;
     call.request = std::move(elsewhere);
     call.request.method = protocol::CallMethod::AgentLog;
     return call;

@@ -58,6 +58,8 @@ Outcome ask_servers(
 }
 
 Outcome ask_node(WaitNode call, std::function<Outcome(const Context&, NodeAnswered)> answer) {
+    // A node is listed as ready a moment before it is connected, also after a change of leader.
+    call.patience = kNodePatience;
     Parked parked;
     parked.on = std::move(call);
     parked.resume = [answer = std::move(answer)](const Context& context, WaitEnd end) -> Outcome {

@@ -80,5 +80,17 @@ TEST(Nodes, DrainEligibilityAndSecrets) {
     EXPECT_EQ(rig.ask("GET", path).status, 404);
 }
 
+TEST(Nodes, AQuestionWaitsForANodeThatIsNotConnectedYet) {
+    ClusterRig rig;
+    const std::string query = "?node_id=" + rig.add_node("n1").str();
+    std::vector<Duration> waits;
+    rig.calls[protocol::CallMethod::HostStats] = [&](const WaitNode& call) {
+        waits.push_back(call.patience);
+        return std::vector<Bytes>{};
+    };
+    rig.ask("GET", "/v1/client/stats" + query);
+    EXPECT_EQ(waits, std::vector{kNodePatience});
+}
+
 }  // namespace
 }  // namespace nl::api

@@ -176,7 +176,6 @@ Outcome find_outputs(std::string prefix, const Context& context, WithOutputs the
     query.grant = grant_outputs(*store, std::move(prefix), context.wall);
     WaitNode call;
     call.node = *node;
-    call.patience = kNodePatience;
     call.request.method = protocol::kOutputList;
     call.request.path = encode(query);
     return ask_node(

@@ -66,7 +66,7 @@ Result<model::CSIControllerInfo> controller_of(
 }
 
 Outcome ask_csi_node(const Uuid& node, const protocol::CsiRequest& request, CsiAnswered then) {
-    WaitNode call{.node = node, .request = {}, .patience = kNodePatience};
+    WaitNode call{.node = node, .request = {}};
     call.request.method = protocol::kCsiCall;
     call.request.path = encode(request);
     return ask_node(
