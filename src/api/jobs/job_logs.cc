@@ -146,11 +146,13 @@ public:
                     fmt::format(",\"Error\":{}", json_quote(ended->result.error().message))
                 );
             }
-        } else if (std::holds_alternative<Tick>(input) && asked_.follow) {
-            follow_new_tasks(context);
         } else if (std::holds_alternative<Opened>(input)) {
             keepers_deadline_ = context.now + kKeptLogsPatience;
             step.bytes = is_known(context) ? "{}\n" : "";
+        }
+        // Also before the answer may end: a short task begins and ends between two looks.
+        if (asked_.follow && (open_ == 0 || std::holds_alternative<Tick>(input))) {
+            follow_new_tasks(context);
         }
         if (context.now >= keepers_deadline_) {
             keepers_open_ = 0;

@@ -673,6 +673,27 @@ TEST(JobLogs, OneAnswerHasAllStreamsAndTasksThatBeginLater) {
     EXPECT_EQ(rig.ask("GET", "/v1/job/web/logs?alloc=web").status, 400);
 }
 
+TEST(JobLogs, HaveTheTaskThatBeganAndEndedSinceTheLastLook) {
+    ClusterRig rig;
+    const Uuid node = rig.add_node("n1");
+    rig.register_job(overview_job("web"));
+    const Uuid first = rig.place("web", node);
+    Outcome outcome =
+        rig.handle(ClusterRig::request("GET", "/v1/job/web/logs?follow=true&type=stdout"));
+    auto& stream = std::get<Stream>(outcome);
+    std::vector<Uuid> more;
+    *std::get<NodeSources>(stream.source).begin_more = [&more](const NodeSource& call) {
+        more.push_back(call.request.alloc_id);
+    };
+    const Uuid last = rig.place("web", node);
+    rig.report(first, model::AllocClientStatus::Complete);
+    rig.report(last, model::AllocClientStatus::Complete);
+    ASSERT_EQ(rig.ask("DELETE", "/v1/job/web?purge=true").status, 200);
+    EXPECT_FALSE(stream.machine->on(SourceEnded{{}, 0}, rig.context()).end);
+    ASSERT_EQ(more, std::vector{last});
+    EXPECT_TRUE(stream.machine->on(SourceEnded{{}, 1}, rig.context()).end);
+}
+
 TEST(JobLogs, OfOneAllocationEndWithIt) {
     ClusterRig rig;
     const Uuid node = rig.add_node("n1");
