@@ -160,6 +160,7 @@ Effects Node::on(Event event, Now now) {
     now_ = now;
     Effects out;
     std::visit([&](auto& e) { handle(e, out); }, event);
+    serve_deferred(out);
     advance_csi(out);
     if (session_ && registered_) {
         if (auto batch = batcher_.take()) {
@@ -189,6 +190,9 @@ Effects Node::on(Event event, Now now) {
 Instant Node::next_deadline() const {
     Instant at = session_ ? heartbeat_due_ : Instant::max();
     at = std::min({at, disk_due_, disconnect_deadline(), csi_deadline()});
+    if (!deferred_calls_.empty()) {
+        at = std::min(at, deferred_calls_.front().until);
+    }
     return by_due_.empty() ? at : std::min(at, by_due_.begin()->first);
 }
 
@@ -230,6 +234,7 @@ void Node::handle(const SessionDown&, Effects& out) {
     registered_ = false;
     full_set_.reset();
     open_calls_.clear();
+    deferred_calls_.clear();
     batcher_.session_lost();
     services_.session_lost();
     watches_.session_lost();
@@ -271,13 +276,16 @@ void Node::handle(FromServer& event, Effects& out) {
         erase_acknowledged_reports(out);
     }
     if (frame.call) {
-        serve(*frame.call, out);
+        serve_or_defer(*frame.call, out);
     }
     if (frame.credit && open_calls_.contains(frame.credit->call)) {
         out.credits.push_back(*frame.credit);
     }
     if (frame.cancel) {
         csi_->calls.cancel(frame.cancel->call);
+        std::erase_if(deferred_calls_, [&](const DeferredCall& one) {
+            return one.call.call == frame.cancel->call;
+        });
     }
     if (frame.cancel && open_calls_.erase(frame.cancel->call) > 0) {
         out.cancelled.push_back(*frame.cancel);

@@ -193,6 +193,11 @@ private:
     void serve_meta(const protocol::Call& call, Effects& out);
     void merge_driver_attributes();
     void serve(const protocol::Call& call, Effects& out);
+    /// After a start of the agent, until their drivers have answered, it is not known whether tasks
+    /// still run. Calls whose answer depends on that wait.
+    void serve_or_defer(const protocol::Call& call, Effects& out);
+    void serve_deferred(Effects& out);
+    bool awaits_recovery(const protocol::CallRequest& request);
     /// Nil: every allocation that is finished.
     Result<void> collect(const Uuid& alloc, Effects& out);
     /// A call that the agent answers.
@@ -247,6 +252,12 @@ private:
     /// Drivers that have not been fingerprinted yet: the node says hello when none is left.
     std::set<std::string, std::less<>> fingerprints_due_;
     std::set<std::uint64_t> open_calls_;
+    struct DeferredCall {
+        protocol::Call call;
+        Instant until;
+    };
+    /// Oldest first; protocol::kMaxOpenCalls at most.
+    std::vector<DeferredCall> deferred_calls_;
     bool leaving_{false};
     bool session_ = false;
     bool registered_ = false;

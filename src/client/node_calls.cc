@@ -12,6 +12,12 @@
 #include <utility>
 
 namespace nl::client {
+namespace {
+
+/// A driver whose engine is away may not answer for long, and a late signal is of no use.
+constexpr Duration kCallAwaitsRecovery = seconds(20);
+
+}  // namespace
 
 void Node::end_call(std::uint64_t call, const Result<void>& result, Effects& out) {
     protocol::NodeToServer frame;
@@ -92,6 +98,31 @@ Result<void> Node::check_call(const protocol::CallRequest& request) {
         }
     }
     return {};
+}
+
+bool Node::awaits_recovery(const protocol::CallRequest& request) {
+    using enum protocol::CallMethod;
+    const AllocRunner* r = runner(request.alloc_id);
+    return (request.method == Signal || request.method == Pause || request.method == AllocStats) &&
+           r != nullptr && r->recovers();
+}
+
+void Node::serve_or_defer(const protocol::Call& call, Effects& out) {
+    if (awaits_recovery(call.request) && deferred_calls_.size() < protocol::kMaxOpenCalls) {
+        deferred_calls_.push_back({call, now_.instant + kCallAwaitsRecovery});
+    } else {
+        serve(call, out);
+    }
+}
+
+void Node::serve_deferred(Effects& out) {
+    for (DeferredCall& one : std::exchange(deferred_calls_, {})) {
+        if (now_.instant < one.until && awaits_recovery(one.call.request)) {
+            deferred_calls_.push_back(std::move(one));
+        } else {
+            serve(one.call, out);
+        }
+    }
 }
 
 void Node::serve(const protocol::Call& call, Effects& out) {

@@ -59,6 +59,37 @@ TEST(Reboot, ATaskThatWentWithItsMachineBeginsAnewAndUsesUpNoRestart) {
     EXPECT_EQ(w.reported[id].client_status, AllocClientStatus::Failed);
 }
 
+TEST(Reboot, ASignalWaitsUntilTheDriverHasFoundItsTask) {
+    World w;
+    w.connect();
+    protocol::CallRequest request;
+    request.method = protocol::CallMethod::Signal;
+    request.signal = "SIGHUP";
+    request.alloc_id =
+        w.push(make_job("service", {make_task("main")}, restart_policy(0, seconds(15))));
+    w.crash();
+    w.held_recoveries.emplace();
+    w.boot();
+    w.connect();
+
+    w.call(request);
+    w.advance(minutes(1));
+    ASSERT_EQ(w.call_ends.size(), 1U) << "but not for ever";
+    EXPECT_EQ(w.call_ends[0].message, "Task not running");
+
+    w.call(request);
+    protocol::ServerToNode cancel;
+    cancel.cancel.ensure().call = w.last_call;
+    w.feed(FromServer{cancel});
+    w.call(request);
+    ASSERT_EQ(w.call_ends.size(), 1U);
+    w.feed(w.held_recoveries->at(0));
+    ASSERT_EQ(w.call_ends.size(), 2U);
+    EXPECT_EQ(w.call_ends[1].call, w.last_call);
+    EXPECT_EQ(w.call_ends[1].error, 0U);
+    EXPECT_EQ(w.events(request.alloc_id, "main"), "Received, Task Setup, Started, Signaling");
+}
+
 TEST(Reboot, WorkThatWasDoneBeforeIsNotDoneAgain) {
     World w;
     w.connect();

@@ -614,6 +614,12 @@ Result<void> AllocRunner::pause(RunnerContext& c, const std::string& task, std::
     return runner->pause(c, state);
 }
 
+bool AllocRunner::recovers() const {
+    return std::ranges::any_of(tasks_, [](const auto& runner) {
+        return runner->phase() == TaskRunner::Phase::Recovering;
+    });
+}
+
 std::vector<TaskId> AllocRunner::running_tasks() const {
     std::vector<TaskId> out;
     for (const auto& runner : tasks_) {

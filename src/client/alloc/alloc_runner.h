@@ -90,6 +90,8 @@ public:
     bool settled() const { return terminal() && !has_values_to_read() && !has_outputs_to_keep(); }
     bool to_be_removed() const { return destroyed_ && terminal(); }
     model::AllocStatus status() const;
+    /// A driver has not said yet whether it has found a task again.
+    bool recovers() const;
     /// The instances that run now, for statistics.
     std::vector<TaskId> running_tasks() const;
     void add_tasks(std::vector<TaskSummary>& to) const;

@@ -249,6 +249,8 @@ public:
     bool rebooted{false};
     /// What a task's directory lacks when it is asked for (env::kMadeSecrets), once.
     Bytes directory_lacks;
+    /// The driver's answers about tasks to recover are put aside, for the test to feed.
+    std::optional<std::vector<DriverEvent>> held_recoveries;
     bool hold_acks = false;
     std::map<std::string, Bytes> state;
     std::vector<TaskSpec> started;
@@ -385,6 +387,10 @@ private:
             const bool known = running.contains(one.id);
             event.what = known ? decltype(event.what)(Recovered{})
                                : decltype(event.what)(RecoverFailed{{ErrorCode::NotFound, "gone"}});
+            if (held_recoveries) {
+                held_recoveries->push_back(std::move(event));
+                return;
+            }
             if (known && ended.contains(one.id)) {
                 queue_.push_back(event);
                 event = {{}, one.id, Exited{ended.at(one.id)}};
