@@ -32,8 +32,6 @@ namespace nl::agent {
 namespace {
 
 constexpr Duration kRefreshInterval = seconds(1);
-/// Between two collections of metrics lies this many times what one takes, at least.
-constexpr std::int64_t kMetricsShare = 200;
 /// After so many the start is over, with all that followed it.
 constexpr int kRefreshesOfStart = 5;
 /// How long the tasks of an agent without a data directory may take to end with it.
@@ -713,12 +711,10 @@ void Agent::publish_metrics() {
         replication_->add_gauges(collected);
     }
     MetricRules(telemetry, name_).apply(collected);
-    // The refresh that is nearest to the time. Those of many tasks take long and are collected less
-    // often.
-    const Duration interval = std::max(
-        time_option(telemetry, "collection_interval", seconds(1)),
-        (io::now() - begun) * kMetricsShare
+    const Duration interval = metrics_interval_.after(
+        io::now() - begun, time_option(telemetry, "collection_interval", seconds(1))
     );
+    // The refresh that is nearest to the time.
     metrics_due_ = begun + interval - kRefreshInterval / 2;
     auto metrics = std::make_shared<const api::Metrics>(std::move(collected));
     for (MetricsSink& sink : sinks_) {

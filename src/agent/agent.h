@@ -9,6 +9,7 @@
 #include "agent/http/client_backend.h"
 #include "agent/http/http_listeners.h"
 #include "agent/membership/discovery.h"
+#include "agent/metrics/collection_interval.h"
 #include "agent/metrics/metrics_sink.h"
 #include "agent/metrics/tls_expiry.h"
 #include "agent/node/client_host.h"
@@ -157,6 +158,7 @@ private:
     std::vector<MetricsSink> sinks_;
     /// When metrics are collected again.
     Instant metrics_due_;
+    CollectionInterval metrics_interval_;
     int refreshes_{0};
     TlsExpiry tls_expiry_;
     /// Problems of certificates that the server hears of once it takes part.

@@ -128,7 +128,7 @@ def test_no_request_is_lost_while_all_instances_are_replaced(published):
 
     def counted():
         counters = [c for c in published.api.get("/v1/metrics")["Counters"] if c["Name"].endswith("client.publish.requests")]
-        assert {c["Labels"]["code"] for c in counters} == {"200"}
+        assert {c["Labels"]["code"] for c in counters} <= {"200"}
         return sum(c["Count"] for c in counters) >= load.count
     until("all requests in the metrics", counted)
 
