@@ -50,6 +50,7 @@ class BatchQueueCluster:
 
     def ready(self):
         def look():
+            leaders = set()
             for i, process in enumerate(self.processes):
                 if not process.alive():
                     if process.popen.returncode == -9:
@@ -57,11 +58,11 @@ class BatchQueueCluster:
                     raise AssertionError(f"server {i + 1} ended with {process.popen.returncode}:\n{process.log()[-3000:]}")
                 try:
                     with urllib.request.urlopen(f"http://127.0.0.1:{self.dashboards[i]}/health/ready", timeout=2) as answer:
-                        leader = json.loads(answer.read())["leader_id"]
+                        leaders.add(json.loads(answer.read())["leader_id"])
                 except OSError:
                     return None
-            return leader
-        return until("every server to know a leader", look)
+            return leaders.pop() if len(leaders) == 1 else None
+        return until("every server to know the same leader", look)
 
     def cli(self, *arguments, node=1, check=True):
         group, rest = arguments[0], arguments[1:]

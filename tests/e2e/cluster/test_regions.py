@@ -180,7 +180,8 @@ def test_a_new_server_becomes_known_and_a_removed_region_is_forgotten():
         with pytest.raises(ApiError) as error:
             north.servers[0].api().get("/v1/jobs?region=third")
         assert error.value.text == "No path to region"
-        until("the region to be forgotten", lambda: south.servers[0].api().get("/v1/regions") == ["north", "south"])
+        # South believes it once its own leader has heard nothing for 30 s, which each election begins anew.
+        until("the region to be forgotten", lambda: south.servers[0].api().get("/v1/regions") == ["north", "south"], deadline=180)
         assert north.servers[0].api().get("/v1/regions") == ["north", "south"]
 
 

@@ -249,7 +249,8 @@ volumes:
     for words in (
         f"A compose project: web (built), db. Wrote blog.nomad.hcl: {YOURS}\n",
         "\nBuilding web ... ",
-        "\ndb keeps data in the volume blog_data, so versions replace each other with a pause instead of overlapping.\nblog, version 0: 1 of 1 healthy after ",
+        "\ndb keeps data in the volume blog_data, so versions replace each other with a pause instead of overlapping.\n",
+        "\nblog, version 0: 1 of 1 healthy after ",
     ):
         assert words in done.stderr
     assert done.stdout == world.url("blog.apps.example.org") + "\n" and world.page(done.stdout) == (200, b"started\n")

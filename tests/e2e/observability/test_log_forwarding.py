@@ -266,10 +266,11 @@ def test_more_than_the_bound_is_dropped_and_told():
         loki.serve()
         until("the last line", lambda: "done" in loki.lines())
         found = numbers(loki.lines())
-        assert found == list(range(found[0], 150_001)), "what is left is whole"
-        assert found[0] > 1
+        # One gap: lines that were read before their file was given up may still arrive ahead of it.
+        missing = sorted(set(range(1, 150_001)) - set(found))
+        assert missing and found == [*range(1, missing[0]), *range(missing[-1] + 1, 150_001)], "what is left is whole"
         dropped = until("the metric", lambda: metric(api, "nomad.client.logs.dropped_bytes", "away"))
-        lost = sum(len(f"number {n} of a line that is long enough\n") for n in range(1, found[0]))
+        lost = sum(len(f"number {n} of a line that is long enough\n") for n in missing)
         # Files that are gone count as full ones; they end with a line, in their last sixteenth.
         assert abs(dropped - lost) < dropped / 16 + 1000
         until("the log to say so", lambda: "for away were dropped" in agent.log())

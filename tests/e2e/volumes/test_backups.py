@@ -4,6 +4,7 @@ import json
 import os
 import random
 import re
+import shutil
 import sqlite3
 import stat
 import time
@@ -12,7 +13,7 @@ from pathlib import Path
 import harness
 import pytest
 from backup_support import PATIENCE, backup_agent, bytes_below, shell, static_volumes, wait_status
-from harness import ROOT, ApiError, Cluster, command_of, processes_in, until
+from harness import ROOT, ApiError, Cluster, until
 from manual_pages import steps
 from s3_server import KEY, SECRET, S3Server
 
@@ -158,8 +159,13 @@ def test_a_database_comes_back_from_s3_in_another_cluster(tmp_path):
             assert shell(agent, "nomad-lite operator store key") == own + (tmp_path / "backup.key").read_text()
 
 
-def test_only_changes_are_sent_old_backups_go_and_damage_is_found(tmp_path):
-    data, store = tmp_path / "db", tmp_path / "shared"
+def test_only_changes_are_sent_old_backups_go_and_damage_is_found(tmp_path, monkeypatch):
+    data, store, calls = tmp_path / "db", tmp_path / "shared", tmp_path / "calls"
+    # restic may end before anybody has seen its process, so each call notes its priority and its arguments.
+    (tmp_path / "bin").mkdir()
+    (tmp_path / "bin/restic").write_text(f'#!/bin/sh\necho "$({shutil.which("nice")}) $*" >> {calls}\nexec {shutil.which("restic")} "$@"\n')
+    (tmp_path / "bin/restic").chmod(0o755)
+    monkeypatch.setenv("PATH", f"{tmp_path}/bin:{os.environ['PATH']}")
     with Cluster() as cluster:
         agent = backup_agent(cluster, shared=store, db=data)
         chance = random.Random(1)
@@ -173,16 +179,10 @@ def test_only_changes_are_sent_old_backups_go_and_damage_is_found(tmp_path):
 
         (data / "file7").write_bytes(chance.randbytes(MIB // 4))
         shell(agent, "nomad-lite volume backup -detach db")
-
-        def restic():
-            for process in processes_in(cluster.folder):
-                with contextlib.suppress(OSError):
-                    if (command := command_of(process)).split("\0")[0].endswith("/restic"):
-                        return command, os.getpriority(os.PRIO_PROCESS, process)
-            return None
-        command, niceness = until("restic", restic, PATIENCE)
-        assert niceness == 19 and not re.search("[0-9a-f]{64}", command)
         second = wait_status(agent, "db", "the second backup", lambda status: len(status["Backups"]) == 2)
+        backups = [call for call in calls.read_text().splitlines() if " backup " in call]
+        assert [call.split()[0] for call in backups] == ["19", "19"], backups
+        assert not re.search("[0-9a-f]{64}", backups[1]), "the key is in the command line"
         assert 0.01 < (bytes_below(store) - before) / first["SizeBytes"] < 0.012
         assert 0.01 < second["AddedBytes"] / first["SizeBytes"] < 0.015
 
