@@ -44,7 +44,8 @@ def deploy(agent, folder, *flags, code=0, **variables):
 def says(done, *lines):
     """Its progress is these lines, where N stands for a number and ANY for whatever."""
     pattern = "".join(re.sub(r"\bN\b", r"[0-9.]+", re.escape(line)).replace("ANY", ".*") + "\n" for line in lines)
-    assert re.fullmatch(pattern, done.stderr), done.stderr
+    # On a busy machine a program may take so long to start that a hint is given.
+    assert re.fullmatch(pattern, re.sub(r"(?m)^Still waiting: .*\n", "", done.stderr)), done.stderr
 
 
 def last_line(done):
