@@ -44,7 +44,10 @@ test('from the overview it takes one click to see why a job does not run, and wh
   await page.route(/\/job\/restless\/stats/, (route) => route.fulfill({ json: { Allocs: null, Failures: null } }));
   await troubles.getByRole('link', { name: 'restless' }).click();
   await page.getByRole('columnheader', { name: 'Memory', exact: true }).waitFor();
-  await page.getByText(/^\d+ restarts?$/).first().waitFor();
+  await page
+    .getByText(/^\d+ restarts?$/)
+    .first()
+    .waitFor();
   const said = page.getByText('fatal: no such host');
   const tries = async () => Number(/\d+\s*$/.exec(await said.innerText())?.[0]);
   const before = await tries();
