@@ -4,6 +4,7 @@
 
 #include "cli/output/template.h"
 #include "cli/requests/json.h"
+#include "jobspec/shape.h"
 
 #include <gtest/gtest.h>
 
@@ -13,6 +14,54 @@ namespace {
 std::string shown(const Value& answer, std::string_view shape, std::string_view form) {
     const auto text = expand_template(form, shaped_for_template(answer, shape));
     return text ? *text : "error: " + text.error().message;
+}
+
+/// JSON that has every field of `shape`, with one item in each list and map.
+Value with_every_field(const jobspec::Shape& shape) {
+    using Kind = jobspec::Shape::Kind;
+    if (shape.kind == Kind::Box) {
+        return with_every_field(*shape.item);
+    }
+    if (shape.kind == Kind::List) {
+        return Value::List{with_every_field(*shape.item)};
+    }
+    if (shape.kind == Kind::Map) {
+        return Value::Map{{"key", with_every_field(*shape.item)}};
+    }
+    if (shape.kind != Kind::Noun) {
+        return true;
+    }
+    Value::Map out;
+    for (const jobspec::Field& field : shape.fields) {
+        if (!field.written_name.empty()) {
+            out.insert_or_assign(field.written_name, with_every_field(*field.shape));
+        }
+    }
+    return out;
+}
+
+void expect_kept(const Value& given, const Value& printed, const std::string& path) {
+    if (const Value::List* list = given.as_list()) {
+        expect_kept(list->at(0), printed.as_list()->at(0), path);
+    } else if (const Value::Map* map = given.as_map()) {
+        for (const auto& [key, item] : *map) {
+            const auto found = printed.as_map()->find(key);
+            if (found == printed.as_map()->end()) {
+                ADD_FAILURE() << "job inspect leaves out " << path << "." << key
+                              << ": add it to kAddition in src/wire/names.cc";
+            } else {
+                expect_kept(item, found->second, path + "." + key);
+            }
+        }
+    }
+}
+
+// People submit what `job inspect` and `job run -output` print, so a field left out would be lost.
+TEST(AnswerShape, EveryFieldOfAJobIsPrinted) {
+    const Value job = with_every_field(jobspec::job_spec_shape());
+    const auto printed = parse_json(shaped_json(job, "Job"));
+    ASSERT_TRUE(printed);
+    expect_kept(job, *printed, "Job");
 }
 
 TEST(AnswerShape, EveryFieldIsThere) {
