@@ -44,6 +44,12 @@ add_compile_options($<$<CXX_COMPILER_ID:GNU>:--param=ggc-min-heapsize=800000>)
 # Everything ends in a program. As code for a shared library (-fPIC), no function with a public name could be inlined.
 add_compile_options(-fPIE)
 add_compile_options(-ffp-contract=off -fno-omit-frame-pointer -ffile-prefix-map=${CMAKE_SOURCE_DIR}=.)
+# The agent runs as root and parses what the network sends it, so a memory error must stop the process instead of corrupting it.
+add_compile_options(-fstack-protector-strong -fstack-clash-protection
+  $<IF:$<STREQUAL:${CMAKE_SYSTEM_PROCESSOR},aarch64>,-mbranch-protection=standard,-fcf-protection=full>)
+# The sanitizers replace the functions that _FORTIFY_SOURCE would call, and it has no effect without optimization.
+add_compile_definitions(_GLIBCXX_ASSERTIONS $<$<AND:$<CONFIG:Release>,$<NOT:$<BOOL:${NL_SANITIZE}>>>:_FORTIFY_SOURCE=2>)
+add_link_options(LINKER:-z,relro,-z,now LINKER:--build-id)
 if(NL_SANITIZE)
   add_compile_options(-fsanitize=${NL_SANITIZE} -fno-sanitize-recover=all)
   add_link_options(-fsanitize=${NL_SANITIZE})
