@@ -463,9 +463,9 @@ bool nullable_is_default(const Type& self, const void* value) {
 }
 
 Result<void> decode_into(
-    const StructType& type, void* object, BytesView bytes, std::string_view name
+    const StructType& type, void* object, BytesView bytes, std::string_view name, int max_depth
 ) {
-    Reader r(bytes);
+    Reader r(bytes, kMaxDepth - max_depth);
     read_fields(type, r, object);
     if (r.failed()) {
         return fail(

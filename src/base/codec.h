@@ -27,8 +27,10 @@
 
 namespace nl::codec {
 
-/// How deep structs, lists and free-form values may nest when read.
-inline constexpr int kMaxDepth = 64;
+/// How deep structs, lists and free-form values may nest when read. It only protects the stack from
+/// damaged input: it is above the depth of any value that a parser has ever produced, plus the
+/// structs around it, so everything that was written can be read. base/nesting.h limits input.
+inline constexpr int kMaxDepth = 640;
 
 class Writer {
 public:
@@ -441,7 +443,7 @@ namespace nl {
 namespace codec::detail {
 /// Reads into `object`, which has its defaults. Errors: Corruption naming `name`.
 Result<void> decode_into(
-    const StructType& type, void* object, BytesView bytes, std::string_view name
+    const StructType& type, void* object, BytesView bytes, std::string_view name, int max_depth
 );
 }  // namespace codec::detail
 
@@ -456,10 +458,11 @@ Bytes encode(const T& object) {
 
 /// Reads what `encode` wrote, by this or another version. Errors: Corruption.
 template <HasFields T>
-Result<T> decode(BytesView bytes) {
+Result<T> decode(BytesView bytes, int max_depth = codec::kMaxDepth) {
     T object{};
-    NL_TRY_VOID(codec::detail::decode_into(codec::struct_type<T>(), &object, bytes, T::kNlTypeName)
-    );
+    NL_TRY_VOID(codec::detail::decode_into(
+        codec::struct_type<T>(), &object, bytes, T::kNlTypeName, max_depth
+    ));
     return object;
 }
 
