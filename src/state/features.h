@@ -16,6 +16,8 @@
 //        commands from 130 on (command.h) and the fields that these add to older ones; steps of
 //        workflows that begin with the plan that places them (commands/plan_results.h)
 //     6  claims and encrypted secrets of CSI volumes (commands/csi.h)
+//     7  the scaling policies of jobs that one command registers have distinct IDs
+//        (commands/job.cc); snapshots are restored from a file that every server holds
 
 #include "state/snapshot.h"
 
@@ -25,7 +27,7 @@
 namespace nl::state {
 
 /// What this binary understands.
-inline constexpr std::uint64_t kFeatureLevel = 6;
+inline constexpr std::uint64_t kFeatureLevel = 7;
 /// From this one on writes are refused that go beyond a quota for storage.
 inline constexpr std::uint64_t kStorageQuotaLevel = 4;
 
@@ -53,6 +55,11 @@ inline bool cluster_tends_itself(const Snapshot& snapshot) {
 /// The commands of commands/csi.h may be proposed.
 inline bool has_csi_claims(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 6;
+}
+
+/// The commands and fields of level 7 may be proposed.
+inline bool has_feature_level_7(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 7;
 }
 
 }  // namespace nl::state
