@@ -4,7 +4,8 @@
 # excluded folders are listed by hand. KIND is pure, test or os. DEPS are modules (checked by NlIncludes against the order),
 # LIBS are third-party targets, TEST_DEPS further modules or libraries of the test binary.
 # BRIEF_OPTIMISING: a module that mostly waits for others (people, files, sockets, engines) is compiled at -O1, which takes a fifth less time; so are tests.
-# EXCEPTIONS: it uses a library that throws. All others are compiled without the code that cleans up after an exception, a sixth of their time.
+# EXCEPTIONS: it uses a library that throws, or it holds state snapshots while `contain` (base/contain.h) may unwind through it. All others are compiled
+# without the code that cleans up after an exception, which saves a sixth of their compile time.
 function(nl_warnings target)
   target_compile_options(${target} PRIVATE -Wall -Wextra -Wpedantic -Wconversion -Wsign-conversion -Wshadow -Wold-style-cast
     -Wnon-virtual-dtor -Woverloaded-virtual -Wswitch-enum -Wduplicated-cond -Wlogical-op -Wextra-semi -Wno-missing-field-initializers

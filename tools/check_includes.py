@@ -44,8 +44,8 @@ TOKENS = [
     (r"\b(throw|catch)\b\s*[\(;A-Za-z\"]", "return Result; only third-party adapters may catch"),
 ]
 EVERYWHERE = [(r"\bFIXME\b", "mend it"), (r"std::endl", "write '\\n'"), (r"(?<![\w_])assert\(", "use NL_ASSERT")]
-# Adapters that wrap one third-party library in a pure module, and the one holder of an atomic.
-EXEMPT = re.compile(r"(_adapter\.(cc|h)|base/snapshot_count\.(h|cc))$")
+# Adapters that wrap one third-party library in a pure module, the one holder of an atomic, and the one place that throws.
+EXEMPT = re.compile(r"(_adapter\.(cc|h)|base/snapshot_count\.(h|cc)|base/check\.cc)$")
 INCLUDE = re.compile(r'^\s*#\s*include\s*"([^"/]+)/([^"]+)"')
 TEST = re.compile(r"_(test|fuzz|bench)\.cc$|/testing/")
 

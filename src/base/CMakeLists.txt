@@ -1,4 +1,4 @@
-nl_module(base pure EXCLUDE "/testing/")
+nl_module(base pure EXCEPTIONS EXCLUDE "/testing/")
 add_library(nl_source_dir STATIC testing/source_dir.cc)
 target_include_directories(nl_source_dir PRIVATE ${CMAKE_SOURCE_DIR}/src)
 target_compile_definitions(nl_source_dir PRIVATE NL_SOURCE_DIR="${CMAKE_SOURCE_DIR}")

@@ -4,7 +4,8 @@
 
 namespace nl {
 
-/// Prints the condition and its place to stderr and aborts.
+/// Prints the condition and its place to stderr and aborts. Inside `contain` (base/contain.h), it
+/// fails only that call.
 [[noreturn]] void assertion_failed(const char* condition, const char* file, int line);
 
 }  // namespace nl
@@ -16,12 +17,5 @@ namespace nl {
             ::nl::assertion_failed(#condition, __FILE__, __LINE__); \
         }                                                           \
     } while (false)
-
-/// For checks that cost O(n): on in the sanitizer and simulator builds only.
-#ifdef NL_DCHECKS
-#define NL_DCHECK(condition) NL_ASSERT(condition)
-#else
-#define NL_DCHECK(condition) static_cast<void>(sizeof(!(condition)))
-#endif
 
 #define NL_UNREACHABLE() ::nl::assertion_failed("unreachable", __FILE__, __LINE__)

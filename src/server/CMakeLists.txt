@@ -1,1 +1,1 @@
-nl_module(server pure DEPS base env expr model wire jobspec policy protocol raft state sched storage TEST_DEPS fakes)
+nl_module(server pure EXCEPTIONS DEPS base env expr model wire jobspec policy protocol raft state sched storage TEST_DEPS fakes)
