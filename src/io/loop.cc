@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "io/clock.h"
+#include "io/crash_record.h"
 
 #include <pthread.h>
 
@@ -160,6 +161,7 @@ bool EventLoop::take_due_timer(Instant reached, Task& task) {
 }
 
 void EventLoop::run() {
+    prepare_thread_for_crash();
     thread_id_.store(std::this_thread::get_id());
     std::vector<Task> batch;
     std::size_t done = 0;
@@ -172,8 +174,11 @@ void EventLoop::run() {
                 running_ = false;
                 needs_look_ = false;
                 if (!wait_for_work(lock)) {
-                    timers_.clear();
+                    // A closure may own something that posts to this loop, so it is destroyed
+                    // outside the lock.
+                    const auto dropped = std::exchange(timers_, {});
                     timer_times_.clear();
+                    lock.unlock();
                     return;
                 }
                 running_ = true;
