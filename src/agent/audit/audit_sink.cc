@@ -16,6 +16,7 @@
 #include <cstring>
 #include <filesystem>
 #include <system_error>
+#include <tuple>
 #include <utility>
 
 namespace nl::agent {
@@ -151,7 +152,7 @@ public:
             if (written <= 0) {
                 const std::string why = cause();
                 // Half a line would break the chain.
-                static_cast<void>(::ftruncate(fd_, bytes_));
+                std::ignore = ::ftruncate(fd_, bytes_);
                 return fail(
                     ErrorCode::Unavailable, "{} cannot be written: {}", settings_.path, why
                 );

@@ -8,6 +8,7 @@
 #include <cerrno>
 #include <cstring>
 #include <system_error>
+#include <tuple>
 
 namespace nl::drivers {
 namespace {
@@ -100,7 +101,7 @@ Result<void> LogPositions::put(const std::vector<Entry>& entries) {
     if (written != static_cast<ssize_t>(text.size())) {
         const std::string why = written < 0 ? position_cause() : "the disk is full";
         // Half a record would hide those that follow it.
-        static_cast<void>(::ftruncate(fd_, static_cast<off_t>(bytes_)));
+        std::ignore = ::ftruncate(fd_, static_cast<off_t>(bytes_));
         return fail(ErrorCode::Unavailable, "{} cannot be written: {}", path_, why);
     }
     bytes_ += text.size();

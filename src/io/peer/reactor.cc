@@ -13,6 +13,7 @@
 #include <array>
 #include <future>
 #include <optional>
+#include <tuple>
 
 namespace nl::io::peer {
 
@@ -156,7 +157,7 @@ void Reactor::run() {
             const epoll_event& event = events[static_cast<std::size_t>(i)];
             if (event.data.u64 == kWakeUp) {
                 std::uint64_t times = 0;
-                static_cast<void>(::read(wake_, &times, sizeof times));
+                std::ignore = ::read(wake_, &times, sizeof times);
                 continue;
             }
             std::shared_ptr<Watcher> watcher;
@@ -227,7 +228,7 @@ int Reactor::timeout_ms() {
 
 void Reactor::wake() const {
     const std::uint64_t one = 1;
-    static_cast<void>(::write(wake_, &one, sizeof one));
+    std::ignore = ::write(wake_, &one, sizeof one);
 }
 
 }  // namespace nl::io::peer
