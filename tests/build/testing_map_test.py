@@ -1,4 +1,4 @@
-"""docs/testing.md maps every known fault to a check: all rows are there, and what they name exists."""
+"""Checks that docs/testing-coverage.md has a row for every known fault and attack, and that the tests it names exist."""
 import glob
 import os
 import re
@@ -12,6 +12,10 @@ TENANT_CASES = [*range(1, 45)]
 def read(*path):
     with open(os.path.join(ROOT, *path), encoding="utf-8") as f:
         return f.read()
+
+
+def section(heading):
+    return read("docs", "testing-coverage.md").split(f"\n## {heading}\n")[1].split("\n## ")[0]
 
 
 def names_of_files(folder, pattern):
@@ -36,18 +40,18 @@ def wrong_tenant_rows(text):
     wrong = []
     seen = []
     units = unit_tests()
-    for number, covered in re.findall(r"^\| T(\d+) \| .*? \| (.*) \|$", text, re.M):
+    for number, covered in re.findall(r"^\| (\d+) \| .*? \| (.*) \|$", text, re.M):
         seen.append(int(number))
         named = re.findall(r"`(\w+\.\w+)`", covered)
-        wrong += [f"T{number}: there is no unit test {name}" for name in named if name not in units]
+        wrong += [f"case {number}: there is no unit test {name}" for name in named if name not in units]
         if not named and "test_" not in covered:
-            wrong.append(f"T{number}: no test is named")
+            wrong.append(f"case {number}: no test is named")
         for module, function in re.findall(r"\b(test_\w+)(?: `(\w+)`)?", covered):
             if function == "" and module in re.findall(r"`(\w+)`", covered):
                 continue
             code = "".join(read(path) for path in glob.glob(os.path.join(ROOT, "tests", "e2e", "*", module + ".py")))
             if not re.search(rf"def {function}\(" if function else rf"def test_(\d+_)*{number}_", code):
-                wrong.append(f"T{number}: {module} has no test {function or 'with that number'}")
+                wrong.append(f"case {number}: {module} has no test {function or 'with that number'}")
     if seen != TENANT_CASES:
         wrong.append(f"cases of hostile tenants are {seen}, not {TENANT_CASES}")
     return wrong
@@ -61,14 +65,13 @@ def main():
     faults = read("tests", "e2e", "cluster", "test_faults.py")
     wrong = []
     seen = []
-    for line in read("docs", "testing.md").splitlines():
-        row = re.match(r"\| (\d+) \| (.*?) \| (.*) \|$", line)
-        if not row:
+    for line in section("Known faults").splitlines():
+        if not re.match(r"\| \d+ \|", line):
             continue
-        number, covered = int(row.group(1)), row.group(3)
-        seen.append(number)
-        if not re.search(r"\b[SUTEP]\b|\bADR\b|not covered|tools/|wall clock|checksum|versioned|channels apart", covered):
-            wrong.append(f"row {number} names nothing: {covered}")
+        number, _, simulated, covered, bugs = (cell.strip() for cell in line.strip("|").split("|"))
+        seen.append(int(number))
+        if not simulated and not covered:
+            wrong.append(f"row {number} names no test")
         for name in re.findall(r"\b\w+\.txt\b", covered):
             if name not in scenarios:
                 wrong.append(f"row {number}: there is no scenario {name}")
@@ -78,16 +81,15 @@ def main():
         for name in re.findall(r"\btest_[a-z0-9_]+\b", covered):
             if name not in whole:
                 wrong.append(f"row {number}: there is no {name}.py in tests/e2e")
-        for names in re.findall(r"\bP ((?:[a-z0-9_]+(?:, )?)+)", covered):
-            for name in names.strip(", ").split(", "):
-                if name not in planted:
-                    wrong.append(f"row {number}: there is no planted bug {name}")
+        for name in re.findall(r"\w+", bugs):
+            if name not in planted:
+                wrong.append(f"row {number}: there is no planted bug {name}")
         for quoted in re.findall(r'"([a-z ]+)"', covered) if "test_faults" in covered else []:
             if quoted not in faults and quoted.replace(" ", "_") not in faults:
                 wrong.append(f"row {number}: test_faults.py knows no {quoted}")
     if seen != list(range(1, ROWS + 1)):
         wrong.append(f"rows are {seen}, not 1 to {ROWS}")
-    wrong += wrong_tenant_rows(read("docs", "testing.md"))
+    wrong += wrong_tenant_rows(section("Hostile tenants"))
     for line in wrong:
         print(line)
     return 1 if wrong else 0

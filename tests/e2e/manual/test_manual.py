@@ -307,7 +307,7 @@ WANTED = {
     "README.md": [r"A static site \(index.html\). Wrote site.nomad.hcl: it is yours", r"site, version 0: 1 of 1 healthy after", r"\nhttp://10.0.0.5:\d+/\n", r"Hello\n$"],
     "docs/installing.md": ['Good "file" signature for nomad-lite', "nomad-lite-linux-amd64: OK", r"https://\S+\?ott=", "configuration reloaded",
                            r"\nStatus += ready"],
-    "docs/first-day.md": ["ended with 1", "The first failure was of task", r"https://\S+/ui/"],
+    "docs/first-day.md": ["exited with 1", "The first failure was of task", r"https://\S+/ui/"],
     "docs/web-app.md": [r"(?s)visits: 1\n.*visits: 2\n"],
     "docs/nightly.md": ["exporting users", "exporting orders", r"report +all tables are exported"],
     "docs/from-cron.md": [r"\nworking on mail\n"],

@@ -87,7 +87,7 @@ nomad-lite var list -out json
     ):
         assert re.search(wanted, said), f"{wanted}\n{said}"
     with open(f"{ROOT}/docs/certificates.md", encoding="utf-8") as page:
-        paths = re.findall(r"`((?:nomad|certificates)/[\w/]+)`", page.read().split("## Where it is kept")[1])
+        paths = re.findall(r"`((?:nomad|certificates)/[\w/]+)`", page.read().split("## Storage")[1])
     assert len(paths) == 5 and [path for path in paths if f'"Path": "{path}"' not in said] == [], said
 
 
