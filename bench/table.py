@@ -67,7 +67,7 @@ def writes(bench: Bench, options: argparse.Namespace) -> list[Row]:
             (
                 f"durable writes, {clients} client{'s' if clients > 1 else ''}",
                 "<br>".join(shown),
-                f"{ratio['writes_to_etcd']:.2f} × etcd, p99 {ratio['p99_to_etcd']:.2f} × etcd's; forwarded {ratio['forwarded_to_direct_cpu']:.2f} × the processor",
+                f"{ratio['writes_to_etcd']:.2f} × etcd, p99 {ratio['p99_to_etcd']:.2f} × etcd's; forwarded {ratio['forwarded_to_direct_cpu']:.2f} × the CPU",
             )
         )
     return out
@@ -163,7 +163,7 @@ def main() -> None:
         f"Linux {platform.release()}, {os.cpu_count()} cores; fdatasync of 4 KiB p50 {limits['fdatasync_p50_us'] / 1000:.2f} ms, "
         f"spawn and wait {limits['spawn_per_second']:,.0f}/s from one thread\n"
     )
-    print("| what | result | beside |\n|---|---|---|")
+    print("| Measurement | Result | Comparison |\n|---|---|---|")
     for part in wanted:
         for row in PARTS[part](bench, options):
             print("| " + " | ".join(row) + " |", flush=True)
