@@ -29,7 +29,7 @@ std::string fitted(std::string_view text, std::size_t width) {
 }
 
 /// Broken between words; the last line is cut.
-std::vector<std::string> wrapped(std::string_view text, std::size_t width) {
+std::vector<std::string> wrap_lines(std::string_view text, std::size_t width) {
     std::vector<std::string> out(1);
     for (const std::string_view word : strings::split(text, " ")) {
         const bool fits = visible_width(out.back()) + 1 + visible_width(word) <= width;
@@ -248,8 +248,8 @@ TopScreen::Drawn TopScreen::draw_problems(const Ui& ui, std::size_t width, WallT
               std::pair("Help", "  help:  ")}) {
             const std::string text = verdict[field].text();
             std::string before = lead;
-            for (const std::string& line :
-                 text.empty() ? std::vector<std::string>() : wrapped(text, width - before.size())) {
+            for (const std::string& line : text.empty() ? std::vector<std::string>()
+                                                        : wrap_lines(text, width - before.size())) {
                 lines.push_back(before + line);
                 before.assign(before.size(), ' ');
             }
