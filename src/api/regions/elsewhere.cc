@@ -158,7 +158,9 @@ OtherAgent other_agent(const Request& request, const Route& route, const Context
 
 void name_own_node(Request& request, const Route& route, const Context& context) {
     const Uuid& own = context.agent->node_id;
-    if (!own.is_nil() && takes(route, "node_id") && request.param("node_id").value_or("").empty()) {
+    // Only these routes default to the agent's own node. Elsewhere node_id is a filter.
+    const bool defaults_to_own = route.pattern.starts_with("/v1/client/") && takes(route, "node_id");
+    if (!own.is_nil() && defaults_to_own && request.param("node_id").value_or("").empty()) {
         std::erase_if(request.query, [](const NameValue& one) { return one.name == "node_id"; });
         request.query.push_back({"node_id", own.str()});
     }
