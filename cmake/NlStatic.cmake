@@ -21,13 +21,17 @@ function(nl_link_statically name dynamic)
   list(TRANSFORM wrapped PREPEND -Wl,--wrap=)
   set(libraries ${nl_static}/root/usr/lib/${CMAKE_LIBRARY_ARCHITECTURE})
   # Without --gc-sections, libarchive asks for libxml2, and that for 31 MB of ICU.
-  target_link_options(${name} PRIVATE -static-pie -s -Wl,--gc-sections,-z,relro,-z,now --sysroot=${nl_static}/root -B${libraries} -L${libraries} ${wrapped})
+  target_link_options(${name} PRIVATE -static-pie -Wl,--gc-sections,-z,relro,-z,now --sysroot=${nl_static}/root -B${libraries} -L${libraries} ${wrapped})
   # The table of relocations is read whole at every start: packed, it is 2 MB smaller. The linker for arm64 cannot pack it.
   target_link_options(${name} PRIVATE $<$<STREQUAL:${NL_ARCHITECTURE},amd64>:LINKER:-z,pack-relative-relocs>)
   # By their files: the targets would bring shared libraries with them.
   list(TRANSFORM ARGN REPLACE ".+" "$<TARGET_FILE:\\0>" OUTPUT_VARIABLE files)
   target_link_libraries(${name} PRIVATE -Wl,--start-group ${files} -Wl,@${nl_static}/archives.rsp -Wl,--end-group -latomic)
   add_dependencies(${name} ${dynamic} ${ARGN})
+  # The symbols go into a file of their own, which turns the addresses of a backtrace into names (docs/crashes.md).
+  add_custom_command(TARGET ${name} POST_BUILD
+    COMMAND ${CMAKE_OBJCOPY} --only-keep-debug $<TARGET_FILE:${name}> $<TARGET_FILE:${name}>.symbols
+    COMMAND ${CMAKE_OBJCOPY} --strip-all $<TARGET_FILE:${name}>)
 endfunction()
 
 # nl_libraries_of(TARGET VARIABLE): adds the project's own archives that the target needs.

@@ -77,6 +77,8 @@ def check_files(folder):
             with tarfile.open(fileobj=image.extractfile(layer)) as files:
                 assert files.extractfile("usr/bin/nomad-lite").read() == program
         assert "libssl-dev" in (folder / f"nomad-lite-linux-{name}.components.txt").read_text()
+        assert "nl::io::record_crashes" in run("nm", "--demangle", f"{folder}/nomad-lite-linux-{name}.symbols")
+        assert b"_ZN2nl2io14record_crashes" not in program
         print(f"{name}: deb, rpm and image hold the same program")
 
 
