@@ -94,7 +94,7 @@ function(nl_module name kind)
     endforeach()
     target_link_libraries(${name}_test PRIVATE nl_${name} ${extra} nl_source_dir GTest::gmock GTest::gtest_main Threads::Threads)
     # One ctest entry a binary keeps start-up costs small; gtest's own output names each case.
-    add_test(NAME unit/${name} COMMAND ${name}_test --gtest_brief=1)
+    add_test(NAME unit/${name} COMMAND ${name}_test --gtest_brief=1 --gtest_output=xml:${CMAKE_BINARY_DIR}/results/unit/${name}.xml)
     # The simulator's tests compute for 100 s, and on a busy machine get a fifth of a core.
     set_tests_properties(unit/${name} PROPERTIES LABELS unit PROCESSORS 2 TIMEOUT 1500)
   endif()

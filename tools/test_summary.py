@@ -1,0 +1,72 @@
+#!/usr/bin/env python3
+"""Counts the test cases of the last CTest run, and prints the reason for each skip. CTest itself sees only one result for each test program.
+
+RESULTS is the directory with ctest.xml and the JUnit reports of the test programs, which are named after their CTest entries.
+"""
+import argparse
+import re
+import sys
+from collections import defaultdict
+from dataclasses import dataclass
+from pathlib import Path
+from xml.etree import ElementTree
+
+
+@dataclass
+class Case:
+    name: str
+    failed: bool = False
+    skip_reason: str | None = None
+
+
+def read_case(prefix: str, element: ElementTree.Element) -> Case:
+    case = Case(prefix + element.get("name", ""), failed=element.find("failure") is not None or element.find("error") is not None)
+    if (skipped := element.find("skipped")) is not None:
+        # GoogleTest puts the source location in front of the reason. pytest reports a skipped module only in the element's text.
+        message = skipped.get("message", "")
+        lines = ((skipped.text or "") if message == "collection skipped" else message).strip().splitlines()
+        case.skip_reason = lines[-1] if lines else "no reason given"
+    return case
+
+
+def read_cases(results: Path) -> list[Case]:
+    cases = []
+    for entry in ElementTree.parse(results / "ctest.xml").iter("testcase"):
+        program = read_case("", entry)
+        report = results / f"{program.name}.xml"
+        inner = [read_case(f"{program.name}: ", case) for case in ElementTree.parse(report).iter("testcase")] if report.exists() else []
+        cases += inner
+        # A program that crashes or times out reports no failed case.
+        if not inner or (program.failed and not any(case.failed for case in inner)):
+            cases.append(program)
+    return cases
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__)
+    parser.add_argument("results", metavar="RESULTS", type=Path)
+    parser.add_argument("--allowed-skips", type=Path, help="fail on a skip whose reason matches no regular expression in this file")
+    options = parser.parse_args()
+    cases = read_cases(options.results)
+    skips: dict[str, list[str]] = defaultdict(list)
+    for case in cases:
+        if case.skip_reason is not None:
+            skips[case.skip_reason].append(case.name)
+    for reason, names in sorted(skips.items()):
+        print(f"Skipped: {reason}", *(f"    {name}" for name in names), sep="\n")
+    failed = [case.name for case in cases if case.failed]
+    for name in failed:
+        print(f"Failed: {name}")
+    unexpected = []
+    if options.allowed_skips:
+        patterns = [line for line in options.allowed_skips.read_text().splitlines() if line and not line.startswith("#")]
+        unexpected = [reason for reason in sorted(skips) if not any(re.search(pattern, reason) for pattern in patterns)]
+    for reason in unexpected:
+        print(f"This skip is not listed in {options.allowed_skips}: {reason}")
+    skipped = sum(len(names) for names in skips.values())
+    print(f"{len(cases) - len(failed) - skipped} passed, {len(failed)} failed, {skipped} skipped")
+    return 1 if unexpected else 0
+
+
+if __name__ == "__main__":
+    sys.exit(main())
