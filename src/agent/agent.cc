@@ -7,6 +7,7 @@
 #include "agent/config/consul_config.h"
 #include "agent/config/server_settings.h"
 #include "agent/config/value_options.h"
+#include "agent/crash_handling.h"
 #include "agent/host_data.h"
 #include "agent/managed_tls/managed_tls.h"
 #include "agent/metrics/metric_rules.h"
@@ -131,6 +132,7 @@ Result<void> Agent::begin() {
     client_enabled_ = c.client && c.client->enabled.value_or(false);
     name_ = c.name.value_or(host_name());
     NL_TRY_VOID(prepare_directories());
+    NL_TRY_VOID(set_up_crash_handling(data_dir_));
     if (options_.batch_queue) {
         addresses_.bind = host_of(options_.batch_queue->listen);
     } else {
@@ -704,7 +706,7 @@ void Agent::publish_metrics() {
     const ValueMap& telemetry = options_.config.telemetry;
     const Instant begun = io::now();
     api::Metrics collected = collect_metrics(
-        server_.get(), client_.get(), Instant{}, http_ ? http_->counts() : RequestCounts{}
+        server_.get(), client_.get(), started_at_, http_ ? http_->counts() : RequestCounts{}
     );
     tls_expiry_.add_gauges(collected, io::wall_now());
     if (replication_) {

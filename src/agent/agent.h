@@ -126,6 +126,7 @@ private:
 
     Options options_;
     WallTime started_{io::wall_now()};
+    Instant started_at_{io::now()};
     std::string data_dir_;
     std::string temporary_dir_;
     std::shared_ptr<const expr::ZoneSource> zones_{io::system_time_zones()};

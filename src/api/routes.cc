@@ -3,10 +3,12 @@
 #include "api/access/access.h"
 #include "api/consul/consul.h"
 #include "api/handling/body.h"
+#include "api/handling/contained.h"
 #include "api/regions/elsewhere.h"
 #include "api/route_list.h"
 #include "api/status.h"
 #include "api/unrouted.h"
+#include "base/fault_injection.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -220,7 +222,10 @@ Found find_route(std::string_view method, std::string_view path) {
     return found;
 }
 
-Outcome handle(const Request& request, const Context& context) {
+namespace {
+
+Outcome dispatch(const Request& request, const Context& context) {
+    fault_point("request", request.path);
     const auto pretty = request.param("pretty");
     const bool cors = has_cors(request.path);
     // Only browsers on another server's page say where they are from, and read what this adds.
@@ -263,6 +268,12 @@ Outcome handle(const Request& request, const Context& context) {
         refused->headers.push_back({"X-Nomad-Index", "0"});
     }
     return finished(std::move(answer), how);
+}
+
+}  // namespace
+
+Outcome handle(const Request& request, const Context& context) {
+    return handle_contained([&] { return dispatch(request, context); });
 }
 
 }  // namespace nl::api

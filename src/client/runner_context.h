@@ -12,6 +12,7 @@
 #include "model/node.h"
 
 #include <memory>
+#include <set>
 #include <string>
 #include <vector>
 
@@ -45,6 +46,8 @@ struct RunnerSettings {
     VaultSettings vault{};
     /// The machine was started again since an agent last held this node's tasks.
     bool rebooted{};
+    /// Allocations that have crashed the agent repeatedly. Their tasks fail without running hooks.
+    std::set<Uuid> crashing_allocs{};
     /// How long a step's outputs may wait for their store.
     Duration output_patience = hours(1);
 };

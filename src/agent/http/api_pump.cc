@@ -14,7 +14,9 @@
 #include "api/status.h"
 #include "api/task_api.h"
 #include "io/clock.h"
+#include "io/crash_record.h"
 #include "io/turns.h"
+#include "state/queries/sentinel.h"
 
 #include <utility>
 
@@ -55,6 +57,16 @@ void serve_local(ApiPump& pump, api::Request request, const api::Route& route, A
     }
 }
 
+api::Response evaluators_busy() {
+    return api::text_response(
+        503,
+        fmt::format(
+            "more than {} requests are waiting to evaluate a job file, filter or policy; retry later",
+            EvaluatorPool::kQueueMax
+        )
+    );
+}
+
 }  // namespace
 
 void forget_recorded(api::Request& request) {
@@ -84,6 +96,7 @@ ApiPump::~ApiPump() {
 }
 
 void ApiPump::start() {
+    evaluators_.start();
     const io::ShortTurns turns;
     for (const auto& loop : loops_) {
         loop->start();
@@ -93,6 +106,7 @@ void ApiPump::start() {
 
 void ApiPump::stop() {
     if (running_.exchange(false)) {
+        evaluators_.stop();
         for (const auto& loop : loops_) {
             loop->stop();
         }
@@ -115,9 +129,30 @@ api::Context ApiPump::context(const Asker& asker) {
 
 // ---- who answers
 
+bool ApiPump::needs_evaluator_thread(const api::Request& request) {
+    const auto has_policies = [this] {
+        const state::Snapshot state = backend_.context().state;
+        if (!state) {
+            return false;
+        }
+        auto policies = state::sentinel_policies(state);
+        return policies.begin() != policies.end();
+    };
+    return runs_evaluator(request, has_policies) && !evaluators_.is_pool_thread();
+}
+
 void ApiPump::serve(api::Request request, std::shared_ptr<AnswerSink> sink) {
+    io::prepare_thread_for_crash();
     if (!running_) {
         sink->respond(api::text_response(503, "the agent is shutting down"));
+        return;
+    }
+    if (needs_evaluator_thread(request)) {
+        if (!evaluators_.post([this, r = std::move(request), sink]() mutable {
+                serve(std::move(r), std::move(sink));
+            })) {
+            sink->respond(evaluators_busy());
+        }
         return;
     }
     Asker asker{.sink = std::move(sink)};
@@ -162,8 +197,17 @@ void ApiPump::serve(api::Request request, std::shared_ptr<AnswerSink> sink) {
 void ApiPump::serve_forwarded(
     api::Request request, std::shared_ptr<AnswerSink> sink, const std::function<void()>& not_leader
 ) {
+    io::prepare_thread_for_crash();
     if (!running_) {
         not_leader();
+        return;
+    }
+    if (needs_evaluator_thread(request)) {
+        if (!evaluators_.post([this, r = std::move(request), sink, not_leader]() mutable {
+                serve_forwarded(std::move(r), std::move(sink), not_leader);
+            })) {
+            sink->respond(evaluators_busy());
+        }
         return;
     }
     const bool leads = backend_.leader().self;

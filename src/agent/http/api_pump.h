@@ -14,6 +14,7 @@
 // No thread waits for any of them.
 
 #include "agent/http/api_backend.h"
+#include "agent/http/evaluator_pool.h"
 #include "agent/requests/answer_sink.h"
 #include "agent/requests/forwarded.h"
 #include "io/loop.h"
@@ -107,6 +108,8 @@ public:
     WokenReads& pick_woken();
 
 private:
+    bool needs_evaluator_thread(const api::Request& request);
+
     ApiBackend& backend_;
     Forwarded forwarded_;
     AgentCalls agent_calls_;
@@ -114,6 +117,7 @@ private:
     std::vector<std::unique_ptr<io::EventLoop>> loops_;
     /// One for each loop.
     std::vector<std::unique_ptr<WokenReads>> woken_;
+    EvaluatorPool evaluators_;
     std::atomic<unsigned> next_{0};
     std::atomic<bool> running_{false};
 };

@@ -1,5 +1,7 @@
 #include "agent/leader/leader_duties.h"
 
+#include "base/contain.h"
+#include "base/fault_injection.h"
 #include "io/clock.h"
 #include "io/entropy.h"
 #include "io/log.h"
@@ -27,6 +29,8 @@ constexpr std::size_t kChangesAtOnceMax = 64;
 /// Short scheduling passes one after another before workers take the others: heartbeats and the log
 /// wait meanwhile.
 constexpr std::size_t kPassesAtOnceMax = 8;
+/// How long the leader's subsystems pause after an internal error, which may well occur again.
+constexpr Duration kRestartDelay = seconds(1);
 
 bool is_small(const ApplierHost::Batch& batch) {
     std::size_t changes = 0;
@@ -34,6 +38,16 @@ bool is_small(const ApplierHost::Batch& batch) {
         changes += effects.changes.size();
     }
     return changes <= kChangesAtOnceMax && !batch.reset;
+}
+
+void raise_injected_fault(const std::vector<state::Effects>& batch) {
+    for (const state::Effects& effects : batch) {
+        for (const auto& eval : effects.evals) {
+            if (eval->status == model::EvalStatus::Pending) {
+                fault_point("leader", eval->job_id);
+            }
+        }
+    }
 }
 
 }  // namespace
@@ -101,6 +115,7 @@ void LeaderDuties::begin(const state::Snapshot& snapshot, Term term) {
 
 void LeaderDuties::end() {
     elected_.reset();
+    interrupted_.reset();
     if (std::exchange(active_, std::nullopt)) {
         locks_.retire();
         evals_.end();
@@ -148,11 +163,43 @@ server::LeaderEffects LeaderDuties::decide(server::LeaderEvent event) {
     const bool brings_plans = std::holds_alternative<server::EvalDone>(event) ||
                               std::holds_alternative<server::EvalsDone>(event);
     decided_at_ = io::now();
-    server::LeaderEffects effects = leader_.on(std::move(event), decided_at_, io::wall_now());
+    auto effects = contain("leader", [&] {
+        if (const auto* applied = std::get_if<server::StateApplied>(&event)) {
+            raise_injected_fault(*applied->effects);
+        }
+        return leader_.on(std::move(event), decided_at_, io::wall_now());
+    });
     if (brings_plans) {
         evaluated.add(io::now() - decided_at_);
     }
-    return effects;
+    if (effects) {
+        return std::move(*effects);
+    }
+    // The subsystems hold only what a new leader rebuilds from the state, so they can start over.
+    // Meanwhile the API works, and an operator can remove whatever triggers the bug.
+    parts_.loop.must_post([this, term = active_] {
+        if (term && term == active_) {
+            end();
+            interrupted_ = term;
+            restart_later(*term);
+        }
+    });
+    return leader_.on(server::LostLeadership{}, decided_at_, io::wall_now());
+}
+
+void LeaderDuties::restart_later(Term term) {
+    parts_.loop.run_at(io::now() + kRestartDelay, [this, term] {
+        if (interrupted_ != term) {
+            return;
+        }
+        // A plan that is still in flight would be missing from the snapshot, and be made again.
+        if (proposals_in_flight_ > 0) {
+            restart_later(term);
+            return;
+        }
+        interrupted_.reset();
+        begin(parts_.applier.snapshot(), term);
+    });
 }
 
 void LeaderDuties::propose(server::LeaderProposal proposal) {
@@ -163,6 +210,7 @@ void LeaderDuties::propose(server::LeaderProposal proposal) {
     const bool is_plan = proposal.command.type == state::CommandType::PlanResults;
     const bool invalidates = is_invalidation(proposal.command);
     const telemetry::TraceScope trace(telemetry::trace_of_cause(proposal.command));
+    ++proposals_in_flight_;
     parts_.propose(
         proposal.command,
         [this,
@@ -183,6 +231,7 @@ void LeaderDuties::propose(server::LeaderProposal proposal) {
                                            : std::unexpected(outcome->result.error()))
                         : std::unexpected(outcome.error());
             parts_.loop.run_or_post([this, ticket, r = std::move(result)]() mutable {
+                --proposals_in_flight_;
                 handle(server::CommandResult{.ticket = ticket, .result = std::move(r)});
             });
         }

@@ -64,6 +64,8 @@ private:
     void propose(server::LeaderProposal proposal);
     void begin(const state::Snapshot& snapshot, Term term);
     void end();
+    /// Restarts the subsystems after an internal error, unless the term has ended by then.
+    void restart_later(Term term);
     void maybe_begin(const state::Snapshot& snapshot, Index applied);
     void on_batch(const ApplierHost::Batch& batch);
     /// Returns the plans of short passes, at most `passes_max`, which were made at once.
@@ -83,6 +85,9 @@ private:
     /// Elected, and the state is not yet as new as the first entry of the term.
     std::optional<raft::RoleChange> elected_;
     std::optional<Term> active_;
+    /// The term whose subsystems wait for their restart after an internal error.
+    std::optional<Term> interrupted_;
+    std::size_t proposals_in_flight_{0};
     Instant elected_at_;
     /// When the last event came.
     Instant decided_at_;

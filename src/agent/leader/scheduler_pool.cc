@@ -1,6 +1,11 @@
 #include "agent/leader/scheduler_pool.h"
 
+#include "base/contain.h"
+#include "base/fault_injection.h"
 #include "io/clock.h"
+#include "io/crash_record.h"
+#include "io/log.h"
+#include "sched/assemble.h"
 #include "sched/pass_cost.h"
 #include "sched/scheduler.h"
 #include "telemetry/registry.h"
@@ -60,11 +65,29 @@ Result<model::Plan> plan_of(
     return plan;
 }
 
+/// A bug in the scheduler fails one evaluation. The evaluation is durable, so otherwise every new
+/// leader would run it and stop.
+model::Plan schedule_contained(const sched::Input& input) {
+    if (io::ids_that_keep_crashing(WorkKind::Evaluation).contains(input.eval.id)) {
+        io::log_error("server", "evaluation {} keeps crashing this server", input.eval.id);
+        return sched::Assembly::refuse(
+            input,
+            "the evaluation crashed a server repeatedly; see crashes.log in its data directory"
+        );
+    }
+    const InProgress marker(WorkKind::Evaluation, input.eval.id);
+    auto plan = contain("evaluation", [&input] {
+        fault_point("evaluation", input.eval.job_id);
+        return sched::schedule(input);
+    });
+    return plan ? std::move(*plan) : sched::Assembly::refuse(input, plan.error().message);
+}
+
 /// Measured as Nomad's workers are, by the type of the evaluation.
 model::Plan timed_schedule(const sched::Input& input) {
     const Instant begun = io::now();
     const telemetry::Step step(telemetry::trace_of_evaluation(input.eval.id), "schedule");
-    model::Plan plan = sched::schedule(input);
+    model::Plan plan = schedule_contained(input);
     telemetry::registry()
         .timer("nomad.nomad.worker.invoke_scheduler." + input.eval.type)
         .add(io::now() - begun);

@@ -1,6 +1,7 @@
 #include "agent/server/server_calls.h"
 
 #include "agent/leader/garbage_run.h"
+#include "base/contain.h"
 #include "io/clock.h"
 #include "io/files.h"
 
@@ -45,8 +46,7 @@ void ServerCalls::answer(api::WaitServer call, ServerReply done) {
         done(parts_.members.change_keys(*change));
     } else if (auto* aside = std::get_if<api::RunAside>(&call.call)) {
         parts_.chores.must_post([work = std::move(aside->work), done = std::move(done)] {
-            work();
-            done({});
+            done({.result = contain("request", work)});
         });
     } else if (auto* images = std::get_if<api::AskImages>(&call.call)) {
         parts_.images.answer(std::move(*images), std::move(done));

@@ -119,8 +119,19 @@ void TaskRunner::call(RunnerContext& c, decltype(DriverCall::what) what) {
     c.out.drivers.push_back({driver_ticket_, task_->driver, id(), std::move(what)});
 }
 
+bool TaskRunner::fail_if_crashing(RunnerContext& c) {
+    if (!c.settings.crashing_allocs.contains(alloc_->id)) {
+        return false;
+    }
+    const std::string reason =
+        "the allocation crashed the agent repeatedly; see crashes.log in the node's data directory";
+    hooks_.clear();
+    kill_as_failed(c, events::setup_failure(reason), reason);
+    return true;
+}
+
 void TaskRunner::recover(RunnerContext& c) {
-    if (phase_ == Phase::Dead) {
+    if (phase_ == Phase::Dead && !fail_if_crashing(c)) {
         // What they hold may still have to be given back.
         stop_hooks(c);
     }
@@ -128,6 +139,7 @@ void TaskRunner::recover(RunnerContext& c) {
         phase_ = Phase::Recovering;
         found_again_ = true;
         call(c, CallRecover{*handle_});
+        fail_if_crashing(c);
         return;
     }
     if (starting_ && phase_ != Phase::Dead && !c.settings.rebooted) {
@@ -144,7 +156,7 @@ void TaskRunner::recover(RunnerContext& c) {
 }
 
 void TaskRunner::begin(RunnerContext& c) {
-    if (phase_ != Phase::Waiting || (waits_for_servers_ && !c.servers_heard)) {
+    if (phase_ != Phase::Waiting || (waits_for_servers_ && !c.servers_heard) || fail_if_crashing(c)) {
         return;
     }
     waits_for_servers_ = false;

@@ -190,6 +190,9 @@ private:
     /// `record` may be null.
     void make_hooks(const TaskRecord* record);
     void stop_hooks(RunnerContext& c);
+    /// Drops the hooks and fails the task if its allocation keeps crashing the agent. Returns
+    /// whether it does.
+    bool fail_if_crashing(RunnerContext& c);
     HookEnv hook_env() const;
     HeldFiles held_files() const;
     void on_started(RunnerContext& c, const Started& started);

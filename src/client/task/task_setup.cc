@@ -1,4 +1,5 @@
 // What happens before a task starts: its hooks, one after another.
+#include "base/fault_injection.h"
 #include "client/hooks/task_hooks.h"
 #include "client/task/task_events.h"
 #include "client/task/task_runner.h"
@@ -35,6 +36,7 @@ void TaskRunner::run_hooks(RunnerContext& c) {
 }
 
 bool TaskRunner::run_hook(RunnerContext& c, TaskHook& hook, const TaskPaths& paths, TaskEnv& env) {
+    fault_point("task-hook", alloc_->job_id);
     const bool done =
         hook.once() && std::ranges::find(hooks_done_, hook.name()) != hooks_done_.end();
     if (done && !lost_secrets_) {

@@ -1,6 +1,8 @@
 #include "server/verdicts/verdicts.h"
 
 #include "base/check.h"
+#include "base/contain.h"
+#include "base/fault_injection.h"
 #include "model/runs/steps.h"
 #include "server/nodes/connection_events.h"
 #include "server/verdicts/alloc_evidence.h"
@@ -67,17 +69,40 @@ verdicts::Contact contact_of(model::NodeStatus status) {
     return verdicts::Contact::Ready;
 }
 
+/// Lists, metrics and notifications cover all jobs, so a bug must affect only one job's status.
+template <class Compute>
+model::Verdict contained_verdict(const Compute& compute) {
+    auto verdict = contain("status", [&compute] { return compute(); });
+    if (verdict) {
+        return std::move(*verdict);
+    }
+    verdicts::Ruling unknown{};
+    unknown.word = "degraded";
+    unknown.cause = "internal-error";
+    unknown.reason = "an internal error prevents computing the status";
+    unknown.help = "This is a bug in nomad-lite. Please report it, with the server's log.";
+    return verdict_of(unknown, verdicts::Evidence{}, {"", ""});
+}
+
 }  // namespace
 
 model::Verdict job_verdict(const state::Snapshot& state, const model::Job& job, WallTime now) {
-    return judged_job(verdicts::look_at_job(state, job, now, true), job);
+    return contained_verdict([&] {
+        fault_point("status", job.id);
+        return judged_job(verdicts::look_at_job(state, job, now, true), job);
+    });
 }
 
 RunVerdict run_verdict(
     const state::Snapshot& state, const model::Job& job, WallTime now, bool is_current
 ) {
-    const verdicts::JobSeen seen = verdicts::look_at_job(state, job, now, is_current);
-    return {judged_job(seen, job), run_status_of(seen, job)};
+    RunVerdict out{};
+    out.verdict = contained_verdict([&] {
+        const verdicts::JobSeen seen = verdicts::look_at_job(state, job, now, is_current);
+        out.status = run_status_of(seen, job);
+        return judged_job(seen, job);
+    });
+    return out;
 }
 
 bool has_own_verdict(const state::Snapshot& state, const model::Job& job) {
@@ -85,13 +110,19 @@ bool has_own_verdict(const state::Snapshot& state, const model::Job& job) {
 }
 
 model::Verdict failure_verdict(const state::Snapshot& state, const state::AllocView& alloc) {
-    return judged_failure(verdicts::failure_of(state, alloc), {alloc.namespace_(), alloc.job_id()});
+    return contained_verdict([&] {
+        return judged_failure(
+            verdicts::failure_of(state, alloc), {alloc.namespace_(), alloc.job_id()}
+        );
+    });
 }
 
 model::Verdict failure_verdict(const state::Snapshot& state, const model::Deployment& deployment) {
-    return judged_failure(
-        verdicts::failure_of(state, deployment), {deployment.namespace_, deployment.job_id}
-    );
+    return contained_verdict([&] {
+        return judged_failure(
+            verdicts::failure_of(state, deployment), {deployment.namespace_, deployment.job_id}
+        );
+    });
 }
 
 model::Verdict node_verdict(const model::Node& node) {

@@ -1,0 +1,155 @@
+"""Bugs are planted in the released program with NOMAD_LITE_INJECT_FAULT. Each fails only the work that it hits."""
+import concurrent.futures
+import contextlib
+import http.client
+import os
+import re
+import signal
+
+import pytest
+from driver_support import events, job, run, running, wait_ready
+from harness import CRASHES, ApiError, Cluster, until
+
+FAULT = "NOMAD_LITE_INJECT_FAULT"
+
+
+def sleeper(name):
+    return job(name, "raw_exec", {"command": "/bin/sleep", "args": ["600"]})
+
+
+def wait_for_metric(agent, scope):
+    until(f"the metric of failures in scope {scope}", lambda: re.search(
+        rf'^nomad_runtime_contained_failures\w*{{[^}}]*scope="{scope}"[^}}]*}} [1-9]', agent.api().get("/v1/metrics?format=prometheus"), re.M))
+
+
+def submit_and_crash_twice(agent, name):
+    """Registers the job, and restarts the agent as a service manager would."""
+    with contextlib.suppress(OSError, http.client.HTTPException):  # The crash can come before the response.
+        run(agent, sleeper(name))
+    for _ in range(2):
+        assert -agent.popen.wait(timeout=60) in CRASHES
+        agent.start()
+    wait_ready(agent)
+
+
+def crash_log(agent):
+    with open(os.path.join(agent.data_dir, "crashes.log"), encoding="utf-8") as f:
+        return f.read()
+
+
+def test_a_failed_assertion_in_a_handler_fails_that_request(monkeypatch):
+    monkeypatch.setenv(FAULT, "request:assert:poison")
+    with Cluster() as cluster:
+        servers = cluster.start_servers(3)
+        leader = cluster.leader()
+        for server in servers:
+            server.api().wait_leader()
+            with pytest.raises(ApiError, match="500 internal error .*assertion failed"):
+                server.api().get("/v1/job/poison")
+            assert server.api().get("/v1/jobs") == []
+        assert "internal error in request" in leader.log()
+        wait_for_metric(leader, "request")
+
+
+def test_a_failed_assertion_in_the_scheduler_fails_that_evaluation(monkeypatch):
+    monkeypatch.setenv(FAULT, "evaluation:assert:poison")
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        run(agent, sleeper("poison"))
+        [failed] = agent.api().wait("a failed evaluation", "/v1/job/poison/evaluations", lambda evals: [e for e in evals if e["Status"] == "failed"])
+        assert "internal error" in failed["StatusDescription"]
+        running(agent, run(agent, sleeper("other")))
+        wait_for_metric(agent, "evaluation")
+
+
+def test_a_failed_assertion_on_the_leader_restarts_its_subsystems(monkeypatch):
+    monkeypatch.setenv(FAULT, "leader:assert:poison")
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        before = running(agent, run(agent, sleeper("other")))
+        running(agent, run(agent, sleeper("poison")))
+        wait_for_metric(agent, "leader")
+        assert [(a["ID"], a["ClientStatus"]) for a in agent.api().get("/v1/job/other/allocations")] == [(before["ID"], "running")]
+
+
+def test_a_failed_assertion_in_a_health_status_affects_only_that_job(monkeypatch):
+    monkeypatch.setenv(FAULT, "status:assert:poison")
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        for name in ("poison", "other"):
+            running(agent, run(agent, sleeper(name)))
+        assert agent.api().get("/v1/job/poison/verdict")["Cause"] == "internal-error"
+        assert agent.api().get("/v1/job/other/verdict")["Cause"] != "internal-error"
+        assert "internal error" in agent.cli("top", "-once", check=False).stdout
+        wait_for_metric(agent, "status")
+
+
+def test_an_evaluation_that_keeps_crashing_the_server_is_marked_failed(monkeypatch):
+    monkeypatch.setenv(FAULT, "evaluation:crash:poison")
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        running(agent, run(agent, sleeper("other")))
+        submit_and_crash_twice(agent, "poison")
+        [failed] = agent.api().wait("a failed evaluation", "/v1/job/poison/evaluations", lambda evals: [e for e in evals if e["Status"] == "failed"])
+        assert "crashed a server" in failed["StatusDescription"]
+        assert crash_log(agent).count(f"was processing evaluation {failed['ID']}") == 2
+        running(agent, run(agent, sleeper("later")))
+
+
+@pytest.mark.parametrize("kind", ["assert", "crash"])
+def test_an_allocation_that_keeps_crashing_the_node_is_marked_failed(monkeypatch, kind):
+    monkeypatch.setenv(FAULT, f"task-hook:{kind}:poison")
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        other = running(agent, run(agent, sleeper("other")))
+        submit_and_crash_twice(agent, "poison")
+        [failed] = agent.api().wait_allocs("poison", lambda allocs: [a for a in allocs if a["ClientStatus"] == "failed"])
+        assert any("crashed the agent" in text for _, text in events(agent, failed["ID"]))
+        running(agent, run(agent, sleeper("later")))
+        state = agent.api().get(f"/v1/allocation/{other['ID']}")["TaskStates"]["t"]
+        assert (state["State"], state["Restarts"]) == ("running", 0)
+
+
+def test_a_crash_writes_a_backtrace_and_the_next_start_mentions_it():
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        agent.popen.send_signal(signal.SIGSEGV)
+        assert agent.popen.wait(timeout=60) == -signal.SIGSEGV
+        for text in (crash_log(agent), agent.log()):
+            assert "nomad-lite crashed: SIGSEGV" in text
+            assert len(re.findall(r"#\d+ nomad-lite\+0x", text)) >= 3
+        assert "was processing" not in crash_log(agent)
+        agent.start()
+        wait_ready(agent)
+        assert "has crashed before" in agent.log()
+
+
+def test_job_files_and_filters_are_evaluated_outside_the_http_threads(monkeypatch):
+    for fault, request in (("/v1/jobs/parse", lambda api: api.put("/v1/jobs/parse", {"JobHCL": ""})),
+                           ("/v1/quotas", lambda api: api.get("/v1/quotas?filter=Name%3D%3Dx"))):
+        monkeypatch.setenv(FAULT, f"request:crash:{fault}")
+        with Cluster() as cluster:
+            agent = cluster.ready()
+            with pytest.raises(OSError):
+                request(agent.api())
+            agent.popen.wait(timeout=60)
+            assert "on thread api-evaluator" in crash_log(agent)
+            agent.start()
+            wait_ready(agent)
+
+
+def test_many_job_files_are_parsed_at_once():
+    source = 'job "j%d" {\n  group "g" {\n    task "t" {\n      driver = "raw_exec"\n    }\n  }\n}\n'
+    with Cluster() as cluster, concurrent.futures.ThreadPoolExecutor(16) as pool:
+        api = cluster.ready().api()
+        parsed = pool.map(lambda number: api.put("/v1/jobs/parse", {"JobHCL": source % number})["ID"], range(64))
+        assert list(parsed) == [f"j{number}" for number in range(64)]
+
+
+def test_uptime_is_that_of_the_agent():
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        [uptime] = [g["Value"] for g in agent.api().get("/v1/metrics")["Gauges"] if g["Name"].endswith("runtime.uptime_seconds")]
+        with open(f"/proc/{agent.popen.pid}/stat", encoding="utf-8") as stat, open("/proc/uptime", encoding="utf-8") as machine:
+            age = float(machine.read().split()[0]) - int(stat.read().rsplit(")", 1)[1].split()[19]) / os.sysconf("SC_CLK_TCK")
+        assert 0 <= uptime <= age + 1
