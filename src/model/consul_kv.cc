@@ -143,6 +143,14 @@ Entry entry_of(const StringMap& items) {
     return entry;
 }
 
+std::string session_path(std::string_view session) {
+    return std::string(kSessionPrefix).append(session);
+}
+
+std::string delay_path(std::string_view key_path) {
+    return std::string(kDelayPrefix).append(key_path.substr(kPathPrefix.size()));
+}
+
 std::string lock_id_of(std::string_view session, bool deletes) {
     return std::string(deletes ? kDeletingLock : kReleasingLock).append(session);
 }

@@ -50,6 +50,13 @@ Entry entry_of(const StringMap& items);
 // A session is the variable `consul/sessions/ID`. It holds that and its keys by their locks.
 
 inline constexpr std::string_view kSessionPrefix = "consul/sessions/";
+/// While the key `consul/kv/K` is in its lock delay, the variable `consul/delays/K` is locked. It
+/// is separate from the key because the delay also applies to a key that was deleted.
+inline constexpr std::string_view kDelayPrefix = "consul/delays/";
+
+std::string session_path(std::string_view session);
+/// `key_path` starts with kPathPrefix.
+std::string delay_path(std::string_view key_path);
 
 /// The id of a session's locks. `deletes`: the variable goes when the session ends.
 std::string lock_id_of(std::string_view session, bool deletes);

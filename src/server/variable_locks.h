@@ -3,6 +3,10 @@
 // it within its TTL is released after its delay. Nothing of this is stored: a new leader gives
 // every lock its whole TTL again, so that a change of leaders never takes a lock away early. Acts
 // only by commands. Owned by the leader's loop.
+//
+// Locks of Consul sessions (model/consul_kv.h) follow Consul instead. A session expires after twice
+// its TTL. When it expires or is destroyed, its keys are released at once, so that the holder sees
+// the loss, and the lock delay follows the release.
 
 #include "base/error.h"
 #include "base/time.h"
@@ -47,9 +51,12 @@ private:
         Instant due;
         /// The TTL has passed: the holder has lost it, others wait for the delay.
         bool expired = false;
+        /// The Consul session that holds this key; "" for any other variable.
+        std::string key_session;
     };
 
-    void put(const Name& name, const state::VariableRow* row, Instant now);
+    void put(const Name& name, const state::Snapshot& snapshot, Instant now);
+    void expire_keys_of(std::string_view session, Instant now);
     void schedule(const Name& name, Held& held, Instant due);
     void drop(const Name& name);
 

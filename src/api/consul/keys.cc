@@ -202,6 +202,10 @@ Outcome after_write(const Context& c, const KeyWrite& write) {
     return truth_response(true);
 }
 
+bool in_lock_delay(const Context& c, const std::string& path) {
+    return !holder_of(c.state.variable(kv::kNamespace, kv::delay_path(path))).empty();
+}
+
 Outcome write_key(const Context& c, KeyWrite write) {
     const auto* row = c.state.variable(kv::kNamespace, write.path);
     auto command = variable_command(
@@ -214,7 +218,8 @@ Outcome write_key(const Context& c, KeyWrite write) {
     const std::string_view holder = holder_of(row);
     if ((write.cas && *write.cas != command.check_index.value) ||
         (write.release && (holder.empty() || holder != *write.release)) ||
-        (write.acquire && row != nullptr && row->meta.lock && holder != *write.acquire)) {
+        (write.acquire && row != nullptr && row->meta.lock && holder != *write.acquire) ||
+        (write.acquire && in_lock_delay(c, write.path))) {
         return truth_response(false);
     }
     write.entry.lock_index = write.acquire && holder.empty() ? 1 : 0;

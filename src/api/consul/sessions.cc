@@ -23,10 +23,10 @@ constexpr Duration kSessionForever = hours(24 * 365 * 10);
 constexpr Duration kSessionDelayDefault = seconds(15);
 constexpr Duration kSessionDelayMax = seconds(60);
 constexpr std::size_t kSessionBodyMax = 4096;
+/// How long a request to destroy a session waits for the release of its keys.
+constexpr Duration kReleaseTimeout = seconds(30);
 
-std::string session_path(std::string_view id) {
-    return std::string(kv::kSessionPrefix).append(id);
-}
+using kv::session_path;
 
 bool may_session(const Context& c, std::string_view id, policy::VariableCapability capability) {
     return may_variable(c, kv::kNamespace, session_path(id), capability);
@@ -128,14 +128,31 @@ Outcome create_session(const Request& request, const PathValues&, const Context&
     );
 }
 
+/// The leader releases the keys of a session that no longer exists, and starts their lock delay.
+Outcome await_release(const Context& c, const std::string& id, Instant deadline) {
+    if (paths_held_by(c, id).empty()) {
+        return truth_response(true);
+    }
+    if (c.now >= deadline) {
+        return coded_response(500, "the session is destroyed, but its keys are not released yet");
+    }
+    Parked parked;
+    parked.on = WaitChange{
+        {state::watch_namespace(TableId::Variables, kv::kNamespace)}, c.state.index(), deadline
+    };
+    parked.resume = [id, deadline](const Context& later, const WaitEnd&) {
+        return await_release(later, id, deadline);
+    };
+    return parked;
+}
+
 Outcome destroy_session(const Request&, const PathValues& path, const Context& c) {
     const std::string& id = path[0];
     if (!may_session(c, id, policy::VariableCapability::Write)) {
         return lacks_permission("session:write", session_path(id));
     }
-    // The session first: from then on it takes no further keys.
     const auto free_keys = [id](const Context& later, const Applied&) {
-        return remove_variables(later, {.paths = paths_held_by(later, id), .session = id});
+        return await_release(later, id, later.now + kReleaseTimeout);
     };
     const auto* row = find_session(c, id);
     return row == nullptr ? free_keys(c, {})

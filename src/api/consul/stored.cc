@@ -16,17 +16,11 @@ namespace {
 Outcome remove_next(const Context& c, const std::shared_ptr<Removal>& removal) {
     for (; !removal->paths.empty(); removal->paths.pop_back()) {
         const auto* row = c.state.variable(kv::kNamespace, removal->paths.back());
-        const bool of_session = !removal->session.empty();
-        if (row == nullptr || (of_session && holder_of(row) != removal->session)) {
+        if (row == nullptr) {
             continue;
         }
-        const bool releases = of_session && !kv::ends_with_lock(row->meta.lock->id);
         return propose(
-            variable_command(
-                releases ? commands::VariableOp::LockRelease : commands::VariableOp::Delete,
-                row->meta.path,
-                row
-            ),
+            variable_command(commands::VariableOp::Delete, row->meta.path, row),
             c,
             [removal](const Context& later, const Applied&) {
                 removal->paths.pop_back();

@@ -34,11 +34,9 @@ Outcome store_items(
     Answering refused
 );
 
-/// Deletes or releases variables one after another, from the last, and answers `true`.
+/// Deletes variables one after another, from the last, and answers `true`.
 struct Removal {
     std::vector<std::string> paths;
-    /// "": all are deleted. Else those that this session holds, as its behaviour says.
-    std::string session{};
     int tries = kWriteTries;
 };
 Outcome remove_variables(const Context& c, Removal removal);

@@ -2,11 +2,12 @@
 import base64
 import json
 import os
+import time
 
 import pytest
 from consul_client import CONSUL_API, Consul
 from dns_client import ask
-from harness import Cluster
+from harness import Cluster, until
 
 LOCK_FLAGS = 3304740253564472344
 
@@ -91,7 +92,7 @@ def test_one_session_holds_a_lock(consul):
 
 
 def test_a_session_ends_unless_it_is_renewed(consul):
-    sessions = {}
+    sessions, began = {}, time.monotonic()
     for name, behavior in (("renewed", "release"), ("released", "release"), ("deleted", "delete")):
         sessions[name] = consul.put("session/create", {"TTL": "10s", "LockDelay": "1ms", "Behavior": behavior})["ID"]
         assert consul.put(f"kv/ttl/{name}?acquire={sessions[name]}", b"x") is True
@@ -99,9 +100,28 @@ def test_a_session_ends_unless_it_is_renewed(consul):
     while not (released.done() and deleted.done()):
         consul.put(f"session/renew/{sessions['renewed']}")
         consul.call("GET", "event/list?index=1&wait=500ms")
+    assert time.monotonic() - began >= 20, "clients such as Patroni rely on twice the TTL"
     assert "Session" not in released.result().json()[0] and deleted.result().status == 404
     assert consul.get("kv/ttl/renewed")[0]["Session"] == sessions["renewed"]
     assert {s["ID"] for s in consul.get("session/list")} & set(sessions.values()) == {sessions["renewed"]}
+
+
+def test_the_lock_delay_follows_the_release_and_survives_a_new_leader():
+    with Cluster() as cluster:
+        servers = cluster.start_servers(3, agent=CONSUL_API)
+        leader = cluster.leader()
+        others = [server for server in servers if server is not leader]
+        consul = Consul(others[0])
+        successor = consul.put("session/create")["ID"]
+        for key, behavior, delay in (("released", "release", "60s"), ("deleted", "delete", "60s"), ("brief", "release", "1s")):
+            session = consul.put("session/create", {"Behavior": behavior, "LockDelay": delay})["ID"]
+            assert consul.put(f"kv/{key}?acquire={session}") is True and consul.put(f"session/destroy/{session}") is True
+        assert "Session" not in consul.get("kv/released")[0] and consul.call("GET", "kv/deleted").status == 404
+        assert consul.put("kv/released", b"plain writes are allowed") is True
+        leader.kill()
+        cluster.leader(others)
+        until("the brief delay to pass", lambda: consul.call("PUT", f"kv/brief?acquire={successor}").body == b"true")
+        assert [consul.put(f"kv/{key}?acquire={successor}") for key in ("released", "deleted")] == [False, False]
 
 
 def test_import_of_an_export(agent, consul, tmp_path):
