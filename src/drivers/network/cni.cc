@@ -1,5 +1,6 @@
 #include "drivers/network/cni.h"
 
+#include "drivers/network/firewall.h"
 #include "drivers/processes/run_program.h"
 #include "io/files.h"
 #include "wire/value_json.h"
@@ -263,7 +264,7 @@ CniList bridge_list(const BridgeNetwork& bridge) {
          }}
     });
     out.plugins.push_back(Value::Map{
-        {"type", "firewall"}, {"backend", "iptables"}, {"iptablesAdminChainName", "NOMAD-ADMIN"}
+        {"type", "firewall"}, {"backend", "iptables"}, {"iptablesAdminChainName", kAdminChain}
     });
     out.plugins.push_back(Value::Map{
         {"type", "portmap"}, {"snat", true}, {"capabilities", Value::Map{{"portMappings", true}}}

@@ -1,5 +1,6 @@
 #include "drivers/network/manager.h"
 
+#include "drivers/network/firewall.h"
 #include "drivers/processes/run_program.h"
 #include "io/clock.h"
 #include "io/files.h"
@@ -78,6 +79,23 @@ void remove_masquerade(const Uuid& alloc) {
         static_cast<void>(run_program(
             {restore, "--noflush", "--wait"}, kRulesTimeout, "*nat\n" + removed + "COMMIT\n"
         ));
+    }
+}
+
+/// A failure is only logged: without a policy that drops, the ports work regardless.
+void open_bridge(const NetworkOptions& options) {
+    for (const std::string& subnet : {options.bridge_subnet, options.bridge_subnet_ipv6}) {
+        if (subnet.empty()) {
+            continue;
+        }
+        if (const auto allowed = allow_forwarding_to(options.bridge_name, subnet); !allowed) {
+            io::log_warn(
+                "network",
+                "other machines may not reach ports of allocations in {}: {}",
+                subnet,
+                allowed.error().message
+            );
+        }
     }
 }
 
@@ -278,6 +296,10 @@ void NetworkManager::perform(client::NetworkCall call) {
             client::NetworkDone done{next.ticket, alloc, client::NetworkState{}};
             if (const auto* work = std::get_if<client::SetUpNetwork>(&next.what)) {
                 done.result = set_up(alloc, *work, done.made);
+                // Also for a restored network, which an earlier version created without the rule.
+                if (done.result && work->network.mode == "bridge") {
+                    open_bridge(options_);
+                }
             } else if (const auto removed = tear_down(alloc); !removed) {
                 io::log_warn(
                     "network", "of allocation {}: {}", alloc.str(), removed.error().message
