@@ -1,34 +1,12 @@
 #include "agent/managed_tls/own_address.h"
 
 #include "agent/config/addresses/address_template.h"
+#include "agent/config/addresses/reachable.h"
 
 #include <algorithm>
-#include <array>
 
 namespace nl::agent {
 namespace {
-
-/// Interfaces of containers and virtual machines, by how their names begin. They have private
-/// addresses, which lead nowhere from another machine.
-constexpr std::array<std::string_view, 9> kGuestInterfaces{
-    "docker", "br-", "podman", "cni", "nomad", "veth", "virbr", "lxcbr", "lxdbr"
-};
-
-bool is_reachable_address(const InterfaceAddress& one, const HostInterfaces& host) {
-    const bool of_guests = one.interface != host.default_interface &&
-                           std::ranges::any_of(kGuestInterfaces, [&](std::string_view start) {
-                               return one.interface.starts_with(start);
-                           });
-    return !of_guests && !is_loopback_ip(ip_text(one.bytes)) &&
-           !in_network(one.bytes, "fe80::/10") && !in_network(one.bytes, "169.254.0.0/16");
-}
-
-HostInterfaces reachable_part(HostInterfaces host) {
-    std::erase_if(host.addresses, [&](const InterfaceAddress& one) {
-        return !is_reachable_address(one, host);
-    });
-    return host;
-}
 
 /// "" if no interface has the address.
 std::string interface_with(const HostInterfaces& host, const std::string& address) {

@@ -95,6 +95,7 @@ Result<void> ClientHostImpl::open() {
     const Options& options = setup_.options;
     setup_.state_dir = options.config.state_dir.value_or(options.data_dir + "/client");
     setup_.alloc_dir = options.config.alloc_dir.value_or(options.data_dir + "/alloc");
+    NL_TRY_VOID(drivers::check_host_networks(host_options(setup_)));
     NL_TRY(setup_.identity, node_identity(setup_.state_dir));
     session_.open();
     NL_TRY_VOID(io::make_directories(setup_.alloc_dir, 0711));

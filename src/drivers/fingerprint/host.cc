@@ -2,6 +2,7 @@
 
 #include "base/letters.h"
 #include "drivers/fingerprint/cpu.h"
+#include "io/log.h"
 
 #include <arpa/inet.h>
 #include <ifaddrs.h>
@@ -23,6 +24,8 @@ namespace {
 constexpr std::int64_t kHostMb = 1024 * 1024;
 /// The network of 127.0.0.1, which jobs name as host_network.
 constexpr const char* kLoopback = "loopback";
+/// The network of ports that name none.
+constexpr const char* kDefaultNetwork = "default";
 /// What is assumed where a link does not tell its speed, in Mbit/s.
 constexpr std::int64_t kDefaultSpeed = 1000;
 constexpr long kLandlockCreateRuleset = 444;
@@ -258,6 +261,13 @@ std::string default_interface() {
             return name;
         }
     }
+    std::istringstream routes6(host_text("/proc/net/ipv6_route"));
+    while (std::getline(routes6, line)) {
+        std::string name = line.substr(line.rfind(' ') + 1);
+        if (line.starts_with(std::string(32, '0') + " 00 ") && name != "lo") {
+            return name;
+        }
+    }
     return {};
 }
 
@@ -330,6 +340,33 @@ bool lies_in(const Address& address, const std::string& cidr) {
     return true;
 }
 
+bool belongs_to(const Address& address, const HostNetwork& network) {
+    return (network.interface.empty() || network.interface == address.link) &&
+           (network.cidr.empty() || lies_in(address, network.cidr)) &&
+           !(network.interface.empty() && network.cidr.empty());
+}
+
+/// `host_network "default"` selects the addresses if it can; otherwise `network_interface` does,
+/// and otherwise the default route.
+HostNetwork default_network(const HostOptions& options) {
+    const auto named =
+        std::ranges::find(options.host_networks, kDefaultNetwork, &HostNetwork::name);
+    HostNetwork out = named == options.host_networks.end() ? HostNetwork{} : *named;
+    if (out.interface.empty() && out.cidr.empty()) {
+        out.interface =
+            options.network_interface.empty() ? default_interface() : options.network_interface;
+    }
+    return out;
+}
+
+/// The first interface with an address in the network; "" for none.
+std::string link_in(const std::vector<Address>& addresses, const HostNetwork& network) {
+    const auto found = std::ranges::find_if(addresses, [&](const Address& one) {
+        return belongs_to(one, network);
+    });
+    return found == addresses.end() ? "" : found->link;
+}
+
 std::int64_t link_speed(const HostOptions& options, const std::string& link) {
     if (options.network_speed > 0) {
         return options.network_speed;
@@ -352,13 +389,11 @@ void add_network(const HostOptions& options, model::Node& node) {
     auto& resources = node.node_resources.ensure();
     resources.min_dynamic_port = options.min_dynamic_port;
     resources.max_dynamic_port = options.max_dynamic_port;
-    const auto has_address = [&](const std::string& link) {
-        return std::ranges::any_of(addresses, [&](const Address& a) { return a.link == link; });
-    };
-    std::string main_link =
-        options.network_interface.empty() ? default_interface() : options.network_interface;
-    if (main_link.empty() || !has_address(main_link)) {
-        main_link = "lo";
+    HostNetwork main_network = default_network(options);
+    std::string main_link = link_in(addresses, main_network);
+    if (main_link.empty()) {
+        main_network.interface = main_link = "lo";
+        main_network.cidr.clear();
     }
     std::vector<std::string> links;
     for (const Address& one : addresses) {
@@ -385,15 +420,13 @@ void add_network(const HostOptions& options, model::Node& node) {
                      .reserved_ports = reserved}
                 );
             };
-            if (link == main_link) {
-                add("default", "");
+            if (link == main_link && belongs_to(one, main_network)) {
+                add(kDefaultNetwork, main_network.reserved_ports);
                 const bool better = ip.empty() || (ip.find(':') != std::string::npos && !one.v6);
                 ip = better ? one.address : ip;
             }
             for (const HostNetwork& named : options.host_networks) {
-                const bool fits = (named.interface.empty() || named.interface == link) &&
-                                  (named.cidr.empty() || lies_in(one, named.cidr));
-                if (fits && !(named.interface.empty() && named.cidr.empty())) {
+                if (named.name != kDefaultNetwork && belongs_to(one, named)) {
                     add(named.name, named.reserved_ports);
                 }
             }
@@ -430,6 +463,36 @@ void add_network(const HostOptions& options, model::Node& node) {
 }
 
 }  // namespace
+
+Result<void> check_host_networks(const HostOptions& options) {
+    const std::vector<Address> addresses = all_addresses();
+    const auto unmatched = [&](const std::string& setting) {
+        std::vector<std::string> known;
+        for (const Address& one : addresses) {
+            known.push_back(one.link + " " + one.address);
+        }
+        return fmt::format(
+            "{} matches no address of this machine, which has: {}", setting, fmt::join(known, ", ")
+        );
+    };
+    std::string default_setting =
+        options.network_interface.empty()
+            ? ""
+            : fmt::format("client.network_interface = \"{}\"", options.network_interface);
+    for (const HostNetwork& named : options.host_networks) {
+        const std::string setting = fmt::format("client.host_network \"{}\"", named.name);
+        if (named.name == kDefaultNetwork) {
+            default_setting =
+                named.interface.empty() && named.cidr.empty() ? default_setting : setting;
+        } else if (link_in(addresses, named).empty()) {
+            io::log_warn("client", "{}", unmatched(setting));
+        }
+    }
+    if (!default_setting.empty() && link_in(addresses, default_network(options)).empty()) {
+        return fail(ErrorCode::FailedPrecondition, "{}", unmatched(default_setting));
+    }
+    return {};
+}
 
 model::Node fingerprint_host(const HostOptions& options) {
     model::Node node;

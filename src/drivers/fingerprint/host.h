@@ -3,6 +3,7 @@
 // at the start and again when asked; the node's core merges it into what it registers. Attribute
 // names are Nomad's (docs: node attributes). Reads /proc and /sys; no network.
 
+#include "base/error.h"
 #include "model/node.h"
 
 #include <string>
@@ -42,6 +43,11 @@ struct HostOptions {
     std::int64_t reserved_cpu_mhz{0};
     std::vector<HostNetwork> host_networks;
 };
+
+/// Checks that the configured interface or default network has an address; otherwise ports and
+/// services would end up on loopback. Logs other host networks without one. Errors:
+/// FailedPrecondition.
+Result<void> check_host_networks(const HostOptions& options);
 
 /// Attributes and resources; identity, drivers and meta stay empty.
 model::Node fingerprint_host(const HostOptions& options);

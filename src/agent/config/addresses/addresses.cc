@@ -1,6 +1,7 @@
 #include "agent/config/addresses/addresses.h"
 
 #include "agent/config/addresses/address_template.h"
+#include "agent/config/addresses/reachable.h"
 
 #include <algorithm>
 
@@ -173,7 +174,15 @@ private:
             return listens;
         }
         const std::int64_t own = port_in(listens);
-        for (const std::string& address : {private_address(host_), public_address(host_)}) {
+        HostInterfaces real = reachable_part(host_);
+        if (config_.client && config_.client->bridge_network_name) {
+            std::erase_if(real.addresses, [&](const InterfaceAddress& one) {
+                return one.interface == *config_.client->bridge_network_name;
+            });
+        }
+        // A bridge is the last resort: at least its own guests can reach it.
+        for (const std::string& address :
+             {private_address(real), public_address(real), private_address(host_)}) {
             if (!address.empty()) {
                 return join_host(address, own);
             }

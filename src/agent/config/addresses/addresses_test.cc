@@ -152,6 +152,21 @@ TEST(Addresses, EverywhereIsAdvertisedAsThePrivateAddress) {
     );
 }
 
+TEST(Addresses, BridgesOfContainersAreNotAdvertised) {
+    const auto advertised_with = [](const char* bridge) {
+        const HostInterfaces host{
+            {on("eth0", 2, "93.184.216.34", 20), on(bridge, 3, "172.26.64.1", 20)}, "eth0"
+        };
+        const std::string config =
+            "bind_addr = \"0.0.0.0\"\nclient { bridge_network_name = \"jobs0\" }";
+        return resolved(config, host).advertise_rpc;
+    };
+    for (const char* bridge : {"nomad", "docker0", "br-3f9a1c0b77de", "jobs0"}) {
+        EXPECT_EQ(advertised_with(bridge), "93.184.216.34:4647") << bridge;
+    }
+    EXPECT_EQ(advertised_with("br-lan"), "172.26.64.1:4647");
+}
+
 TEST(Addresses, WhatIsAdvertisedNeedNotBeListenedOn) {
     const Addresses a = resolved(
         "bind_addr = \"0.0.0.0\"\nports {\n http = 80\n}\nadvertise {\n"
