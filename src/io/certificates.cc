@@ -197,7 +197,9 @@ std::string common_name(const X509_NAME* name) {
 WallTime time_of(const ASN1_TIME* time) {
     std::tm parts{};
     ASN1_TIME_to_tm(time, &parts);
-    return WallTime{static_cast<std::int64_t>(timegm(&parts)) * 1'000'000'000};
+    // "No expiry" is written as the year 9999 (RFC 5280), which nanoseconds cannot hold.
+    constexpr std::int64_t kLatest = 9'000'000'000;
+    return WallTime{std::clamp<std::int64_t>(timegm(&parts), 0, kLatest) * 1'000'000'000};
 }
 
 std::string string_of(const ASN1_STRING* text) {
@@ -224,6 +226,10 @@ std::string address_of(const ASN1_OCTET_STRING* bytes) {
 Result<PemPair> make_authority(const AuthorityRequest& request) {
     const Key key(EVP_EC_gen("P-256"));
     NL_TRY(const Certificate ca, begin(key.get(), request.name, request.days));
+    if (request.ignores_clock) {
+        ASN1_TIME_set_string_X509(X509_getm_notBefore(ca.get()), "19700101000000Z");
+        ASN1_TIME_set_string_X509(X509_getm_notAfter(ca.get()), "22000101000000Z");
+    }
     X509_set_issuer_name(ca.get(), X509_get_subject_name(ca.get()));
     NL_TRY_VOID(extend(ca.get(), ca.get(), NID_basic_constraints, "critical,CA:TRUE"));
     NL_TRY_VOID(

@@ -30,6 +30,8 @@ struct AuthorityRequest {
     std::int64_t days{1825};
     /// Only names below these may be signed; empty: any.
     std::vector<std::string> permitted_domains;
+    /// Valid from 1970 to 2200 instead of for `days`, so a wrong clock at creation does no harm.
+    bool ignores_clock{false};
 };
 
 struct LeafRequest {

@@ -23,6 +23,9 @@ constexpr Duration kManagedTick = seconds(1);
 constexpr Duration kLookAtAddressesEvery = seconds(3);
 /// After a renewal, also one that failed. It bounds what a clock that is ahead asks of the servers.
 constexpr Duration kRenewalPause = seconds(3);
+/// After a renewal whose certificate is not valid yet: this clock is behind the server's, and
+/// another renewal would give the same result.
+constexpr Duration kClockSkewPause = minutes(10);
 /// How often a node without a server asks where they are, and the bounds of what servers may wish.
 constexpr Duration kAskForServersMin = seconds(3);
 constexpr Duration kAskForServersMax = minutes(10);
@@ -156,11 +159,21 @@ void ManagedTls::tick() {
         look_at_ = io::now() + kLookAtAddressesEvery;
         look_at_addresses();
     }
-    if ((io::wall_now() >= renew_at_ || names_ != certified_) && io::now() >= retry_at_) {
+    // A certificate that is not valid yet was issued before the clock was set back.
+    const bool is_due = io::wall_now() >= renew_at_ || io::wall_now() < valid_from_;
+    if ((is_due || names_ != certified_) && io::now() >= retry_at_) {
         const auto renewed = renew();
-        retry_at_ = io::now() + kRenewalPause;
+        const bool is_behind = renewed && io::wall_now() < valid_from_;
+        retry_at_ = io::now() + (is_behind ? kClockSkewPause : kRenewalPause);
         const std::string problem = renewed ? "" : renewed.error().message;
-        if (renewed) {
+        if (is_behind) {
+            io::log_warn(
+                "agent",
+                "the renewed certificate is valid only from {}: this machine's clock is behind the "
+                "server's",
+                to_rfc3339(valid_from_)
+            );
+        } else if (renewed) {
             io::log_info("agent", "certificate renewed; the next is due {}", to_rfc3339(renew_at_));
         } else if (problem != problem_ && !stopped_) {
             io::log_warn("agent", "the certificate is not renewed yet: {}", problem);
@@ -202,6 +215,7 @@ Result<void> ManagedTls::plan_renewal() {
     NL_TRY(const Bytes identity, io::read_file(files_.identity()));
     NL_TRY(const io::CertificateInfo info, io::read_certificate(identity));
     const WallTime made = info.not_before + io::kCertificateBackdate;
+    valid_from_ = info.not_before;
     lifetime_ = info.not_after - made;
     renew_at_ = made + lifetime_ / 3;
     return {};

@@ -80,6 +80,7 @@ private:
     /// What a server's certificate is for, and would be for now.
     std::vector<std::string> certified_;
     std::vector<std::string> names_;
+    WallTime valid_from_;
     WallTime renew_at_;
     Duration lifetime_;
     Instant retry_at_;

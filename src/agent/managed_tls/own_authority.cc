@@ -8,9 +8,6 @@
 namespace nl::agent {
 namespace {
 
-/// Every machine has to be invited anew for another authority.
-constexpr std::int64_t kAuthorityDays = 30 * 365;
-
 io::LeafRequest agent_certificate(const std::string& role_name, Duration ttl) {
     io::LeafRequest out;
     out.name.common_name = role_name;
@@ -25,7 +22,8 @@ io::LeafRequest agent_certificate(const std::string& role_name, Duration ttl) {
 Result<void> OwnAuthority::found(const ClusterFiles& files) {
     io::AuthorityRequest request;
     request.name = {.common_name = "nomad-lite CA", .parts = {}, .with_serial = true};
-    request.days = kAuthorityDays;
+    // Replacing the CA would mean inviting every machine again.
+    request.ignores_clock = true;
     NL_TRY(const io::PemPair made, io::make_authority(request));
     // The certificate last: with it the authority is there.
     NL_TRY_VOID(io::write_file_atomic(files.authority_key(), made.key, 0600));

@@ -218,3 +218,30 @@ def test_a_node_comes_back_with_an_expired_certificate_while_the_cluster_knows_i
         assert forgotten.terminate() == 0
         forgotten.install(*server.invite())
         until("the node that was invited anew", lambda: server.ready_nodes() == ["forgotten", "known"])
+
+
+def test_a_cluster_survives_corrections_of_its_clock(tmp_path):
+    def openssl(*words):
+        return subprocess.run(["openssl", *words], cwd=tmp_path, capture_output=True, text=True, check=True).stdout
+
+    with Cluster() as cluster:
+        server = Machine(cluster, "server").install("install", "-no-node")
+        authority = server.files / "ca.pem"
+        for moment in (1, int(time.time()) + 100 * 365 * 86400):
+            assert "OK" in openssl("verify", "-attime", str(moment), "-CAfile", authority, authority)
+
+        # The node gets the certificate that a server whose clock was far ahead would have issued.
+        node = Machine(cluster, "node")
+        node.cli(*server.invite())
+        key = openssl("pkey", "-in", node.files / "agent.pem")
+        (tmp_path / "index").touch()
+        (tmp_path / "ca.cnf").write_text("[ca]\ndefault_ca=c\n[c]\ndatabase=index\nnew_certs_dir=.\nrand_serial=yes\ndefault_md=sha256\npolicy=p\n"
+                                         "copy_extensions=copy\n[p]\ncommonName=supplied\n")
+        openssl("req", "-new", "-key", node.files / "agent.pem", "-subj", "/CN=client.global.nomad", "-out", "request.pem",
+                "-addext", "subjectAltName=DNS:client.global.nomad,DNS:localhost,IP:127.0.0.1", "-addext", "extendedKeyUsage=serverAuth,clientAuth")
+        future = openssl("ca", "-batch", "-notext", "-config", "ca.cnf", "-cert", authority, "-keyfile", server.files / "ca-key.pem", "-in", "request.pem",
+                         "-startdate", "21000101000000Z", "-enddate", "21000401000000Z")
+        (node.files / "agent.pem").write_text(key + future)
+        node.start()
+        until("the node to join", lambda: server.ready_nodes() == ["node"])
+        assert RENEWED in node.log()
