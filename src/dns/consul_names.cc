@@ -4,6 +4,7 @@
 #include "base/strings.h"
 #include "dns/service_name.h"
 
+#include <algorithm>
 #include <set>
 #include <utility>
 
@@ -69,6 +70,13 @@ ConsulRecords consul_records(
     if (seen.empty() && out.answers.empty() && !alias.empty()) {
         out.answers.push_back({"", Type::CNAME, 0, alias});
     }
+    if (!name.alias.empty()) {
+        const std::string owner = name_bytes(name.alias);
+        for (Record& record : out.answers) {
+            record.owner = owner;
+        }
+        out.answers.insert(out.answers.begin(), Record{"", Type::CNAME, 0, owner});
+    }
     return out;
 }
 
@@ -119,6 +127,26 @@ ConsulName read_consul_name(std::string_view name) {
     }
     return read.kind == ServiceName::Kind::Inner ? ConsulName{.kind = ConsulName::Kind::Inner}
                                                  : read_node_name(name);
+}
+
+std::optional<ConsulName> follow_consul_alias(
+    const Query& query, const std::vector<ConsulTarget>& targets, Rng& rng
+) {
+    const auto is_name = [](const ConsulTarget& one) { return address_bytes(one.address).empty(); };
+    if ((query.type != Type::A && query.type != Type::AAAA) || targets.empty() ||
+        !std::ranges::all_of(targets, is_name)) {
+        return std::nullopt;
+    }
+    const std::string alias = lower_case(targets[rng.below(targets.size())].address);
+    ConsulName next = read_consul_name(alias);
+    // The name becomes part of a request's path.
+    const bool is_plain =
+        alias.find_first_not_of("abcdefghijklmnopqrstuvwxyz0123456789-_.") == std::string::npos;
+    if (next.kind == ConsulName::Kind::Elsewhere || !is_plain || name_bytes(alias).empty()) {
+        return std::nullopt;
+    }
+    next.alias = alias;
+    return next;
 }
 
 Bytes write_consul_answer(

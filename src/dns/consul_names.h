@@ -9,6 +9,7 @@
 #include "dns/message.h"
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -32,6 +33,8 @@ struct ConsulName {
     /// "" for any, and for the agent's own.
     std::string tag{};
     std::string datacenter{};
+    /// This name in full if it was reached through an alias; "" if the question asks for it.
+    std::string alias{};
 };
 
 /// `name`: as Query::name.
@@ -43,6 +46,12 @@ struct ConsulTarget {
     std::uint16_t port{};
     std::uint16_t weight{1};
 };
+
+/// The name to look up next, if the question is for addresses, every target is a name, and the one
+/// chosen at random is below `.consul`.
+std::optional<ConsulName> follow_consul_alias(
+    const Query& query, const std::vector<ConsulTarget>& targets, Rng& rng
+);
 
 /// Of at most `limit` bytes, in random order. Without targets the name does not exist, unless it is
 /// an inner one.

@@ -62,6 +62,8 @@ inline constexpr std::size_t kMaxLabel = 63;
 inline constexpr std::size_t kPlainUdpSize = 512;
 inline constexpr std::size_t kMaxUdpSize = 1232;
 inline constexpr std::size_t kMaxMessage = 65535;
+/// Aliases that are followed for one question; services may name each other in a cycle.
+inline constexpr int kMaxAliasHops = 8;
 
 /// A question with its surroundings. Reused from message to message, so that reading one allocates
 /// nothing.

@@ -206,6 +206,38 @@ BytesView Zone::refuse(const Query& query, Code code, const Explanation* why) {
 Zone::Outcome Zone::answer(
     const Query& query, const Asker& asker, std::size_t limit, Rng& rng, BytesView& reply
 ) {
+    Outcome outcome = answer_name(query, asker, limit, rng, reply);
+    if (outcome != Outcome::Alias) {
+        return outcome;
+    }
+    // Resolvers do not know the names of this zone, so those are followed here.
+    Query next = query;
+    BytesView found;
+    for (int hops = 0; outcome == Outcome::Alias; ++hops) {
+        if (hops > kMaxAliasHops) {
+            static const Explanation kCycle{
+                Reason::Other, "the addresses of these services name each other in a cycle"
+            };
+            reply = refuse(query, Code::ServFail, &kCycle);
+            return Outcome::Answered;
+        }
+        next.name = alias_;
+        outcome = answer_name(next, asker, kMaxMessage, rng, found);
+    }
+    if (outcome == Outcome::Answered) {
+        // Copied, because `found` points into the writer.
+        reply = finish_alias(query, asker, limit, next.name, Bytes(found));
+        return outcome;
+    }
+    begin(query, asker, limit);
+    writer_.add(AnswerWriter::Section::Answer, "", Type::CNAME, options_.ttl, name_bytes(alias_));
+    reply = writer_.finish(Code::NoError);
+    return Outcome::Alias;
+}
+
+Zone::Outcome Zone::answer_name(
+    const Query& query, const Asker& asker, std::size_t limit, Rng& rng, BytesView& reply
+) {
     const auto inside = relative(query.name);
     if (!inside) {
         return Outcome::Elsewhere;

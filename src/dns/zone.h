@@ -132,6 +132,10 @@ private:
         std::string name;
     };
 
+    /// Like answer(), without following aliases.
+    Outcome answer_name(
+        const Query& query, const Asker& asker, std::size_t limit, Rng& rng, BytesView& reply
+    );
     Instance make_instance(const model::ServiceRegistration& row) const;
     void index_addresses(const std::string& key, const Service& service, bool add);
     std::optional<std::string_view> relative(std::string_view name) const;

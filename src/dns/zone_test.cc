@@ -189,6 +189,24 @@ TEST(DnsZone, SrvNamesPortsAndAddresses) {
     );
 }
 
+TEST(DnsZone, FollowsAliasesWithinTheZone) {
+    Fixture f;
+    const auto alias = [&](const std::string& name, const std::string& address) {
+        f.zone.set("default", name, 1, {instance(address, 1)});
+        return name + ".service.nomad";
+    };
+    EXPECT_THAT(
+        f.ask(alias("two", alias("one", "v2.web.service.consul"))).answer,
+        ElementsAre("CNAME v2.web.service.consul", "A 10.0.0.2")
+    );
+    EXPECT_EQ(f.ask(alias("dangling", "none.service.nomad")).code, Code::NXDomain);
+    EXPECT_EQ(f.ask(alias("a", alias("b", "a.service.nomad"))).code, Code::ServFail);
+    BytesView reply;
+    const Query query = f.query(alias("out", "far.service.nomad"), Type::A);
+    EXPECT_EQ(f.zone.answer(query, f.asker, 512, f.rng, reply), Zone::Outcome::Alias);
+    EXPECT_EQ(f.zone.alias(), "db.example.com");
+}
+
 TEST(DnsZone, FollowsAddressesThatAreNames) {
     Fixture f;
     const Query query = f.query("far.service.nomad", Type::A);

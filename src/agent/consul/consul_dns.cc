@@ -87,6 +87,7 @@ private:
         dns::Query query;
         dns::ConsulName name;
         io::DnsClient client;
+        int alias_hops = 0;
     };
     /// Reads may end after the server has.
     struct Inbox {
@@ -116,6 +117,14 @@ private:
                 dns::Reason::Prohibited, "only names below consul are answered here"
             };
             return dns::write_consul_refusal(asked.query, dns::Code::Refused, &why);
+        }
+        return resolve(std::move(asked));
+    }
+
+    /// Empty: the response is sent later.
+    Bytes resolve(Question asked) {
+        if (asked.alias_hops > dns::kMaxAliasHops) {
+            return failure(asked, "the addresses of these services name each other in a cycle");
         }
         if (asked.name.kind != dns::ConsulName::Kind::Service &&
             asked.name.kind != dns::ConsulName::Kind::Node) {
@@ -158,13 +167,17 @@ private:
 
     void finish(const Question& asked, const api::Response& found) {
         --under_way_;
-        const bool has_answer = found.status == 200 || found.status == 404;
-        listener_->answer(
-            asked.client,
-            has_answer
-                ? answer(asked, consul_targets(wire::parse_json(found.body).value_or(Value())))
-                : failure(asked, found.body)
-        );
+        if (found.status != 200 && found.status != 404) {
+            listener_->answer(asked.client, failure(asked, found.body));
+            return;
+        }
+        auto targets = consul_targets(wire::parse_json(found.body).value_or(Value()));
+        const auto next = dns::follow_consul_alias(asked.query, targets, rng_);
+        const Bytes reply = next ? resolve({asked.query, *next, asked.client, asked.alias_hops + 1})
+                                 : answer(asked, std::move(targets));
+        if (!reply.empty()) {
+            listener_->answer(asked.client, reply);
+        }
     }
 
     Bytes answer(const Question& asked, std::vector<dns::ConsulTarget> targets) {

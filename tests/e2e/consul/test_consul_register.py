@@ -52,6 +52,18 @@ def passing(consul, name):
     return sorted((one["Node"]["Node"], one["Service"]["ID"]) for one in consul.get(f"health/service/{name}?passing"))
 
 
+def test_dns_follows_an_address_that_names_another_service(world):
+    consul = Consul(world.clients[0])
+    addresses = {"pg": "192.0.2.9", "db": "pg.service.consul", "store": "db.service.consul", "cycle": "cycle.service.consul"}
+    for name, address in addresses.items():
+        done(consul, "service/register", {"Name": name, "Address": address, "Port": 1})
+    until("the services", lambda: all(passing(consul, name) for name in addresses))
+    assert ask(consul.dns, "store.service.consul").values() == ["192.0.2.9", "pg.service.consul"]
+    assert ask(consul.dns, "cycle.service.consul").code == "SERVFAIL"
+    for name in addresses:
+        done(consul, f"service/deregister/{name}")
+
+
 def test_the_calls_of_fabio(world, program):
     consul, port = Consul(world.clients[0]), program.server_address[1]
     assert consul.get("agent/self")["Config"]["Datacenter"] == "global"
