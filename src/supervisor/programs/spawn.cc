@@ -19,6 +19,8 @@
 #include <cstdlib>
 #include <cstring>
 #include <ctime>
+#include <set>
+#include <utility>
 
 namespace nl::supervisor {
 
@@ -357,15 +359,44 @@ int signal_cgroups(const std::vector<std::string>& folders, int signal) {
     return reached;
 }
 
+/// 0 if the process no longer exists.
+static pid_t parent_of(pid_t pid) {
+    char text[512] = {};
+    std::snprintf(text, sizeof text, "/proc/%d/stat", pid);
+    const int fd = open(text, O_RDONLY | O_CLOEXEC);
+    if (fd < 0) {
+        return 0;
+    }
+    const ssize_t size = read(fd, text, sizeof text - 1);
+    close(fd);
+    text[size > 0 ? size : 0] = 0;
+    // The name in parentheses may contain any character.
+    const char* after_name = std::strrchr(text, ')');
+    int parent = 0;
+    return after_name != nullptr && std::sscanf(after_name, ") %*c %d", &parent) == 1 ? parent : 0;
+}
+
 int signal_session(pid_t session, int signal) {
-    int reached = 0;
     DIR* dir = opendir("/proc");
     if (dir == nullptr) {
         return 0;
     }
+    // Collected before any signal, because the children of a dead leader get another parent.
+    std::vector<std::pair<pid_t, pid_t>> processes;
+    std::set<pid_t> sessions{session};
     while (const dirent* entry = readdir(dir)) {
         const auto pid = static_cast<pid_t>(std::strtol(entry->d_name, nullptr, 10));
-        if (pid > 0 && getsid(pid) == session && kill(pid, signal) == 0) {
+        if (pid <= 0) {
+            continue;
+        }
+        processes.emplace_back(pid, getsid(pid));
+        if (processes.back().second == pid && parent_of(pid) == session) {
+            sessions.insert(pid);
+        }
+    }
+    int reached = 0;
+    for (const auto& [pid, own] : processes) {
+        if (sessions.contains(own) && kill(pid, signal) == 0) {
             ++reached;
         }
     }

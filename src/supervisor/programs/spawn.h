@@ -53,7 +53,8 @@ bool make_cgroups(const SpawnSpec& spec, SpawnFailure& failure);
 /// Sends a signal to every process of the control groups. Returns how many it reached.
 int signal_cgroups(const std::vector<std::string>& folders, int signal);
 /// Sends a signal to every process of a session, found through /proc: for tasks without a control
-/// group.
+/// group. Sessions that the leader's children started are included: an OCI runtime runs the command
+/// of `exec` in one.
 int signal_session(pid_t session, int signal);
 
 }  // namespace nl::supervisor

@@ -223,12 +223,14 @@ void Server::erase(std::uint64_t serial) {
 
 int Server::signal_all(Task& task, int signal) {
     // A group of a container runtime does not hold the first process, which is signalled besides.
-    int reached = signal_cgroups(task.cgroups, signal);
-    const bool first_is_inside = reached > 0 && !task.owns_cgroups;
+    // Sessions come before the process group: they are found through the living first process.
+    int reached = task.cgroups.empty() ? signal_session(task.pid, signal)
+                                       : signal_cgroups(task.cgroups, signal);
+    const bool first_is_inside = reached > 0 && !task.owns_cgroups && !task.cgroups.empty();
     if (!first_is_inside) {
         reached += kill(-task.pid, signal) == 0 ? 1 : 0;
     }
-    return task.cgroups.empty() ? reached + signal_session(task.pid, signal) : reached;
+    return reached;
 }
 
 void Server::remove_cgroups(std::vector<std::string> folders) {

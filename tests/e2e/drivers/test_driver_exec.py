@@ -9,9 +9,9 @@ import shutil
 import subprocess
 
 import pytest
-from driver_support import (ONE_CARD, Cards, contract, ends_while_the_agent_is_away, events, finished, job, nothing_left, output, purge, refusal, restart, run,
-                            running, start_agent, stop, wait_cards, wait_output)
-from harness import Cluster, until
+from driver_support import (ONE_CARD, Cards, beside, contract, ends_while_the_agent_is_away, events, finished, job, nothing_left, output, purge, refusal, restart,
+                            run, running, start_agent, stop, wait_cards, wait_output)
+from harness import BINARY, Cluster, until
 
 pytestmark = [
     pytest.mark.skipif(os.geteuid() != 0, reason="containers are made by root"),
@@ -375,3 +375,19 @@ def numbers(text):
 def test_the_agents_environment_lies_below_the_tasks(agent):
     text = said(agent, "environment", "echo \"$HOME|$PATH|$LANG_OF_NODE\"", Env={"LANG_OF_NODE": "de"})
     assert text == f"{os.environ.get('HOME', '')}|{os.environ['PATH']}|de\n"
+
+
+def test_a_command_of_alloc_exec_is_killed_when_its_client_disconnects(agent):
+    alloc = running(agent, run(agent, job("exec-client", "exec", sh("exec sleep 600"), kind="service")))["ID"]
+    command = [BINARY, "alloc", "exec", "-address", "http://" + agent.addresses()["http"].removeprefix("http://"), "-i=false", "-t=false", alloc,
+               "/bin/sh", "-c", "sleep 601 & sleep 601"]
+
+    def sleepers():
+        return beside(agent, alloc, "cat /proc/[0-9]*/cmdline; true")[0].count("sleep\x00601")
+    with subprocess.Popen(command) as client:
+        try:
+            until("the command to start", lambda: sleepers() == 2)
+        finally:
+            client.kill()
+    until("the command and its child to be killed", lambda: sleepers() == 0)
+    purge(agent, "exec-client")
