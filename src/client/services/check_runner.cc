@@ -114,8 +114,9 @@ std::optional<CheckRunner::Restart> CheckRunner::done(
     const std::string status = done.success ? "success" : "failure";
     const std::int64_t needed =
         done.success ? state.spec.success_before_passing : state.spec.failures_before_critical;
-    const bool first = !std::exchange(state.probed, true);
-    if (first || status == state.status || ++state.against >= needed) {
+    // A pending check is not passing, so no threshold delays its first failure.
+    const bool fails_from_start = state.status == "pending" && !done.success;
+    if (fails_from_start || status == state.status || ++state.against >= needed) {
         state.status = status;
         state.against = 0;
     }

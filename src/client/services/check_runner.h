@@ -80,7 +80,6 @@ private:
         Instant grace_until;
         /// Results in a row that say otherwise than `status`.
         std::int64_t against{};
-        bool probed{};
         /// The last result was a warning.
         bool warns{};
         Instant began;

@@ -178,14 +178,14 @@ CheckSpec check_spec(
     out.interval = check.interval.ns > 0 ? check.interval : seconds(10);
     out.timeout = check.timeout.ns > 0 ? check.timeout : seconds(1);
     out.initial_status = in.env.expand(check.initial_status);
-    out.readiness = check.on_update == "ignore" || service.on_update == "ignore";
+    const std::string& on_update = check.on_update.empty() ? service.on_update : check.on_update;
+    out.readiness = on_update == "ignore";
     if (const auto& restart = check.check_restart ? check.check_restart : service.check_restart) {
         out.restart_limit = restart->limit;
         out.restart_grace = restart->grace;
         out.restart_ignores_warnings = restart->ignore_warnings;
     }
-    out.update_ignores_warnings =
-        check.on_update == "ignore_warnings" || service.on_update == "ignore_warnings";
+    out.update_ignores_warnings = on_update == "ignore_warnings";
     out.success_before_passing = check.success_before_passing;
     out.failures_before_critical = check.failures_before_critical;
     out.restart_task = !in.task.empty()           ? in.task

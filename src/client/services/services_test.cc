@@ -241,11 +241,18 @@ std::string course_of(CheckSpec spec, std::initializer_list<std::int64_t> status
 
 TEST(Checks, ChangeTheirStatusAfterEnoughResultsInARow) {
     const CheckSpec slow{.success_before_passing = 2, .failures_before_critical = 3};
-    EXPECT_EQ(course_of(slow, {200, 500, 500, 200, 500, 500, 500, 200, 200}), "++++++--+");
+    EXPECT_EQ(course_of(slow, {200, 200, 500, 500, 200, 500, 500, 500, 200, 200}), "-++++++--+");
     EXPECT_EQ(course_of(slow, {500, 200, 500, 200, 200}), "----+");
     EXPECT_EQ(
         course_of({.restart_limit = 1, .failures_before_critical = 2}, {200, 500, 500}), "++!"
     );
+}
+
+TEST(Checks, ThresholdsApplyToTheFirstProbe) {
+    EXPECT_EQ(course_of({.success_before_passing = 3}, {200, 200, 200}), "--+");
+    CheckSpec spec{.failures_before_critical = 3};
+    spec.initial_status = "passing";
+    EXPECT_EQ(course_of(spec, {500, 500, 500}), "++-");
 }
 
 TEST(Checks, AWarningIsAFailureUnlessItIsIgnored) {
