@@ -7,7 +7,7 @@ endif()
 # The program of the end-to-end tests; .ci/run names the static one, which is what users get.
 set(NL_TESTED_PROGRAM ${CMAKE_BINARY_DIR}/bin/nomad-lite CACHE FILEPATH "The program that end-to-end tests run")
 
-foreach(name include_order testing_map config_keys doc_paths)
+foreach(name include_order testing_map config_keys job_settings doc_paths)
   add_test(NAME build/${name} COMMAND ${NL_PYTHON} ${CMAKE_CURRENT_SOURCE_DIR}/build/${name}_test.py)
   set_tests_properties(build/${name} PROPERTIES LABELS build TIMEOUT 60)
 endforeach()
@@ -34,6 +34,6 @@ set_tests_properties(e2e/job_lives e2e/steps_cases e2e/job_operators e2e/multire
 
 # These change what the machine has only once (rules of the firewall, bridges, device files), so one of them runs at a time, beside other tests.
 # One after the other they take half of the suite's time, so they begin first.
-foreach(name compose deploy_docker dns driver_containerd driver_csi driver_docker driver_examples driver_exec driver_network isolation node_reboot)
+foreach(name compose deploy_docker dns driver_containerd driver_csi driver_docker driver_examples driver_exec driver_network host_networks isolation node_reboot)
   set_tests_properties(e2e/${name} PROPERTIES RESOURCE_LOCK machine COST 1500)
 endforeach()

@@ -536,6 +536,16 @@ model::Job to_job(const JobSpec& spec, const AdmitOptions& options) {
                 {"Namespace", job.namespace_}, {"Job", job.id}, {"Group", group.name}
             };
         }
+        for (auto& task : group.tasks) {
+            for (auto& policy : task.scaling_policies) {
+                policy.target = {
+                    {"Namespace", job.namespace_},
+                    {"Job", job.id},
+                    {"Group", group.name},
+                    {"Task", task.name}
+                };
+            }
+        }
         if (group.ephemeral_disk && group.ephemeral_disk->migrate) {
             group.ephemeral_disk->sticky = true;
         }

@@ -63,6 +63,16 @@ private:
     io::EventLoop loop_;
 };
 
+/// `driver_port_map` has the form "http:8080".
+client::DriverNetwork mock_network(const MockConfig& config) {
+    client::DriverNetwork out{config.driver_ip, config.driver_advertise, {}};
+    const std::string& map = config.driver_port_map;
+    if (const std::size_t colon = map.find(':'); colon != std::string::npos) {
+        out.port_map[map.substr(0, colon)] = std::strtoll(map.c_str() + colon + 1, nullptr, 10);
+    }
+    return out;
+}
+
 struct MockDriver::Task {
     client::TaskSpec spec;
     MockConfig config;
@@ -125,6 +135,9 @@ void MockDriver::begin(std::shared_ptr<Task> task, Ticket ticket, bool again) {
     client::TaskHandle handle{
         task->spec.id, "mock_driver", 1, encode(MockHandle{task->spec, task->started})
     };
+    if (!task->config.driver_ip.empty()) {
+        handle.network = mock_network(task->config);
+    }
     tell({ticket, task->spec.id, client::Started{std::move(handle), task->started}});
     if (again) {
         if (task->ended) {

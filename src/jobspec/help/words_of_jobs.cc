@@ -69,9 +69,9 @@ max_parallel: copies that run at once; 0 for all
 max_failed: copies that may fail without failing the step: `"3"`, `"5%"`
 output: patterns of files that are kept
 reuse: skips the step and takes over its result if it succeeded within this time with the same tasks, inputs, `meta` and payload, also in an earlier launch
-max_client_disconnect: ignored; write `lost_after` of `disconnect`
-stop_after_client_disconnect: ignored; write `stop_on_client_after` of `disconnect`
-prevent_reschedule_on_lost: ignored; write `replace` of `disconnect`
+max_client_disconnect: deprecated; works like `lost_after` of `disconnect`
+stop_after_client_disconnect: deprecated; works like `stop_on_client_after` of `disconnect`
+prevent_reschedule_on_lost: deprecated; works like `replace = false` of `disconnect`
 ! With a `static` port, two copies cannot share a node: the second waits with `reserved port collision`.
 
 # meta
@@ -145,15 +145,15 @@ percent: 0 to 100
       auto_revert  = true
     }
 max_parallel: copies that may be unavailable at once; 0 replaces all at once, unwatched
-canary: new copies that start beside the old ones and wait for promotion
+canary: new copies that start beside the old ones and wait for promotion; in a system job, the percentage of nodes
 auto_promote: promotes the canaries when all are healthy
 auto_revert: a failed deployment goes back to the last stable version
 health_check: `checks`, `task_states` (running is enough) or `manual`
 min_healthy_time: how long a copy must be well to count as healthy
 healthy_deadline: a copy that is not healthy by then is unhealthy
 progress_deadline: the deployment fails if no copy becomes healthy for so long; 0 fails it with the first unhealthy one
-stagger: the pause between two steps of a system job
-! A canary needs room beside the old copy. With a `static` port or a volume for one writer it waits for another node.
+stagger: the pause between two steps of `change_mode = "rollout"` in a system job; deployments are paced by `min_healthy_time`
+! A canary needs room beside the old copy. With a `static` port it waits for another node; with a CSI volume for one writer it never starts.
 
 # migrate updates.md
 > How a service's allocations leave a node that is drained.
@@ -245,11 +245,11 @@ mount_flags: options such as `noatime`
       port "http" {}
     }
 mode = `"host"`: `host` is the node's network; `bridge` gives the group an address of its own, with forwarded ports; `none` only loopback; `cni/NAME` a CNI network
-hostname: the tasks' host name, in a network of their own
+hostname: the tasks' host name; not for `raw_exec`
 mbits: deprecated
-device: set by the scheduler
-cidr: set by the scheduler
-ip: set by the scheduler
+device: ignored; the scheduler sets it
+cidr: ignored; the scheduler sets it
+ip: ignored; the scheduler sets it
 ! In `bridge` mode a program must listen on `0.0.0.0`, not on `127.0.0.1`, to be reached.
 
 # port nodes.md
@@ -275,7 +275,7 @@ ignore_collision: as in `port`
 ! Nomad drops this block. Write `port`.
 
 # dns dns.md
-> The resolver of the group's tasks.
+> The resolver of the group's tasks, except those of `raw_exec`.
     dns {
       servers = ["10.0.0.2"]
     }

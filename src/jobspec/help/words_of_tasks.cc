@@ -162,7 +162,7 @@ volume = required: the label of the group's `volume` block
 destination = required: the path in the task
 read_only: for this task
 propagation_mode: `private`, `host-to-task` or `bidirectional`
-selinux_label: `z` or `Z`
+selinux_label: ignored; label the volume on the node
 ! The folder must be writable for the task's user. `raw_exec` takes no mounts.
 
 # dispatch_payload
@@ -279,9 +279,9 @@ address_mode: `auto`, `host`, `alloc`, `alloc_ipv6` or `driver`
 on_update: whether checks count in a deployment: `require_healthy`, `ignore_warnings` or `ignore`
 task: the task that a group's service belongs to
 tagged_addresses: Consul's further addresses
-enable_tag_override: for Consul; kept with the job
+enable_tag_override: ignored; only the job changes its tags
 cluster: leave it out: where the servers have a `consul` block, another name is a constraint that no node meets
-kind: for Consul; kept with the job
+kind: ignored; it is for Consul's service mesh
 ! Without a `check`, an instance counts as healthy as soon as it runs, whether it answers or not.
 
 # check
@@ -309,10 +309,10 @@ grpc_use_tls: asks it over TLS
 command: the program of a `script` check, which runs inside the task
 args: its arguments
 task: the task that it runs in
-address_mode = `"host"`: which address is tested
+address_mode = the service's: which address is tested
 on_update = the service's: whether it counts in a deployment
-initial_status: before the first result; provider `consul` only
-success_before_passing: successes in a row that it takes; provider `consul` only
+initial_status: `passing`, `warning` or `critical`, until probes change it
+success_before_passing: successes in a row that it takes, also at the start; provider `consul` only
 failures_before_critical: failures in a row that it takes; provider `consul` only
 failures_before_warning: ignored
 notes: for the reader

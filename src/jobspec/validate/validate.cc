@@ -4,6 +4,7 @@
 #include "expr/cron.h"
 #include "jobspec/validate/findings.h"
 #include "jobspec/validate/mesh_warnings.h"
+#include "jobspec/validate/setting_warnings.h"
 
 #include <algorithm>
 #include <iterator>
@@ -391,6 +392,8 @@ Findings validate(const Job& job, const ValidateOptions& options) {
         mesh_warnings(job, warnings);
         scaling_warnings(job, options.zones, options.scaling_sources, warnings);
         script_warnings(job, warnings);
+        no_effect_warnings(job, warnings);
+        conflict_warnings(job, warnings);
     }
     Findings out{.errors = errors.list(), .warnings = warnings.list()};
     if (options.drivers != nullptr) {

@@ -74,3 +74,12 @@ def test_signal_error_reaches_whoever_signals(agent):
     assert running(agent, name)["ID"] == alloc["ID"]
     stop(agent, name)
     purge(agent, name)
+
+
+def test_a_service_uses_the_address_that_the_driver_reports(agent):
+    config = {"run_for": "10m", "driver_ip": "192.0.2.4", "driver_advertise": True, "driver_port_map": "http:8080"}
+    run(agent, job("mock-address", "mock_driver", config, kind="service", group={"Networks": [{"DynamicPorts": [{"Label": "http"}]}]},
+                   Services=[{"Name": "mocked", "Provider": "nomad", "PortLabel": "http"}]))
+    [instance] = agent.api().wait("the service", "/v1/service/mocked", lambda found: found)
+    assert instance["Address"] == "192.0.2.4"
+    purge(agent, "mock-address")

@@ -1,0 +1,139 @@
+#include "jobspec/validate/setting_warnings.h"
+
+#include <map>
+
+namespace nl::jobspec {
+namespace {
+
+bool admits_one_writer(const model::VolumeRequest& volume) {
+    return volume.type == "csi" && !volume.read_only && !volume.per_alloc &&
+           one_of(
+               volume.access_mode,
+               {"single-node-writer", "single-node-single-writer", "multi-node-single-writer"}
+           );
+}
+
+void find_volume_conflicts(const model::TaskGroup& group, Mistakes& out) {
+    const bool has_canaries = group.update && group.update->canary > 0;
+    for (const auto& [name, volume] : group.volumes) {
+        const auto warn = [&, &label = name, &mode = volume.access_mode](std::string_view result) {
+            out.add(
+                "Group {}: volume {} admits one writer ({}), so {}",
+                jobspec::quoted(group.name),
+                jobspec::quoted(label),
+                mode,
+                result
+            );
+        };
+        const bool single_writer = volume.access_mode == "single-node-single-writer";
+        if (has_canaries && admits_one_writer(volume)) {
+            warn("a canary cannot start while the old allocation runs; remove canary");
+        } else if (has_canaries && single_writer && !volume.read_only) {
+            warn("a canary can start only on another node's volume, with other data; remove canary"
+            );
+        }
+        // With the other access modes, a count above 1 is an error.
+        const bool has_copies =
+            (single_writer && group.count > 1) || (group.scaling && group.scaling->max > 1);
+        if (has_copies && admits_one_writer(volume)) {
+            warn("only one allocation can run; use per_alloc");
+        }
+    }
+    for (const model::Task& task : group.tasks) {
+        if (!task.volume_mounts.empty() && one_of(task.driver, {"raw_exec", "qemu"})) {
+            out.add(
+                "Task {} cannot start: driver {} does not support volume_mount",
+                jobspec::quoted(group.name + "." + task.name),
+                jobspec::quoted(task.driver)
+            );
+        }
+    }
+}
+
+void find_shared_volumes(const model::Job& job, Mistakes& out) {
+    std::map<std::string, std::string> writers;
+    for (const model::TaskGroup& group : job.task_groups) {
+        // Groups that finish can take turns.
+        if (job.type != "service" || group.type == "batch" || group.count == 0) {
+            continue;
+        }
+        for (const auto& [name, volume] : group.volumes) {
+            if (!admits_one_writer(volume)) {
+                continue;
+            }
+            const std::string& first = writers.emplace(volume.source, group.name).first->second;
+            if (first != group.name) {
+                out.add(
+                    "Groups {} and {} cannot both run: volume {} admits one writer",
+                    jobspec::quoted(first),
+                    jobspec::quoted(group.name),
+                    jobspec::quoted(volume.source)
+                );
+            }
+        }
+    }
+}
+
+void find_network_conflicts(const model::TaskGroup& group, Mistakes& out) {
+    const std::string mode = group.networks.empty() ? "" : group.networks.front().mode;
+    if (!one_of(mode, {"", "host", "bridge", "none"}) && !mode.starts_with("cni/")) {
+        out.add(
+            "Group {} cannot be placed: network mode {} is none of host, bridge, none and cni/NAME",
+            jobspec::quoted(group.name),
+            jobspec::quoted(mode)
+        );
+    }
+    for (const model::Service& service : group.services) {
+        if (service.address_mode.starts_with("alloc") && one_of(mode, {"", "host", "none"})) {
+            out.add(
+                "Service {} cannot be registered: address_mode {} needs network mode bridge or "
+                "cni/NAME",
+                jobspec::quoted(service.name),
+                jobspec::quoted(service.address_mode)
+            );
+        }
+    }
+}
+
+void find_slow_checks(
+    const model::TaskGroup& group, const std::vector<model::Service>& services, Mistakes& out
+) {
+    if (!group.update || group.update->max_parallel == 0 ||
+        group.update->health_check != "checks") {
+        return;
+    }
+    const Duration available = group.update->healthy_deadline - group.update->min_healthy_time;
+    for (const model::Service& service : services) {
+        for (const model::ServiceCheck& check : service.checks) {
+            // The first probe runs at once. Dividing avoids an overflow.
+            const std::int64_t waits = check.success_before_passing - 1;
+            if (waits > 0 && check.interval.ns >= available.ns / waits &&
+                check.initial_status != "passing" && check.on_update != "ignore") {
+                out.add(
+                    "Service {} cannot become healthy within healthy_deadline ({}): "
+                    "success_before_passing needs {} probes at intervals of {}",
+                    jobspec::quoted(service.name),
+                    to_string(group.update->healthy_deadline),
+                    check.success_before_passing,
+                    to_string(check.interval)
+                );
+            }
+        }
+    }
+}
+
+}  // namespace
+
+void conflict_warnings(const model::Job& job, Mistakes& out) {
+    find_shared_volumes(job, out);
+    for (const model::TaskGroup& group : job.task_groups) {
+        find_volume_conflicts(group, out);
+        find_network_conflicts(group, out);
+        find_slow_checks(group, group.services, out);
+        for (const model::Task& task : group.tasks) {
+            find_slow_checks(group, task.services, out);
+        }
+    }
+}
+
+}  // namespace nl::jobspec
