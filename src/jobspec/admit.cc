@@ -37,6 +37,11 @@ void spell_out(std::string& name, const Job& job, const TaskGroup& group, std::s
     }
 }
 
+/// A sidecar or gateway that an earlier admission of this job added.
+bool is_proxy(const Task& task) {
+    return task.kind.starts_with("connect-") && !task.kind.starts_with("connect-native:");
+}
+
 void admit_service(Service& service, const Job& job, const TaskGroup& group, const Task* task) {
     if (task != nullptr && service.task_name.empty()) {
         service.task_name = task->name;
@@ -48,7 +53,7 @@ void admit_service(Service& service, const Job& job, const TaskGroup& group, con
         service.namespace_ = "default";
     }
     if (service.connect && service.connect->native && !service.connect->sidecar_service &&
-        service.task_name.empty() && group.tasks.size() == 1) {
+        service.task_name.empty() && group.tasks.size() == 1 && !is_proxy(group.tasks.front())) {
         service.task_name = group.tasks.front().name;
     }
     for (auto& check : service.checks) {
