@@ -113,24 +113,12 @@ private:
     }
 
     Result<void> one(archive* a, archive_entry* entry) {
-        uid_ = options_.as_written ? archive_entry_uid(entry) : options_.uid;
-        gid_ = options_.as_written ? archive_entry_gid(entry) : options_.gid;
         const char* raw = archive_entry_pathname_utf8(entry);
         raw = raw != nullptr ? raw : archive_entry_pathname(entry);
         if (raw == nullptr) {
             return fail(ErrorCode::InvalidArgument, "the archive holds a name that cannot be read");
         }
         NL_TRY(std::string name, clean_name(raw));
-        const std::string& wanted = options_.subdirectory;
-        if (!wanted.empty()) {
-            if (name == wanted) {
-                name.clear();
-            } else if (name.starts_with(wanted + "/")) {
-                name.erase(0, wanted.size() + 1);
-            } else {
-                return {};
-            }
-        }
         if (name.empty()) {
             return {};
         }
@@ -216,11 +204,6 @@ private:
         if (done) {
             fchmod(fd, mode != 0 ? mode : 0644U);
             give(fd);
-            if (options_.as_written) {
-                const timespec at{archive_entry_mtime(entry), archive_entry_mtime_nsec(entry)};
-                const timespec times[2] = {at, at};
-                futimens(fd, times);
-            }
         }
         close(fd);
         return done;
@@ -275,7 +258,7 @@ private:
     }
 
     Result<void> soft_link(const std::string& name, const char* target) {
-        if (target == nullptr || (!options_.as_written && !link_stays_inside(name, target))) {
+        if (target == nullptr || !link_stays_inside(name, target)) {
             return fail(
                 ErrorCode::InvalidArgument, "the archive's link \"{}\" leads outside of it", name
             );
@@ -294,10 +277,6 @@ private:
 
     Result<void> hard_link(const std::string& name, const char* target) {
         NL_TRY(std::string from, clean_name(target));
-        const std::string& wanted = options_.subdirectory;
-        if (!wanted.empty() && from.starts_with(wanted + "/")) {
-            from.erase(0, wanted.size() + 1);
-        }
         // The target itself must be a file that this archive made below the directory.
         NL_TRY(const int source, open_beneath(base_, below(from), O_RDONLY | O_NOFOLLOW, 0));
         struct stat what{};
@@ -326,7 +305,6 @@ private:
     std::string base_;
     std::string directory_;
     const ExtractOptions& options_;
-    /// Owner of the entry at hand.
     std::int64_t uid_;
     std::int64_t gid_;
     std::uint64_t in_bytes_;

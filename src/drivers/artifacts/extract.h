@@ -1,7 +1,7 @@
 #pragma once
 // Unpacks an archive below a directory and nowhere else. Names are cleaned and refused if they lead
 // out, each file is opened beneath the directory (no link on the way is followed out of it), links
-// may point inside only unless they are a task's own, devices and pipes are refused, set-user-id
+// may point inside only, devices and pipes are refused, set-user-id
 // bits are dropped, and size, count, ratio and time have limits. Formats: what libarchive reads of
 // tar and zip, and single files in gzip, bzip2, xz and zstd.
 
@@ -31,11 +31,6 @@ struct ExtractOptions {
     /// Owner of what is made; -1 leaves the agent's.
     std::int64_t uid{-1};
     std::int64_t gid{-1};
-    /// For what tasks of this cluster wrote: owners and times as the archive names them, and links
-    /// wherever they lead (nothing is written through one).
-    bool as_written{};
-    /// Only what lies below this directory of the archive, without it; "" is all.
-    std::string subdirectory;
 };
 
 /// Whether a link at `name` of a tree leads to a place in the tree, as far as its target tells.

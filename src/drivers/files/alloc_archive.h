@@ -1,7 +1,7 @@
 #pragma once
 // The way back onto a disk of what an allocation that has ended leaves to the one after it on
-// another node (ephemeral_disk migrate; packed by disk_tar.h). It is unpacked as strictly as an
-// artifact: it was written by tasks and sent by a stranger.
+// another node (ephemeral_disk migrate; packed by disk_tar.h). The archive is not trusted: it was
+// written by tasks and sent by another node.
 // After Nomad's allocation snapshots.
 
 #include "base/error.h"
@@ -16,8 +16,16 @@ namespace nl::drivers {
 /// Files in an archive at most.
 inline constexpr std::size_t kArchiveFilesMax = 1'000'000;
 
+/// Moves alloc/data and <task>/local of these tasks from one allocation's directory to another's.
+/// What `from` lacks is skipped, so the call can be repeated.
+Result<void> move_alloc_data(
+    const std::string& from, const std::string& to, const std::vector<std::string>& tasks
+);
+
 /// Unpacks alloc/data and <task>/local of these tasks below the allocation's directory, and nothing
-/// else. `max_bytes`: what they may come to; 0 is without limit. Errors: as extract_archive.
+/// else, and syncs them. Owners, modes, times, holes and hard links are kept, except for the setuid
+/// and setgid bits of root's files. `max_bytes`: what they may come to; 0 is without limit.
+/// Errors: TooLarge, InvalidArgument (a hostile archive), others from the file system.
 Result<void> unpack_alloc_archive(
     const std::string& file,
     const std::string& alloc_dir,

@@ -118,6 +118,57 @@ TEST(AllocArchive, CarriesDataAndLocalAndNothingElse) {
     EXPECT_FALSE(fs::exists(to.path + "/alloc/logs"));
 }
 
+TEST(AllocArchive, KeepsOwnersModesAndHardLinks) {
+    const Folder from;
+    from.write("alloc/data/group/file", std::string(600'000, 'x'));
+    from.write("t/local/tmp/program", "x");
+    const auto at = [](const Folder& folder, const char* name) { return folder.path + "/" + name; };
+    fs::create_hard_link(at(from, "alloc/data/group/file"), at(from, "alloc/data/twin"));
+    fs::create_hard_link(at(from, "alloc/data/group/file"), at(from, "t/local/twin"));
+    const uid_t owner = geteuid() == 0 ? 999 : geteuid();
+    ASSERT_EQ(::chown(at(from, "alloc/data").c_str(), owner, static_cast<gid_t>(-1)), 0);
+    ASSERT_EQ(::chmod(at(from, "alloc/data").c_str(), 0700), 0);
+    ASSERT_EQ(::chmod(at(from, "alloc/data/group").c_str(), 02750), 0);
+    ASSERT_EQ(::chmod(at(from, "t/local/tmp").c_str(), 01777), 0);
+    ASSERT_EQ(::chmod(at(from, "t/local/tmp/program").c_str(), 04755), 0);
+    const Folder to;
+    {
+        std::ofstream out(at(to, "a.tar"), std::ios::binary);
+        const auto written = write_disk_tar(from.path, [&](const Bytes& piece) {
+            out << piece;
+            return true;
+        });
+        ASSERT_TRUE(written.has_value());
+    }
+    // Three copies of the file would exceed the limit.
+    const auto unpacked = unpack_alloc_archive(at(to, "a.tar"), to.path, {"t"}, 1 << 20);
+    ASSERT_TRUE(unpacked.has_value()) << unpacked.error().message;
+    const auto stat_of = [&](const char* name) {
+        struct stat what{};
+        EXPECT_EQ(::stat(at(to, name).c_str(), &what), 0) << name;
+        return what;
+    };
+    EXPECT_EQ(stat_of("alloc/data").st_uid, owner);
+    EXPECT_EQ(stat_of("alloc/data").st_mode & 07777U, 0700U);
+    EXPECT_EQ(stat_of("alloc/data/group").st_mode & 07777U, 02750U);
+    EXPECT_EQ(stat_of("t/local/tmp").st_mode & 07777U, 01777U);
+    EXPECT_EQ(stat_of("t/local/tmp/program").st_mode & 07777U, 0755U) << "not setuid root";
+    EXPECT_EQ(stat_of("t/local/twin").st_nlink, 3U);
+}
+
+TEST(AllocArchive, AFailureLeavesNoFilesBehind) {
+    const Folder to;
+    to.write("outside/secret", "s");
+    std::ofstream(to.path + "/a.tar", std::ios::binary) << tar(
+        {{.name = "t/local/first", .content = "x"},
+         {.name = "t/local/out", .type = '2', .link = to.path + "/outside"},
+         {.name = "t/local/hard", .type = '1', .link = "t/local/out/secret"}}
+    );
+    EXPECT_FALSE(unpack_alloc_archive(to.path + "/a.tar", to.path, {"t"}, 1 << 20).has_value());
+    EXPECT_FALSE(fs::exists(to.path + "/t"));
+    EXPECT_EQ(fs::hard_link_count(to.path + "/outside/secret"), 1U);
+}
+
 TEST(AllocArchive, HolesInFilesStayHoles) {
     constexpr std::uintmax_t kSize = 1U << 30;
     const Folder from;

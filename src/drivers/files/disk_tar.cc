@@ -8,6 +8,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <utility>
 #include <vector>
@@ -77,6 +78,14 @@ public:
         };
         if (file.fd < 0) {
             return {};
+        }
+        if (S_ISREG(info.st_mode) && info.st_nlink > 1) {
+            const auto [first, is_new] = linked_.try_emplace({info.st_dev, info.st_ino}, shown);
+            if (!is_new) {
+                archive_entry_set_hardlink(entry.get(), first->second.c_str());
+                archive_entry_set_size(entry.get(), 0);
+                return check(archive_write_header(archive_.get(), entry.get()));
+            }
         }
         const std::vector<Piece> pieces =
             S_ISREG(info.st_mode) ? pieces_of(file.fd, info) : std::vector<Piece>{};
@@ -191,6 +200,8 @@ private:
 
     const std::function<bool(Bytes)>& give_;
     bool left_ = false;
+    /// The first name of each file that has several.
+    std::map<std::pair<dev_t, ino_t>, std::string> linked_;
     std::unique_ptr<archive, int (*)(archive*)> archive_;
 };
 

@@ -55,6 +55,16 @@ void let_tasks_through(const std::string& root, const std::string& data_dir) {
     }
 }
 
+/// Makes a directory for a task's data. One that exists keeps its owner and mode: it came with a
+/// sticky disk or from before a restart, and a database may insist on what it has set.
+Result<void> make_data_dir(const std::string& path, UserIds owner) {
+    struct stat what{};
+    if (lstat(path.c_str(), &what) == 0 && S_ISDIR(what.st_mode)) {
+        return {};
+    }
+    return make_dir(path, 0777, owner);
+}
+
 }  // namespace
 
 DiskTaskFiles::DiskTaskFiles(Options options, OnDone on_done)
@@ -253,7 +263,7 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeAllocDir& work) {
     const std::string base = alloc_dir(work.alloc);
     NL_TRY_VOID(make_dir(base, 0755));
     NL_TRY_VOID(make_dir(base + "/alloc", 0777));
-    NL_TRY_VOID(make_dir(base + "/alloc/data", 0777));
+    NL_TRY_VOID(make_data_dir(base + "/alloc/data", {}));
     NL_TRY_VOID(make_dir(base + "/alloc/logs", 0777));
     NL_TRY_VOID(make_dir(base + "/alloc/tmp", 01777));
     if (options_.forwards_logs && options_.forwards_logs()) {
@@ -275,7 +285,7 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeTaskDir& work) {
     const bool known = io::exists(base);
     NL_TRY(const UserIds owner, user_ids(work.user));
     NL_TRY_VOID(make_dir(base, 0755, owner));
-    NL_TRY_VOID(make_dir(base + "/local", 0777, owner));
+    NL_TRY_VOID(make_data_dir(base + "/local", owner));
     NL_TRY_VOID(make_dir(base + "/tmp", 01777));
     NL_TRY(const std::string memory, secrets_memory(work));
     const std::string_view made = !known ? env::kMadeTaskDir : env::kMadeSecrets;
@@ -455,26 +465,12 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MountVolume& work) {
 DiskTaskFiles::Answer DiskTaskFiles::run(const env::MoveAllocData& work) {
     const std::string from = alloc_dir(work.from);
     const std::string to = alloc_dir(work.to);
-    const auto move = [](const std::string& a, const std::string& b) -> Result<void> {
-        struct stat what{};
-        // A task may have put a link there: that is nothing to take along.
-        if (lstat(a.c_str(), &what) != 0 || !S_ISDIR(what.st_mode)) {
-            return {};
-        }
-        if (rename(a.c_str(), b.c_str()) != 0 && errno != ENOTEMPTY && errno != EEXIST) {
-            return from_errno(a, errno);
-        }
-        return {};
-    };
-    NL_TRY_VOID(move(from + "/alloc/data", to + "/alloc/data"));
-    for (const std::string& task : work.tasks) {
-        if (!is_task_name(task)) {
-            return bad_task(task);
-        }
-        NL_TRY_VOID(make_dir(to + "/" + task, 0755));
-        NL_TRY_VOID(make_dir(to + "/" + task + "/local", 0777));
-        NL_TRY_VOID(move(from + "/" + task + "/local", to + "/" + task + "/local"));
+    // A move that a restart of the agent interrupted has made the tasks' directories already.
+    const bool is_repeated = !work.tasks.empty() && io::exists(to + "/" + work.tasks.front());
+    if (!is_repeated && !io::exists(from + "/alloc/data")) {
+        return fail(ErrorCode::NotFound, "the files of allocation {} were removed", work.from);
     }
+    NL_TRY_VOID(move_alloc_data(from, to, work.tasks));
     return Bytes{};
 }
 

@@ -31,7 +31,9 @@ constexpr int kRemoveAtOnce = 64;
 constexpr Duration kRemoveAfter = milliseconds(200);
 constexpr Duration kLookForQuiet = milliseconds(50);
 
-std::int64_t measure(int directory, dev_t device, std::size_t depth, std::size_t& entries) {
+std::int64_t measure(
+    int directory, dev_t device, std::size_t depth, std::size_t& entries, std::set<ino_t>& linked
+) {
     std::int64_t bytes = 0;
     for_each_entry(directory, [&](std::string_view name) {
         // Logs that wait for their receiver are the node's matter, not the task's.
@@ -42,13 +44,15 @@ std::int64_t measure(int directory, dev_t device, std::size_t depth, std::size_t
         if (fstatat(directory, name.data(), &at, AT_SYMLINK_NOFOLLOW) != 0 || at.st_dev != device) {
             return;
         }
-        // A file with several names counts for each: a task can make no room by that.
+        if (!S_ISDIR(at.st_mode) && at.st_nlink > 1 && !linked.insert(at.st_ino).second) {
+            return;
+        }
         bytes += static_cast<std::int64_t>(at.st_blocks) * 512;
         if (S_ISDIR(at.st_mode) && depth < kMaxDepth) {
             const FileHandle below(
                 openat(directory, name.data(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
             );
-            bytes += below ? measure(below.get(), device, depth + 1, entries) : 0;
+            bytes += below ? measure(below.get(), device, depth + 1, entries, linked) : 0;
         }
     });
     return bytes;
@@ -65,7 +69,9 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MeasureAlloc& work) {
         return from_errno(alloc_dir(work.alloc), errno);
     }
     std::size_t entries = 0;
-    return std::to_string(measure(fd.get(), at.st_dev, 0, entries));
+    // A file with several names counts once.
+    std::set<ino_t> linked;
+    return std::to_string(measure(fd.get(), at.st_dev, 0, entries, linked));
 }
 
 void DiskTaskFiles::release(const Uuid& alloc) {
