@@ -123,10 +123,13 @@ NodeUse::NodeUse(const model::Node& node) : node_(&node) {
 
 void NodeUse::add(const model::AllocatedResources& resources) {
     const auto take = [&](std::string_view ip, std::int64_t port) {
-        for (Address& a : addresses_) {
-            // An address that the allocation does not name may be any of them.
-            if (ip.empty() || a.ip == ip) {
-                take_port(a.taken, port);
+        // A task that binds to the wildcard address holds the port on every address of its host
+        // network. An address that the allocation does not name may be any of them.
+        for (const Address& named : addresses_) {
+            for (Address& a : addresses_) {
+                if ((ip.empty() || named.ip == ip) && a.network == named.network) {
+                    take_port(a.taken, port);
+                }
             }
         }
     };

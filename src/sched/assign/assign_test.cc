@@ -58,16 +58,16 @@ model::TaskGroup task_with(model::NetworkResource network) {
     return group;
 }
 
-TEST(Ports, AStaticPortIsThereOnceForEachAddress) {
+TEST(Ports, AStaticPortIsThereOnceForEachHostNetwork) {
     Here here;
     const model::TaskGroup web = group_with({.label = "http", .value = 80});
     const auto first = here.assign(web);
-    const auto second = here.assign(web);
-    ASSERT_TRUE(first && second);
+    ASSERT_TRUE(first);
     EXPECT_EQ(first->shared->ports[0].host_ip, "10.0.0.1");
-    EXPECT_EQ(second->shared->ports[0].host_ip, "10.0.0.2");
-    EXPECT_EQ(second->shared->networks[0].ip, "10.0.0.2");
     EXPECT_EQ(here.assign(web).error(), "network: reserved port collision http=80");
+    EXPECT_TRUE(
+        here.assign(group_with({.label = "http", .value = 80, .host_network = "${meta.uplink}"}))
+    );
 }
 
 TEST(Ports, AHostNetworkMayBeNamedByTheNode) {
@@ -97,9 +97,8 @@ TEST(Ports, TasksAskForNetworksOfTheirOwn) {
     EXPECT_GE(network.dynamic_ports[0].value, 20000);
     EXPECT_EQ(network.dynamic_ports[0].to, network.dynamic_ports[0].value);
     EXPECT_TRUE(here.use().conflicts(*first)) << "a plan that gives it again is refused";
-    const auto second = here.assign(store);
-    ASSERT_TRUE(second);
-    EXPECT_EQ(second->tasks.at("store").networks.at(0).ip, "10.0.0.2");
+    EXPECT_EQ(here.assign(store).error(), "network: reserved port collision db=5432");
+    EXPECT_TRUE(here.assign(task_with({.mbits = 40})));
     EXPECT_EQ(here.assign(store).error(), "network: bandwidth exceeded");
 }
 
