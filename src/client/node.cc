@@ -1,6 +1,7 @@
 #include "client/node.h"
 
 #include "client/csi/csi_node.h"
+#include "client/one_writer.h"
 #include "client/task/task_env.h"
 #include "protocol/node_session.h"
 #include "protocol/node_watches.h"
@@ -114,44 +115,61 @@ void Node::begin_waiting(Effects& out) {
 }
 
 void Node::begin(AllocRunner& r, Effects& out) {
-    // One that ran before goes on, whatever else runs.
-    if (!r.restored() && held_back(r.alloc())) {
-        held_.insert(r.alloc().id);
-        report(r);
-        return;
-    }
-    start_runner(r, out);
-}
-
-void Node::start_runner(AllocRunner& r, Effects& out) {
     RunnerContext c = context(out);
-    const Uuid& previous = r.alloc().previous_allocation;
-    r.start(c, !previous.is_nil() && runner(previous) != nullptr);
+    if (auto blocker = find_blocker(r)) {
+        held_[r.alloc().id] = blocker->first;
+        r.wait_because(c, std::move(blocker->second));
+    } else {
+        held_.erase(r.alloc().id);
+        const AllocRunner* previous = runner(r.alloc().previous_allocation);
+        r.start(c, previous != nullptr && previous->has_started());
+    }
     after(r, out);
 }
 
-/// An allocation begins when the one it replaces here, and those it preempted, have ended.
-bool Node::held_back(const model::Allocation& alloc) {
-    const auto lives = [this](const Uuid& id) {
-        const AllocRunner* r = id.is_nil() ? nullptr : runner(id);
-        return r != nullptr && !r->terminal();
+std::optional<std::pair<Uuid, std::string>> Node::find_blocker(const AllocRunner& r) const {
+    const auto is_stopping = [](const AllocRunner& one) {
+        return one.stopping() || one.alloc().desired_status != model::AllocDesiredStatus::Run;
     };
-    return lives(alloc.previous_allocation) ||
-           std::ranges::any_of(alloc.preempted_allocations, lives);
+    if (r.has_started() || r.terminal() || is_stopping(r) ||
+        !may_have_to_wait(r.alloc(), r.group())) {
+        return std::nullopt;
+    }
+    const auto blocker = [&](const AllocRunner& other) -> std::optional<std::string> {
+        if (&other == &r || other.terminal()) {
+            return std::nullopt;
+        }
+        return reason_to_wait(
+            r.alloc(),
+            r.group(),
+            {other.alloc(), other.group(), is_stopping(other), other.begun() || other.has_started()}
+        );
+    };
+    // The usual case comes first, so that a large update does not scan the node for each one.
+    if (const auto previous = runners_.find(r.alloc().previous_allocation);
+        previous != runners_.end()) {
+        if (auto why = blocker(*previous->second)) {
+            return std::pair(previous->first, std::move(*why));
+        }
+    }
+    for (const auto& [id, other] : runners_) {
+        if (auto why = blocker(*other)) {
+            return std::pair(id, std::move(*why));
+        }
+    }
+    return std::nullopt;
 }
 
-void Node::release_held(Effects& out) {
+void Node::release_held(const Uuid& ended, Effects& out) {
     std::vector<Uuid> ready;
-    for (const Uuid& id : held_) {
-        const AllocRunner* r = runner(id);
-        if (r == nullptr || !held_back(r->alloc())) {
+    for (const auto& [id, blocker] : held_) {
+        if (blocker == ended || id == ended) {
             ready.push_back(id);
         }
     }
     for (const Uuid& id : ready) {
-        held_.erase(id);
-        if (AllocRunner* r = runner(id)) {
-            start_runner(*r, out);
+        if (AllocRunner* r = held_.contains(id) ? runner(id) : nullptr) {
+            begin(*r, out);
         }
     }
 }
@@ -394,6 +412,10 @@ void Node::apply_changes(protocol::AllocChanges& changes, Effects& out) {
             report(*r);
         }
     }
+    // New allocations start only now: the order to stop a predecessor may have come after them.
+    if (!full_set_) {
+        begin_waiting(out);
+    }
 }
 
 void Node::upsert(std::shared_ptr<const model::Allocation> alloc, Effects& out) {
@@ -427,11 +449,7 @@ void Node::upsert(std::shared_ptr<const model::Allocation> alloc, Effects& out) 
     );
     auto& slot = runners_[id];
     slot = std::make_unique<AllocRunner>(std::move(alloc), nullptr);
-    if (!fingerprints_due_.empty()) {
-        waiting_.insert(id);
-        return;
-    }
-    begin(*slot, out);
+    waiting_.insert(id);
 }
 
 void Node::drop_orphans(Effects& out) {
@@ -525,7 +543,7 @@ void Node::after(AllocRunner& r, Effects& out) {
     }
     if (r.to_be_removed()) {
         remove_now(id, out);
-        release_held(out);
+        release_held(id, out);
         return;
     }
     if (r.settled() && std::ranges::find(finished_, id) == finished_.end()) {
@@ -540,13 +558,27 @@ void Node::after(AllocRunner& r, Effects& out) {
         }
         finished_.push_back(id);
         collect_garbage(options_.gc_max_allocs, out);
-        release_held(out);
+        release_held(id, out);
     }
 }
 
+std::vector<Uuid> Node::collectable() const {
+    std::vector<Uuid> out;
+    for (const Uuid& id : finished_) {
+        if (!runners_.at(id)->keeps_disk()) {
+            out.push_back(id);
+        }
+    }
+    return out;
+}
+
 void Node::collect_garbage(std::size_t keep, Effects& out) {
-    while (finished_.size() > keep) {
-        remove_now(finished_.front(), out);
+    if (finished_.size() <= keep) {
+        return;
+    }
+    const std::vector<Uuid> ids = collectable();
+    for (std::size_t i = 0; i + keep < ids.size(); ++i) {
+        remove_now(ids[i], out);
     }
 }
 
@@ -670,12 +702,11 @@ void Node::handle(const VaultDone& event, Effects& out) {
 void Node::handle(const DiskRoom& event, Effects& out) {
     const bool full = event.used > options_.gc_disk_usage_threshold ||
                       event.inodes_used > options_.gc_inode_usage_threshold;
-    if (!full || finished_.empty()) {
+    const std::size_t count = full ? collectable().size() : 0;
+    if (count == 0) {
         return;
     }
-    collect_garbage(
-        finished_.size() - std::min(finished_.size(), options_.gc_parallel_destroys), out
-    );
+    collect_garbage(count - std::min(count, options_.gc_parallel_destroys), out);
     // What they left may be enough; if not, the next reading says so.
     disk_due_ = now_.instant + seconds(1);
 }

@@ -40,6 +40,8 @@ struct NodeOptions {
     /// Identity and configuration: id, secret, name, datacenter, class, pool, meta. Facts
     /// (attributes, resources) are merged into it.
     model::Node node;
+    /// protocol::NodeHello::process_id.
+    std::uint64_t process_id{};
     std::string region{"global"};
     /// Where allocations live: <alloc_root>/<alloc id>/...
     std::string alloc_root;
@@ -79,6 +81,8 @@ struct AllocSummary {
     model::AllocClientStatus client_status{};
     bool stopping{};
     bool terminal{};
+    /// A successor may be waiting to copy its sticky disk to another node.
+    bool is_disk_to_be_fetched{};
     std::int64_t cpu{};
     std::int64_t memory_mb{};
     std::int64_t memory_max_mb{};
@@ -174,16 +178,20 @@ private:
     void note_due(const Uuid& id, Instant at);
     void after(AllocRunner& r, Effects& out);
     void begin_waiting(Effects& out);
+    /// Starts the runner, or holds it back while another one uses something that it needs.
     void begin(AllocRunner& r, Effects& out);
-    void start_runner(AllocRunner& r, Effects& out);
-    bool held_back(const model::Allocation& alloc);
-    void release_held(Effects& out);
+    /// Returns the allocation that the runner has to wait for, and the reason.
+    std::optional<std::pair<Uuid, std::string>> find_blocker(const AllocRunner& r) const;
+    /// Calls begin() again for the runners that waited for this allocation.
+    void release_held(const Uuid& ended, Effects& out);
     void stop_disconnected(Effects& out);
     void stop_runners(const std::vector<Uuid>& ids, Effects& out);
     Instant disconnect_deadline() const;
     void drop_orphans(Effects& out);
     void go_on_after_restore(Effects& out);
     void answer(std::uint64_t call, Bytes item, Effects& out);
+    /// Returns the finished allocations whose files may be removed, oldest first.
+    std::vector<Uuid> collectable() const;
     void collect_garbage(std::size_t keep, Effects& out);
     void remove_now(const Uuid& id, Effects& out);
     void store_last_report(const AllocRunner& r, Effects& out);
@@ -231,10 +239,10 @@ private:
     /// asked anew for every event.
     std::map<Uuid, Instant> due_;
     std::set<std::pair<Instant, Uuid>> by_due_;
-    /// Runners that wait for the drivers' fingerprints before they start.
+    /// Runners that wait for the drivers' fingerprints, or for the rest of a set of changes.
     std::set<Uuid> waiting_;
-    /// Runners that wait for the end of the allocation they replace.
-    std::set<Uuid> held_;
+    /// Runners that wait for the end of another allocation, with that allocation's ID.
+    std::map<Uuid, Uuid> held_;
     /// Allocations named so far by a full set that has not ended yet.
     std::optional<std::set<Uuid>> full_set_;
     Tickets tickets_;

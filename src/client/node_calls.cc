@@ -201,6 +201,13 @@ void Node::serve(const protocol::Call& call, Effects& out) {
 Result<void> Node::collect(const Uuid& alloc, Effects& out) {
     if (alloc.is_nil()) {
         collect_garbage(0, out);
+    } else if (runner(alloc)->settled() && runner(alloc)->keeps_disk()) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "allocation \"{}\" has a sticky disk that its job still needs; purge the job to "
+            "remove it",
+            alloc
+        );
     } else if (runner(alloc)->settled()) {
         remove_now(alloc, out);
     } else {

@@ -77,7 +77,8 @@ std::vector<AllocSummary> Node::allocs() const {
             .job_id = r->alloc().job_id,
             .client_status = status.client_status,
             .stopping = r->stopping(),
-            .terminal = r->terminal()
+            .terminal = r->terminal(),
+            .is_disk_to_be_fetched = r->is_disk_to_be_fetched()
         };
         for (const auto& [name, state] : status.task_states) {
             ++one.tasks[state.state];

@@ -41,7 +41,10 @@ struct NodeHello {
     /// Id, secret, datacenter, attributes, resources, drivers, meta. Status is what the node asks
     /// for (ready).
     model::Node node;
-    NL_FIELDS(NodeHello, (1, protocol), (2, node))
+    /// Random for each agent process, so that two machines with one node ID can be told apart.
+    /// Older agents send 0.
+    std::uint64_t process_id{};
+    NL_FIELDS(NodeHello, (1, protocol), (2, node), (3, process_id))
 };
 
 struct NodeHeartbeat {

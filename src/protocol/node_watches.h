@@ -38,7 +38,7 @@ enum class WatchKind : unsigned char {
     VariableList = 1,  // VariableListAnswer
     Service = 2,       // ServiceAnswer
     Services = 3,      // ServiceNamesAnswer
-    Alloc = 4,         // AllocAnswer: the end of an allocation on another node
+    Alloc = 4,         // AllocAnswer: the predecessors of an allocation
     Identity = 5,      // IdentityAnswer: a fresh token of the task; told once, it has no changes
     Consul = 6,        // ConsulAnswer (consul_watches.h)
 };
@@ -98,12 +98,37 @@ struct ServiceNamesAnswer {
     std::vector<model::ServiceRegistrationStub> services;
     NL_FIELDS(ServiceNamesAnswer, (1, services))
 };
+/// The predecessors of the watching allocation, and the location of its data.
 struct AllocAnswer {
     bool found{};
-    /// It has ended, or its node is out of reach.
+    /// Every predecessor has ended, or its node is unreachable.
     bool gone{};
+    /// The node of `disk_from` if that is set, else of the allocation that the watch names.
     Uuid node_id;
-    NL_FIELDS(AllocAnswer, (1, found), (2, gone), (3, node_id))
+    /// False from older servers, which send none of the fields below.
+    bool locates_data{};
+    /// Describes the predecessor that is still stopping, unless `gone`.
+    std::string waits_for;
+    /// The allocation whose sticky disk is to be taken over; nil if there is none.
+    Uuid disk_from;
+    /// One message for each disk or volume whose earlier data the allocation does not get.
+    std::vector<std::string> replaced_data;
+    /// Set if the watch names the watching allocation itself: a successor will need its sticky
+    /// disk, and one is waiting for it now.
+    bool disk_needed{};
+    bool disk_awaited{};
+    NL_FIELDS(
+        AllocAnswer,
+        (1, found),
+        (2, gone),
+        (3, node_id),
+        (4, locates_data),
+        (5, waits_for),
+        (6, disk_from),
+        (7, replaced_data),
+        (8, disk_needed),
+        (9, disk_awaited)
+    )
 };
 /// A signed identity. `expires_at` is zero for one without an end. The token is a secret.
 struct IdentityAnswer {

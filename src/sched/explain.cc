@@ -1,12 +1,14 @@
 #include "sched/explain.h"
 
 #include "base/rng.h"
+#include "model/allocation/instance_data.h"
 #include "sched/assign/assign.h"
 #include "sched/assign/devices.h"
 #include "sched/feasible/candidates.h"
 #include "sched/feasible/feasible.h"
 #include "sched/feasible/operators.h"
 #include "sched/feasible/quota_use.h"
+#include "state/queries/instances.h"
 
 #include <fmt/format.h>
 
@@ -100,6 +102,7 @@ public:
         about_nodes();
         about_constraints();
         about_needs();
+        about_sticky_disks();
         about_plan();
         about_quota();
         about_resources();
@@ -369,6 +372,7 @@ private:
                 fmt::format("provide the volume \"{}\" there", request.source),
                 [&](model::Job&, model::TaskGroup& group) { group.volumes[name] = request; }
             );
+            about_volume_use(request);
         }
         if (!group_.networks.empty()) {
             judge(
@@ -377,6 +381,61 @@ private:
                 "provide the host networks and the bridge the group asks for there",
                 [&](model::Job&, model::TaskGroup& group) { group.networks = group_.networks; }
             );
+        }
+    }
+
+    void about_volume_use(const model::VolumeRequest& request) {
+        const std::string& source = request.source;
+        if (model::stores_instance_data(job_, group_, request)) {
+            add("plan",
+                fmt::format("the group's claim to the volume \"{}\"", source),
+                [this, &source](const model::Node& node, state::Slot) -> Answer {
+                    const auto here = node.host_volumes.find(source);
+                    const std::string* why = here == node.host_volumes.end()
+                                                 ? nullptr
+                                                 : rules_.check_claim(source, here->second.id);
+                    return why == nullptr
+                               ? Answer{}
+                               : Answer{Step(
+                                     *why + ": give up that data with \"volume claim delete\"", 2.0
+                                 )};
+                });
+        }
+        if (model::is_only_writer(request)) {
+            add("plan",
+                fmt::format("the single writer of the volume \"{}\"", source),
+                [this](const model::Node& node, state::Slot) -> Answer {
+                    const bool taken = std::ranges::any_of(live_, [&](const auto& alloc) {
+                        return alloc.node_id() == node.id && !would_go(alloc) &&
+                               alloc.task_group() == group_.name;
+                    });
+                    return taken ? Answer{"set count = 1 and canary = 0"} : Answer{};
+                });
+        }
+    }
+
+    void about_sticky_disks() {
+        if (!is_counted(job_) || !model::has_sticky_disk(group_) || is_canary_) {
+            return;
+        }
+        std::set<Uuid> homes;
+        std::set<std::string> names;
+        for (std::uint32_t index = 0; index < group_.count; ++index) {
+            const auto last = state::last_started(snapshot_, {job_, group_, index}, Uuid{});
+            if (last && (last->terminal() || is_older(*last, job_)) &&
+                rules_.is_pinned_by_disk(*last)) {
+                homes.insert(last->node_id());
+                names.insert(last->node_name());
+            }
+        }
+        if (!homes.empty()) {
+            add("plan",
+                fmt::format("the sticky disk on {}", fmt::join(names, ", ")),
+                [homes](const model::Node& node, state::Slot) -> Answer {
+                    return homes.contains(node.id)
+                               ? Answer{}
+                               : Answer{"set migrate = true in ephemeral_disk"};
+                });
         }
     }
 
@@ -573,6 +632,7 @@ private:
     const model::Job& job_;
     const model::TaskGroup& group_;
     RegexCache regexes_;
+    Feasibility rules_{job_, group_, snapshot_, regexes_};
     std::vector<state::AllocView> live_;
     /// By node: one of an older version, which goes if a new one comes there.
     std::map<Uuid, state::AllocView> replaced_;

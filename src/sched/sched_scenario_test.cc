@@ -20,7 +20,10 @@
 //     csi VOLUME plugin=PLUGIN access=MODE                         eligible NODE no|yes
 //     config preempt=TYPE|algorithm=NAME                           pool NAME algorithm=NAME
 //     client JOB[N] running|complete|failed|healthy|unhealthy      migrate JOB[N]
-//     wait SECONDS
+//     wait SECONDS                                                 level FEATURE_LEVEL
+//     reap JOB (garbage collection)                                purge JOB
+// More options of a job: [sticky[=migrate]] [volume=SOURCE:single] [csi=VOLUME:each] [plugin=ID].
+// Of a node: [own=DYNAMIC_VOLUME] [csi=PLUGIN:MAX_VOLUMES].
 //     eval JOB                                                     explain JOB
 
 #include "base/testing/source_dir.h"
@@ -104,6 +107,18 @@ private:
             state::commands::AllocDesiredTransition command;
             command.items.push_back({find(words.at(1)), wish});
             world_.apply(command);
+        } else if (verb == "level") {
+            state::commands::ClusterMetaSet command;
+            command.feature_level = static_cast<std::uint64_t>(number(words.at(1)));
+            world_.apply(command);
+        } else if (verb == "reap") {
+            reap(words.at(1));
+        } else if (verb == "purge") {
+            state::commands::JobDeregister command;
+            command.namespace_ = "default";
+            command.job_id = words.at(1);
+            command.purge = true;
+            world_.apply(command);
         } else if (verb == "wait") {
             world_.now = world_.now + seconds(number(words.at(1)));
         } else if (verb == "eval") {
@@ -156,6 +171,20 @@ private:
         } else {
             ADD_FAILURE() << "unknown step: " << verb;
         }
+    }
+
+    void reap(const std::string& job_id) {
+        const state::Snapshot snapshot = world_.snapshot();
+        state::commands::EvalDelete evals;
+        for (const model::Evaluation& eval : snapshot.evals_of_job("default", job_id)) {
+            evals.evals.push_back(eval.id);
+        }
+        for (const state::AllocView alloc : snapshot.allocs_of_job("default", job_id)) {
+            evals.allocs.push_back(alloc.id());
+        }
+        world_.apply(evals);
+        world_.apply(state::commands::JobsReap{.jobs = {{"default", job_id}}});
+        EXPECT_EQ(world_.snapshot().job("default", job_id), nullptr);
     }
 
     void node(const std::vector<std::string>& words) {
@@ -221,7 +250,10 @@ private:
                 const auto parts = split(value, ':');
                 const auto place = split(parts[0], '@');
                 model::CSIInfo& plugin = n.csi_node_plugins[place[0]];
-                plugin = {.plugin_id = place[0], .healthy = parts.size() == 1};
+                plugin = {.plugin_id = place[0], .healthy = parts.back() != "unhealthy"};
+                if (parts.size() > 1 && plugin.healthy) {
+                    plugin.node_info.ensure().max_volumes = number(parts[1]);
+                }
                 if (place.size() > 1) {
                     plugin.node_info.ensure().accessible_topology =
                         model::CSITopology{.segments = {{"zone", place[1]}}};
@@ -407,8 +439,14 @@ private:
                     .source = name[0],
                     .read_only = name.size() > 1 && name[1] == "ro",
                     .sticky = name.size() > 1 && name[1] == "sticky",
+                    .access_mode = name.back() == "single" ? "single-node-single-writer" : "",
                     .per_alloc = name.size() > 1 && name[1] == "each"
                 };
+            } else if (key == "sticky") {
+                group.ephemeral_disk->sticky = true;
+                group.ephemeral_disk->migrate = value == "migrate";
+            } else if (key == "plugin") {
+                task.csi_plugin_config.ensure().id = value;
             } else if (key == "prefer") {
                 task.resources->devices.back().affinities.push_back(
                     {.l_target = parts.at(0),
@@ -422,8 +460,9 @@ private:
                     .name = name[0],
                     .type = "csi",
                     .source = name[0],
-                    .read_only = name.size() > 1,
-                    .access_mode = "single-node-writer"
+                    .read_only = name.back() == "ro",
+                    .access_mode = "single-node-writer",
+                    .per_alloc = name.back() == "each"
                 };
             } else if (key == "mode") {
                 model::NetworkResource network;

@@ -9,6 +9,7 @@
 #include "state/commands/records.h"
 #include "state/commands/run.h"
 #include "state/features.h"
+#include "state/queries/instances.h"
 #include "state/queries/region_jobs.h"
 #include "state/queries/run_values.h"
 
@@ -158,8 +159,12 @@ public:
         return {.always = kept, .never = !kept};
     }
 
-    /// Of a job that goes on: its last finished allocations.
+    /// Returns true for an allocation whose sticky disk is still needed, and for the last finished
+    /// allocations of a job that goes on.
     bool keeps(const state::AllocView& alloc) {
+        if (state::is_disk_needed(snapshot_, alloc)) {
+            return true;
+        }
         const auto job = snapshot_.job(alloc.namespace_(), alloc.job_id());
         if (job == nullptr || !job->retain || job->retain->runs <= 0 || job->status == "dead" ||
             job->stop) {

@@ -1,6 +1,7 @@
 #include "state/packed_states.h"
 
 #include "base/check.h"
+#include "model/allocation/instance_data.h"
 #include "model/allocation/task_event_words.h"
 
 #include <algorithm>
@@ -62,7 +63,12 @@ bool is_eventful(const Map<model::TaskState>& tasks) {
         // Every task is received and set up.
         constexpr std::size_t kUsualEvents = 2;
         return task.failed || task.restarts > 0 || task.trouble || !task.paused.empty() ||
-               (task.state == "pending" && task.events.size() > kUsualEvents);
+               (task.state == "pending" && task.events.size() > kUsualEvents) ||
+               (task.state == "pending" && task.events.size() == kUsualEvents &&
+                task.events.back().type == "Waiting") ||
+               std::ranges::any_of(task.events, [](const model::TaskEvent& event) {
+                   return event.type == model::kDataReplacedEvent;
+               });
     });
 }
 

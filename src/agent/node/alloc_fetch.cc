@@ -13,9 +13,10 @@ namespace {
 
 class ArchiveSink final : public AnswerSink {
 public:
-    ArchiveSink(const std::string& file, std::uint64_t max, std::function<void(Result<void>)> done)
+    ArchiveSink(const std::string& file, std::uint64_t max, ErrorCode if_missing, std::function<void(Result<void>)> done)
         : fd_(open(file.c_str(), O_WRONLY | O_CREAT | O_TRUNC | O_NOFOLLOW | O_CLOEXEC, 0600)),
           max_(max),
+          if_missing_(if_missing),
           done_(std::move(done)) {}
     ~ArchiveSink() override {
         finish(fail(ErrorCode::Aborted, "the transfer was given up"));
@@ -30,7 +31,7 @@ public:
             end();
             return;
         }
-        finish(fail(ErrorCode::Unavailable, "{}", response.body));
+        finish(fail(response.status == 404 ? if_missing_ : ErrorCode::Unavailable, "{}", response.body));
     }
     void start_stream(std::int64_t status, std::vector<api::NameValue>) override {
         if (status != 200) {
@@ -77,6 +78,8 @@ private:
 
     int fd_;
     std::uint64_t max_;
+    /// The error code for status 404.
+    ErrorCode if_missing_;
     std::uint64_t bytes_ = 0;
     std::atomic<bool> ended_{false};
     std::function<void(Result<void>)> done_;
@@ -98,7 +101,7 @@ void fetch_alloc_archive(
     request.path = fmt::format("/v1/client/allocation/{}/snapshot", alloc.str());
     request.raw_path = request.path;
     request.headers.push_back({"x-nomad-token", secret.str()});
-    fetch_to_file(ask, std::move(request), file, max_bytes, std::move(done));
+    ask(std::move(request), std::make_shared<ArchiveSink>(file, max_bytes, ErrorCode::NotFound, std::move(done)));
 }
 
 void fetch_to_file(
@@ -108,7 +111,7 @@ void fetch_to_file(
     std::uint64_t max_bytes,
     std::function<void(Result<void>)> done
 ) {
-    ask(std::move(request), std::make_shared<ArchiveSink>(file, max_bytes, std::move(done)));
+    ask(std::move(request), std::make_shared<ArchiveSink>(file, max_bytes, ErrorCode::Unavailable, std::move(done)));
 }
 
 }  // namespace nl::agent

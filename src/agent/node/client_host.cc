@@ -8,6 +8,8 @@
 #include "agent/node/self_drain.h"
 #include "drivers/files/blob_store.h"
 #include "drivers/logs/last_error.h"
+#include "io/clock.h"
+#include "io/entropy.h"
 #include "io/files.h"
 #include "io/log.h"
 
@@ -132,6 +134,7 @@ Result<void> ClientHostImpl::open() {
 
     client::NodeOptions node = node_options(setup_, loaded);
     node.drivers = drivers_.registry().names();
+    node.process_id = io::random_seed();
     storage_.open_volumes(node.node, *local_state_, loaded);
     loop_.open(std::move(node), std::move(restored));
     return {};
@@ -246,6 +249,7 @@ void ClientHostImpl::drain(const std::function<bool()>& hurried) {
         return;
     }
     io::log_info("client", "draining this node before the agent ends");
+    const Instant deadline = io::now() + drain_deadline(*setup_.options.config.drain_on_shutdown);
     const auto drained = drain_self(
         {.ask = setup_.options.ask_api,
          .node = setup_.identity.id,
@@ -262,8 +266,16 @@ void ClientHostImpl::drain(const std::function<bool()>& hurried) {
             return alloc.stopping && !alloc.terminal;
         });
     };
-    if (loop_.wait_until(none_stops, kLastStops, hurried)) {
+    if (!loop_.wait_until(none_stops, kLastStops, hurried)) {
+        return;
+    }
+    const auto no_disk_is_awaited = [](const client::Node& node) {
+        return std::ranges::none_of(node.allocs(), &client::AllocSummary::is_disk_to_be_fetched);
+    };
+    if (loop_.wait_until(no_disk_is_awaited, std::max(deadline - io::now(), kLastStops), hurried)) {
         io::log_info("client", "this node is drained");
+    } else {
+        io::log_warn("client", "leaving before all sticky disks were copied to their new nodes");
     }
 }
 

@@ -60,10 +60,12 @@ bool drains(const api::Response& response) {
 
 }  // namespace
 
+Duration drain_deadline(const DrainConfig& how) {
+    return how.force.value_or(false) ? Duration{-1} : how.deadline.value_or(kDefaultDeadline);
+}
+
 Result<void> drain_self(const SelfDrain& drain) {
-    const Duration deadline = drain.how.force.value_or(false)
-                                  ? Duration{-1}
-                                  : drain.how.deadline.value_or(kDefaultDeadline);
+    const Duration deadline = drain_deadline(drain.how);
     const std::string path = "/v1/node/" + drain.node.str();
     api::Request begin;
     begin.method = "PUT";

@@ -21,6 +21,9 @@ struct SelfDrain {
     std::function<bool()> hurried;
 };
 
+/// Returns how long the drain may take; negative if it is forced.
+Duration drain_deadline(const DrainConfig& how);
+
 /// Returns when the node is drained. For a thread that may block. Errors: Unavailable (the servers
 /// did not take it), Timeout (its deadline went by unnoticed), Aborted (hurried).
 Result<void> drain_self(const SelfDrain& drain);

@@ -3,7 +3,9 @@
 #include "api/access/sentinel_admission.h"
 #include "api/handling/params.h"
 #include "base/check.h"
+#include "model/allocation/instance_data.h"
 #include "policy/visibility.h"
+#include "state/queries/instances.h"
 
 #include <fmt/format.h>
 
@@ -392,6 +394,12 @@ private:
         if (id && request_.path.ends_with("/snapshot")) {
             for (const state::AllocView one : context_.state.allocs_of_node(caller_.node)) {
                 if (one.details().previous_allocation == *id) {
+                    return true;
+                }
+                const auto source = !one.terminal() && model::migrates_disk(one.group())
+                                        ? state::started_before(context_.state, one)
+                                        : std::nullopt;
+                if (source && source->id() == *id) {
                     return true;
                 }
             }

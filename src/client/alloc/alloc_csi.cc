@@ -1,5 +1,6 @@
 // An allocation and CSI: its tasks begin when its volumes are mounted and its plugins have their
 // folders.
+#include "base/in_progress.h"
 #include "client/alloc/alloc_runner.h"
 #include "client/csi/csi_node.h"
 #include "client/hooks/task_hooks.h"
@@ -65,6 +66,7 @@ void AllocRunner::begin_poststop(RunnerContext& c) {
 }
 
 void AllocRunner::on_csi(RunnerContext& c, const CsiNews& news) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     if (news.kind == CsiNews::Kind::Fail && !terminal()) {
         const bool has_run =
             std::ranges::any_of(tasks_, [](const auto& runner) { return runner->attempt() > 0; });

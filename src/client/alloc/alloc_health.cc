@@ -54,7 +54,8 @@ std::string AllocRunner::why_unhealthy(const HealthWatch& watch) const {
 
 void AllocRunner::watch_health(RunnerContext& c) {
     // Of what is no service nobody asks the health.
-    if (stopping_ ||
+    // The deadline for becoming healthy does not run while it waits for a predecessor.
+    if (stopping_ || (!is_handed_over() && !terminal()) ||
         (model::type_of(*alloc_->job, *group_) != "service" && alloc_->deployment_id.is_nil())) {
         health_.pause();
         return;

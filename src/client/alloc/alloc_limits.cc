@@ -10,7 +10,7 @@ namespace nl::client {
 
 bool AllocRunner::may_measure() const {
     // Data on its way in lies there twice for a while.
-    return directory_ready_ && !measuring_ticket_ && !moving_ticket_;
+    return directory_ready_ && !measuring_ticket_ && !handover_.transfer;
 }
 
 void AllocRunner::watch_limits(RunnerContext& c) {

@@ -1,4 +1,5 @@
 // The network of an allocation: asked for once its directory is there, taken down at its end.
+#include "base/in_progress.h"
 #include "client/alloc/alloc_runner.h"
 #include "client/task/task_events.h"
 
@@ -62,6 +63,7 @@ void AllocRunner::coordinate_network(RunnerContext& c) {
 }
 
 void AllocRunner::on_network(RunnerContext& c, const NetworkDone& event) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     if (!network_ticket_ || *network_ticket_ != event.ticket || network_phase_ != Network::Asked) {
         return;
     }

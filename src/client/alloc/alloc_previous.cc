@@ -1,6 +1,8 @@
-// An allocation begins when the one that it replaces has ended, and takes over its data if the job
-// wants that.
+// An allocation starts when its predecessors have ended on all nodes, and takes over their sticky
+// disk. After its own end it keeps that disk until a successor has it.
 #include "client/alloc/alloc_runner.h"
+#include "client/task/task_events.h"
+#include "model/allocation/instance_data.h"
 
 #include <algorithm>
 #include <utility>
@@ -9,58 +11,218 @@ namespace nl::client {
 namespace {
 
 constexpr std::int64_t kMegabyte = 1 << 20;
+/// Most predecessors end within this time. Such a wait is not worth an event.
+constexpr Duration kWaitReportedAfter = seconds(2);
+/// Together these outlast a restart of the other node's agent, or an election.
+constexpr Duration kBetweenDiskFetches = seconds(5);
+constexpr int kDiskFetchesMax = 24;
+
+std::uint64_t watch_alloc(RunnerContext& c, const model::Allocation& own, const Uuid& named) {
+    protocol::WatchRequest request;
+    request.kind = protocol::WatchKind::Alloc;
+    request.namespace_ = own.namespace_;
+    request.name = named.str();
+    request.alloc_id = own.id;
+    return c.watches.open(std::move(request));
+}
+
+void close_watch(RunnerContext& c, std::uint64_t& watch) {
+    if (watch != 0) {
+        c.watches.close(std::exchange(watch, 0));
+    }
+}
+
+protocol::AllocAnswer alloc_answer_of(const protocol::WatchUpdate& update) {
+    auto answer = decode<protocol::AllocAnswer>(update.data);
+    return update.error == 0 && answer ? std::move(*answer) : protocol::AllocAnswer{};
+}
 
 }  // namespace
 
-void AllocRunner::follow_previous(RunnerContext& c, bool previous_is_here) {
-    const auto never_ran = [](const auto& runner) { return runner->attempt() == 0; };
-    if (alloc_->previous_allocation.is_nil() || !std::ranges::all_of(tasks_, never_ran)) {
-        return;
-    }
-    if (!previous_is_here) {
-        protocol::WatchRequest request;
-        request.kind = protocol::WatchKind::Alloc;
-        request.namespace_ = alloc_->namespace_;
-        request.name = alloc_->previous_allocation.str();
-        request.alloc_id = alloc_->id;
-        previous_watch_ = c.watches.open(std::move(request));
-    } else if (const auto& disk = group_->ephemeral_disk; disk && (disk->sticky || disk->migrate)) {
-        moving_ticket_ = c.tickets.issue(alloc_->id);
-        env::MoveAllocData move{alloc_->previous_allocation, alloc_->id, {}};
-        for (const model::Task& task : group_->tasks) {
-            move.tasks.push_back(task.name);
-        }
-        c.out.files.push_back({*moving_ticket_, std::move(move)});
+bool AllocRunner::has_started() const {
+    return std::ranges::any_of(tasks_, [](const auto& runner) {
+        return runner->attempt() > 0 || model::has_started(runner->state());
+    });
+}
+
+void AllocRunner::wait_because(RunnerContext& c, std::string reason) {
+    if (reason != handover_.reason) {
+        handover_.reason = std::move(reason);
+        handover_.reason_due = std::min(handover_.reason_due, c.now.instant + kWaitReportedAfter);
     }
 }
 
-void AllocRunner::stop_waiting_for_previous(RunnerContext& c) {
-    if (previous_watch_ != 0) {
-        c.watches.close(std::exchange(previous_watch_, 0));
+void AllocRunner::report_handover(RunnerContext& c, std::string_view type, std::string message) {
+    // Only the task that starts first: any other would still seem to wait after the handover.
+    const auto order = [](const auto& runner) {
+        return std::pair(role_of(runner->task()), !runner->task().after.empty());
+    };
+    TaskRunner& first = **std::ranges::min_element(tasks_, {}, order);
+    if (first.state().events.empty()) {
+        first.say(c, events::received());
     }
+    first.say(c, events::said(std::string(type), std::move(message)));
+}
+
+void AllocRunner::follow_previous(RunnerContext& c, bool previous_ran_here) {
+    const Uuid& previous = alloc_->previous_allocation;
+    // One that ran here has waited for everything before it, and the node has waited for that one.
+    if (has_started() || (!model::has_instance_data(*alloc_->job, *group_) &&
+                          (previous.is_nil() || previous_ran_here))) {
+        finish_handover(c);
+        return;
+    }
+    handover_.stage = Handover::Stage::Watching;
+    handover_.watch = watch_alloc(c, *alloc_, previous.is_nil() ? alloc_->id : previous);
 }
 
 void AllocRunner::on_previous(RunnerContext& c, const protocol::WatchUpdate& update) {
-    const auto answer = decode<protocol::AllocAnswer>(update.data);
-    const bool known = update.error == 0 && answer && answer->found;
-    if (known && !answer->gone) {
+    protocol::AllocAnswer answer = alloc_answer_of(update);
+    if (answer.found && !answer.gone) {
+        const std::string other =
+            answer.waits_for.empty() ? "the previous allocation" : answer.waits_for;
+        wait_because(c, fmt::format("Waiting for {} to stop", other));
         return;
     }
-    stop_waiting_for_previous(c);
-    if (!known || !group_->ephemeral_disk || !group_->ephemeral_disk->migrate) {
+    close_watch(c, handover_.watch);
+    const bool is_local = answer.node_id == c.node.id;
+    if (!answer.locates_data && model::has_sticky_disk(*group_) &&
+        !alloc_->previous_allocation.is_nil()) {
+        // Older servers know only the direct predecessor.
+        if (answer.found && (is_local || model::migrates_disk(*group_))) {
+            answer.disk_from = alloc_->previous_allocation;
+        } else {
+            answer.replaced_data = {
+                "Starting without the sticky disk's data: it is not on this node"
+            };
+        }
+    }
+    handover_.replaced_data = std::move(answer.replaced_data);
+    handover_.disk_from = answer.disk_from;
+    if (answer.disk_from.is_nil()) {
+        finish_handover(c);
         return;
     }
-    moving_ticket_ = c.tickets.issue(alloc_->id);
-    env::FetchAllocData fetch;
-    fetch.from = alloc_->previous_allocation;
-    fetch.to = alloc_->id;
+    std::vector<std::string> tasks;
     for (const model::Task& task : group_->tasks) {
-        fetch.tasks.push_back(task.name);
+        tasks.push_back(task.name);
     }
-    fetch.max_bytes = static_cast<std::uint64_t>(
-        std::max<std::int64_t>(0, group_->ephemeral_disk->size_mb) * kMegabyte
+    const Ticket ticket = c.tickets.issue(alloc_->id);
+    handover_.transfer = ticket;
+    handover_.stage = is_local ? Handover::Stage::Moving : Handover::Stage::Fetching;
+    if (is_local) {
+        c.out.files.push_back(
+            {ticket, env::MoveAllocData{answer.disk_from, alloc_->id, std::move(tasks)}}
+        );
+        return;
+    }
+    if (handover_.failed_fetches == 0) {
+        wait_because(c, "Waiting for the sticky disk to be copied from its previous node");
+    }
+    const std::int64_t size_mb = group_->ephemeral_disk ? group_->ephemeral_disk->size_mb : 0;
+    const auto max_bytes =
+        static_cast<std::uint64_t>(std::max<std::int64_t>(0, size_mb) * kMegabyte);
+    c.out.files.push_back(
+        {ticket, env::FetchAllocData{answer.disk_from, alloc_->id, std::move(tasks), max_bytes}}
     );
-    c.out.files.push_back({*moving_ticket_, std::move(fetch)});
+}
+
+void AllocRunner::on_disk_transferred(RunnerContext& c, const Result<void>& result) {
+    handover_.transfer.reset();
+    const bool was_fetched = handover_.stage == Handover::Stage::Fetching;
+    if (terminal()) {
+        // The copy is of no use, and the predecessor still has the disk.
+        return;
+    }
+    if (result) {
+        report_handover(
+            c,
+            model::kDiskEvent,
+            fmt::format("Took over the sticky disk of allocation {}", handover_.disk_from)
+        );
+        finish_handover(c);
+        return;
+    }
+    const Error& error = result.error();
+    const bool is_transient = error.code != ErrorCode::TooLarge &&
+                              error.code != ErrorCode::InvalidArgument && was_fetched;
+    if (error.code == ErrorCode::NotFound) {
+        handover_.replaced_data.push_back(
+            "Starting without the sticky disk's data: its node no longer has it: " + error.message
+        );
+        finish_handover(c);
+    } else if (is_transient && ++handover_.failed_fetches < kDiskFetchesMax) {
+        // The servers are asked again before the retry: the other node may be down by then.
+        handover_.stage = Handover::Stage::BackingOff;
+        handover_.retry_due = c.now.instant + kBetweenDiskFetches;
+        wait_because(c, "Waiting for the sticky disk, which could not be copied: " + error.message);
+    } else {
+        // The data still exists. Failing leaves it to the next allocation; starting would not.
+        handover_.stage = Handover::Stage::BackingOff;
+        fail_all(
+            c,
+            fmt::format(
+                "the sticky disk of allocation {} could not be taken over: {}{}",
+                handover_.disk_from,
+                error.message,
+                error.code == ErrorCode::TooLarge ? "; raise the size in ephemeral_disk" : ""
+            )
+        );
+    }
+}
+
+void AllocRunner::finish_handover(RunnerContext& c) {
+    handover_.stage = Handover::Stage::Done;
+    handover_.reason_due = Instant::max();
+    for (std::string& message : std::exchange(handover_.replaced_data, {})) {
+        c.out.log.push_back(fmt::format("allocation {}: {}", alloc_->id, message));
+        report_handover(c, model::kDataReplacedEvent, std::move(message));
+    }
+}
+
+void AllocRunner::coordinate_handover(RunnerContext& c) {
+    if (stopping_ || terminal()) {
+        close_watch(c, handover_.watch);
+        handover_.retry_due = Instant::max();
+        handover_.reason_due = Instant::max();
+    }
+    if (c.now.instant >= handover_.reason_due) {
+        handover_.reason_due = Instant::max();
+        report_handover(c, "Waiting", handover_.reason);
+    }
+    if (c.now.instant >= handover_.retry_due) {
+        handover_.retry_due = Instant::max();
+        follow_previous(c, false);
+    }
+    if (!terminal()) {
+        return;
+    }
+    if (destroyed_ || !model::has_sticky_disk(*group_) || !has_started()) {
+        release_disk(c);
+    } else if (handover_.disk == Handover::Disk::InUse) {
+        // Until the servers say otherwise.
+        handover_.disk = Handover::Disk::Awaited;
+        handover_.disk_watch = watch_alloc(c, *alloc_, alloc_->id);
+    }
+}
+
+void AllocRunner::on_disk_demand(RunnerContext& c, const protocol::WatchUpdate& update) {
+    const protocol::AllocAnswer answer = alloc_answer_of(update);
+    // Older servers do not know. The disk then stays until they forget the allocation.
+    if (answer.locates_data && !answer.disk_needed) {
+        release_disk(c);
+    } else {
+        handover_.disk = answer.disk_awaited ? Handover::Disk::Awaited : Handover::Disk::Needed;
+    }
+}
+
+void AllocRunner::release_disk(RunnerContext& c) {
+    handover_.disk = Handover::Disk::Released;
+    close_watch(c, handover_.disk_watch);
+}
+
+bool AllocRunner::is_disk_to_be_fetched() const {
+    return handover_.disk == Handover::Disk::Awaited && model::migrates_disk(*group_);
 }
 
 }  // namespace nl::client

@@ -1,5 +1,6 @@
 #include "client/alloc/alloc_runner.h"
 
+#include "base/in_progress.h"
 #include "client/alloc/step_values.h"
 #include "client/task/task_env.h"
 #include "client/task/task_events.h"
@@ -46,6 +47,9 @@ AllocRunner::AllocRunner(
     }
     uses_csi_ = model::mounts_csi_volumes(*group_) || model::runs_csi_plugin(*group_);
     ended_before_ = restored_ && terminal();
+    if (has_started()) {
+        handover_.stage = Handover::Stage::Done;
+    }
     network_phase_ = needs_namespace(*group_) ? Network::Wanted : Network::None;
 }
 
@@ -86,7 +90,8 @@ bool AllocRunner::terminal() const {
     return std::ranges::all_of(tasks_, [](const auto& runner) { return runner->dead(); });
 }
 
-void AllocRunner::start(RunnerContext& c, bool previous_is_here) {
+void AllocRunner::start(RunnerContext& c, bool previous_ran_here) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     begun_ = true;
     stopping_ = stopping_ || alloc_->desired_status != model::AllocDesiredStatus::Run;
     if (restored_) {
@@ -104,7 +109,7 @@ void AllocRunner::start(RunnerContext& c, bool previous_is_here) {
         const Ticket ticket = c.tickets.issue(alloc_->id);
         directory_ticket_ = ticket;
         c.out.files.push_back({ticket, env::MakeAllocDir{alloc_->id}});
-        follow_previous(c, previous_is_here);
+        follow_previous(c, previous_ran_here);
         measure_due_ = c.now.instant + kFirstMeasure;
     }
     coordinate(c);
@@ -117,6 +122,7 @@ void AllocRunner::release_directory(RunnerContext& c) {
 }
 
 void AllocRunner::update(RunnerContext& c, std::shared_ptr<const model::Allocation> alloc) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     // The servers did not know what became of it while the node was away.
     const bool was_unknown = alloc->client_status == model::AllocClientStatus::Unknown;
     if (was_unknown && !said_reconnected_) {
@@ -163,6 +169,7 @@ void AllocRunner::update(RunnerContext& c, std::shared_ptr<const model::Allocati
 }
 
 void AllocRunner::stop(RunnerContext& c) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     stopping_ = true;
     coordinate(c);
 }
@@ -186,27 +193,15 @@ void AllocRunner::fail_all(RunnerContext& c, const std::string& error) {
 }
 
 void AllocRunner::on_files(RunnerContext& c, const env::FileDone& done) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     if (directory_ticket_ == done.ticket) {
         directory_ticket_.reset();
         directory_ready_ = done.result.has_value();
         if (!done.result) {
             fail_all(c, done.result.error().message);
         }
-    } else if (moving_ticket_ == done.ticket) {
-        moving_ticket_.reset();
-        if (!done.result) {
-            // As in Nomad: better without the old data than not at all.
-            for (const auto& runner : tasks_) {
-                runner->say(
-                    c,
-                    events::said(
-                        "Task hook message",
-                        "The data of the previous allocation could not be taken over: " +
-                            done.result.error().message
-                    )
-                );
-            }
-        }
+    } else if (handover_.transfer == done.ticket) {
+        on_disk_transferred(c, done.result);
     } else if (release_ticket_ == done.ticket) {
         release_ticket_.reset();
     } else if (values_ticket_ == done.ticket) {
@@ -237,6 +232,7 @@ void AllocRunner::on_files(RunnerContext& c, const env::FileDone& done) {
 }
 
 void AllocRunner::on_check(RunnerContext& c, const CheckDone& done) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     const auto restart = services_.checks().done(done, c.now.instant, c.now.wall);
     if (const auto found = services_.checks().finding(done, c.now.instant); found && !stopping_) {
         if (TaskRunner* owner = found->task.empty() ? tasks_.front().get() : find(found->task)) {
@@ -257,6 +253,7 @@ void AllocRunner::on_check(RunnerContext& c, const CheckDone& done) {
 }
 
 void AllocRunner::on_script(RunnerContext& c, const ScriptDone& done) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     if (TaskRunner* runner = find(done.id.task)) {
         runner->on_script(c, done);
         coordinate(c);
@@ -264,6 +261,7 @@ void AllocRunner::on_script(RunnerContext& c, const ScriptDone& done) {
 }
 
 void AllocRunner::on_vault(RunnerContext& c, const VaultDone& done) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     for (const auto& runner : tasks_) {
         runner->on_vault(c, done);
     }
@@ -273,9 +271,12 @@ void AllocRunner::on_vault(RunnerContext& c, const VaultDone& done) {
 void AllocRunner::on_watch(
     RunnerContext& c, const std::string& task, const protocol::WatchUpdate& update
 ) {
-    if (update.watch == previous_watch_ && previous_watch_ != 0) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
+    if (update.watch == handover_.watch) {
         on_previous(c, update);
         coordinate(c);
+    } else if (update.watch == handover_.disk_watch) {
+        on_disk_demand(c, update);
     } else if (std::ranges::any_of(service_waits_, [&](auto& wait) {
                    return wait.second.on_watch(update);
                })) {
@@ -331,6 +332,7 @@ void AllocRunner::add_instances(std::set<std::string>& to) const {
 }
 
 void AllocRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     if (std::holds_alternative<Exited>(event.what) ||
         std::holds_alternative<StartFailed>(event.what)) {
         for (const auto& runner : tasks_) {
@@ -345,6 +347,7 @@ void AllocRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
 }
 
 void AllocRunner::tick(RunnerContext& c) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     for (const auto& runner : tasks_) {
         runner->tick(c);
     }
@@ -356,6 +359,7 @@ Instant AllocRunner::deadline() const {
     for (const auto& runner : tasks_) {
         at = std::min(at, runner->deadline());
     }
+    at = std::min({at, handover_.retry_due, handover_.reason_due});
     at = std::min({at, stop_due_, services_.checks().deadline(), limits_.deadline()});
     if (has_outputs_to_keep() && !has_values_to_read()) {
         at = std::min(at, outputs_.deadline());
@@ -478,8 +482,7 @@ void AllocRunner::coordinate(RunnerContext& c) {
         // Sidecars have nobody left to serve.
         const model::TaskEvent reason = events::main_tasks_dead();
         kill_all_but_poststop(c, &reason, {});
-    } else if (directory_ready_ && !moving_ticket_ && previous_watch_ == 0 && network_ready &&
-               has_csi_ready(c)) {
+    } else if (directory_ready_ && is_handed_over() && network_ready && has_csi_ready(c)) {
         begin(Role::Prestart);
         begin(Role::PrestartSidecar);
         if (every(Role::Prestart, dead) && every(Role::PrestartSidecar, up)) {
@@ -493,9 +496,13 @@ void AllocRunner::coordinate(RunnerContext& c) {
     const bool others_dead = std::ranges::all_of(tasks_, [](const auto& runner) {
         return role_of(runner->task()) == Role::Poststop || runner->dead();
     });
-    if (others_dead && directory_ready_ && network_ready) {
+    if (others_dead && !is_handed_over()) {
+        // Nothing has run that needs cleaning up after, and a predecessor may still be running.
+        kill_roles(c, {Role::Poststop}, nullptr, "");
+    } else if (others_dead && directory_ready_ && network_ready) {
         begin_poststop(c);
     }
+    coordinate_handover(c);
     read_values(c);
     keep_outputs(c);
     if (settled() && !released_ && directory_ready_) {
@@ -566,6 +573,7 @@ void AllocRunner::sync_services(RunnerContext& c) {
 }
 
 Result<void> AllocRunner::restart(RunnerContext& c, const std::string& task, bool all) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     if (!task.empty()) {
         TaskRunner* runner = find(task);
         if (runner == nullptr) {
@@ -631,6 +639,7 @@ std::vector<TaskId> AllocRunner::running_tasks() const {
 }
 
 bool AllocRunner::flush(RunnerContext& c) {
+    const InProgress marker(WorkKind::Allocation, alloc_->id);
     std::vector<StateWrite> writes;
     if (std::exchange(record_changed_, false)) {
         writes.push_back(save_alloc(

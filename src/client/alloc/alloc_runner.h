@@ -5,6 +5,7 @@
 // sidecars end with the main tasks; a leader's end ends the others; a failed task ends its
 // siblings.
 
+#include "client/alloc/handover.h"
 #include "client/alloc/output_keeping.h"
 #include "client/alloc/rollout_progress.h"
 #include "client/alloc/run_limits.h"
@@ -43,8 +44,10 @@ public:
     AllocRunner& operator=(const AllocRunner&) = delete;
 
     /// Once, first. A restored one finds its tasks again; a new one makes its directory and begins.
-    /// `previous_is_here`: this node holds the allocation that it replaces.
-    void start(RunnerContext& c, bool previous_is_here = false);
+    /// `previous_ran_here`: the allocation that it replaces has started on this node.
+    void start(RunnerContext& c, bool previous_ran_here = false);
+    /// Notes what the allocation waits for. If that lasts, it becomes a task event.
+    void wait_because(RunnerContext& c, std::string reason);
     /// Pushed again: stop, or changed in place.
     void update(RunnerContext& c, std::shared_ptr<const model::Allocation> alloc);
     /// Ends every task, in order.
@@ -70,10 +73,19 @@ public:
     Instant deadline() const;
 
     const model::Allocation& alloc() const { return *alloc_; }
+    const model::TaskGroup& group() const { return *group_; }
     bool has_task(const std::string& name) const;
     /// Whether the task has run, so that there are logs.
     bool task_started(const std::string& name) const;
     bool stopping() const { return stopping_; }
+    /// Returns true once start() has been called.
+    bool begun() const { return begun_; }
+    /// Returns true if it got past waiting for its predecessors, in this agent or an earlier one.
+    bool has_started() const;
+    /// Returns true while its files must not be garbage collected, because a successor needs them.
+    bool keeps_disk() const { return handover_.disk != Handover::Disk::Released; }
+    /// Returns true while a successor may be waiting to copy its disk to another node.
+    bool is_disk_to_be_fetched() const;
     /// Whether something begins or goes on when the servers have written its services down.
     bool waits_for_catalogue() const {
         return (stopping_ && !terminal()) || health_.unlisted() || rollout_.waits_for_catalogue();
@@ -131,11 +143,18 @@ private:
     /// Those that need volumes which are not mounted are skipped.
     void begin_poststop(RunnerContext& c);
     void release_directory(RunnerContext& c);
-    /// An allocation begins when the one before it has ended, wherever that runs, and takes its
-    /// data along if the job wants that. (One on this node has ended already.)
-    void follow_previous(RunnerContext& c, bool previous_is_here);
+    // alloc_previous.cc
+    void follow_previous(RunnerContext& c, bool previous_ran_here);
     void on_previous(RunnerContext& c, const protocol::WatchUpdate& update);
-    void stop_waiting_for_previous(RunnerContext& c);
+    void on_disk_transferred(RunnerContext& c, const Result<void>& result);
+    void finish_handover(RunnerContext& c);
+    void report_handover(RunnerContext& c, std::string_view type, std::string message);
+    /// Acts on the handover's timers, and on the end of the allocation.
+    void coordinate_handover(RunnerContext& c);
+    void on_disk_demand(RunnerContext& c, const protocol::WatchUpdate& update);
+    void release_disk(RunnerContext& c);
+    bool is_handed_over() const { return handover_.stage == Handover::Stage::Done; }
+
     void fail_all(RunnerContext& c, const std::string& error);
     void kill_all_but_poststop(
         RunnerContext& c, const model::TaskEvent* reason, const std::set<std::string>& except
@@ -188,8 +207,7 @@ private:
     std::optional<Ticket> directory_ticket_;
     /// For its description, beside what its tasks say.
     std::string why_ended_;
-    /// Data of the allocation before this one is on its way into the directory.
-    std::optional<Ticket> moving_ticket_;
+    Handover handover_;
     enum class Network : unsigned char { None, Wanted, Asked, Ready, Gone };
     Network network_phase_ = Network::None;
     std::optional<Ticket> network_ticket_;
@@ -202,8 +220,6 @@ private:
     bool released_ = false;
     std::optional<Ticket> release_ticket_;
     bool uses_csi_ = false;
-    /// The end of the allocation before this one, on another node.
-    std::uint64_t previous_watch_ = 0;
     /// Services are taken back before the tasks are ended, and the group's shutdown delay follows.
     enum class StopStage : unsigned char { None, Deregistering, Delay, Killing };
     StopStage stop_stage_ = StopStage::None;

@@ -49,7 +49,10 @@ void AllocRunner::kill_roles(
 }
 
 void AllocRunner::stop_in_order(RunnerContext& c) {
-    stop_waiting_for_previous(c);
+    if (handover_.stage == Handover::Stage::Moving) {
+        // Its final status has to say whether it has the disk. Renaming directories is quick.
+        return;
+    }
     if (stop_stage_ == StopStage::None) {
         if (!terminal()) {
             const std::string& why = alloc_->desired_description;
@@ -87,10 +90,6 @@ void AllocRunner::stop_in_order(RunnerContext& c) {
         }
     }
     kill_roles(c, {Role::Prestart, Role::Main, Role::Poststart}, nullptr, "");
-    if (!begun_) {
-        // It waited for another one's end: there is nothing to clean up after.
-        kill_roles(c, {Role::Poststop}, nullptr, "");
-    }
     const auto dead = [](const TaskRunner& runner) { return runner.dead(); };
     if (every(Role::Main, dead) && every(Role::Prestart, dead) && every(Role::Poststart, dead)) {
         kill_roles(c, {Role::PrestartSidecar, Role::PoststartSidecar}, nullptr, "");

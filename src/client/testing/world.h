@@ -251,6 +251,10 @@ public:
     Bytes directory_lacks;
     /// The driver's answers about tasks to recover are put aside, for the test to feed.
     std::optional<std::vector<DriverEvent>> held_recoveries;
+    /// Watches of this node's allocations get the response of an older server at once: it has ended.
+    bool reports_local_allocs = true;
+    /// Why sticky disks cannot be fetched.
+    std::optional<Error> fetch_error;
     bool hold_acks = false;
     std::map<std::string, Bytes> state;
     std::vector<TaskSpec> started;
@@ -316,6 +320,8 @@ private:
                 done.data = std::to_string(disk_bytes);
             } else if (std::holds_alternative<env::FetchArtifact>(file.work) && artifact_error) {
                 done.result = std::unexpected(*artifact_error);
+            } else if (std::holds_alternative<env::FetchAllocData>(file.work) && fetch_error) {
+                done.result = std::unexpected(*fetch_error);
             }
             queue_.push_back(FilesDone{std::move(done)});
             files.push_back(std::move(file));
@@ -426,6 +432,15 @@ private:
                 watches.erase(frame.watch->watch);
             } else {
                 watches[frame.watch->watch] = *frame.watch;
+                if (frame.watch->kind == protocol::WatchKind::Alloc && reports_local_allocs &&
+                    node->alloc(*Uuid::parse(frame.watch->name)) != nullptr) {
+                    protocol::ServerMore told;
+                    told.watch.ensure().watch = frame.watch->watch;
+                    told.watch->data = encode(
+                        protocol::AllocAnswer{.found = true, .gone = true, .node_id = node->node().id}
+                    );
+                    queue_.push_back(FromServerMore{told});
+                }
                 if (frame.watch->kind == protocol::WatchKind::Identity && !signed_with.empty()) {
                     protocol::IdentityAnswer answer;
                     answer.token = frame.watch->name + signed_with;

@@ -211,8 +211,8 @@ stop_on_client_after: the node stops them by itself after so long without server
       size = 1000
     }
 size: MB
-sticky: a replacement prefers the same node, and gets `alloc/data` and `local/` there
-migrate: they are also copied from another node, if it answers
+sticky: a replacement gets `alloc/data` and `local/`, and waits for their node unless that is down, draining or ruled out by the job
+migrate: they are copied if the replacement runs on another node
 ! An allocation that writes more is ended with `Disk Resources Exceeded`. Data that must stay belongs in a `volume`.
 
 # volume volumes.md
@@ -225,7 +225,7 @@ type = required: `host`, a folder of a node, or `csi`
 source = required: the volume's name or id
 read_only: for all its mounts
 per_alloc: copy 0 uses `SOURCE[0]`, copy 1 `SOURCE[1]` and so on
-sticky: a replacement gets the very same dynamic host volume, not just one of that name
+sticky: a replacement gets the very same dynamic host volume, not just one of that name; a service that writes it with `count = 1` always does
 access_mode: `single-node-writer`, `single-node-reader-only`, `single-node-single-writer`, `single-node-multi-writer`; for CSI, where it is required, also `multi-node-reader-only`, `multi-node-single-writer`, `multi-node-multi-writer`
 attachment_mode: `file-system` or `block-device`; required for CSI
 ! The group runs only where the volume is. If no node has it, the job waits with `missing compatible host volumes`.

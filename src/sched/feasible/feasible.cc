@@ -1,8 +1,10 @@
 #include "sched/feasible/feasible.h"
 
+#include "model/allocation/instance_data.h"
 #include "model/csi_use.h"
 #include "model/host_volume.h"
 #include "sched/assign/devices.h"
+#include "sched/feasible/candidates.h"
 #include "sched/feasible/operators.h"
 #include "state/queries/csi.h"
 
@@ -69,8 +71,32 @@ bool can_be_written(const model::CSIVolume& volume) {
     });
 }
 
-std::string source_of(const model::VolumeRequest& request, std::uint32_t name_index) {
-    return request.per_alloc ? fmt::format("{}[{}]", request.source, name_index) : request.source;
+/// A volume that was made through the API must be ready and offer what is asked for. While it is
+/// being moved, two nodes list it.
+bool is_usable(
+    const model::HostVolume* volume, const model::Node& node, const model::VolumeRequest& request
+) {
+    const auto offers = [&](const model::HostVolumeCapability& c) {
+        return (request.access_mode.empty() || c.access_mode == request.access_mode) &&
+               (request.attachment_mode.empty() || c.attachment_mode == request.attachment_mode);
+    };
+    return volume != nullptr && volume->state == "ready" && volume->node_id == node.id.str() &&
+           (volume->requested_capabilities.empty() ||
+            std::ranges::any_of(volume->requested_capabilities, offers));
+}
+
+void add_csi_volumes(
+    const state::Snapshot& snapshot,
+    std::string_view ns,
+    const model::TaskGroup& group,
+    std::uint32_t name_index,
+    CsiVolumes& to
+) {
+    for (const auto& [id, request] : model::csi_requests(group, name_index)) {
+        if (const model::CSIVolume* volume = snapshot.csi_volume(ns, id)) {
+            to.insert(volume);
+        }
+    }
 }
 
 /// Every segment the topology names holds on the node.
@@ -99,22 +125,28 @@ Feasibility::Feasibility(
         }
     }
     for (const auto& [name, request] : group.volumes) {
-        has_own_volumes_ |= request.per_alloc;
-        has_claims_ |= request.type == "csi" || request.sticky || !snapshot.host_volumes().empty();
-        if (!request.sticky) {
+        has_claims_ |= request.type == "csi" || request.sticky || model::is_only_writer(request) ||
+                       !snapshot.host_volumes().empty();
+    }
+    if (group.volumes.empty()) {
+        return;
+    }
+    for (const model::TaskGroupHostVolumeClaim& claim : snapshot.host_volume_claims()) {
+        const model::HostVolume* volume = claim.job_id == job.id &&
+                                                  claim.namespace_ == job.namespace_ &&
+                                                  claim.task_group_name == group.name
+                                              ? snapshot.host_volume(job.namespace_, claim.volume_id)
+                                              : nullptr;
+        if (volume == nullptr) {
             continue;
         }
-        for (const model::TaskGroupHostVolumeClaim& claim : snapshot.host_volume_claims()) {
-            if (claim.namespace_ != job.namespace_ || claim.job_id != job.id ||
-                claim.task_group_name != group.name || claim.volume_name != request.source) {
-                continue;
-            }
-            const model::HostVolume* volume = snapshot.host_volume(job.namespace_, claim.volume_id);
-            const auto node = Uuid::parse(volume == nullptr ? std::string() : volume->node_id);
-            const auto alloc = Uuid::parse(claim.alloc_id);
-            if (node && alloc) {
-                sticky_volumes_.push_back({*node, *alloc});
-            }
+        claimed_.push_back(volume);
+        const auto node = Uuid::parse(volume->node_id);
+        const auto alloc = Uuid::parse(claim.alloc_id);
+        if (node && alloc && std::ranges::any_of(group.volumes, [&](const auto& entry) {
+                return entry.second.sticky && entry.second.source == claim.volume_name;
+            })) {
+            sticky_volumes_.push_back({*node, *alloc});
         }
     }
 }
@@ -251,7 +283,7 @@ const std::string* Feasibility::check_index(const model::Node& node, std::uint32
         if (!request.per_alloc) {
             continue;
         }
-        const std::string source = source_of(request, name_index);
+        const std::string source = model::volume_source(request, name_index);
         const std::string* why = request.type == "csi" ? check_csi_volume(node, request, source)
                                                        : check_host_volume(node, request, source);
         if (why != nullptr) {
@@ -268,34 +300,32 @@ const std::string* Feasibility::check_host_volume(
     if (at == node.host_volumes.end() || (at->second.read_only && !request.read_only)) {
         return reason("missing compatible host volumes");
     }
-    if (at->second.id.empty()) {
-        // Of one from the configuration nobody keeps who had it.
-        return request.sticky ? reason("missing compatible host volumes") : nullptr;
+    if (model::stores_instance_data(job_, group_, request)) {
+        if (const std::string* why = check_claim(source, at->second.id)) {
+            return why;
+        }
     }
-    // One that was made through the API: it must be ready, offer what is asked for and be free.
-    const model::HostVolume* volume = snapshot_.host_volume(job_.namespace_, at->second.id);
-    if (volume == nullptr || volume->state != "ready") {
+    const bool is_dynamic = !at->second.id.empty();
+    // Of one from the configuration nobody keeps who had it.
+    if (is_dynamic ? !is_usable(snapshot_.host_volume(job_.namespace_, at->second.id), node, request)
+                   : request.sticky) {
         return reason("missing compatible host volumes");
     }
-    const auto offers = [&](const model::HostVolumeCapability& c) {
-        return (request.access_mode.empty() || c.access_mode == request.access_mode) &&
-               (request.attachment_mode.empty() || c.attachment_mode == request.attachment_mode);
-    };
-    if (!volume->requested_capabilities.empty() &&
-        std::ranges::none_of(volume->requested_capabilities, offers)) {
-        return reason("missing compatible host volumes");
-    }
-    if (request.read_only || !is_single_writer(request.access_mode)) {
+    if (request.read_only) {
         return nullptr;
     }
+    const bool excludes_others =
+        is_dynamic ? is_single_writer(request.access_mode) : model::is_only_writer(request);
+    // Writers of the same job are the placer's concern, which knows what the plan stops.
     for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
         if (!alloc.holds_resources() ||
             (alloc.job_id() == job_.id && alloc.namespace_() == job_.namespace_)) {
             continue;
         }
         for (const auto& [name, other] : alloc.group().volumes) {
-            if (other.type == "host" && !other.read_only &&
-                source_of(other, alloc.name_index()) == source) {
+            if (model::writes_host_volume(other) &&
+                (excludes_others || model::is_only_writer(other)) &&
+                model::volume_source(other, alloc.name_index()) == source) {
                 return reason("missing compatible host volumes");
             }
         }
@@ -303,21 +333,87 @@ const std::string* Feasibility::check_host_volume(
     return nullptr;
 }
 
-std::int64_t Feasibility::csi_volumes_on(const model::Node& node, const model::CSIVolume& volume)
-    const {
-    std::set<const model::CSIVolume*> others;
-    for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
-        if (!alloc.holds_resources()) {
-            continue;
+const std::string* Feasibility::check_claim(
+    const std::string& source, const std::string& volume_id
+) {
+    const model::HostVolume* elsewhere = nullptr;
+    for (const model::HostVolume* volume : claimed_) {
+        if (volume->id == volume_id) {
+            return nullptr;
         }
-        for (const auto& [id, request] : model::csi_requests(alloc.group(), alloc.name_index())) {
-            const model::CSIVolume* other = snapshot_.csi_volume(alloc.namespace_(), id);
-            if (other != nullptr && other != &volume && other->plugin_id == volume.plugin_id) {
-                others.insert(other);
-            }
+        elsewhere = volume->name == source ? volume : elsewhere;
+    }
+    if (elsewhere == nullptr) {
+        return nullptr;
+    }
+    const auto id = Uuid::parse(elsewhere->node_id);
+    const model::Node* node = id ? snapshot_.node(*id) : nullptr;
+    return reason(fmt::format(
+        "volume \"{}\" is claimed on node \"{}\"",
+        source,
+        node != nullptr ? node->name : elsewhere->node_id
+    ));
+}
+
+bool Feasibility::is_pinned_by_disk(const state::AllocView& last) {
+    if (!model::has_sticky_disk(group_) || model::migrates_disk(group_) ||
+        !model::has_sticky_disk(last.group())) {
+        return false;
+    }
+    const model::Node* node = snapshot_.node(last.node_id());
+    return node != nullptr && node->status == model::NodeStatus::Ready && !node->drain_strategy &&
+           in_pool(job_, node->node_pool) && in_datacenters(job_, node->datacenter) &&
+           check_class(*node) == nullptr && check_node(*node) == nullptr &&
+           check_index(*node, last.name_index()) == nullptr;
+}
+
+CsiVolumes Feasibility::csi_volumes(std::uint32_t name_index) const {
+    CsiVolumes out;
+    add_csi_volumes(snapshot_, job_.namespace_, group_, name_index, out);
+    return out;
+}
+
+const std::string* Feasibility::check_csi_limits(
+    const model::Node& node, std::uint32_t name_index, const CsiVolumes& planned
+) {
+    return check_csi_room(node, csi_volumes(name_index), planned);
+}
+
+const std::string* Feasibility::check_csi_room(
+    const model::Node& node, const CsiVolumes& wanted, CsiVolumes present
+) {
+    const auto limit_of = [&](const model::CSIVolume* volume) -> std::int64_t {
+        const auto plugin = node.csi_node_plugins.find(volume->plugin_id);
+        return plugin != node.csi_node_plugins.end() && plugin->second.node_info
+                   ? plugin->second.node_info->max_volumes
+                   : 0;
+    };
+    if (std::ranges::none_of(wanted, [&](const auto* volume) { return limit_of(volume) > 0; })) {
+        return nullptr;
+    }
+    for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
+        if (alloc.holds_resources()) {
+            add_csi_volumes(
+                snapshot_, alloc.namespace_(), alloc.group(), alloc.name_index(), present
+            );
         }
     }
-    return static_cast<std::int64_t>(others.size());
+    present.insert(wanted.begin(), wanted.end());
+    // By name, because the order of the pointers differs between runs.
+    std::set<std::string_view> full;
+    for (const model::CSIVolume* volume : wanted) {
+        if (limit_of(volume) > 0 &&
+            std::ranges::count(present, volume->plugin_id, &model::CSIVolume::plugin_id) >
+                limit_of(volume)) {
+            full.insert(volume->plugin_id);
+        }
+    }
+    return full.empty() ? nullptr
+                        : reason(fmt::format(
+                              "CSI plugin {} has the maximum number of volumes on client {}",
+                              *full.begin(),
+                              node.id.str()
+                          ));
 }
 
 bool Feasibility::is_controlled(const model::CSIVolume& volume) {
@@ -347,11 +443,8 @@ const std::string* Feasibility::check_csi_volume(
         );
     }
     const model::CSINodeInfo* info = at->second.node_info.get();
-    if (info != nullptr && info->max_volumes > 0 &&
-        csi_volumes_on(node, *volume) >= info->max_volumes) {
-        return reason(fmt::format(
-            "CSI plugin {} has the maximum number of volumes on client {}", plugin, node.id.str()
-        ));
+    if (const std::string* why = check_csi_room(node, {volume}, {})) {
+        return why;
     }
     if (!volume->topologies.empty()) {
         const model::CSITopology* here =

@@ -12,6 +12,7 @@
 
 #include <cstdint>
 #include <deque>
+#include <set>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -25,6 +26,8 @@ struct DistinctProperty {
     /// Counts only allocations of this group; empty: of the whole job.
     std::string group;
 };
+
+using CsiVolumes = std::set<const model::CSIVolume*>;
 
 class Feasibility {
 public:
@@ -43,10 +46,23 @@ public:
     /// The same for the volume an allocation of this name index has of its own.
     const std::string* check_index(const model::Node& node, std::uint32_t name_index);
 
+    /// Returns why the node cannot take the CSI volumes of this name index in addition to those it
+    /// has and those in `planned`; null if it can.
+    const std::string* check_csi_limits(
+        const model::Node& node, std::uint32_t name_index, const CsiVolumes& planned
+    );
+    /// Returns the CSI volumes that the allocation with this name index mounts.
+    CsiVolumes csi_volumes(std::uint32_t name_index) const;
+    /// Returns why the group may not use this volume in place of the one it has claimed, or null.
+    const std::string* check_claim(const std::string& source, const std::string& volume_id);
+    /// Returns true if the successor of `last` has to wait for that allocation's node, because the
+    /// sticky disk there cannot follow it. A node that is down, draining or ruled out by the job is
+    /// not waited for.
+    bool is_pinned_by_disk(const state::AllocView& last);
+
     /// At least one constraint must look at every node: classes say nothing final.
     bool escaped() const { return !unique_.empty() || has_claims_; }
     bool looks_at_nodes() const { return escaped(); }
-    bool looks_at_index() const { return has_own_volumes_; }
 
     bool distinct_hosts_of_job() const { return distinct_hosts_of_job_; }
     bool distinct_hosts_of_group() const { return distinct_hosts_of_group_; }
@@ -77,8 +93,9 @@ private:
     const std::string* check_csi_volume(
         const model::Node& node, const model::VolumeRequest& request, const std::string& source
     );
-    /// Other volumes of its plugin.
-    std::int64_t csi_volumes_on(const model::Node& node, const model::CSIVolume& volume) const;
+    const std::string* check_csi_room(
+        const model::Node& node, const CsiVolumes& wanted, CsiVolumes present
+    );
     /// It has a healthy controller, or needs none.
     bool is_controlled(const model::CSIVolume& volume);
 
@@ -93,8 +110,9 @@ private:
     bool distinct_hosts_of_group_{false};
     std::vector<DistinctProperty> distinct_properties_;
     bool has_claims_{false};
-    bool has_own_volumes_{false};
     std::vector<StickyVolume> sticky_volumes_;
+    /// The host volumes that the group has claimed and that still exist.
+    std::vector<const model::HostVolume*> claimed_;
     /// By volume, once it was asked.
     Map<bool> controllers_;
     /// Texts that are made on the way; a deque keeps their addresses.

@@ -1,6 +1,8 @@
 #include "sched/place/placer.h"
 
 #include "base/check.h"
+#include "model/allocation/instance_data.h"
+#include "model/csi_use.h"
 #include "sched/feasible/operators.h"
 #include "sched/place/placer_pass.h"
 #include "sched/reconcile/update_kind.h"
@@ -299,22 +301,63 @@ bool Placer::volume_waits_elsewhere(const Pass& pass, std::uint32_t position) co
     return waits;
 }
 
+std::string Placer::volume_being_written(const Pass& pass, std::uint32_t position) const {
+    for (const auto& [label, own] : pass.group.volumes) {
+        if (!model::writes_host_volume(own) || own.per_alloc) {
+            continue;
+        }
+        for (const auto& counts : groups_) {
+            const model::TaskGroup* group =
+                counts->collisions[position] > 0 ? find_group(pass.job, counts->name) : nullptr;
+            if (group != nullptr && std::ranges::any_of(group->volumes, [&](const auto& entry) {
+                    const model::VolumeRequest& other = entry.second;
+                    return model::writes_host_volume(other) && !other.per_alloc &&
+                           other.source == own.source &&
+                           (model::is_only_writer(own) || model::is_only_writer(other));
+                })) {
+                return own.source;
+            }
+        }
+    }
+    return "";
+}
+
+std::string Placer::volume_problem(Pass& pass, std::uint32_t position, std::uint32_t name_index) {
+    if (pass.group.volumes.empty()) {
+        return "";
+    }
+    const model::Node& node = candidates_.node(position);
+    const std::string* why = pass.feasibility.check_index(node, name_index);
+    if (why == nullptr && model::mounts_csi_volumes(pass.group)) {
+        why = pass.feasibility.check_csi_limits(node, name_index, planned_volumes_[position]);
+    }
+    if (why != nullptr) {
+        return *why;
+    }
+    if (const std::string source = volume_being_written(pass, position); !source.empty()) {
+        return fmt::format("volume \"{}\" allows only one writer", source);
+    }
+    return volume_waits_elsewhere(pass, position) ? "missing compatible host volumes" : "";
+}
+
+std::optional<Placed> Placer::note_volumes(
+    const Pass& pass, const PlaceRequest& request, std::optional<Placed> placed
+) {
+    if (placed && model::mounts_csi_volumes(pass.group)) {
+        planned_volumes_[placed->position].merge(pass.feasibility.csi_volumes(request.name_index));
+    }
+    return placed;
+}
+
 bool Placer::accept(Pass& pass, std::uint32_t position, const PlaceRequest& request) {
     std::string why;
     if (breaks_distinct(pass, position, why)) {
         pass.refused[position] = {std::move(why), false};
         return false;
     }
-    if (pass.feasibility.looks_at_index()) {
-        if (const std::string* text =
-                pass.feasibility.check_index(candidates_.node(position), request.name_index)) {
-            pass.refused[position] = {*text, false};
-            pass.try_again.push_back(position);
-            return false;
-        }
-    }
-    if (volume_waits_elsewhere(pass, position)) {
-        pass.refused[position] = {"missing compatible host volumes", false};
+    why = volume_problem(pass, position, request.name_index);
+    if (!why.empty()) {
+        pass.refused[position] = {std::move(why), false};
         pass.try_again.push_back(position);
         return false;
     }
@@ -416,7 +459,7 @@ std::optional<Placed> Placer::place(const PlaceRequest& request) {
             p.at_first->score_meta_data = shown_scores(p);
         }
     }
-    auto placed = find_place(p, request);
+    auto placed = note_volumes(p, request, find_place(p, request));
     if (placed && tells) {
         ++p.scores_told;
         placed->metrics = *p.at_first;
@@ -438,14 +481,13 @@ std::optional<Placed> Placer::find_place(Pass& p, const PlaceRequest& request) {
         return score && accept(p, *position, request) ? std::optional(commit(p, *position, *score))
                                                       : std::nullopt;
     }
-    // A sticky disk stays where it is if the node will have it.
-    if (request.previous != nullptr && !request.is_reschedule && p.group.ephemeral_disk &&
-        p.group.ephemeral_disk->sticky) {
-        if (const auto position = position_of(request.previous->node_id)) {
-            const auto score = p.ranker->score_of(*position);
-            if (score && accept(p, *position, request)) {
-                return commit(p, *position, *score);
-            }
+    if (const auto home = home_of(p, request)) {
+        const auto score = home->position ? p.ranker->score_of(*home->position) : std::nullopt;
+        if (score && accept(p, *home->position, request)) {
+            return commit(p, *home->position, *score);
+        }
+        if (must_wait_for(p, *home)) {
+            return home->position ? preempt(p, request, home->position) : std::nullopt;
         }
     }
     const auto again = penalized(request);
@@ -472,9 +514,9 @@ std::optional<Placed> Placer::place_on(std::uint32_t position, const PlaceReques
     try_again_for(p);
     const auto score = p.ranker->score_of(position);
     if (!score || !accept(p, position, request)) {
-        return preempt(p, request, position);
+        return note_volumes(p, request, preempt(p, request, position));
     }
-    return commit(p, position, *score);
+    return note_volumes(p, request, commit(p, position, *score));
 }
 
 // --- making room ---
@@ -488,6 +530,48 @@ struct Evictable {
     std::vector<Uuid> ending;
     Room soon;
 };
+
+/// Returns the CSI plugins that the node needs: for volumes that are mounted there or being
+/// released, and for those of the job that is being placed.
+std::set<std::string_view> plugins_in_use(
+    const state::Snapshot& snapshot, const Uuid& node, const model::Job& job
+) {
+    std::set<std::string_view> out;
+    const auto add = [&](const std::string& ns, const model::TaskGroup& group, std::uint32_t index) {
+        for (const auto& [id, request] : model::csi_requests(group, index)) {
+            if (const model::CSIVolume* volume = snapshot.csi_volume(ns, id)) {
+                out.insert(volume->plugin_id);
+            }
+        }
+    };
+    for (const state::AllocView alloc : snapshot.allocs_of_node(node)) {
+        if (alloc.holds_resources()) {
+            add(alloc.namespace_(), alloc.group(), alloc.name_index());
+        }
+    }
+    for (const model::TaskGroup& group : job.task_groups) {
+        add(job.namespace_, group, 0);
+    }
+    for (const model::CSIVolume& volume : snapshot.csi_volumes()) {
+        if (std::ranges::count(volume.kept.claims, node, &model::CSIClaim::node_id) > 0) {
+            out.insert(volume.plugin_id);
+        }
+    }
+    return out;
+}
+
+/// Without its plugin, a volume can be neither mounted nor unmounted.
+bool runs_plugin_in_use(
+    const state::Snapshot& snapshot, const state::AllocView& alloc, const model::Job& job
+) {
+    if (!model::runs_csi_plugin(alloc.group())) {
+        return false;
+    }
+    const auto in_use = plugins_in_use(snapshot, alloc.node_id(), job);
+    return std::ranges::any_of(alloc.group().tasks, [&](const model::Task& task) {
+        return task.csi_plugin_config && in_use.contains(task.csi_plugin_config->id);
+    });
+}
 
 Evictable evictable_on(
     const state::Snapshot& snapshot,
@@ -507,7 +591,8 @@ Evictable evictable_on(
         }
         if (alloc.terminal() || released.contains(alloc.id()) ||
             alloc.job().priority + kPriorityDistance > job.priority ||
-            (alloc.job_id() == job.id && alloc.namespace_() == job.namespace_)) {
+            (alloc.job_id() == job.id && alloc.namespace_() == job.namespace_) ||
+            runs_plugin_in_use(snapshot, alloc, job)) {
             continue;
         }
         Victim v{alloc.id(), alloc.job().priority, alloc.takes()};
@@ -611,10 +696,7 @@ std::optional<Placed> Placer::preempt(
         // What depends on the other placements may have changed since the eviction was worked out.
         std::string why;
         if (pass.feasible[position] == 0 || breaks_distinct(pass, position, why) ||
-            volume_waits_elsewhere(pass, position) ||
-            (pass.feasibility.looks_at_index() &&
-             pass.feasibility.check_index(candidates_.node(position), request.name_index) != nullptr
-            )) {
+            !volume_problem(pass, position, request.name_index).empty()) {
             return;
         }
         auto at = pass.evictions.find(position);

@@ -142,6 +142,26 @@ private:
     void move(const ExistingAlloc& alloc, std::int64_t sign);
     /// Whether a sticky volume waits for an allocation of the group, and not on this node.
     bool volume_waits_elsewhere(const Pass& pass, std::uint32_t position) const;
+    /// Returns why the candidate cannot give the request its volumes, given the plan so far, or "".
+    std::string volume_problem(Pass& pass, std::uint32_t position, std::uint32_t name_index);
+    /// Returns the host volume that allows one writer and has one of this job there, or "".
+    std::string volume_being_written(const Pass& pass, std::uint32_t position) const;
+
+    // placer_home.cc
+
+    /// The node that has an instance's data.
+    struct Home {
+        /// Empty if the node is not a candidate.
+        std::optional<std::uint32_t> position;
+        std::string node_name;
+        /// The instance waits for this node instead of going elsewhere.
+        bool is_required{false};
+    };
+    std::optional<Home> home_of(Pass& pass, const PlaceRequest& request);
+    /// Called when the home cannot take the placement now. If it has to wait, notes that as the
+    /// reason against all other nodes.
+    bool must_wait_for(Pass& pass, const Home& home);
+
     bool accept(Pass& pass, std::uint32_t position, const PlaceRequest& request);
     bool breaks_distinct(const Pass& pass, std::uint32_t position, std::string& why);
     NodeUse& use_of(std::uint32_t position);
@@ -156,6 +176,10 @@ private:
     /// `node`: null while none has been chosen.
     bool over_quota(
         Pass& pass, const state::HeldResources& more, const model::Node* node = nullptr
+    );
+    /// Records the CSI volumes of a successful placement, and returns it.
+    std::optional<Placed> note_volumes(
+        const Pass& pass, const PlaceRequest& request, std::optional<Placed> placed
     );
     std::optional<Placed> find_place(Pass& pass, const PlaceRequest& request);
     void try_again_for(Pass& pass);
@@ -190,6 +214,8 @@ private:
     /// What the plan has given by name, by candidate.
     std::map<std::uint32_t, std::vector<model::AllocatedResources>> assigned_;
     std::map<std::uint32_t, NodeUse> uses_;
+    /// The CSI volumes of the plan's placements, by candidate.
+    std::map<std::uint32_t, CsiVolumes> planned_volumes_;
     DevicePacking packing_;
     /// Candidates whose devices the plan may have touched.
     std::set<std::uint32_t> touched_;

@@ -1,6 +1,7 @@
 #include "server/nodes/node_evals.h"
 
 #include "sched/feasible/operators.h"
+#include "state/queries/instances.h"
 
 #include <algorithm>
 #include <set>
@@ -73,9 +74,17 @@ std::vector<model::Evaluation> node_evaluations(
         const auto job = snapshot.job(alloc.namespace_(), alloc.job_id());
         return job != nullptr && !job->stop && job->version == alloc.job().version;
     };
+    // A placement that waits for this node because of a sticky disk may now go elsewhere.
+    const auto may_wait_for_disk = [&](const state::AllocView& alloc) {
+        if (takes_work || alloc.job().type != "service" || !state::is_disk_needed(snapshot, alloc)) {
+            return false;
+        }
+        const auto job = snapshot.job(alloc.namespace_(), alloc.job_id());
+        return job != nullptr && !job->stop;
+    };
     for (const state::AllocView alloc : snapshot.allocs_of_node(node.id)) {
         // One told to stop and still running counts too: on a lost node it must be written off.
-        if (!alloc.client_terminal() || may_go_on(alloc)) {
+        if (!alloc.client_terminal() || may_go_on(alloc) || may_wait_for_disk(alloc)) {
             add(alloc.job());
         }
     }

@@ -58,6 +58,18 @@ bool is_old_news(const model::AllocStatus& report, const state::Snapshot& snapsh
            state::PackedStates(report.task_states).bytes() == alloc->row().task_states.bytes();
 }
 
+/// Maximum number of times that agents take a node ID over from one that is still connected.
+constexpr std::size_t kDisplacedMax = 16;
+
+/// Returns true if the node has no work or data that could end up on two machines.
+bool is_empty_node(const state::Snapshot& snapshot, const model::Node* node) {
+    return node == nullptr ||
+           (snapshot.allocs_of_node(node->id).empty() &&
+            std::ranges::all_of(node->host_volumes, [](const auto& entry) {
+                return entry.second.id.empty();
+            }));
+}
+
 ErrorCode code_of(std::uint64_t wire) {
     return wire == 0 || wire > static_cast<std::uint64_t>(ErrorCode::Internal) + 1
                ? ErrorCode::Internal
@@ -152,12 +164,26 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
         return;
     }
     if (const auto other = by_node_.find(node.id); other != by_node_.end() && other->second != id) {
+        // Another process is either a clone, or a restart after a crash of the machine. In the
+        // second case the old session ends within seconds, so only an empty node is spared the wait.
+        Session& holder = sessions_.at(other->second);
+        session.displaced = holder.displaced;
+        if (hello.process_id != 0 && holder.process_id != 0 &&
+            hello.process_id != holder.process_id) {
+            if (!is_empty_node(at.snapshot, known) || holder.displaced.size() >= kDisplacedMax ||
+                std::ranges::count(holder.displaced, hello.process_id) > 0) {
+                refuse_clone(id, node, holder, at);
+                return;
+            }
+            session.displaced.push_back(holder.process_id);
+        }
         refuse(other->second, {ErrorCode::Aborted, "the node opened a newer session"});
     }
     if (by_node_.insert_or_assign(node.id, id).second) {
         connections_.emplace_back(node.id, true);
     }
     session.node = node.id;
+    session.process_id = hello.process_id;
     if (known != nullptr && is_known_as(*known, node)) {
         go_live(id, at);
         return;
@@ -179,6 +205,38 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
     const std::uint64_t tag = next_tag_++;
     registrations_[tag] = {id};
     out_.commands.emplace_back(tag, state::make_command(command, at.wall, at.rng.next()));
+}
+
+void NodeStreams::refuse_clone(
+    SessionId id, const model::Node& clone, Session& holder, const Now& at
+) {
+    if (!std::exchange(holder.has_reported_clone, true)) {
+        state::commands::NodeEventsAdd command;
+        command.events.push_back(
+            {clone.id,
+             model::NodeEvent{
+                 .message = fmt::format(
+                     "Rejected a second agent with this node's ID: \"{}\" at {}",
+                     clone.name,
+                     clone.http_addr
+                 ),
+                 .subsystem = "Cluster",
+                 .timestamp = at.wall
+             }}
+        );
+        out_.commands.emplace_back(
+            next_tag_++, state::make_command(command, at.wall, at.rng.next())
+        );
+    }
+    refuse(
+        id,
+        {ErrorCode::FailedPrecondition,
+         fmt::format(
+             "another agent is connected with node ID {}; if this data directory was copied from "
+             "another machine, stop this agent and remove the directory's client folder",
+             clone.id
+         )}
+    );
 }
 
 void NodeStreams::go_live(SessionId id, const Now& at) {

@@ -160,6 +160,12 @@ private:
     };
     struct Session {
         Uuid node;
+        /// NodeHello::process_id.
+        std::uint64_t process_id{0};
+        /// The agents that were connected with this ID when a newer one took over.
+        std::vector<std::uint64_t> displaced;
+        /// The node has an event about a second agent with its ID.
+        bool has_reported_clone{false};
         Stage stage{Stage::New};
         std::uint64_t next_call{1};
         /// This session's numbers of calls, to the caller's.
@@ -187,6 +193,7 @@ private:
     };
 
     void hello(SessionId id, protocol::NodeHello hello, const Now& at);
+    void refuse_clone(SessionId id, const model::Node& clone, Session& holder, const Now& at);
     void go_live(SessionId id, const Now& at);
     void heartbeat(SessionId id, const protocol::NodeHeartbeat& beat, const Now& at);
     void statuses(SessionId id, protocol::StatusBatch batch, const Now& at);

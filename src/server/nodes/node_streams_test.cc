@@ -49,12 +49,15 @@ struct Servers {
         what(NodeStreams::Now{snapshot, Instant{1}, world.time, rng, heartbeats});
         return streams.take_output();
     }
-    NodeStreams::Output hello(SessionId session, const model::Node& node) {
+    NodeStreams::Output hello(
+        SessionId session, const model::Node& node, std::uint64_t process_id = 0
+    ) {
         streams.opened(session);
         return step([&](const NodeStreams::Now& at) {
             protocol::NodeToServer frame;
             frame.hello.ensure().protocol = protocol::kNodeProtocolVersion;
             frame.hello->node = node;
+            frame.hello->process_id = process_id;
             streams.frame(session, std::move(frame), at);
         });
     }
@@ -102,6 +105,34 @@ TEST(NodeStreams, AWrongSecretDisturbsNoNode) {
     const NodeStreams::Output again = s.hello(SessionId{3}, node);
     ASSERT_EQ(again.refuse.size(), 1U);
     EXPECT_EQ(again.refuse[0].session, kFirst);
+}
+
+TEST(NodeStreams, OfTwoAgentsWithTheIdOfAnEmptyNodeTheNewerOneStays) {
+    Servers s;
+    s.world.add_node(1);
+    const model::Node node = *s.world.store.snapshot().node(state::testing::id_of(1001));
+    EXPECT_TRUE(s.hello(kFirst, node, 1).refuse.empty());
+    EXPECT_EQ(s.hello(kSecond, node, 2).refuse.at(0).session, kFirst);
+    EXPECT_EQ(s.hello(SessionId{3}, node, 1).refuse.at(0).session, SessionId{3});
+}
+
+TEST(NodeStreams, ASecondAgentWithTheIdOfANodeInUseIsRejected) {
+    Servers s;
+    s.world.add_node(1);
+    s.world.add_job(state::testing::job("web"));
+    s.world.place("web", 1, 1);
+    const model::Node node = *s.world.store.snapshot().node(state::testing::id_of(1001));
+    EXPECT_TRUE(s.hello(kFirst, node, 1).refuse.empty());
+    const NodeStreams::Output out = s.hello(kSecond, node, 2);
+    ASSERT_EQ(out.refuse.size(), 1U);
+    EXPECT_EQ(out.refuse[0].session, kSecond);
+    EXPECT_TRUE(out.refuse[0].reason.message.contains("copied"));
+    EXPECT_EQ(out.commands.size(), 1U) << "a node event";
+    EXPECT_TRUE(s.hello(SessionId{3}, node, 2).commands.empty()) << "only once";
+    // The first agent may replace its own session, and a restarted one is welcome.
+    EXPECT_EQ(s.hello(SessionId{4}, node, 1).refuse.at(0).session, kFirst);
+    s.streams.closed(SessionId{4});
+    EXPECT_TRUE(s.hello(SessionId{5}, node, 3).refuse.empty());
 }
 
 TEST(NodeStreams, AReconnectWritesOnlyWhatIsNewToTheLog) {

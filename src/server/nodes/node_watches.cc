@@ -3,8 +3,10 @@
 
 #include "base/check.h"
 #include "model/agent_service.h"
+#include "model/allocation/instance_data.h"
 #include "server/nodes/consul_answers.h"
 #include "server/nodes/node_streams.h"
+#include "server/nodes/predecessors.h"
 #include "server/volumes/volume_claims.h"
 #include "state/commands/records.h"
 
@@ -338,22 +340,12 @@ Result<Bytes> NodeStreams::look(
             return look_for_task(*alloc, request, at);
         }
         case protocol::WatchKind::Alloc: {
-            protocol::AllocAnswer answer;
             const auto own = at.snapshot.alloc(request.alloc_id);
             if (!own || own->node_id() != node) {
                 return fail(ErrorCode::PermissionDenied, "Permission denied");
             }
             NL_TRY(const Uuid id, Uuid::parse(request.name));
-            if (const auto other = at.snapshot.alloc(id)) {
-                if (other->namespace_() == own->namespace_() && other->job_id() == own->job_id()) {
-                    answer.found = true;
-                    // Nobody waits for one that runs on until its successor is healthy.
-                    answer.gone = other->client_terminal() || !other->server_terminal() ||
-                                  other->client_status() == model::AllocClientStatus::Unknown;
-                    answer.node_id = other->node_id();
-                }
-            }
-            return encode(answer);
+            return encode(describe_predecessors(at.snapshot, *own, id));
         }
         case protocol::WatchKind::Identity: {
             const auto own = at.snapshot.alloc(request.alloc_id);
@@ -421,6 +413,10 @@ void NodeStreams::watch_changes(const std::vector<state::Effects>& effects, cons
             }
         }
     };
+    const auto first_alloc_watch = watchers_.lower_bound({protocol::WatchKind::Alloc, "", ""});
+    const auto is_alloc_watch = [&](const auto& group) {
+        return group != watchers_.end() && std::get<0>(group->first) == protocol::WatchKind::Alloc;
+    };
     for (const state::Effects& e : effects) {
         for (const state::Change& change : e.changes) {
             if (change.table == state::TableId::Variables) {
@@ -432,17 +428,32 @@ void NodeStreams::watch_changes(const std::vector<state::Effects>& effects, cons
                 add({protocol::WatchKind::Services, change.namespace_, ""});
             } else if (change.table == state::TableId::CsiVolumes) {
                 add({protocol::kVolumeWatch, change.namespace_, change.key});
+            } else if (change.table == state::TableId::Jobs && is_alloc_watch(first_alloc_watch)) {
+                // A job that was purged, has ended or has changed may no longer need its disks.
+                for (const auto alloc : at.snapshot.allocs_of_job(change.namespace_, change.key)) {
+                    if (model::has_sticky_disk(alloc.group())) {
+                        add({protocol::WatchKind::Alloc, change.namespace_, alloc.id().str()});
+                    }
+                }
             } else if (change.table == state::TableId::AclPolicies) {
                 // What a task saw may be denied to it, or the other way round.
                 add_all_by_rights();
             }
         }
+        // A predecessor on a node that is not ready may no longer be waited for.
+        if (std::ranges::any_of(e.nodes, [](const state::NodeChange& change) {
+                return change.before != change.after && change.after != model::NodeStatus::Ready;
+            })) {
+            for (auto group = first_alloc_watch; is_alloc_watch(group); ++group) {
+                due.insert(group->second.begin(), group->second.end());
+            }
+        }
         for (const state::AllocChange& change : e.allocs) {
-            if (change.deleted || change.is_terminal ||
-                change.after == model::AllocClientStatus::Unknown) {
-                const auto alloc = at.snapshot.alloc(change.id);
-                add({protocol::WatchKind::Alloc, alloc ? alloc->namespace_() : "", change.id.str()}
-                );
+            if (const auto alloc = is_alloc_watch(first_alloc_watch) ? at.snapshot.alloc(change.id)
+                                                                     : std::nullopt) {
+                for (const Uuid& named : watches_affected_by(at.snapshot, *alloc)) {
+                    add({protocol::WatchKind::Alloc, alloc->namespace_(), named.str()});
+                }
             }
             if (model::is_terminal(change.before) && !model::is_terminal(change.after)) {
                 // Its node is back and goes on with it: what was refused to its tasks is theirs.

@@ -1,10 +1,12 @@
 #include "server/updates/drainer.h"
 
+#include "model/allocation/instance_data.h"
 #include "model/csi_use.h"
 #include "server/nodes/node_evals.h"
 #include "server/updates/group_capacity.h"
 #include "state/commands/alloc.h"
 #include "state/commands/node.h"
+#include "state/queries/instances.h"
 
 #include <algorithm>
 #include <map>
@@ -95,7 +97,11 @@ public:
         std::vector<state::AllocView> plugins;
         bool others = false;
         bool mounts = false;
+        bool has_disks = false;
         for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
+            // Once the drain is complete, the operator may switch the machine off.
+            has_disks = has_disks || (!forced && model::migrates_disk(alloc.group()) &&
+                                      state::is_disk_awaited(snapshot_, alloc));
             if (alloc.client_terminal() ||
                 (is_system(alloc.job()) && node.drain_strategy->ignore_system_jobs)) {
                 continue;
@@ -123,7 +129,7 @@ public:
                 move_in_turn(alloc, forced);
             }
         }
-        return !others && system.empty() && plugins.empty();
+        return !others && !has_disks && system.empty() && plugins.empty();
     }
 
     /// The moves of all nodes; their jobs count as disrupted from now on.

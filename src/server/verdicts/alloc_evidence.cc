@@ -1,5 +1,6 @@
 #include "server/verdicts/alloc_evidence.h"
 
+#include "model/allocation/instance_data.h"
 #include "model/allocation/task_event_words.h"
 #include "server/verdicts/cures.h"
 #include "server/verdicts/template_waits.h"
@@ -17,6 +18,8 @@ using state::AllocView;
 
 /// Allocations that took each other's place which are followed back to the first failure.
 constexpr int kPredecessorsMax = 16;
+/// How long a job is degraded after it has started on empty or different data.
+constexpr Duration kReplacedDataShown = hours(24);
 
 bool has_failures(const TaskState& task) {
     return task.trouble && task.trouble->failures > 0;
@@ -214,6 +217,20 @@ std::optional<TasksSeen> task_wait(
     return out;
 }
 
+std::optional<TasksSeen> replaced_data(
+    const AllocView& alloc, const std::string& name, const TaskState& task, WallTime now
+) {
+    const auto event =
+        std::ranges::find(task.events, model::kDataReplacedEvent, &model::TaskEvent::type);
+    if (event == task.events.end()) {
+        return std::nullopt;
+    }
+    TasksSeen out{Tasks::DataReplaced, about_task(alloc, name, event->message)};
+    out.evidence.since = no_later_than_told(alloc, WallTime{event->time});
+    out.evidence.until = out.evidence.since + kReplacedDataShown;
+    return now < out.evidence.until ? std::optional(std::move(out)) : std::nullopt;
+}
+
 /// While it has not shown that it does better than the one whose place it took.
 std::optional<TasksSeen> inherited_failure(
     const state::Snapshot& state, const AllocView& alloc, WallTime now
@@ -261,9 +278,11 @@ std::optional<TasksSeen> tasks_of(
                 out.evidence.until = *until;
                 return out;
             }
-            auto waits = task_wait(alloc, name, task, now);
-            if (waits && (!worst || waits->state > worst->state)) {
-                worst = std::move(waits);
+            for (const auto& seen :
+                 {task_wait(alloc, name, task, now), replaced_data(alloc, name, task, now)}) {
+                if (seen && (!worst || seen->state > worst->state)) {
+                    worst = seen;
+                }
             }
         }
     }

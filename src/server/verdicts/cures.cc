@@ -55,6 +55,9 @@ constexpr KnownCause kSaidByChecks[] = {
 
 constexpr KnownCause kSaidByScheduler[] = {
     {{"quota"}, "quota-used-up", "Raise the namespace's quota, or stop something else in it.", ""},
+    {{"its data is on node"}, "data-on-node", "Make that node available and free room on it. A sticky disk follows the job to another node with migrate = true.", ""},
+    {{"is claimed on node"}, "volume-claimed", "Make that node available. To start on the other volume of that name, whose data differs, release the claim with nomad-lite volume claim delete.", ""},
+    {{"allows only one writer"}, "volume-one-writer", "Set count = 1 and canary = 0, or choose another access_mode.", ""},
     {{"enough memory"}, "no-memory", "Ask for less memory, stop something else, or add a node.", ""},
     {{"enough cpu", "enough cores"}, "no-cpu", "Ask for less cpu, stop something else, or add a node.", ""},
     {{"enough disk"}, "no-disk", "Ask for less in ephemeral_disk, or add a node.", ""},

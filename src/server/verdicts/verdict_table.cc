@@ -111,6 +111,8 @@ constexpr JobRule kJobRules[] = {
      {"needs-promotion", "needs promotion", "the canaries of version {version} are healthy", "Promote them: nomad-lite job promote{namespace} {job}", Source::Release, "promote"}},
     {{.life = {Life::Over}},
      {"nothing-runs", "failing", "none of its allocations runs, and none is placed again", "Run the job again, or have it placed: nomad-lite job eval -force-reschedule{namespace} {job}", Source::Job, "explain"}},
+    {{.tasks = {Tasks::DataReplaced}},
+     {"data-replaced", "degraded", "{what}", "If the earlier data is needed, restore it. This status clears after a day, or when the allocation is replaced: nomad-lite alloc stop{namespace} {alloc}", Source::Tasks, "alloc"}},
 
     // What is on its way, or well.
     {{.run = {Run::Paused}},

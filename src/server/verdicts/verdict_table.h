@@ -39,6 +39,8 @@ enum class Tasks : unsigned char {
     Paused,
     /// For another task or a service.
     Waiting,
+    /// They started on empty or different data.
+    DataReplaced,
     /// For what somebody has to provide, such as a secret.
     Blocked,
     /// Their node is out of reach.

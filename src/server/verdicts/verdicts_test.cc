@@ -65,7 +65,7 @@ std::set<const Ruling*> rulings_of_all_states() {
 }
 
 TEST(VerdictTable, EveryCombinationOfStatesHasAVerdictAndEveryRowIsOne) {
-    EXPECT_EQ(all_job_states().size(), 138'240U);
+    EXPECT_EQ(all_job_states().size(), 153'600U);
     const std::set<const Ruling*> used = rulings_of_all_states();
     ASSERT_FALSE(used.contains(nullptr));
     EXPECT_EQ(used.size(), count_of_rulings());
@@ -94,7 +94,7 @@ TEST(VerdictTable, NoHarmGoesUntold) {
     for (const JobStates& s : all_job_states()) {
         const bool works =
             s.life == Life::Live && (s.kind == Kind::Service || s.kind == Kind::Batch);
-        const bool is_harmed = s.tasks >= Tasks::Blocked || s.checks >= Checks::CanaryFails ||
+        const bool is_harmed = s.tasks >= Tasks::DataReplaced || s.checks >= Checks::CanaryFails ||
                                s.room == Room::Lacking || s.release >= Release::AwaitsPromotion ||
                                s.run == Run::Failed;
         const Ruling* ruling = ruling_for(s);

@@ -108,41 +108,6 @@ void Applying::put_alloc(AllocRow row, bool server_side) {
     tables_.allocs.put(heap_, known, std::move(row));
 }
 
-void Applying::claim_volumes(const AllocView& alloc) {
-    for (const auto& [name, request] : alloc.group().volumes) {
-        const model::Node* node = request.type == "host" && request.sticky
-                                      ? tables_.nodes.find<NodeById>({alloc.node_id()})
-                                      : nullptr;
-        if (node == nullptr || !node->host_volumes.contains(request.source)) {
-            continue;
-        }
-        const std::string& named = node->host_volumes.find(request.source)->second.id;
-        const auto volume_id = Uuid::parse(named);
-        if (!volume_id) {
-            continue;
-        }
-        model::TaskGroupHostVolumeClaim claim;
-        // One for a volume and a group: the next allocation there takes it over.
-        const Uuid of_job =
-            Uuid::derived(*volume_id, pair_hash(alloc.namespace_(), alloc.job_id()));
-        claim.id = Uuid::derived(of_job, pair_hash("group", alloc.task_group())).str();
-        claim.namespace_ = alloc.namespace_();
-        claim.job_id = alloc.job_id();
-        claim.task_group_name = alloc.task_group();
-        claim.alloc_id = alloc.id().str();
-        claim.volume_id = named;
-        claim.volume_name = request.source;
-        const Slot slot =
-            tables_.host_volume_claims.slot_of<HostVolumeClaimById>({claim.id, {}, {}});
-        stamp(claim, slot == kNoSlot ? nullptr : tables_.host_volume_claims.at(slot));
-        Change& change = note(
-            TableId::HostVolumeClaims, slot == kNoSlot ? Change::Kind::Create : Change::Kind::Update
-        );
-        change.key = claim.id;
-        tables_.host_volume_claims.put(heap_, slot, std::move(claim));
-    }
-}
-
 void Applying::remove_alloc(const Uuid& id) {
     const Slot slot = tables_.allocs.slot_of<AllocById>({id});
     if (slot == kNoSlot) {

@@ -1,6 +1,8 @@
 // Jobs with their versions and summaries, and the status that follows from everything there is of a
 // job.
+#include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/command.h"
 #include "state/containers/row_of.h"
 
 #include <type_traits>
@@ -62,10 +64,14 @@ void remove_rows_about(Applying& a, const model::Job& job) {
         gone.key = t.scaling_policies.at(slot)->id;
         t.scaling_policies.erase(a.heap(), slot);
     }
+    // Since feature level 7 only a purge removes claims. A stopped job that is collected and then
+    // registered again must return to its data.
+    const bool keeps_claims = a.effects().command == CommandType::JobsReap &&
+                              job.type == "service" && feature_level(t) >= 7;
     std::vector<Slot> own_claims;
     const auto claims = t.host_volume_claims.all<HostVolumeClaimById>();
     for (auto it = claims.begin(); it != claims.end(); ++it) {
-        if ((*it).namespace_ == ns && (*it).job_id == job.id) {
+        if (!keeps_claims && (*it).namespace_ == ns && (*it).job_id == job.id) {
             own_claims.push_back(it.slot());
         }
     }

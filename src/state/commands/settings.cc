@@ -73,9 +73,18 @@ Result<void> apply(Applying& a, const ClusterMetaSet& command) {
         (command.feature_level >= kStorageQuotaLevel && !command.region.empty())) {
         row.region = command.region;
     }
+    const bool starts_default_claims = row.feature_level < 7 && command.feature_level >= 7;
     row.feature_level = std::max(row.feature_level, command.feature_level);
     if (old == nullptr || row != *old) {
         put_only(a, TableId::ClusterMeta, a.tables().cluster_meta, std::move(row));
+    }
+    if (starts_default_claims) {
+        // Services that were placed before the upgrade are bound to their volumes, too.
+        for (const AllocView alloc : a.tables().allocs.all<AllocById>()) {
+            if (!alloc.terminal()) {
+                a.claim_volumes(alloc);
+            }
+        }
     }
     return {};
 }

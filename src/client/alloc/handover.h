@@ -1,0 +1,48 @@
+#pragma once
+// State of the handover between an allocation, its predecessors and its successor. AllocRunner owns
+// it, and alloc_previous.cc changes it.
+
+#include "base/strong.h"
+#include "base/time.h"
+#include "base/uuid.h"
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace nl::client {
+
+struct Handover {
+    enum class Stage : unsigned char {
+        /// The node has not admitted the allocation yet (client/one_writer.h).
+        Held,
+        /// The servers report a predecessor that is still stopping, or have not responded.
+        Watching,
+        /// The disk is being moved within this node.
+        Moving,
+        /// The disk is being fetched from another node.
+        Fetching,
+        /// A fetch has failed and is retried at `retry_due`.
+        BackingOff,
+        Done
+    };
+    Stage stage{Stage::Held};
+    std::uint64_t watch{0};
+    std::optional<Ticket> transfer;
+    Uuid disk_from;
+    int failed_fetches{0};
+    Instant retry_due{Instant::max()};
+    /// Messages about data that the allocation starts without, reported when the handover is done.
+    std::vector<std::string> replaced_data;
+    /// What the allocation waits for, and when that becomes a task event.
+    std::string reason;
+    Instant reason_due{Instant::max()};
+
+    /// After the allocation has ended: whether a successor needs its disk, or is waiting for it.
+    enum class Disk : unsigned char { InUse, Awaited, Needed, Released };
+    Disk disk{Disk::InUse};
+    std::uint64_t disk_watch{0};
+};
+
+}  // namespace nl::client

@@ -1,0 +1,193 @@
+// An allocation starts only after those that share its data or ports have ended, and gets their
+// sticky disk.
+#include "client/testing/world.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <algorithm>
+
+namespace nl::client {
+namespace {
+
+using ::testing::HasSubstr;
+using testing::make_job;
+using testing::make_task;
+using testing::restart_policy;
+using testing::World;
+
+std::shared_ptr<model::Job> service(const std::string& id = "example") {
+    auto job = make_job("service", {make_task("main")}, restart_policy(0, seconds(1)));
+    job->id = id;
+    job->task_groups[0].tasks[0].kill_timeout = seconds(30);
+    return job;
+}
+
+std::shared_ptr<model::Job> writer_of_volume(const std::string& id, const std::string& mode) {
+    auto job = service(id);
+    job->task_groups[0].volumes["data"] = {
+        .name = "data", .type = "host", .source = "data", .access_mode = mode
+    };
+    return job;
+}
+
+std::shared_ptr<model::Job> with_sticky_disk() {
+    auto job = service();
+    job->task_groups[0].ephemeral_disk.ensure().sticky = true;
+    job->task_groups[0].ephemeral_disk->migrate = true;
+    return job;
+}
+
+Uuid alloc_id(std::uint64_t number) {
+    return Uuid::derived(Uuid{}, number);
+}
+
+Uuid push_after(
+    World& w, std::shared_ptr<const model::Job> job, std::uint64_t number, const Uuid& previous
+) {
+    w.push_changed(alloc_id(number), std::move(job), [&](model::Allocation& alloc) {
+        alloc.previous_allocation = previous;
+    });
+    return alloc_id(number);
+}
+
+const std::string& last_message(const World& w, const Uuid& id) {
+    return w.last_state(id, "main").events.back().message;
+}
+
+struct OneWriter : ::testing::Test {
+    OneWriter() {
+        w.takes_its_time = true;
+        w.connect();
+    }
+    World w;
+};
+
+TEST_F(OneWriter, APredecessorThatNeverRanDoesNotEndTheWait) {
+    const auto job = with_sticky_disk();
+    const Uuid first = w.push(job);
+    w.push_stop(first);
+    const Uuid second = push_after(w, job, 2, first);
+    w.push_stop(second);
+    const Uuid third = push_after(w, job, 3, second);
+    w.advance(seconds(3));
+    EXPECT_FALSE(w.runs(third, "main"));
+    EXPECT_EQ(
+        last_message(w, third),
+        "Waiting for allocation " + first.str().substr(0, 8) + " to stop using the sticky disk"
+    );
+    w.exit(first, "main", 0);
+    EXPECT_TRUE(w.runs(third, "main"));
+    EXPECT_EQ(w.started.size(), 2U);
+}
+
+TEST_F(OneWriter, TheWaitSurvivesARestartOfTheAgent) {
+    const auto job = writer_of_volume("example", "");
+    const Uuid first = w.push(job);
+    w.push_stop(first);
+    const Uuid second = w.push(job);
+    w.advance(seconds(3));
+    w.crash();
+    w.boot();
+    w.connect();
+    w.advance(seconds(3));
+    EXPECT_FALSE(w.runs(second, "main"));
+    w.exit(first, "main", 0);
+    EXPECT_TRUE(w.runs(second, "main"));
+}
+
+TEST_F(OneWriter, AReplacementThatArrivesBeforeTheStopOfALostAllocationWaitsForItsPort) {
+    const auto job = service();
+    const auto with_port = [](model::Allocation& alloc) {
+        alloc.allocated_resources.ensure().shared.ensure().ports.push_back({.value = 5432});
+    };
+    w.push_changed(alloc_id(1), job, with_port);
+    protocol::ServerToNode frame;
+    frame.allocs.ensure().jobs.push_back(job);
+    for (const std::uint64_t number : {2U, 1U}) {
+        protocol::PushedAlloc& pushed = frame.allocs->changed.emplace_back();
+        pushed.job = 1;
+        pushed.alloc = *w.node->alloc(alloc_id(1));
+        pushed.alloc.id = alloc_id(number);
+    }
+    frame.allocs->changed.back().alloc.desired_status = model::AllocDesiredStatus::Stop;
+    w.feed(FromServer{frame});
+    w.advance(seconds(3));
+    EXPECT_THAT(last_message(w, alloc_id(2)), HasSubstr("port 5432"));
+    w.exit(alloc_id(1), "main", 0);
+    EXPECT_TRUE(w.runs(alloc_id(2), "main"));
+}
+
+TEST_F(OneWriter, TwoThatWaitForOneVolumeRunOneAfterTheOther) {
+    const std::string mode = "single-node-single-writer";
+    const Uuid first = w.push(writer_of_volume("a", mode));
+    w.push(writer_of_volume("b", mode));
+    w.push(writer_of_volume("c", mode));
+    ASSERT_EQ(w.started.size(), 1U);
+    w.exit(first, "main", 0);
+    ASSERT_EQ(w.started.size(), 2U);
+    w.exit(w.running.begin()->alloc, "main", 0);
+    EXPECT_EQ(w.started.size(), 3U);
+}
+
+TEST_F(OneWriter, WritersOfASharedDirectoryDoNotWait) {
+    const Uuid first = w.push(writer_of_volume("a", ""));
+    EXPECT_TRUE(w.runs(w.push(writer_of_volume("a", "")), "main")) << "a canary or a second copy";
+    w.push_stop(first);
+    EXPECT_TRUE(w.runs(w.push(writer_of_volume("b", "")), "main")) << "another job";
+}
+
+TEST_F(OneWriter, APoststopTaskDoesNotRunWhileThePredecessorDoes) {
+    const auto job = with_sticky_disk();
+    model::Task cleanup = make_task("cleanup");
+    cleanup.lifecycle.ensure().hook = "poststop";
+    job->task_groups[0].tasks.push_back(cleanup);
+    const Uuid id = push_after(w, job, 2, alloc_id(1));
+    w.push_stop(id);
+    EXPECT_TRUE(w.started.empty());
+    EXPECT_EQ(w.reported[id].client_status, model::AllocClientStatus::Complete);
+}
+
+protocol::AllocAnswer disk_on_another_node() {
+    return {.gone = true, .node_id = alloc_id(100), .locates_data = true, .disk_from = alloc_id(1)};
+}
+
+TEST_F(OneWriter, AFailedFetchIsRetriedAndNeverStartsEmpty) {
+    w.fetch_error = Error{ErrorCode::Unavailable, "the transfer was cut"};
+    const Uuid id = push_after(w, with_sticky_disk(), 2, alloc_id(1));
+    w.tell(protocol::WatchKind::Alloc, disk_on_another_node());
+    w.advance(seconds(5));
+    EXPECT_THAT(last_message(w, id), HasSubstr("the transfer was cut"));
+    for (int i = 0; i < 100 && !w.watches.empty(); ++i) {
+        w.tell(protocol::WatchKind::Alloc, disk_on_another_node());
+        w.advance(seconds(5));
+    }
+    EXPECT_EQ(w.reported[id].client_status, model::AllocClientStatus::Failed);
+    EXPECT_TRUE(w.started.empty());
+}
+
+TEST_F(OneWriter, ADiskThatNoLongerExistsIsReported) {
+    w.fetch_error = Error{ErrorCode::NotFound, "Unknown allocation"};
+    const Uuid id = push_after(w, with_sticky_disk(), 2, alloc_id(1));
+    w.tell(protocol::WatchKind::Alloc, disk_on_another_node());
+    EXPECT_EQ(w.events(id, "main"), "Received, Data Replaced, Task Setup, Started");
+}
+
+TEST_F(OneWriter, AFullNodeKeepsADiskUntilTheServersReleaseIt) {
+    const Uuid id = w.push(with_sticky_disk());
+    w.reports_local_allocs = false;
+    w.exit(id, "main", 1);
+    w.feed(DiskRoom{.used = 99});
+    protocol::AllocAnswer answer{.gone = true, .locates_data = true, .disk_needed = true};
+    w.tell(protocol::WatchKind::Alloc, answer);
+    w.feed(DiskRoom{.used = 99});
+    EXPECT_NE(w.node->alloc(id), nullptr);
+    answer.disk_needed = false;
+    w.tell(protocol::WatchKind::Alloc, answer);
+    w.feed(DiskRoom{.used = 99});
+    EXPECT_EQ(w.node->alloc(id), nullptr);
+    EXPECT_TRUE(w.watches.empty());
+}
+
+}  // namespace
+}  // namespace nl::client

@@ -1,0 +1,67 @@
+// Keeps an instance on the node that has its sticky disk or host volume. Claims of dynamic host
+// volumes are stricter, and are checked with the constraints (sched/feasible).
+
+#include "model/allocation/instance_data.h"
+#include "sched/place/placer_pass.h"
+#include "state/queries/instances.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::sched {
+
+std::optional<Placer::Home> Placer::home_of(Pass& pass, const PlaceRequest& request) {
+    const auto any_volume = [&](const auto& predicate) {
+        return std::ranges::any_of(pass.group.volumes, [&](const auto& entry) {
+            return predicate(pass.job, pass.group, entry.second);
+        });
+    };
+    const bool has_disk = model::has_sticky_disk(pass.group);
+    const bool has_own_volume = any_volume(model::stores_instance_data);
+    // After a failure another node is the better choice, unless data would be left behind.
+    const bool stays = request.is_reschedule
+                           ? has_own_volume || (has_disk && !model::migrates_disk(pass.group))
+                           : has_disk || any_volume(model::stores_service_data);
+    if (!stays) {
+        return std::nullopt;
+    }
+    const Uuid previous = request.previous == nullptr ? Uuid{} : request.previous->id;
+    const auto last =
+        state::last_started(snapshot_, {pass.job, pass.group, request.name_index}, previous);
+    // A canary runs next to the allocation that has the data, and cannot have it anyway.
+    if (!last || (!last->terminal() && last->id() != previous && !released_.contains(last->id()))) {
+        return std::nullopt;
+    }
+    Home home{.position = position_of(last->node_id()), .node_name = last->node_name()};
+    // What the stopping allocation holds, a static port for example, is about to be free.
+    const bool frees_room = has_own_volume && home.position && pass.feasible[*home.position] != 0 &&
+                            last->server_terminal() && last->holds_resources();
+    home.is_required = frees_room || pass.feasibility.is_pinned_by_disk(*last);
+    return home;
+}
+
+bool Placer::must_wait_for(Pass& pass, const Home& home) {
+    if (!home.is_required) {
+        return false;
+    }
+    // A constraint such as distinct_hosts would keep it waiting for good.
+    const auto refusal = home.position ? pass.refused.find(*home.position) : pass.refused.end();
+    if (refusal != pass.refused.end() && !refusal->second.exhausted) {
+        return false;
+    }
+    const std::string why = fmt::format(
+        "its data is on node \"{}\"{}",
+        home.node_name,
+        home.position ? "" : ", which is ineligible or not connected"
+    );
+    for (std::uint32_t position = 0; position < candidates_.size(); ++position) {
+        if (position != home.position && pass.feasible[position] != 0 &&
+            pass.refused.try_emplace(position, Refusal{why, false}).second) {
+            pass.try_again.push_back(position);
+        }
+    }
+    return true;
+}
+
+}  // namespace nl::sched

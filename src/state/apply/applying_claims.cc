@@ -1,0 +1,94 @@
+// Claims of dynamic host volumes. A claim binds a group to the volume that it has used, so that it
+// is not placed on another volume of the same name.
+#include "model/allocation/instance_data.h"
+#include "state/apply/applied_level.h"
+#include "state/apply/applying.h"
+
+#include <utility>
+#include <vector>
+
+namespace nl::state {
+namespace {
+
+/// From this feature level on, services claim the volumes they write without `sticky = true`.
+constexpr std::uint64_t kLevelOfDefaultClaims = 7;
+
+/// The claim follows the first instance at any count, so that it is right after scaling down to 1.
+bool claims_by_default(const AllocView& alloc, const model::VolumeRequest& request) {
+    return !request.sticky && model::stores_service_data(alloc.job(), alloc.group(), request) &&
+           (request.per_alloc ||
+            (alloc.name_index() == 0 && (!alloc.canary() || alloc.group().count <= 1)));
+}
+
+/// Removes the group's claims to other volumes of the same name. One whose volume has been deleted
+/// stays for one placement: it is the evidence that the group starts on different data.
+void remove_superseded_claims(
+    Applying& a, const model::TaskGroupHostVolumeClaim& claim, bool is_only_one, bool is_new
+) {
+    Tables& tables = a.tables();
+    std::vector<Slot> superseded;
+    const auto all = tables.host_volume_claims.all<HostVolumeClaimById>();
+    for (auto it = all.begin(); it != all.end(); ++it) {
+        const model::TaskGroupHostVolumeClaim& other = *it;
+        if (other.job_id != claim.job_id || other.namespace_ != claim.namespace_ ||
+            other.task_group_name != claim.task_group_name ||
+            other.volume_name != claim.volume_name || other.id == claim.id) {
+            continue;
+        }
+        const TextKey volume{other.namespace_, other.volume_id, {}};
+        if (tables.host_volumes.find<HostVolumeById>(volume) != nullptr ? is_only_one : !is_new) {
+            superseded.push_back(it.slot());
+        }
+    }
+    for (const Slot slot : superseded) {
+        a.note(TableId::HostVolumeClaims, Change::Kind::Delete).key =
+            tables.host_volume_claims.at(slot)->id;
+        tables.host_volume_claims.erase(a.heap(), slot);
+    }
+}
+
+}  // namespace
+
+void Applying::claim_volumes(const AllocView& alloc) {
+    for (const auto& [name, request] : alloc.group().volumes) {
+        const bool has_defaults = feature_level(tables_) >= kLevelOfDefaultClaims;
+        const bool by_default = has_defaults && claims_by_default(alloc, request);
+        const model::Node* node = request.type == "host" && (request.sticky || by_default)
+                                      ? tables_.nodes.find<NodeById>({alloc.node_id()})
+                                      : nullptr;
+        const std::string source =
+            by_default ? model::volume_source(request, alloc.name_index()) : request.source;
+        if (node == nullptr || !node->host_volumes.contains(source)) {
+            continue;
+        }
+        const std::string& named = node->host_volumes.find(source)->second.id;
+        const auto volume_id = Uuid::parse(named);
+        if (!volume_id) {
+            continue;
+        }
+        model::TaskGroupHostVolumeClaim claim;
+        // There is one claim for each volume and group: the next allocation there takes it over.
+        const Uuid of_job =
+            Uuid::derived(*volume_id, pair_hash(alloc.namespace_(), alloc.job_id()));
+        claim.id = Uuid::derived(of_job, pair_hash("group", alloc.task_group())).str();
+        claim.namespace_ = alloc.namespace_();
+        claim.job_id = alloc.job_id();
+        claim.task_group_name = alloc.task_group();
+        claim.alloc_id = alloc.id().str();
+        claim.volume_id = named;
+        claim.volume_name = source;
+        const Slot slot =
+            tables_.host_volume_claims.slot_of<HostVolumeClaimById>({claim.id, {}, {}});
+        if (has_defaults) {
+            remove_superseded_claims(*this, claim, by_default, slot == kNoSlot);
+        }
+        stamp(claim, slot == kNoSlot ? nullptr : tables_.host_volume_claims.at(slot));
+        Change& change = note(
+            TableId::HostVolumeClaims, slot == kNoSlot ? Change::Kind::Create : Change::Kind::Update
+        );
+        change.key = claim.id;
+        tables_.host_volume_claims.put(heap_, slot, std::move(claim));
+    }
+}
+
+}  // namespace nl::state
