@@ -16,6 +16,7 @@
 #include <openssl/rand.h>
 #include <openssl/ssl.h>
 
+#include <algorithm>
 #include <chrono>
 #include <deque>
 #include <optional>
@@ -300,11 +301,30 @@ struct HttpClient::Core {
             out += fmt::format("{}: {}\r\n", name, value);
         }
         if (!request.body.empty() || (request.method != "GET" && request.method != "HEAD")) {
-            out += fmt::format("Content-Length: {}\r\n", request.body.size());
+            out += fmt::format(
+                "Content-Length: {}\r\n",
+                request.body_source ? request.body_source_size : request.body.size()
+            );
         }
         out += "\r\n";
         out += request.body;
         return out;
+    }
+
+    Result<void> write_body_source(const ClientRequest& request, const Deadline& deadline) {
+        for (std::uint64_t left = request.body_source_size; left > 0;) {
+            const auto chunk = request.body_source(std::min<std::uint64_t>(left, kReadBytes));
+            if (!chunk || chunk->empty()) {
+                drop();
+                return std::unexpected(
+                    chunk ? Error{ErrorCode::InvalidArgument, "the request body ended early"}
+                          : chunk.error()
+                );
+            }
+            NL_TRY_VOID(write(*chunk, deadline));
+            left -= chunk->size();
+        }
+        return {};
     }
 
     struct Answer {
@@ -345,6 +365,7 @@ Result<HttpClient::Core::Answer> HttpClient::Core::exchange_once(
     const Deadline& deadline
 ) {
     NL_TRY_VOID(write(request_text(request), deadline));
+    NL_TRY_VOID(write_body_source(request, deadline));
     auto parser = std::make_unique<Parser>();
     const auto fresh_parser = [&] {
         parser = std::make_unique<Parser>();

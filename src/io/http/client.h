@@ -42,6 +42,10 @@ struct ClientRequest {
     Duration timeout = seconds(60);
     /// `stream`: without any byte; 0 is for ever.
     Duration idle_timeout;
+    /// If set, this replaces `body`: it returns the next bytes, at most as many as requested, until
+    /// `body_source_size` are sent.
+    std::function<Result<Bytes>(std::size_t max)> body_source{};
+    std::uint64_t body_source_size{0};
 };
 
 class HttpClient {

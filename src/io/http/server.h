@@ -28,6 +28,18 @@ using Handler = std::function<void(request::Request, std::shared_ptr<Responder>)
 /// Takes the next bytes of a body. After an error the request is refused with it.
 using BodySink = std::function<Result<void>(BytesView)>;
 
+/// Receives one request whose body can have any size, as a series of requests with the same head.
+/// The connection reads no further while a part is being processed.
+class BodyParts {
+public:
+    virtual ~BodyParts() = default;
+    /// Takes a part that is not the last one. `done` is called once, on any thread. A status other
+    /// than 200 ends the request with that response.
+    virtual void take(request::Request part, std::function<void(request::Response)> done) = 0;
+    /// Can change the last part, which then goes to the server's handler.
+    virtual void finish(request::Request& last) = 0;
+};
+
 struct Limits {
     std::size_t header_bytes_max = 64 << 10;
     std::size_t body_bytes_max = 32 << 20;
@@ -36,6 +48,11 @@ struct Limits {
     /// Where the body of some requests goes as it arrives, whatever its size; the handler then gets
     /// them without one. The path is as it was sent. An empty sink leaves the request as it is.
     std::function<BodySink(std::string_view method, std::string_view path)> body_sink_for;
+    /// Returns the receiver for a body that is passed on in parts of at least `body_part_bytes`, or
+    /// null for an ordinary request. The path is as it was sent.
+    std::function<std::unique_ptr<BodyParts>(std::string_view method, std::string_view path)>
+        body_parts_for;
+    std::size_t body_part_bytes = 1 << 20;
     /// Output waiting for one slow reader before `write` refuses.
     std::size_t stream_buffer_bytes_max = 1 << 20;
     std::size_t websocket_message_bytes_max = 1 << 20;

@@ -246,6 +246,10 @@ void Connection::parse() {
             dispatch();
             return;
         }
+        if (parser_ && body_parts_ && parser_->get().body().size() >= limits().body_part_bytes) {
+            hand_over_part();
+            return;
+        }
         if (in_.empty()) {
             read_more();
             return;
@@ -341,6 +345,14 @@ void Connection::on_header() {
         );
         body_bytes_max_ = body_sink_ ? SIZE_MAX : body_bytes_max_;
     }
+    if (limits().body_parts_for) {
+        const std::string_view target(message.target().data(), message.target().size());
+        const auto method = message.method_string();
+        body_parts_ = limits().body_parts_for(
+            {method.data(), method.size()}, target.substr(0, target.find('?'))
+        );
+        body_bytes_max_ = body_parts_ ? SIZE_MAX : body_bytes_max_;
+    }
     parser_->body_limit(body_bytes_max_);
     const auto expect = message[beast_http::field::expect];
     const bool asks_first =
@@ -365,26 +377,25 @@ void Connection::on_header() {
     }
 }
 
-void Connection::dispatch() {
-    auto message = parser_->release();
-    parser_.reset();
+std::optional<request::Request> Connection::take_request() {
+    auto& message = parser_->get();
     request::Request request;
     request.method.assign(message.method_string().data(), message.method_string().size());
     auto target = parse_target({message.target().data(), message.target().size()});
     if (!target) {
         reject(400, target.error().message);
-        return;
+        return {};
     }
     const bool reads = message.method() == beast_http::verb::get || head_only_;
     const std::string_view sent{message.target().data(), message.target().size()};
     if (!reads && has_empty_name(sent)) {
         const std::string_view path = sent.substr(0, sent.find('?'));
         reject(400, fmt::format("the path has an empty name: {}", path));
-        return;
+        return {};
     }
     if (!http10_ && message.count(beast_http::field::host) == 0) {
         reject(400, "missing required Host header");
-        return;
+        return {};
     }
     request.path = std::move(target->path);
     request.raw_path = std::move(target->raw_path);
@@ -395,9 +406,43 @@ void Connection::dispatch() {
              std::string(field.value())}
         );
     }
-    request.body = std::move(message.body());
+    request.body = std::exchange(message.body(), {});
     request.peer = peer_;
     request.tls_common_name = common_name_;
+    return request;
+}
+
+void Connection::hand_over_part() {
+    auto part = take_request();
+    if (!part) {
+        return;
+    }
+    no_deadline();
+    body_parts_->take(std::move(*part), [self = shared_from_this()](request::Response response) {
+        if (self->dead_) {
+            return;
+        }
+        asio::post(self->strand_, [self, response = std::move(response)] {
+            if (response.status != 200) {
+                self->reject(response.status, Bytes(response.content()), UINT64_MAX);
+            } else if (!self->dead_) {
+                self->deadline_in(self->limits().body_timeout);
+                self->parse();
+            }
+        });
+    });
+}
+
+void Connection::dispatch() {
+    auto taken = take_request();
+    if (!taken) {
+        return;
+    }
+    parser_.reset();
+    request::Request& request = *taken;
+    if (const auto parts = std::exchange(body_parts_, nullptr)) {
+        parts->finish(request);
+    }
 
     state_ = State::Busy;
     in_exchange_ = true;

@@ -70,6 +70,9 @@ private:
     void on_read(ErrorCodeAsio ec, std::size_t count);
     void parse();
     void on_header();
+    /// Moves what was parsed so far into a request. Rejects an invalid one and returns nothing.
+    std::optional<request::Request> take_request();
+    void hand_over_part();
     void dispatch();
     void next_request();
     /// `body_left` bytes that the client will still send are thrown away before the end.
@@ -148,6 +151,7 @@ private:
     std::unique_ptr<Parser> parser_;
     bool header_seen_ = false;
     BodySink body_sink_;
+    std::unique_ptr<BodyParts> body_parts_;
     /// Body bytes since the deadline was last moved.
     std::size_t progress_ = 0;
 
