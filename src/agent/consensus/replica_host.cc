@@ -167,6 +167,9 @@ void ReplicaHost::applied(Index index) {
         loop_.must_post([] {});
     }
 }
+void ReplicaHost::discard_log(Index through) {
+    enqueue(server::DiscardLog{through});
+}
 void ReplicaHost::snapshot_saved(Result<env::SnapshotMeta> meta) {
     enqueue(server::SnapshotSaved{std::move(meta)});
 }
@@ -201,7 +204,8 @@ void ReplicaHost::drain() {
     const std::uint64_t applied = applied_.load(std::memory_order_acquire);
     if (applied != applied_told_.load(std::memory_order_relaxed)) {
         applied_told_.store(applied, std::memory_order_relaxed);
-        pending_.emplace_back(server::Applied{Index(applied)});
+        // First, because a pending SnapshotSaved can compact the log up to this entry.
+        pending_.emplace(pending_.begin(), server::Applied{Index(applied)});
     }
     if (pending_.empty() && now < replica_->next_deadline()) {
         arm();

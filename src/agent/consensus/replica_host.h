@@ -85,6 +85,8 @@ public:
     void change_membership(Ticket ticket, raft::Change change, bool patient = false);
     void transfer(Ticket ticket, ServerId to);
     void applied(Index index);
+    /// See server::DiscardLog.
+    void discard_log(Index through);
     void snapshot_saved(Result<env::SnapshotMeta> meta);
     void snapshot_installed(Index index, Result<void> result);
     /// Entries as the log holds them; answered on the replica's thread.

@@ -437,6 +437,10 @@ void Replica::handle(Applied& event, Effects&) {
     core_.applied(event.index);
 }
 
+void Replica::handle(DiscardLog& event, Effects&) {
+    rotten_through_ = std::max(rotten_through_.value_or(Index{0}), event.through);
+}
+
 void Replica::handle(SnapshotSaved& event, Effects&) {
     snapshot_running_ = false;
     log_bytes_since_snapshot_ = 0;

@@ -134,6 +134,11 @@ struct DiskSpace {
 struct Applied {
     Index index;
 };
+/// Takes a snapshot and removes the applied entries up to `through` from the log, so that servers
+/// which lack them receive the snapshot instead.
+struct DiscardLog {
+    Index through;
+};
 /// The answer to Effects::take_snapshot: it is durable in the snapshot store (meta as committed
 /// there), or could not be made.
 struct SnapshotSaved {
@@ -157,6 +162,7 @@ using Event = std::variant<
     TransferLeadership,
     DiskSpace,
     Applied,
+    DiscardLog,
     SnapshotSaved,
     SnapshotInstalled,
     SnapshotAnswer>;
@@ -345,6 +351,7 @@ private:
     void handle(TransferLeadership& event, Effects& out);
     void handle(DiskSpace& event, Effects& out);
     void handle(Applied& event, Effects& out);
+    void handle(DiscardLog& event, Effects& out);
     void handle(SnapshotSaved& event, Effects& out);
     void handle(SnapshotInstalled& event, Effects& out);
     void handle(SnapshotAnswer& event, Effects& out);
@@ -413,7 +420,8 @@ private:
     Index compacted_;
     Instant scrub_due_;
     Index scrub_next_;
-    /// Some entry at or before this is damaged on disk; a snapshot must take its place.
+    /// Some entry at or before this is damaged on disk or discarded (DiscardLog); a snapshot must
+    /// take its place.
     std::optional<Index> rotten_through_;
     std::uint64_t scrubbed_{0};
     std::uint64_t log_writes_{0};
