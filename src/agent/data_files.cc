@@ -1,7 +1,8 @@
 #include "agent/data_files.h"
 
-#include "agent/consensus/applier_host.h"
 #include "agent/consensus/saved_lists.h"
+#include "agent/consensus/skip_requests.h"
+#include "agent/consensus/state_machine.h"
 #include "client/local_state.h"
 #include "drivers/files/blob_store.h"
 #include "io/files.h"
@@ -88,96 +89,107 @@ Value describe_entry(const raft::Entry& entry) {
         {"Size", static_cast<std::int64_t>(entry.data.size())}
     };
     if (entry.kind == raft::EntryKind::Command) {
-        if (ApplierHost::restored_state(entry.data)) {
-            out.emplace("CommandType", "snapshot restore");
-        } else if (const auto command = decode<state::Command>(entry.data)) {
-            out.emplace("CommandType", std::string(state::to_string(command->type)));
+        out.emplace("CommandType", command_name(entry.data));
+        if (const auto command = decode<state::Command>(entry.data);
+            command && !state_of_single_entry_restore(entry.data)) {
             out.emplace("Time", to_rfc3339(command->time));
         }
     }
     return out;
 }
 
-/// As the applier carries entries out, without anybody who waits for them.
-class Replay {
-public:
-    Result<void> load(const std::string& directory) {
-        if (!io::exists(directory + "/snapshots")) {
-            return {};
-        }
-        NL_TRY(auto snapshots, io::FileSnapshotStore::open(directory + "/snapshots"));
-        NL_TRY(const auto newest, snapshots->latest());
-        if (!newest) {
-            return {};
-        }
-        NL_TRY(auto reader, snapshots->open(newest->index));
-        NL_TRY(auto saved, server::load_saved([&](std::size_t max) { return reader->read(max); }));
-        store_ = std::move(saved.store);
-        requests_ = std::move(saved.requests);
-        shift_ = saved.index_shift;
-        covered_ = newest->index;
+Result<void> load_newest_snapshot(const OpenLog& log, StateMachine& machine) {
+    if (!io::exists(log.path + "/snapshots")) {
         return {};
     }
-
-    Result<void> apply(const raft::Entry& entry) {
-        const Index index = entry.index + shift_;
-        if (entry.kind != raft::EntryKind::Command ||
-            requests_.judge(entry.request, entry.born).verdict !=
-                server::RequestWindow::Verdict::Fresh) {
-            store_.skip(index);
-            return {};
-        }
-        if (const auto restored = ApplierHost::restored_state(entry.data)) {
-            NL_TRY(const Bytes saved, *restored);
-            BytesView left = saved;
-            NL_TRY(auto loaded, state::Store::load([&](std::size_t max) -> Result<Bytes> {
-                       Bytes part(left.substr(0, max));
-                       left.remove_prefix(part.size());
-                       return part;
-                   }));
-            const Index now = std::max(index, loaded.index().next());
-            shift_ = now - entry.index;
-            store_ = std::move(loaded);
-            store_.replaced(now);
-            return {};
-        }
-        NL_TRY(const auto command, decode<state::Command>(entry.data));
-        state::Effects effects = store_.apply(index, command);
-        if (!entry.request.is_nil()) {
-            server::RequestWindow::Outcome outcome{
-                .index = entry.index, .code = 0, .message = {}, .conflict_index = {}
-            };
-            if (!effects.result) {
-                outcome.refuse(effects.result.error());
-            }
-            requests_.remember(entry.request, std::move(outcome));
-        }
+    NL_TRY(auto snapshots, io::FileSnapshotStore::open(log.path + "/snapshots"));
+    NL_TRY(const auto newest, snapshots->latest());
+    if (!newest) {
         return {};
     }
+    NL_TRY(auto reader, snapshots->open(newest->index));
+    return machine.load(*reader);
+}
 
-    Index covered() const { return covered_; }
-    state::Snapshot snapshot() { return store_.snapshot(); }
+/// Returns 0 if there is no snapshot.
+Result<Index> newest_snapshot_index(const OpenLog& log) {
+    if (!io::exists(log.path + "/snapshots")) {
+        return Index();
+    }
+    NL_TRY(auto snapshots, io::FileSnapshotStore::open(log.path + "/snapshots"));
+    NL_TRY(const auto newest, snapshots->latest());
+    return newest ? newest->index : Index();
+}
 
-private:
-    state::Store store_;
-    server::RequestWindow requests_;
-    std::uint64_t shift_{0};
-    Index covered_;
-};
+Result<void> replay_entry(StateMachine& machine, raft::Entry entry, const SkipRequests& skipped) {
+    const server::Committed committed{
+        .index = entry.index,
+        .term = entry.term,
+        .kind = entry.kind,
+        .request = entry.request,
+        .born = entry.born,
+        .data = std::move(entry.data),
+        .ticket = {}
+    };
+    if (committed.kind == raft::EntryKind::Command && skipped.contains(committed.index)) {
+        machine.skip(committed);
+    } else if (const auto applied = machine.apply(committed); !applied) {
+        return fail(applied.error().code, "log entry {}: {}", entry.index, applied.error().message);
+    }
+    return {};
+}
 
 }  // namespace
 
 Result<LogSummary> summarize_log(const std::string& path) {
     NL_TRY(const OpenLog log, open_log(path));
-    LogSummary out{
-        .path = log.path, .first = log.found.first, .last = log.found.last, .snapshot = {}
+    NL_TRY(const Index snapshot, newest_snapshot_index(log));
+    return LogSummary{
+        .path = log.path, .first = log.found.first, .last = log.found.last, .snapshot = snapshot
     };
-    if (io::exists(log.path + "/snapshots")) {
-        NL_TRY(auto snapshots, io::FileSnapshotStore::open(log.path + "/snapshots"));
-        NL_TRY(const auto newest, snapshots->latest());
-        out.snapshot = newest ? newest->index : Index();
+}
+
+Result<std::optional<std::string>> request_skip(const std::string& path, Index index, bool force) {
+    NL_TRY(OpenLog log, open_log(path));
+    NL_TRY(const Index snapshot, newest_snapshot_index(log));
+    if (index <= snapshot || index < log.found.first) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "this server is past entry {}: its snapshot covers the log up to entry {}",
+            index,
+            snapshot
+        );
     }
-    return out;
+    std::optional<raft::Entry> target;
+    bool was_applied = false;
+    NL_TRY_VOID(each_entry(log, index, log.found.last, [&](raft::Entry entry) {
+        if (!target) {
+            target = std::move(entry);
+            return true;
+        }
+        const bool is_agreed = skipped_by(entry.data) == index;
+        was_applied = !is_agreed && (was_applied || proves_applied(entry, index, target->term));
+        return !is_agreed;
+    }));
+    if (target && (target->kind != raft::EntryKind::Command || skipped_by(target->data))) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "entry {} belongs to Raft itself and cannot be skipped",
+            index
+        );
+    }
+    if (was_applied && !force) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "a server has applied entry {} and later writes may depend on it; check the index, or "
+            "add -force to undo the entry on all servers",
+            index
+        );
+    }
+    NL_TRY(SkipRequests requests, read_skip_requests(log.path));
+    requests[index].force |= force;
+    NL_TRY_VOID(write_skip_requests(log.path, requests));
+    return target ? std::optional(command_name(target->data)) : std::nullopt;
 }
 
 Result<void> list_log(const std::string& path, const std::function<bool(Value)>& entry) {
@@ -189,29 +201,30 @@ Result<void> list_log(const std::string& path, const std::function<bool(Value)>&
 
 Result<Value::Map> replay_log(const std::string& path, std::int64_t last) {
     NL_TRY(OpenLog log, open_log(path));
-    Replay replay;
-    NL_TRY_VOID(replay.load(log.path));
+    StateMachine machine("");
+    NL_TRY_VOID(load_newest_snapshot(log, machine));
+    NL_TRY(const SkipRequests skipped, read_skip_requests(log.path));
     Index end = log.found.last;
     if (last > 0) {
         end = std::min(end, Index(static_cast<std::uint64_t>(last)));
     } else {
         end = end - std::min(end.value, static_cast<std::uint64_t>(-last));
     }
-    if (log.found.first > replay.covered().next()) {
+    if (log.found.first > machine.loaded_index().next()) {
         return fail(
             ErrorCode::Corruption,
             "the log begins at {}, behind what the newest snapshot covers ({})",
             log.found.first,
-            replay.covered()
+            machine.loaded_index()
         );
     }
     Result<void> applied;
-    NL_TRY_VOID(each_entry(log, replay.covered().next(), end, [&](const raft::Entry& entry) {
-        applied = replay.apply(entry);
+    NL_TRY_VOID(each_entry(log, machine.loaded_index().next(), end, [&](raft::Entry entry) {
+        applied = replay_entry(machine, std::move(entry), skipped);
         return applied.has_value();
     }));
     NL_TRY_VOID(applied);
-    return list_state(replay.snapshot());
+    return list_state(machine.store().snapshot());
 }
 
 Result<Value> list_client_state(const std::string& path) {

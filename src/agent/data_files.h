@@ -10,6 +10,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <optional>
 #include <string>
 
 namespace nl::agent {
@@ -33,6 +34,11 @@ Result<void> list_log(const std::string& path, const std::function<bool(Value)>&
 /// The newest snapshot with the log applied up to `last` (0 or less: so many before the log's end),
 /// as lists under the names of Nomad's tables. Errors: as above.
 Result<Value::Map> replay_log(const std::string& path, std::int64_t last);
+
+/// Records the request to skip a log entry (agent/consensus/blocked_entry.h). Returns the name of
+/// the entry's command, or nothing if the log does not reach it yet. Errors: as above;
+/// InvalidArgument (not a command); FailedPrecondition (applied before, and `force` is false).
+Result<std::optional<std::string>> request_skip(const std::string& path, Index index, bool force);
 
 /// The node's allocations and tasks as it would find them again. Errors: NotFound, Unavailable.
 Result<Value> list_client_state(const std::string& path);

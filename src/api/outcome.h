@@ -128,11 +128,26 @@ struct SaveSnapshot {};
 /// Such a file replaces the whole state. Errors: InvalidArgument, Corruption, TooLarge;
 /// FailedPrecondition: no server here can open its variables.
 struct RestoreSnapshot {
+    /// The file, or one part of it.
     Bytes archive;
     /// What SaveSnapshot gave beside the file; "" without it.
     std::string key;
     /// Also if the variables in it cannot be read afterwards.
     bool force = false;
+    /// The accessor ID of the caller's token, or empty. If the snapshot lacks this token, the
+    /// cluster's management tokens are added to the restored state.
+    std::string keep_token{};
+    /// For a file that arrives in parts (api/cluster/snapshot_upload.h): the ID of the upload, the
+    /// offset of this part, and whether more parts follow.
+    std::string upload{};
+    std::uint64_t offset = 0;
+    bool has_more = false;
+};
+/// A file that a stream sends to the client, as Items.
+struct DownloadSource {
+    std::uint64_t size = 0;
+    /// Returns at once, and calls its argument with the next chunk, which is empty at the end.
+    std::function<void(std::function<void(Result<Bytes>)>)> next{};
 };
 /// The batch queue's drain: finish what runs here, take nothing new, hand over leadership.
 struct DrainServer {};
@@ -289,7 +304,7 @@ struct ServerAnswered {
     ServerId leader;
     /// ReadLog.
     std::vector<LogLine> log;
-    /// ReadProfile. SaveSnapshot: the file. AskProvider: the body. ReadLoginFile.
+    /// ReadProfile. AskProvider: the body. ReadLoginFile.
     Bytes bytes;
     /// ReadBootstrapReset: the file's text, "" without one. RotateRootKey: the key's id.
     /// SaveSnapshot: what the file's Digest header says. AskNotifications, AskAutoscaler: the
@@ -305,6 +320,8 @@ struct ServerAnswered {
     BegunLogin login;
     /// AskRegions: in the order in which they were asked.
     std::vector<RegionAnswered> regions;
+    /// SaveSnapshot: the file.
+    DownloadSource download{};
 };
 
 struct Wait : std::variant<WaitChange, WaitProposal, WaitNode, WaitServer> {
@@ -348,7 +365,8 @@ struct LogHistory {
     Duration since;
     bool follow = false;
 };
-using StreamSource = std::variant<NodeSource, NodeSources, EventSource, LogSource, LogHistory>;
+using StreamSource =
+    std::variant<NodeSource, NodeSources, EventSource, LogSource, LogHistory, DownloadSource>;
 
 struct Opened {};
 /// One item of a node call, or one log line.

@@ -27,6 +27,7 @@ constexpr std::size_t kReadBytes = 65'536;
 constexpr Duration kStreamIdle = minutes(1);
 // A blocking query may wait five minutes and a sixteenth more.
 constexpr Duration kRequestTimeout = minutes(6);
+constexpr Duration kBulkTransferTimeout = hours(6);
 
 // The system's own words from that place on, as the middle of a sentence: "no such file or
 // directory".
@@ -106,7 +107,9 @@ io::http::ClientRequest to_io(const HttpRequest& request) {
         out.headers.push_back({.name = name, .value = value});
     }
     out.body = request.body;
-    out.timeout = kRequestTimeout;
+    out.body_source = request.body_source;
+    out.body_source_size = request.body_source_size;
+    out.timeout = request.is_bulk_transfer ? kBulkTransferTimeout : kRequestTimeout;
     out.idle_timeout = kStreamIdle;
     return out;
 }

@@ -1,15 +1,15 @@
 #include "agent/consensus/applier_host.h"
 
+#include "base/in_progress.h"
 #include "io/clock.h"
+#include "io/crash_record.h"
 #include "io/log.h"
 #include "io/peer/gather_sends.h"
-#include "io/storage/snapshot_archive.h"
 #include "io/turns.h"
-#include "state/commands/settings.h"
-#include "state/features.h"
-#include "telemetry/command_timer.h"
 #include "telemetry/registry.h"
-#include "telemetry/traces/command_trace.h"
+
+#include <algorithm>
+#include <iterator>
 
 namespace nl::agent {
 namespace {
@@ -18,66 +18,20 @@ namespace {
 constexpr std::size_t kSnapshotsKept = 2;
 /// Entries that are applied on the thread which brought the news that they are committed.
 constexpr std::size_t kAppliedAtOnceMax = 8;
-/// Marks the one command that is none of the state's own; no encoded Command begins with it.
-constexpr std::string_view kRestoreMagic = "NLRESTORE1";
-/// A restored state is never larger, unpacked.
-constexpr std::size_t kRestoreBytesMax = std::size_t{2} << 30;
-
-/// Errors: FailedPrecondition, if the cluster uses more than this version understands.
-Result<void> check_level(std::uint64_t level) {
-    if (level <= state::kFeatureLevel) {
-        return {};
-    }
-    return fail(
-        ErrorCode::FailedPrecondition,
-        "this server understands feature level {} and its cluster uses {}: install the version of "
-        "the other servers",
-        state::kFeatureLevel,
-        level
-    );
-}
-
-/// Of a request at `index` that is not applied, because it was before or may have been.
-Outcome repeated_outcome(
-    const server::RequestWindow::Judged& judged, Index index, std::uint64_t index_shift
-) {
-    if (judged.verdict != server::RequestWindow::Verdict::Again) {
-        return {
-            .index = index,
-            .result = fail(
-                ErrorCode::Timeout,
-                "the request came so late that it may have been applied and forgotten"
-            ),
-            .conflict_index = {},
-            .snapshot = {}
-        };
-    }
-    return {
-        .index = judged.outcome->index + index_shift,
-        .result = judged.outcome->result(),
-        .conflict_index = judged.outcome->conflict_index,
-        .snapshot = {}
-    };
-}
-
-server::RequestWindow::Outcome remembered_outcome(Index index, const state::Effects& effects) {
-    server::RequestWindow::Outcome outcome{
-        .index = index, .code = 0, .message = {}, .conflict_index = effects.conflict_index
-    };
-    if (!effects.result) {
-        outcome.refuse(effects.result.error());
-    }
-    return outcome;
-}
 
 }  // namespace
 
-ApplierHost::ApplierHost(ReplicaHost& replica, std::function<void(const Error&)> on_stuck)
+ApplierHost::ApplierHost(
+    ReplicaHost& replica, std::string data_dir, std::function<void(const Error&)> on_stuck
+)
     : replica_(replica),
+      data_dir_(std::move(data_dir)),
+      raft_directory_(data_dir_.empty() ? "" : data_dir_ + "/server/raft"),
       on_stuck_(std::move(on_stuck)),
       loop_({.name = "applier"}),
-      saver_({.name = "snapshot-save"}) {
-    published_ = store_.snapshot();
+      saver_({.name = "snapshot-save"}),
+      machine_(raft_directory_) {
+    published_ = machine_.store().snapshot();
 }
 
 ApplierHost::~ApplierHost() {
@@ -85,6 +39,7 @@ ApplierHost::~ApplierHost() {
 }
 
 Result<void> ApplierHost::load() {
+    NL_TRY(skip_requests_, read_skip_requests(raft_directory_));
     if (!replica_.latest_snapshot()) {
         return {};
     }
@@ -95,13 +50,7 @@ Result<void> ApplierHost::load() {
 
 Result<void> ApplierHost::load_from(const env::SnapshotMeta& meta) {
     NL_TRY(auto reader, replica_.snapshots().open(meta.index));
-    NL_TRY(auto loaded, server::load_saved([&](std::size_t max) { return reader->read(max); }));
-    NL_TRY_VOID(check_level(state::feature_level(loaded.store.snapshot())));
-    store_ = std::move(loaded.store);
-    requests_ = std::move(loaded.requests);
-    index_shift_ = loaded.index_shift;
-    position_ = server::AppliedPosition(meta);
-    return {};
+    return machine_.load(*reader);
 }
 
 void ApplierHost::start(OnBatch on_batch) {
@@ -128,9 +77,10 @@ void ApplierHost::stop() {
 }
 
 // A few entries are applied sooner than another thread is awake. More of them would hold up the
-// next write of the log.
+// next write of the log, and a restore would hold up the heartbeats.
 void ApplierHost::committed(std::vector<server::Committed> entries) {
-    const bool few = entries.size() <= kAppliedAtOnceMax;
+    const bool few = entries.size() <= kAppliedAtOnceMax &&
+                     std::ranges::none_of(entries, replaces_state, &server::Committed::data);
     auto task = [this, e = std::move(entries)]() mutable { apply(std::move(e)); };
     if (few) {
         loop_.run_or_post(std::move(task));
@@ -139,113 +89,60 @@ void ApplierHost::committed(std::vector<server::Committed> entries) {
     }
 }
 
-// A command that is passed over, or carried out without the fields that are unknown here, would
-// make this state another one than that of the other servers.
-Result<void> ApplierHost::check_understood(const state::Command& command, Index index) const {
-    if (!state::Store::understands(command.type)) {
-        return fail(
-            ErrorCode::FailedPrecondition,
-            "entry {} of the log holds command {}, which this version does not know: install the "
-            "version of the other servers",
-            index,
-            static_cast<std::uint32_t>(command.type)
-        );
-    }
-    if (command.type == state::CommandType::ClusterMetaSet) {
-        const auto meta = decode<state::commands::ClusterMetaSet>(command.body.bytes);
-        return meta ? check_level(meta->feature_level) : Result<void>();
-    }
-    return {};
-}
-
 void ApplierHost::apply(std::vector<server::Committed> entries) {
     if (entries.empty() || is_stuck_) {
         return;
     }
-    store_.tell_evals(tells_evals_);
+    if (blocked_) {
+        std::ranges::move(entries, std::back_inserter(held_));
+        return;
+    }
+    machine_.store().tell_evals(tells_evals_);
     auto batch = std::make_shared<Batch>();
     auto all = std::make_shared<std::vector<state::Effects>>();
     std::vector<std::pair<Ticket, Outcome>> outcomes;
     std::vector<state::WatchId> woken;
-    for (const server::Committed& entry : entries) {
-        position_.advance(entry);
-        // What clients see as the index; the same as the log's but after a restore.
-        const Index index = entry.index + index_shift_;
-        if (entry.kind != raft::EntryKind::Command) {
-            store_.skip(index);
-            continue;
+    auto entry = entries.begin();
+    for (; entry != entries.end(); ++entry) {
+        auto applied = apply_entry(*entry);
+        if (!applied) {
+            break;
         }
-        const auto judged = requests_.judge(entry.request, entry.born);
-        if (judged.verdict != server::RequestWindow::Verdict::Fresh) {
-            // Proposed again after its answer was lost: it takes effect once.
-            store_.skip(index);
-            if (entry.ticket) {
-                outcomes.emplace_back(*entry.ticket, repeated_outcome(judged, index, index_shift_));
-            }
-            continue;
-        }
-        if (entry.data.starts_with(kRestoreMagic)) {
-            const Result<void> restored = restore(entry.index, entry.data);
-            if (restored) {
-                batch->reset = true;
-                all->clear();
-            } else {
-                store_.skip(index);
-            }
-            if (entry.ticket) {
-                outcomes.emplace_back(
-                    *entry.ticket,
-                    Outcome{
-                        .index = store_.index(),
-                        .result = restored,
-                        .conflict_index = {},
-                        .snapshot = {}
-                    }
-                );
-            }
-            continue;
-        }
-        const auto command = decode<state::Command>(entry.data);
-        // A committed entry passed its checksum on the way to the log and back: if it does not
-        // decode, this binary is wrong about the format, and going on would make the servers
-        // differ.
-        NL_ASSERT(command.has_value());
-        if (const auto understood = check_understood(*command, entry.index); !understood) {
-            is_stuck_ = true;
-            on_stuck_(understood.error());
-            return;
-        }
-        const Instant begun = io::now();
-        state::Effects effects = store_.apply(index, *command);
-        const Duration took = io::now() - begun;
-        telemetry::add_applied(command->type, took);
-        telemetry::trace_applied(entry.data, effects, took);
-        watches_.notify(effects, woken);
-        if (!entry.request.is_nil()) {
-            requests_.remember(entry.request, remembered_outcome(entry.index, effects));
-        }
-        if (entry.ticket) {
+        if (entry->ticket && entry->kind == raft::EntryKind::Command) {
             outcomes.emplace_back(
-                *entry.ticket,
+                *entry->ticket,
                 Outcome{
-                    .index = index,
-                    .result = effects.result,
-                    .conflict_index = effects.conflict_index,
+                    .index = applied->index,
+                    .result = std::move(applied->result),
+                    .conflict_index = applied->conflict_index,
                     .snapshot = {}
                 }
             );
         }
-        all->push_back(std::move(effects));
+        if (applied->effects) {
+            watches_.notify(*applied->effects, woken);
+            all->push_back(std::move(*applied->effects));
+        } else if (applied->has_replaced_state) {
+            batch->reset = true;
+            all->clear();
+        } else if (applied->confirms_skip) {
+            // Servers that lack the skipped entry then get a snapshot and never see it.
+            replica_.discard_log(entry->index);
+        }
+    }
+    std::move(entry, entries.end(), std::back_inserter(held_));
+    if (is_stuck_ || entry == entries.begin()) {
+        return;
     }
     publish();
     settle_waiting();
     if (batch->reset) {
-        watches_.reset(store_.index(), woken);
+        watches_.reset(machine_.store().index(), woken);
     }
-    batch->applied = position_.meta().index;
+    batch->applied = machine_.position().index;
     batch->effects = std::move(all);
     batch->snapshot = snapshot();
-    replica_.applied(entries.back().index);
+    replica_.applied(batch->applied);
     // The duties hear of a batch before those who proposed into it (server/leader.h relies on it).
     on_batch_(batch);
     const io::peer::GatherSends gather;
@@ -254,10 +151,123 @@ void ApplierHost::apply(std::vector<server::Committed> entries) {
         settle(ticket, std::move(outcome));
     }
     wake(woken);
+    maybe_take_snapshot();
+}
+
+std::optional<StateMachine::Applied> ApplierHost::apply_entry(const server::Committed& entry) {
+    if (entry.kind == raft::EntryKind::Command) {
+        if (entry.index == agreed_skip_) {
+            return machine_.skip(entry);
+        }
+        if (skip_requests_.contains(entry.index)) {
+            block_at(entry, "is marked to be skipped");
+            return {};
+        }
+        if (io::log_entry_keeps_crashing(entry.index.value)) {
+            block_at(entry, "has crashed this server repeatedly");
+            return {};
+        }
+    }
+    const InProgress marker(entry.index.value);
+    auto applied = machine_.apply(entry);
+    if (applied) {
+        return std::move(*applied);
+    }
+    const Error& error = applied.error();
+    if (error.code == ErrorCode::FailedPrecondition) {
+        stop_applying(error);
+    } else if (error.code == ErrorCode::Conflict) {
+        stop_applying(rewind_after_skip(entry, error));
+    } else {
+        block_at(entry, fmt::format("cannot be applied ({})", error.message));
+    }
+    return {};
+}
+
+void ApplierHost::stop_applying(const Error& why) {
+    is_stuck_ = true;
+    on_stuck_(why);
+}
+
+void ApplierHost::block_at(const server::Committed& entry, std::string problem) {
+    problem = fmt::format("log entry {} ({}) {}", entry.index, command_name(entry.data), problem);
+    io::log_warn("server", "{}: waiting for the cluster to agree to skip it", problem);
+    const auto propose = [this](const state::Command& command, const auto& done) {
+        const Ticket ticket = expect([done](const Result<Outcome>& outcome) {
+            done(outcome ? Result<void>() : std::unexpected(outcome.error()));
+        });
+        replica_.propose(
+            {.ticket = ticket, .command = encode(command), .request = {}, .born = {}, .patient = true}
+        );
+    };
+    const auto request = skip_requests_.find(entry.index);
+    blocked_ = BlockedEntry::start(
+        {.replica = replica_,
+         .loop = loop_,
+         .propose = propose,
+         .on_decision = [this, problem](BlockedEntry::Decision made) { unblock(made, problem); }},
+        entry.index,
+        entry.term,
+        request == skip_requests_.end() ? std::nullopt : std::optional(request->second)
+    );
+}
+
+void ApplierHost::unblock(BlockedEntry::Decision decision, const std::string& problem) {
+    blocked_.reset();
+    const Index index = held_.front().index;
+    if (decision == BlockedEntry::Decision::Skip) {
+        io::log_warn("server", "the cluster has agreed to skip log entry {}", index);
+        agreed_skip_ = index;
+        // The entry is replayed if the server restarts before its next snapshot.
+        skip_requests_[index] = {.force = true};
+    } else if (skip_requests_.erase(index) > 0) {
+        io::log_warn("server", "log entry {} is not skipped: another server has applied it", index);
+    } else {
+        const bool needs_force = decision == BlockedEntry::Decision::AppliedElsewhere;
+        stop_applying(
+            {ErrorCode::Corruption,
+             fmt::format(
+                 "{}. {}To recover the cluster without this entry, stop all servers, run `nomad-lite "
+                 "operator raft skip-entry {}-index {} {}` on each of them, and start them again",
+                 problem,
+                 needs_force ? "A server has applied it before, so first try the version that did. "
+                             : "",
+                 needs_force ? "-force " : "",
+                 index,
+                 data_dir_.empty() ? "DATA_DIR" : data_dir_
+             )}
+        );
+        return;
+    }
+    if (const auto written = write_skip_requests(raft_directory_, skip_requests_); !written) {
+        io::log_warn("server", "{}", written.error().message);
+    }
+    apply(std::exchange(held_, {}));
+}
+
+// This state differs from the cluster's. Replaying the log repairs it, unless the snapshot from
+// which the replay starts already includes the skipped entry.
+Error ApplierHost::rewind_after_skip(const server::Committed& skip_entry, const Error& conflict) {
+    const Index skipped = skipped_by(skip_entry.data).value_or(Index{0});
+    if (skipped <= machine_.loaded_index()) {
+        return {
+            conflict.code,
+            fmt::format(
+                "{}: delete {}/server and start the server again, so that it joins as a new one",
+                conflict.message,
+                data_dir_
+            )
+        };
+    }
+    skip_requests_[skipped] = {.force = true};
+    if (const auto written = write_skip_requests(raft_directory_, skip_requests_); !written) {
+        return written.error();
+    }
+    return {conflict.code, conflict.message + ": start it again to replay the log without the entry"};
 }
 
 void ApplierHost::settle_waiting() {
-    while (!waiting_for_.empty() && waiting_for_.begin()->first <= position_.meta().index) {
+    while (!waiting_for_.empty() && waiting_for_.begin()->first <= machine_.position().index) {
         const auto done = std::move(waiting_for_.begin()->second);
         waiting_for_.erase(waiting_for_.begin());
         done();
@@ -277,48 +287,20 @@ void ApplierHost::when_applied(Index index, std::function<void()> done) {
 
 void ApplierHost::when_state_reaches(Index index, std::function<void()> done) {
     loop_.must_post([this, index, callback = std::move(done)]() mutable {
-        const std::uint64_t behind = std::min(index_shift_, index.value);
+        const std::uint64_t behind = std::min(machine_.index_shift(), index.value);
         waiting_for_.emplace(index - behind, std::move(callback));
         settle_waiting();
     });
 }
 
 void ApplierHost::publish() {
-    state::Snapshot fresh = store_.snapshot();
+    state::Snapshot fresh = machine_.store().snapshot();
     {
         const std::lock_guard lock(mutex_);
         published_ = std::move(fresh);
     }
-    requests_count_ = requests_.size();
-    applied_.store(position_.meta().index.value, std::memory_order_release);
-}
-
-Bytes ApplierHost::restore_command(BytesView saved) {
-    return Bytes(kRestoreMagic) + io::gzip(saved);
-}
-
-std::optional<Result<Bytes>> ApplierHost::restored_state(BytesView command) {
-    if (!command.starts_with(kRestoreMagic)) {
-        return {};
-    }
-    return io::gunzip(command.substr(kRestoreMagic.size()), kRestoreBytesMax);
-}
-
-// The same on every server: it depends on the entry and on the shift alone.
-Result<void> ApplierHost::restore(Index index, BytesView command) {
-    NL_TRY(const Bytes saved, *restored_state(command));
-    BytesView left = saved;
-    NL_TRY(auto loaded, state::Store::load([&](std::size_t max) -> Result<Bytes> {
-               Bytes part(left.substr(0, max));
-               left.remove_prefix(part.size());
-               return part;
-           }));
-    NL_TRY_VOID(check_level(state::feature_level(loaded.snapshot())));
-    const Index now = std::max(index + index_shift_, loaded.index().next());
-    index_shift_ = now - index;
-    store_ = std::move(loaded);
-    store_.replaced(now);
-    return {};
+    requests_count_ = machine_.requests_remembered();
+    applied_.store(machine_.position().index.value, std::memory_order_release);
 }
 
 void ApplierHost::wake(const std::vector<state::WatchId>& ids) {
@@ -337,20 +319,25 @@ void ApplierHost::install(env::SnapshotMeta meta) {
         }
         const Result<void> loaded = load_from(meta);
         if (!loaded && loaded.error().code == ErrorCode::FailedPrecondition) {
-            is_stuck_ = true;
-            on_stuck_(loaded.error());
+            stop_applying(loaded.error());
             return;
         }
         if (loaded) {
+            blocked_.reset();
+            for (const server::Committed& entry : std::exchange(held_, {})) {
+                if (entry.ticket) {
+                    settle(*entry.ticket, fail(ErrorCode::Timeout, "a snapshot replaced the entry"));
+                }
+            }
             publish();
             settle_waiting();
             std::vector<state::WatchId> woken;
-            watches_.reset(store_.index(), woken);
+            watches_.reset(machine_.store().index(), woken);
             wake(woken);
             auto batch = std::make_shared<Batch>();
             batch->effects = std::make_shared<std::vector<state::Effects>>();
             batch->snapshot = snapshot();
-            batch->applied = position_.meta().index;
+            batch->applied = machine_.position().index;
             batch->reset = true;
             on_batch_(batch);
         }
@@ -360,23 +347,28 @@ void ApplierHost::install(env::SnapshotMeta meta) {
 
 void ApplierHost::take_snapshot() {
     loop_.must_post([this] {
-        saver_.must_post(
-            [this,
-             taken = store_.snapshot(),
-             extra = server::SavedExtra{.requests = requests_.save(), .index_shift = index_shift_},
-             meta = position_.meta()]() mutable {
-                const Result<void> saved = save(taken, extra, meta);
-                taken = {};
-                if (saved) {
-                    replica_.snapshot_saved(meta);
-                } else {
-                    io::log_warn(
-                        "server", "a snapshot could not be saved: {}", saved.error().message
-                    );
-                    replica_.snapshot_saved(std::unexpected(saved.error()));
-                }
-            }
-        );
+        is_snapshot_due_ = true;
+        maybe_take_snapshot();
+    });
+}
+
+void ApplierHost::maybe_take_snapshot() {
+    if (!is_snapshot_due_ || is_stuck_ || blocked_ || !machine_.can_be_saved()) {
+        return;
+    }
+    is_snapshot_due_ = false;
+    saver_.must_post([this,
+                      taken = machine_.store().snapshot(),
+                      extra = machine_.extra(),
+                      meta = machine_.position()]() mutable {
+        const Result<void> saved = save(taken, extra, meta);
+        taken = {};
+        if (saved) {
+            replica_.snapshot_saved(meta);
+        } else {
+            io::log_warn("server", "a snapshot could not be saved: {}", saved.error().message);
+            replica_.snapshot_saved(std::unexpected(saved.error()));
+        }
     });
 }
 

@@ -4,7 +4,9 @@
 // Callbacks given to it run one after another, on the applier's thread or the one that brought what
 // is applied, and must not block.
 
+#include "agent/consensus/blocked_entry.h"
 #include "agent/consensus/replica_host.h"
+#include "agent/consensus/state_machine.h"
 #include "io/loop.h"
 #include "server/replica/request_window.h"
 #include "server/replica/saved_state.h"
@@ -46,9 +48,11 @@ public:
     using OnBatch = std::function<void(const std::shared_ptr<const Batch>&)>;
     using Reply = std::function<void(Result<Outcome>)>;
 
-    /// `on_stuck`: the log or a snapshot holds what this version does not understand. Nothing more
-    /// is applied: the process must stop and say so.
-    ApplierHost(ReplicaHost& replica, std::function<void(const Error&)> on_stuck);
+    /// `data_dir` is the agent's, or empty. `on_stuck`: the log or a snapshot holds something that
+    /// this server cannot apply. Nothing more is applied: the process must stop and say so.
+    ApplierHost(
+        ReplicaHost& replica, std::string data_dir, std::function<void(const Error&)> on_stuck
+    );
     ~ApplierHost();
     ApplierHost(const ApplierHost&) = delete;
     ApplierHost& operator=(const ApplierHost&) = delete;
@@ -72,10 +76,6 @@ public:
     void when_applied(Index index, std::function<void()> done);
     /// Calls `done` once the state's own index has reached this.
     void when_state_reaches(Index index, std::function<void()> done);
-    /// The command that replaces the whole state by a saved one (`operator snapshot restore`).
-    static Bytes restore_command(BytesView saved);
-    /// What such a command carries; nothing for any other command. Errors: Corruption, TooLarge.
-    static std::optional<Result<Bytes>> restored_state(BytesView command);
     state::Snapshot snapshot() const;
     /// A ticket whose proposal will be answered through `reply`, exactly once, here or by settle().
     Ticket expect(Reply reply);
@@ -93,12 +93,17 @@ public:
 
 private:
     void apply(std::vector<server::Committed> entries);
-    Result<void> check_understood(const state::Command& command, Index index) const;
+    /// Returns nothing if the applier has to wait at this entry, or has stopped.
+    std::optional<StateMachine::Applied> apply_entry(const server::Committed& entry);
+    void block_at(const server::Committed& entry, std::string problem);
+    void unblock(BlockedEntry::Decision decision, const std::string& problem);
+    Error rewind_after_skip(const server::Committed& skip_entry, const Error& conflict);
+    void stop_applying(const Error& why);
     void publish();
     void settle_waiting();
     Result<void> load_from(const env::SnapshotMeta& meta);
     void wake(const std::vector<state::WatchId>& ids);
-    Result<void> restore(Index index, BytesView command);
+    void maybe_take_snapshot();
     Result<void> save(
         const state::Snapshot& snapshot,
         const server::SavedExtra& extra,
@@ -106,6 +111,8 @@ private:
     );
 
     ReplicaHost& replica_;
+    std::string data_dir_;
+    std::string raft_directory_;
     std::function<void(const Error&)> on_stuck_;
     OnBatch on_batch_;
     io::EventLoop loop_;
@@ -113,13 +120,18 @@ private:
 
     // The loop's own.
     bool is_stuck_{false};
-    state::Store store_;
-    server::RequestWindow requests_;
-    /// server::SavedExtra::index_shift.
-    std::uint64_t index_shift_{0};
+    StateMachine machine_;
+    /// The replica has asked for a snapshot, which waits until the state machine can be saved.
+    bool is_snapshot_due_{false};
+    SkipRequests skip_requests_;
+    /// While this is set, committed entries collect in `held_`, starting with the blocked one.
+    /// raft::Options::apply_ahead_max bounds them.
+    std::shared_ptr<BlockedEntry> blocked_;
+    std::vector<server::Committed> held_;
+    /// The entry that the cluster has agreed to skip.
+    Index agreed_skip_;
     /// Those who wait for an index to be applied.
     std::multimap<Index, std::function<void()>> waiting_for_;
-    server::AppliedPosition position_;
     state::WatchRegistry watches_;
     std::unordered_map<state::WatchId, std::function<void()>> parked_;
 

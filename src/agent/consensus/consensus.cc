@@ -60,7 +60,7 @@ Result<void> Consensus::open(raft::Membership membership, bool invited) {
     NL_TRY(options.replica.recovery, recovery_membership(given.data_dir, parts_.self));
     recovering_ = options.replica.recovery.has_value();
     NL_TRY(replica_, ReplicaHost::open(std::move(options)));
-    applier_ = std::make_unique<ApplierHost>(*replica_, given.on_fatal);
+    applier_ = std::make_unique<ApplierHost>(*replica_, given.data_dir, given.on_fatal);
     proposals_ = std::make_unique<Proposals>(Proposals::Parts{
         .replica = *replica_,
         .applier = *applier_,

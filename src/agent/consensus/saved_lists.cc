@@ -149,6 +149,11 @@ Value::Map list_state(const state::Snapshot& state) {
 }
 
 // Rows are copied as they are, block by block; only those of the keyring are written anew.
+Result<void> check_saved_state_loads(const io::ByteSource& saved) {
+    NL_TRY_VOID(state::Store::load(saved));
+    return {};
+}
+
 Result<Bytes> redact_saved(BytesView saved) {
     // Reading it whole first means that nothing damaged is passed on with a good checksum.
     NL_TRY_VOID(load(saved));

@@ -6,6 +6,7 @@
 #include "base/error.h"
 #include "base/value.h"
 #include "expr/filter.h"
+#include "io/storage/spool_file.h"
 #include "state/snapshot.h"
 
 namespace nl::agent {
@@ -14,6 +15,9 @@ namespace nl::agent {
 Result<Value::Map> list_saved(BytesView saved, expr::Filter filter);
 /// The same of a state.
 Value::Map list_state(const state::Snapshot& state);
+
+/// Loads the saved state as a restore would, and discards it. Errors: Corruption, the source's.
+Result<void> check_saved_state_loads(const io::ByteSource& saved);
 
 /// The saved state without the wrapped root keys, which is all that it holds of key material.
 /// Errors: Corruption.

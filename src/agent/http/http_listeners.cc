@@ -4,6 +4,7 @@
 #include "agent/http/http_guard.h"
 #include "agent/http/http_sink.h"
 #include "agent/http/server_headers.h"
+#include "agent/http/snapshot_relay.h"
 #include "agent/http/traced_request.h"
 #include "agent/images/registry_front.h"
 #include "api/access/access.h"
@@ -72,6 +73,12 @@ Result<void> HttpListeners::open(
             : *c.data_dir + "/image-uploads"
     );
     o.limits.body_sink_for = std::bind_front(&RegistryFront::body_sink, registry_.get());
+    relay_snapshot_uploads(
+        o.limits,
+        [this, answer](api::Request part, std::shared_ptr<AnswerSink> sink) {
+            answer_client(std::move(part), std::move(sink), answer);
+        }
+    );
     const io::ShortTurns turns;
     NL_TRY(
         server_,

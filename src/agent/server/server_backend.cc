@@ -3,6 +3,7 @@
 #include "agent/http/rpc_sink.h"
 #include "agent/leader/node_calls.h"
 #include "agent/log_file.h"
+#include "agent/server/download.h"
 
 #include <utility>
 
@@ -59,6 +60,9 @@ std::shared_ptr<Running> ServerBackend::open(
     if (std::holds_alternative<api::LogSource>(source) ||
         std::holds_alternative<api::LogHistory>(source)) {
         return open_own_log(source, std::move(handlers));
+    }
+    if (const auto* download = std::get_if<api::DownloadSource>(&source)) {
+        return open_download(*download, std::move(handlers));
     }
     return parts_.events.subscribe(std::get<api::EventSource>(source).from, std::move(handlers));
 }

@@ -142,6 +142,7 @@ Result<void> ServerHost::start(std::string http_address, ApiPump& pump) {
     admission_->start();
     leader_loop_.start();
     chores_.start();
+    snapshots_.start();
     images_.start();
     const auto handle = [this](server::LeaderEvent event) {
         leading_.duties().handle(std::move(event));
@@ -200,6 +201,7 @@ void ServerHost::stop() {
     admission_->stop();
     // Whoever hands work to the leader's loop or proposes.
     scheduling_.stop();
+    snapshots_.stop();
     chores_.stop();
     images_.stop();
     calls_.stop();

@@ -1,6 +1,8 @@
 // Routes for operators: the Raft membership, scheduler and autopilot.
 #include "model/operator.h"
 
+#include "api/access/access.h"
+#include "api/cluster/snapshot_upload.h"
 #include "api/handling/body.h"
 #include "api/handling/json_text.h"
 #include "api/handling/listing.h"
@@ -130,6 +132,21 @@ Outcome transfer(const Request& request, const PathValues&, const Context& conte
 constexpr std::string_view kSnapshotKey = "X-Nomad-Lite-Snapshot-Key";
 constexpr std::string_view kSnapshotKeyRead = "x-nomad-lite-snapshot-key";
 
+/// Sends a DownloadSource, and cuts the connection if it fails.
+class DownloadMachine final : public StreamMachine {
+public:
+    StreamStep on(const StreamInput& input, const Context&) override {
+        StreamStep step;
+        if (const auto* item = std::get_if<Item>(&input)) {
+            step.bytes = item->bytes;
+        } else if (const auto* ended = std::get_if<SourceEnded>(&input)) {
+            step.end = ended->result.has_value();
+            step.cut = !step.end;
+        }
+        return step;
+    }
+};
+
 Outcome save_snapshot(const Request&, const PathValues&, const Context&) {
     return ask_servers(
         {SaveSnapshot{}},
@@ -137,26 +154,44 @@ Outcome save_snapshot(const Request&, const PathValues&, const Context&) {
             if (!answered.result) {
                 return text_response(500, answered.result.error().message);
             }
-            Response response{200, {}, std::move(answered.bytes)};
-            response.headers.push_back({"Content-Type", "application/x-gzip"});
-            response.headers.push_back({"Digest", std::move(answered.text)});
+            std::vector<NameValue> headers{
+                {"Content-Type", "application/x-gzip"},
+                {"Content-Length", fmt::format("{}", answered.download.size)},
+                {"Digest", std::move(answered.text)},
+                {"X-Nomad-Index", fmt::format("{}", context.state.index())},
+            };
             if (!answered.keys.empty()) {
-                response.headers.push_back({std::string(kSnapshotKey), answered.keys.front()});
+                headers.push_back({std::string(kSnapshotKey), answered.keys.front()});
             }
-            response.headers.push_back({"X-Nomad-Index", fmt::format("{}", context.state.index())});
-            return response;
+            return Stream{
+                .headers = std::move(headers),
+                .source = std::move(answered.download),
+                .machine = std::make_unique<DownloadMachine>()
+            };
         }
     );
 }
 
-Outcome restore_snapshot(const Request& request, const PathValues&, const Context&) {
+Outcome restore_snapshot(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const auto& force, flag(request, "force"));
-    if (request.body.empty()) {
+    NL_TRY(const auto& keep_tokens, flag(request, "keep_tokens"));
+    const auto& token = caller_of(context).token;
+    const auto offset = parse_index(request.header(kUploadOffsetHeader).value_or("0"));
+    if (!offset) {
+        return text_response(400, fmt::format("{} must be a number", kUploadOffsetHeader));
+    }
+    if (request.body.empty() && *offset == 0) {
         return text_response(400, "the body must be a snapshot file");
     }
     return ask_servers(
         {RestoreSnapshot{
-            request.body, std::string(request.header(kSnapshotKeyRead).value_or("")), force
+            .archive = request.body,
+            .key = std::string(request.header(kSnapshotKeyRead).value_or("")),
+            .force = force,
+            .keep_token = keep_tokens && token ? token->accessor_id : "",
+            .upload = std::string(request.header(kUploadIdHeader).value_or("")),
+            .offset = *offset,
+            .has_more = request.header(kUploadMoreHeader).has_value()
         }},
         [](const Context&, const ServerAnswered& answered) -> Outcome {
             if (!answered.result) {
@@ -382,7 +417,7 @@ constexpr Route kOperatorRoutes[] = {
     {{kGet, "/v1/operator/snapshot", Where::Server, "management", ""},
      "The whole state as a file.",
      save_snapshot},
-    {{kPut, "/v1/operator/snapshot", Where::Leader, "management", "force"},
+    {{kPut, "/v1/operator/snapshot", Where::Leader, "management", "force keep_tokens"},
      "Replace the whole state by a saved one.",
      restore_snapshot},
     {{kGet, "/v1/operator/scheduler/configuration", Where::Server, "operator:read", ""},

@@ -302,13 +302,13 @@ Result<std::string> Api::get_text(const ApiPath& path, Query query) {
     return std::move(reply.body);
 }
 
-Result<void> Api::stream(const ApiPath& path, Query query, const OnBytes& on_bytes) {
-    const HttpRequest request{
-        .method = "GET",
-        .target = call_target(settings_, path.text, std::move(query)),
-        .headers = headers(),
-        .body = {}
-    };
+Result<HttpReply> Api::transfer(
+    const ApiPath& path, Query query, HttpRequest request, const OnBytes& on_bytes
+) {
+    request.target = call_target(settings_, path.text, std::move(query));
+    for (auto& header : headers()) {
+        request.headers.push_back(std::move(header));
+    }
     if (is_bare_word(settings_.address)) {
         return fail(ErrorCode::InvalidArgument, "{}", no_scheme(settings_.address));
     }
@@ -316,7 +316,12 @@ Result<void> Api::stream(const ApiPath& path, Query query, const OnBytes& on_byt
     if (!answer) {
         answer.error().message += cure(answer.error());
     }
-    NL_TRY(const HttpReply reply, std::move(answer));
+    return answer;
+}
+
+Result<void> Api::stream(const ApiPath& path, Query query, const OnBytes& on_bytes) {
+    const HttpRequest request{.method = "GET", .target = {}, .headers = {}, .body = {}};
+    NL_TRY(const HttpReply reply, transfer(path, std::move(query), request, on_bytes));
     if (reply.status != 200) {
         return std::unexpected(refusal(reply));
     }

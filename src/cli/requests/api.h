@@ -78,6 +78,12 @@ public:
         Headers headers = {}
     );
 
+    /// As `exchange`, but the body of a 200 response goes to `on_bytes`. `request` gives the method,
+    /// further headers and the body.
+    Result<HttpReply> transfer(
+        const ApiPath& path, Query query, HttpRequest request, const OnBytes& on_bytes
+    );
+
     /// X-Nomad-NextToken of the last answer.
     const std::string& next_token() const { return next_token_; }
     std::uint64_t last_index() const { return last_index_; }

@@ -5,6 +5,7 @@
 
 #include "base/error.h"
 
+#include <cstdint>
 #include <functional>
 #include <memory>
 #include <string>
@@ -22,6 +23,11 @@ struct HttpRequest {
     std::string target;
     Headers headers;
     std::string body;
+    /// If set, this replaces `body`: it returns the next bytes, `body_source_size` in all.
+    std::function<Result<std::string>(std::size_t max)> body_source{};
+    std::uint64_t body_source_size{0};
+    /// The request transfers a file of any size, so it can take hours.
+    bool is_bulk_transfer{false};
 };
 
 struct HttpReply {

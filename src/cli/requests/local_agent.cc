@@ -35,6 +35,11 @@ void use_local_agent(const Environment& env, Connection& to) {
     }
 }
 
+bool is_local_admin_token(const Environment& env, const std::string& token) {
+    return !token.empty() &&
+           token == first_line_of(env.read_file(installed_files(env).token()).value_or(""));
+}
+
 std::string local_token_hint(const Environment& env, const Connection& used) {
     const agent::ClusterFiles files = installed_files(env);
     if (!used.api.token.empty() || used.http.ca_cert != files.authority() ||

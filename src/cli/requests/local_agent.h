@@ -17,6 +17,9 @@ inline constexpr const char* kRootVariable = "NOMAD_LITE_ROOT";
 /// other. Its token is sent to no other address, and to none whose certificate is not checked.
 void use_local_agent(const Environment& env, Connection& to);
 
+/// Returns true if `token` is the one in that agent's admin.token.
+bool is_local_admin_token(const Environment& env, const std::string& token);
+
 /// For who was refused by that agent because its token is not theirs to read: what to do. Else "".
 std::string local_token_hint(const Environment& env, const Connection& used);
 

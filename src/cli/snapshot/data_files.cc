@@ -53,6 +53,27 @@ Result<int> raft_state(Context& context) {
     return 0;
 }
 
+Result<int> raft_skip_entry(Context& context) {
+    const std::int64_t index = context.flags().integer("index");
+    if (index <= 0) {
+        return context.usage_error("-index must be the index of a log entry");
+    }
+    NL_TRY_OR(
+        const auto command,
+        agent::request_skip(
+            context.argument(0), Index(static_cast<std::uint64_t>(index)), context.on("force")
+        ),
+        "Nothing was changed"
+    );
+    context.line(
+        "Entry {} ({}) is marked to be skipped.",
+        index,
+        command.value_or("not in this server's log yet")
+    );
+    context.line("Run the same command on the other servers, then start all of them.");
+    return 0;
+}
+
 /// There is one kind of log, and every server has it.
 Result<int> raft_migrate(Context& context) {
     NL_TRY_OR(const auto found, agent::summarize_log(context.argument(0)), "Error opening the log");
@@ -97,6 +118,23 @@ void add_data_file_commands(Registry& registry) {
             "Apply no entry after this one; 0 or less leaves out so many at the end.",
             "0"
         )
+        .family(Family::Local);
+
+    registry
+        .add(
+            "operator raft skip-entry",
+            "Recover from a log entry that crashes servers",
+            raft_skip_entry
+        )
+        .argument("path")
+        .usage("[options] -index <index> <path to data dir>")
+        .help(
+            "Marks a log entry to be skipped. Run it on every server while it is stopped, then "
+            "start the servers. They agree on the skip through Raft, and keep all other entries."
+        )
+        .example("operator raft skip-entry -index 1042 /var/lib/nomad")
+        .integer_flag("index", "The index of the entry, from the server's last message.", "0")
+        .bool_flag("force", "Skip the entry even if a server has applied it before.")
         .family(Family::Local);
 
     registry

@@ -3,6 +3,7 @@
 #include "agent/consensus/saved_lists.h"
 #include "agent/consensus/snapshot_keys.h"
 #include "cli/context.h"
+#include "cli/requests/local_agent.h"
 #include "cli/snapshot/snapshot_bucket.h"
 #include "io/storage/snapshot_archive.h"
 
@@ -16,19 +17,47 @@ namespace {
 /// Beside a snapshot: what opens the root keys in it.
 constexpr const char* kKeySuffix = ".key";
 
-/// The same file without the root keys' wrapped key material.
-Result<std::string> redacted(std::string_view file) {
-    NL_TRY(auto unpacked, io::unpack_snapshot(file));
+/// Writes the snapshot to `path` without the root keys' wrapped key material.
+Result<void> write_redacted(const io::SpoolFile& snapshot, const std::string& path) {
+    NL_TRY(auto unpacked, io::unpack_snapshot(snapshot.reader()));
     NL_TRY(unpacked.state, agent::redact_saved(unpacked.state));
     NL_TRY(unpacked.meta, agent::meta_without_keys(unpacked.meta));
-    return io::pack_snapshot(unpacked);
+    NL_TRY(const auto file, io::SpoolFile::create_for(path));
+    NL_TRY_VOID(file->append(io::pack_snapshot(unpacked)));
+    return file->commit();
+}
+
+/// Verifies the checksums and returns meta.json.
+Result<Bytes> read_meta(const io::SpoolFile& snapshot) {
+    return io::read_archive(snapshot.reader(), [](const io::ByteSource&) { return Result<void>(); });
+}
+
+/// Verifies a download, and loads its state as a restore would.
+Result<void> verify_download(const io::SpoolFile& snapshot, const std::string& expected_digest) {
+    NL_TRY(const std::string digest, io::snapshot_digest(snapshot.reader()));
+    if (digest != expected_digest) {
+        return failure("it does not match the digest that came with it ({})", expected_digest);
+    }
+    NL_TRY_VOID(io::read_archive(snapshot.reader(), agent::check_saved_state_loads));
+    return {};
+}
+
+Result<HttpReply> download_snapshot(Api& api, Query query, io::SpoolFile& to) {
+    Result<void> written;
+    auto reply = expect_ok(api.transfer(
+        {"operator", "snapshot"},
+        std::move(query),
+        {.method = "GET", .is_bulk_transfer = true},
+        [&](std::string_view chunk) { return (written = to.append(chunk)).has_value(); }
+    ));
+    NL_TRY_VOID(written);
+    return reply;
 }
 
 Result<int> run_redact(Context& context) {
     const std::string file = context.argument(0);
-    NL_TRY_OR(const auto content, context.env().read_file(file), "Error opening snapshot file");
-    NL_TRY_OR(const auto without, redacted(content), "Failed to redact snapshot");
-    NL_TRY_VOID_OR(context.env().write_file(file, without), "Failed to redact snapshot");
+    NL_TRY_OR(const auto snapshot, io::SpoolFile::open(file), "Error opening snapshot file");
+    NL_TRY_VOID_OR(write_redacted(*snapshot, file), "Failed to redact snapshot");
     context.line("Snapshot redacted");
     return 0;
 }
@@ -52,25 +81,23 @@ Result<int> run_save(Context& context, Api& api) {
     if (context.on("stale")) {
         query.emplace_back("stale", "");
     }
+    NL_TRY_OR(const auto snapshot, io::SpoolFile::create_for(file), "Failed to write snapshot file");
     NL_TRY_OR(
         const HttpReply reply,
-        expect_ok(api.exchange("GET", {"operator", "snapshot"}, query, "")),
+        download_snapshot(api, std::move(query), *snapshot),
         "Failed to get snapshot from cluster"
     );
-    if (const std::string told = reply.header("digest"); told != io::snapshot_digest(reply.body)) {
-        return failure(
-            "Failed to validate snapshot: it does not match the digest that came with it ({})", told
-        );
-    }
-    NL_TRY_VOID_OR(io::unpack_snapshot(reply.body), "Failed to validate snapshot");
-    std::string content = reply.body;
+    NL_TRY_VOID_OR(
+        verify_download(*snapshot, reply.header("digest")), "Failed to validate snapshot"
+    );
     if (context.on("redact")) {
         context.line("Redacting key material from snapshot");
-        NL_TRY_OR(content, redacted(content), "Failed to redact snapshot");
+        NL_TRY_VOID_OR(write_redacted(*snapshot, file), "Failed to redact snapshot");
+    } else {
+        NL_TRY_VOID_OR(snapshot->commit(), "Failed to write snapshot file");
     }
     const auto& write =
         context.env().write_secret ? context.env().write_secret : context.env().write_file;
-    NL_TRY_VOID_OR(write(file, content), "Failed to write snapshot file");
     context.line("State file written to {}", file);
     const std::string key = context.on("redact") ? "" : reply.header("x-nomad-lite-snapshot-key");
     if (!key.empty()) {
@@ -90,10 +117,14 @@ Result<int> run_restore(Context& context) {
     }
     NL_TRY(const auto api, context.api());
     NL_TRY_OR(
-        auto content, context.env().read_file(context.argument(0)), "Error opening snapshot file"
+        const auto snapshot, io::SpoolFile::open(context.argument(0)), "Error opening snapshot file"
     );
-    NL_TRY_VOID_OR(io::unpack_snapshot(content), "Error reading snapshot file");
-    const Query query = context.query({{"force", "force"}});
+    NL_TRY_VOID_OR(read_meta(*snapshot), "Error reading snapshot file");
+    Query query = context.query({{"force", "force"}});
+    // An installed server's commands and load balancer stop working without this token.
+    if (is_local_admin_token(context.env(), api->settings().token)) {
+        query.emplace_back("keep_tokens", "true");
+    }
     Headers headers{{"Content-Type", "application/octet-stream"}};
     if (const std::string beside = context.argument(0) + kKeySuffix;
         context.env().file_exists(beside)) {
@@ -102,9 +133,17 @@ Result<int> run_restore(Context& context) {
         );
         headers.emplace_back("X-Nomad-Lite-Snapshot-Key", key.substr(0, key.find('\n')));
     }
+    const HttpRequest upload{
+        .method = "PUT",
+        .headers = std::move(headers),
+        .body_source = snapshot->reader(),
+        .body_source_size = snapshot->size(),
+        .is_bulk_transfer = true
+    };
     NL_TRY_VOID_OR(
-        expect_ok(api->exchange("PUT", {"operator", "snapshot"}, query, std::move(content), headers)
-        ),
+        expect_ok(api->transfer(
+            {"operator", "snapshot"}, query, upload, [](std::string_view) { return true; }
+        )),
         "Failed to get restore snapshot"
     );
     context.line("Snapshot Restored");
@@ -113,12 +152,10 @@ Result<int> run_restore(Context& context) {
 
 Result<int> run_operator_snapshot_inspect(Context& context) {
     NL_TRY_OR(
-        const auto content,
-        context.env().read_file(context.argument(0)),
-        "Error opening snapshot file"
+        const auto snapshot, io::SpoolFile::open(context.argument(0)), "Error opening snapshot file"
     );
-    NL_TRY_OR(const auto unpacked, io::unpack_snapshot(content), "Error inspecting snapshot");
-    NL_TRY_OR(const auto meta, parse_json(unpacked.meta), "Error inspecting snapshot");
+    NL_TRY_OR(const Bytes meta_json, read_meta(*snapshot), "Error inspecting snapshot");
+    NL_TRY_OR(const auto meta, parse_json(meta_json), "Error inspecting snapshot");
     const Doc doc(meta);
     Value::List tables = doc["Tables"].list();
     std::ranges::stable_sort(tables, std::greater(), [](const Value& one) {
@@ -177,8 +214,8 @@ void add_operator_snapshot_commands(Registry& registry) {
         .usage("[options] <file>")
         .arguments(0, 1, "at most one argument: <file>")
         .help(
-            "Saves what the region's servers hold as one file, which is checked before it is "
-            "written. FILE.key is written beside it: without that, another cluster cannot read the "
+            "Saves what the region's servers hold as one file, and verifies that the file "
+            "loads. FILE.key is written beside it: without that, another cluster cannot read the "
             "variables in the file."
         )
         .example("operator snapshot save backup.snap")

@@ -17,11 +17,11 @@ Result<int> run_state(Context& context) {
         "Failed to parse filter expression"
     );
     NL_TRY_OR(
-        const auto content,
-        context.env().read_file(context.argument(0)),
-        "Error opening snapshot file"
+        const auto file, io::SpoolFile::open(context.argument(0)), "Error opening snapshot file"
     );
-    NL_TRY_OR(const auto unpacked, io::unpack_snapshot(content), "Failed to read archive file");
+    NL_TRY_OR(
+        const auto unpacked, io::unpack_snapshot(file->reader()), "Failed to read archive file"
+    );
     NL_TRY_OR(auto meta, parse_json(unpacked.meta), "Failed to read archive file");
     NL_TRY_OR(
         auto lists,

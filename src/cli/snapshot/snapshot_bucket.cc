@@ -1,6 +1,7 @@
 #include "cli/snapshot/snapshot_bucket.h"
 
 #include "io/s3/s3_objects.h"
+#include "io/storage/spool_file.h"
 
 #include <stdlib.h>
 
@@ -213,8 +214,14 @@ Result<std::string> fetch_snapshot(
         }
     }
     std::string file = folder + "/" + object.substr(object.rfind('/') + 1);
-    NL_TRY(const Bytes content, objects.get_text(object, kMaxInputBytes));
-    NL_TRY_VOID(context.env().write_file(file, content));
+    NL_TRY(const auto content, io::SpoolFile::create_for(file));
+    Result<void> written;
+    const Result<void> fetched = objects.get(object, [&](BytesView chunk) {
+        return (written = content->append(chunk)).has_value();
+    });
+    NL_TRY_VOID(written);
+    NL_TRY_VOID(fetched);
+    NL_TRY_VOID(content->commit());
     const auto key = objects.get_text(object + std::string(kKeyEnding), kMaxInputBytes);
     if (key) {
         NL_TRY_VOID(context.env().write_file(file + std::string(kKeyEnding), *key));

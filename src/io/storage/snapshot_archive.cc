@@ -1,15 +1,14 @@
 #include "io/storage/snapshot_archive.h"
 
 #include "base/check.h"
+#include "io/storage/gzip_stream.h"
 
 #include <openssl/evp.h>
-#include <zlib.h>
 
 #include <algorithm>
-#include <array>
-#include <cstdint>
 #include <cstring>
 #include <map>
+#include <memory>
 #include <utility>
 
 namespace nl::io {
@@ -17,28 +16,67 @@ namespace nl::io {
 namespace {
 
 constexpr std::size_t kTarBlock = 512;
-constexpr std::size_t kPiece = 256 * 1024;
-/// zlib: the largest window, in gzip's frame.
-constexpr int kGzipWindow = 15 + 16;
+constexpr std::size_t kTarSizeOffset = 124;
+constexpr std::size_t kTarSizeWidth = 12;
+/// The octal size field ends here. Larger files use GNU tar's base-256 encoding.
+constexpr std::uint64_t kTarOctalSizeLimit = std::uint64_t{8} << 30;
+/// The limit for meta.json and SHA256SUMS, which are read into memory.
+constexpr std::size_t kSmallMemberBytesMax = 64 << 20;
 
-using Hash = std::array<unsigned char, 32>;
+class StreamHash {
+public:
+    StreamHash() : context_(EVP_MD_CTX_new(), &EVP_MD_CTX_free) {
+        const int status = EVP_DigestInit_ex(context_.get(), EVP_sha256(), nullptr);
+        NL_ASSERT(status == 1);
+    }
+    void add(BytesView data) { EVP_DigestUpdate(context_.get(), data.data(), data.size()); }
+    Bytes finish() {
+        Bytes hash(static_cast<std::size_t>(EVP_MD_CTX_size(context_.get())), '\0');
+        EVP_DigestFinal_ex(context_.get(), reinterpret_cast<unsigned char*>(hash.data()), nullptr);
+        return hash;
+    }
+    /// Finishes, and returns the line of SHA256SUMS for a file with this name.
+    std::string checksum_line(std::string_view name) {
+        std::string line;
+        for (const char byte : finish()) {
+            line += fmt::format("{:02x}", static_cast<unsigned char>(byte));
+        }
+        return fmt::format("{}  {}\n", line, name);
+    }
 
-Hash sha256(BytesView data) {
-    Hash hash{};
-    unsigned size = 0;
-    const int done =
-        EVP_Digest(data.data(), data.size(), hash.data(), &size, EVP_sha256(), nullptr);
-    NL_ASSERT(done == 1);
-    NL_ASSERT(size == hash.size());
-    return hash;
+private:
+    std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> context_;
+};
+
+ByteSink append_to(Bytes& out) {
+    return [&out](BytesView chunk) -> Result<void> {
+        out += chunk;
+        return {};
+    };
 }
 
-std::string hex(const Hash& hash) {
-    std::string out;
-    for (const unsigned char byte : hash) {
-        out += fmt::format("{:02x}", byte);
-    }
-    return out;
+/// As append_to, but fails when `out` would exceed `bytes_max`.
+ByteSink append_within(Bytes& out, std::size_t bytes_max, const std::string& name) {
+    return [&out, bytes_max, name](BytesView chunk) -> Result<void> {
+        if (out.size() + chunk.size() > bytes_max) {
+            return fail(
+                ErrorCode::TooLarge,
+                "\"{}\" of the snapshot file is larger than {} bytes",
+                name,
+                bytes_max
+            );
+        }
+        out += chunk;
+        return {};
+    };
+}
+
+Result<void> discard_rest(const ByteSource& source) {
+    return copy_stream(source, [](BytesView) { return Result<void>(); });
+}
+
+std::size_t tar_padding(std::uint64_t size) {
+    return (kTarBlock - size % kTarBlock) % kTarBlock;
 }
 
 void put_octal(char* field, std::size_t width, std::uint64_t value) {
@@ -47,13 +85,20 @@ void put_octal(char* field, std::size_t width, std::uint64_t value) {
 }
 
 // The POSIX header (ustar) of a plain file.
-void put_tar(Bytes& out, const std::string& name, BytesView content) {
+Bytes tar_header(const std::string& name, std::uint64_t size) {
     Bytes head(kTarBlock, '\0');
     std::memcpy(head.data(), name.data(), name.size());
     put_octal(head.data() + 100, 8, 0600);
     put_octal(head.data() + 108, 8, 0);
     put_octal(head.data() + 116, 8, 0);
-    put_octal(head.data() + 124, 12, content.size());
+    if (size < kTarOctalSizeLimit) {
+        put_octal(head.data() + kTarSizeOffset, kTarSizeWidth, size);
+    } else {
+        head[kTarSizeOffset] = '\x80';
+        for (std::size_t i = 0; i < sizeof size; ++i) {
+            head[kTarSizeOffset + kTarSizeWidth - 1 - i] = static_cast<char>(size >> (8 * i));
+        }
+    }
     put_octal(head.data() + 136, 12, 0);
     std::memset(head.data() + 148, ' ', 8);
     head[156] = '0';
@@ -63,13 +108,18 @@ void put_tar(Bytes& out, const std::string& name, BytesView content) {
         sum += static_cast<unsigned char>(c);
     }
     put_octal(head.data() + 148, 7, sum);
-    out += head;
-    out += content;
-    out.append((kTarBlock - content.size() % kTarBlock) % kTarBlock, '\0');
+    return head;
 }
 
-std::uint64_t octal(BytesView field) {
+std::uint64_t tar_size(BytesView head) {
+    const BytesView field = head.substr(kTarSizeOffset, kTarSizeWidth);
     std::uint64_t value = 0;
+    if (field.front() == '\x80') {
+        for (const char c : field.substr(1)) {
+            value = value << 8 | static_cast<unsigned char>(c);
+        }
+        return value;
+    }
     for (const char c : field) {
         if (c < '0' || c > '7') {
             break;
@@ -79,136 +129,145 @@ std::uint64_t octal(BytesView field) {
     return value;
 }
 
-Result<std::map<std::string, Bytes>> read_tar(BytesView tar) {
-    std::map<std::string, Bytes> files;
-    while (tar.size() >= kTarBlock && tar.front() != '\0') {
-        const BytesView head = tar.substr(0, kTarBlock);
-        if (head.substr(257, 5) != "ustar") {
-            return fail(ErrorCode::InvalidArgument, "the snapshot file is no tar archive");
-        }
-        const std::string name(head.data(), strnlen(head.data(), 100));
-        const std::uint64_t size = octal(head.substr(124, 12));
-        tar.remove_prefix(kTarBlock);
-        const std::uint64_t padded = (size + kTarBlock - 1) / kTarBlock * kTarBlock;
-        if (size > kArchiveBytesMax || padded > tar.size()) {
+/// Returns a source for the next `size` bytes of the tar stream, which it adds to `hash`.
+ByteSource tar_member(GzipReader& tar, std::string name, std::uint64_t size, StreamHash& hash) {
+    return [&tar, &hash, name = std::move(name), size](std::size_t max) mutable -> Result<Bytes> {
+        NL_TRY(Bytes chunk, tar.read(std::min<std::uint64_t>(max, size)));
+        if (chunk.empty() && size > 0 && max > 0) {
             return fail(ErrorCode::Corruption, "\"{}\" of the snapshot file is cut short", name);
         }
-        if (head[156] == '0' || head[156] == '\0') {
-            files[name] = Bytes(tar.substr(0, size));
-        }
-        tar.remove_prefix(padded);
-    }
-    return files;
+        size -= chunk.size();
+        hash.add(chunk);
+        return chunk;
+    };
 }
 
 }  // namespace
 
 Bytes gzip(BytesView data) {
-    z_stream stream{};
-    const int begun =
-        deflateInit2(&stream, Z_BEST_SPEED, Z_DEFLATED, kGzipWindow, 8, Z_DEFAULT_STRATEGY);
-    NL_ASSERT(begun == Z_OK);
     Bytes out;
-    Bytes piece(kPiece, '\0');
-    int state = Z_OK;
-    while (state != Z_STREAM_END) {
-        const std::size_t give = std::min(data.size(), kPiece);
-        // zlib's interface is not const; it only reads.
-        stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(data.data()));
-        stream.avail_in = static_cast<uInt>(give);
-        data.remove_prefix(give);
-        do {
-            stream.next_out = reinterpret_cast<Bytef*>(piece.data());
-            stream.avail_out = static_cast<uInt>(piece.size());
-            state = deflate(&stream, data.empty() ? Z_FINISH : Z_NO_FLUSH);
-            NL_ASSERT(state != Z_STREAM_ERROR);
-            out.append(piece, 0, piece.size() - stream.avail_out);
-        } while (stream.avail_out == 0);
-    }
-    deflateEnd(&stream);
+    GzipWriter writer(append_to(out));
+    const bool written = writer.write(data) && writer.finish();
+    NL_ASSERT(written);
     return out;
 }
 
-Result<Bytes> gunzip(BytesView data, std::size_t bytes_max) {
-    z_stream stream{};
-    if (inflateInit2(&stream, kGzipWindow) != Z_OK) {
-        return fail(ErrorCode::Internal, "zlib cannot be used");
-    }
-    Bytes out;
-    Bytes piece(kPiece, '\0');
-    int state = Z_OK;
-    while (state == Z_OK) {
-        if (stream.avail_in == 0) {
-            const std::size_t give = std::min(data.size(), kPiece);
-            stream.next_in = reinterpret_cast<Bytef*>(const_cast<char*>(data.data()));
-            stream.avail_in = static_cast<uInt>(give);
-            data.remove_prefix(give);
+Result<void> write_archive(
+    BytesView meta,
+    std::uint64_t state_size,
+    const std::function<Result<void>(const ByteSink&)>& write_state,
+    const ByteSink& out
+) {
+    GzipWriter tar(out);
+    // Returns the member's line of SHA256SUMS.
+    const auto put = [&](const std::string& name, std::uint64_t size, const auto& write
+                     ) -> Result<std::string> {
+        NL_TRY_VOID(tar.write(tar_header(name, size)));
+        StreamHash hash;
+        std::uint64_t written = 0;
+        NL_TRY_VOID(write(ByteSink([&](BytesView chunk) {
+            hash.add(chunk);
+            written += chunk.size();
+            return tar.write(chunk);
+        })));
+        if (written != size) {
+            return fail(ErrorCode::Internal, "{} has {} bytes instead of {}", name, written, size);
         }
-        stream.next_out = reinterpret_cast<Bytef*>(piece.data());
-        stream.avail_out = static_cast<uInt>(piece.size());
-        state = inflate(&stream, Z_NO_FLUSH);
-        const std::size_t got = piece.size() - stream.avail_out;
-        if (out.size() + got > bytes_max) {
-            inflateEnd(&stream);
-            return fail(ErrorCode::TooLarge, "unpacked it is larger than {} bytes", bytes_max);
-        }
-        out.append(piece, 0, got);
-        if (state == Z_BUF_ERROR && data.empty()) {
+        NL_TRY_VOID(tar.write(Bytes(tar_padding(size), '\0')));
+        return hash.checksum_line(name);
+    };
+    const auto put_text = [&](const std::string& name, BytesView text) {
+        return put(name, text.size(), [&](const ByteSink& sink) { return sink(text); });
+    };
+    NL_TRY(const std::string meta_sum, put_text("meta.json", meta));
+    NL_TRY(const std::string state_sum, put("state.bin", state_size, write_state));
+    NL_TRY_VOID(put_text("SHA256SUMS", meta_sum + state_sum));
+    NL_TRY_VOID(tar.write(Bytes(kTarBlock * 2, '\0')));
+    return tar.finish();
+}
+
+Result<Bytes> read_archive(
+    const ByteSource& in, const std::function<Result<void>(const ByteSource&)>& read_state
+) {
+    GzipReader tar(in);
+    Bytes meta;
+    Bytes sums;
+    std::map<std::string, std::string> checksum_lines;
+    while (true) {
+        NL_TRY(const Bytes head, tar.read(kTarBlock));
+        if (head.size() < kTarBlock || head.front() == '\0') {
             break;
         }
+        if (head.substr(257, 5) != "ustar") {
+            return fail(ErrorCode::InvalidArgument, "the snapshot file is not a tar archive");
+        }
+        const std::string name(head.data(), strnlen(head.data(), 100));
+        const std::uint64_t size = tar_size(head);
+        const bool is_known = (head[156] == '0' || head[156] == '\0') &&
+                              (name == "meta.json" || name == "state.bin" || name == "SHA256SUMS");
+        if (is_known && checksum_lines.contains(name)) {
+            return fail(ErrorCode::InvalidArgument, "the snapshot file has \"{}\" twice", name);
+        }
+        StreamHash hash;
+        const ByteSource content = tar_member(tar, name, size, hash);
+        if (is_known && name == "state.bin") {
+            NL_TRY_VOID(read_state(content));
+        } else if (is_known) {
+            Bytes& text = name == "meta.json" ? meta : sums;
+            NL_TRY_VOID(copy_stream(content, append_within(text, kSmallMemberBytesMax, name)));
+        }
+        NL_TRY_VOID(discard_rest(content));
+        NL_TRY_VOID(tar.read(tar_padding(size)));
+        if (is_known) {
+            checksum_lines[name] = hash.checksum_line(name);
+        }
     }
-    inflateEnd(&stream);
-    if (state != Z_STREAM_END) {
-        return fail(ErrorCode::Corruption, "its gzip form is damaged or cut short");
-    }
-    return out;
-}
-
-Bytes pack_snapshot(const SnapshotArchive& archive) {
-    const std::string sums = fmt::format(
-        "{}  meta.json\n{}  state.bin\n", hex(sha256(archive.meta)), hex(sha256(archive.state))
-    );
-    Bytes tar;
-    put_tar(tar, "meta.json", archive.meta);
-    put_tar(tar, "state.bin", archive.state);
-    put_tar(tar, "SHA256SUMS", sums);
-    tar.append(kTarBlock * 2, '\0');
-    return gzip(tar);
-}
-
-Result<SnapshotArchive> unpack_snapshot(BytesView packed) {
-    auto tar = gunzip(packed, kArchiveBytesMax);
-    if (!tar) {
-        return fail(tar.error().code, "the snapshot file cannot be read: {}", tar.error().message);
-    }
-    NL_TRY(auto files, read_tar(*tar));
+    // gzip's own checksum comes last.
+    NL_TRY_VOID(discard_rest(std::bind_front(&GzipReader::read, &tar)));
     for (const char* name : {"meta.json", "state.bin", "SHA256SUMS"}) {
-        if (!files.contains(name)) {
+        if (!checksum_lines.contains(name)) {
             return fail(ErrorCode::InvalidArgument, "the snapshot file has no \"{}\"", name);
         }
     }
-    const Bytes& sums = files["SHA256SUMS"];
     for (const char* name : {"meta.json", "state.bin"}) {
-        const std::string line = fmt::format("{}  {}\n", hex(sha256(files[name])), name);
-        if (!sums.contains(line)) {
+        if (!sums.contains(checksum_lines[name])) {
             return fail(
                 ErrorCode::Corruption, "\"{}\" of the snapshot file does not match its hash", name
             );
         }
     }
-    return SnapshotArchive{
-        .meta = std::move(files["meta.json"]), .state = std::move(files["state.bin"])
-    };
+    return meta;
 }
 
-std::string snapshot_digest(BytesView packed) {
-    const Hash hash = sha256(packed);
-    std::string base64(4 * ((hash.size() + 2) / 3), '\0');
-    const int size = EVP_EncodeBlock(
-        reinterpret_cast<unsigned char*>(base64.data()), hash.data(), static_cast<int>(hash.size())
-    );
-    base64.resize(static_cast<std::size_t>(size));
-    return "sha-256=" + base64;
+Bytes pack_snapshot(const SnapshotArchive& archive) {
+    Bytes out;
+    const auto write_state = [&](const ByteSink& sink) { return sink(archive.state); };
+    const auto written =
+        write_archive(archive.meta, archive.state.size(), write_state, append_to(out));
+    NL_ASSERT(written.has_value());
+    return out;
+}
+
+Result<SnapshotArchive> unpack_snapshot(const ByteSource& in) {
+    SnapshotArchive archive;
+    const auto read_state = [&](const ByteSource& state) {
+        return copy_stream(state, append_within(archive.state, kArchiveBytesMax, "state.bin"));
+    };
+    NL_TRY(archive.meta, read_archive(in, read_state));
+    return archive;
+}
+
+Result<SnapshotArchive> unpack_snapshot(BytesView packed) {
+    return unpack_snapshot(source_of(packed));
+}
+
+Result<std::string> snapshot_digest(const ByteSource& in) {
+    StreamHash hash;
+    NL_TRY_VOID(copy_stream(in, [&](BytesView chunk) {
+        hash.add(chunk);
+        return Result<void>();
+    }));
+    return "sha-256=" + base64_encode(hash.finish());
 }
 
 }  // namespace nl::io

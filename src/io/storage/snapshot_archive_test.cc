@@ -19,7 +19,7 @@ TEST(SnapshotArchive, WhatIsPackedIsUnpacked) {
         ASSERT_TRUE(back) << back.error().message;
         EXPECT_EQ(back->meta, archive.meta);
         EXPECT_EQ(back->state, archive.state);
-        EXPECT_TRUE(snapshot_digest(packed).starts_with("sha-256="));
+        EXPECT_TRUE(snapshot_digest(source_of(packed))->starts_with("sha-256="));
     }
 }
 

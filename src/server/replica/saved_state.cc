@@ -96,55 +96,68 @@ Result<SavedState> load_saved(const state::Store::Source& source) {
 }
 
 // The blocks and records of docs/formats/state_snapshot.md, without looking into the rows.
-Result<std::vector<SavedCount>> count_saved(BytesView state) {
+Result<void> SavedCounter::add(BytesView chunk) {
     constexpr std::string_view kStateMagic = "NLSTATE1";
-    constexpr std::uint64_t kRow = 2;
-    constexpr std::uint64_t kAlloc = 7;
-    const auto damaged = [] { return fail(ErrorCode::Corruption, "the saved state is cut short"); };
-    if (!state.starts_with(kStateMagic)) {
-        return fail(
-            ErrorCode::Corruption, "the saved state does not begin like one of this version"
-        );
-    }
-    state.remove_prefix(kStateMagic.size());
-    std::map<std::string, SavedCount> tables;
-    while (!state.empty()) {
-        if (state.size() < 8 || state.size() - 8 < get_u32(state)) {
-            return damaged();
+    total_bytes_ += chunk.size();
+    pending_ += chunk;
+    BytesView state = pending_;
+    if (!has_magic_ && state.size() >= kStateMagic.size()) {
+        if (!state.starts_with(kStateMagic)) {
+            return fail(
+                ErrorCode::Corruption, "the saved state does not begin like one of this version"
+            );
         }
+        state.remove_prefix(kStateMagic.size());
+        has_magic_ = true;
+    }
+    while (has_magic_ && state.size() >= 8 && state.size() - 8 >= get_u32(state)) {
         const BytesView block = state.substr(8, get_u32(state));
         if (crc32c(block) != get_u32(state.substr(4))) {
             return fail(ErrorCode::Corruption, "a block of the saved state is damaged");
         }
+        NL_TRY_VOID(count_block(block));
         state.remove_prefix(8 + block.size());
-        codec::Reader r(block);
-        while (!r.done() && !r.failed()) {
-            const std::uint64_t kind = r.varint();
-            const std::uint64_t size = r.varint();
-            const BytesView record = r.take(size);
-            if (r.failed()) {
-                return damaged();
-            }
-            if (kind != kRow && kind != kAlloc) {
-                continue;
-            }
-            auto table = state::TableId::Allocs;
-            if (kind == kRow) {
-                // The table's number is the row's first field; the first table's is left out.
-                codec::Reader fields(record);
-                const std::uint64_t number =
-                    !record.empty() && fields.varint() == (1 << 2 | 0) ? fields.varint() : 0;
-                table = static_cast<state::TableId>(number);
-            }
-            SavedCount& count = tables[std::string(to_string(table))];
-            ++count.count;
-            count.bytes += size;
+    }
+    pending_.erase(0, pending_.size() - state.size());
+    return {};
+}
+
+Result<void> SavedCounter::count_block(BytesView block) {
+    constexpr std::uint64_t kRow = 2;
+    constexpr std::uint64_t kAlloc = 7;
+    codec::Reader r(block);
+    while (!r.done()) {
+        const std::uint64_t kind = r.varint();
+        const std::uint64_t size = r.varint();
+        const BytesView record = r.take(size);
+        if (r.failed()) {
+            return fail(ErrorCode::Corruption, "the saved state is cut short");
         }
+        if (kind != kRow && kind != kAlloc) {
+            continue;
+        }
+        auto table = state::TableId::Allocs;
+        if (kind == kRow) {
+            // The table's number is the row's first field; the first table's is left out.
+            codec::Reader fields(record);
+            const std::uint64_t number =
+                !record.empty() && fields.varint() == (1 << 2 | 0) ? fields.varint() : 0;
+            table = static_cast<state::TableId>(number);
+        }
+        SavedCount& count = tables_[std::string(to_string(table))];
+        ++count.count;
+        count.bytes += size;
+    }
+    return {};
+}
+
+Result<std::vector<SavedCount>> SavedCounter::counts() const {
+    if (!has_magic_ || !pending_.empty()) {
+        return fail(ErrorCode::Corruption, "the saved state is cut short");
     }
     std::vector<SavedCount> out;
-    for (auto& [name, count] : tables) {
-        count.table = name;
-        out.push_back(std::move(count));
+    for (const auto& [name, count] : tables_) {
+        out.push_back({.table = name, .count = count.count, .bytes = count.bytes});
     }
     return out;
 }

@@ -10,6 +10,7 @@
 #include "state/store.h"
 
 #include <cstdint>
+#include <map>
 #include <string>
 #include <vector>
 
@@ -45,7 +46,22 @@ struct SavedCount {
     std::uint64_t count{0};
     std::uint64_t bytes{0};
 };
-/// Errors: Corruption.
-Result<std::vector<SavedCount>> count_saved(BytesView state);
+/// Counts a saved state while it is written, holding at most one block of it.
+class SavedCounter {
+public:
+    /// Takes the next bytes of the saved state. Errors: Corruption.
+    Result<void> add(BytesView chunk);
+    /// Returns the counts by table name. Errors: Corruption, if the last block is incomplete.
+    Result<std::vector<SavedCount>> counts() const;
+    std::uint64_t total_bytes() const { return total_bytes_; }
+
+private:
+    Result<void> count_block(BytesView block);
+
+    Bytes pending_;
+    bool has_magic_{false};
+    std::uint64_t total_bytes_{0};
+    std::map<std::string, SavedCount> tables_;
+};
 
 }  // namespace nl::server

@@ -65,6 +65,15 @@ TEST(SavedState, DamageIsFound) {
     EXPECT_FALSE(load("", 1000));
 }
 
+/// Feeds the counter in chunks that do not line up with the blocks.
+Result<std::vector<SavedCount>> count_saved(BytesView saved) {
+    SavedCounter counter;
+    for (std::size_t at = 0; at < saved.size(); at += 5) {
+        NL_TRY_VOID(counter.add(saved.substr(at, 5)));
+    }
+    return counter.counts();
+}
+
 TEST(SavedState, CountsWhatItHolds) {
     state::Store store;
     Bytes saved;

@@ -119,6 +119,7 @@ ELSEWHERE = {
     "nomad-lite operator import -from-consul http://127.0.0.1:8500": "tests/e2e/consul/test_consul_keys.py",
     "nomad-lite operator import -from-consul-export keys.json": "tests/e2e/consul/test_consul_keys.py",
     "nomad-lite var put consul/kv/app/colour value=blue": "tests/e2e/consul/test_consul_keys.py",
+    "nomad-lite operator raft skip-entry -index N DATA_DIR": "tests/e2e/cluster/test_skip_entry.py",
     "nomad-lite operator snapshot restore s3://backups/nomad-snapshot": "tests/e2e/cluster/test_snapshot_s3.py",
     "nomad-lite server force-leave NAME.REGION": "tests/e2e/cluster/test_regions.py",
     "nomad-lite server join HOST": "tests/e2e/cluster/test_regions.py",
