@@ -1,6 +1,7 @@
 #include "base/strings.h"
 
 #include "base/check.h"
+#include "base/search.h"
 
 #include <algorithm>
 
@@ -24,9 +25,9 @@ std::vector<std::string_view> split(
 ) {
     NL_ASSERT(!separator.empty());
     std::vector<std::string_view> out;
-    for (std::size_t at = text.find(separator);
+    for (std::size_t at = find(text, separator);
          at != std::string_view::npos && out.size() + 1 < most;
-         at = text.find(separator)) {
+         at = find(text, separator)) {
         out.push_back(text.substr(0, at));
         text.remove_prefix(at + separator.size());
     }
@@ -36,8 +37,8 @@ std::vector<std::string_view> split(
 
 std::string replace_all(std::string_view text, std::string_view from, std::string_view to) {
     std::string out;
-    for (std::size_t at = text.find(from); at != std::string_view::npos && !from.empty();
-         at = text.find(from)) {
+    for (std::size_t at = find(text, from); at != std::string_view::npos && !from.empty();
+         at = find(text, from)) {
         out.append(text.substr(0, at)).append(to);
         text.remove_prefix(at + from.size());
     }
