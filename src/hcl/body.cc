@@ -10,18 +10,34 @@
 namespace nl::hcl {
 namespace {
 
+bool is_template(std::string_view text) {
+    return text.contains("${") || text.contains("%{");
+}
+
+bool contains_template(const JsonNode& node) {
+    return is_template(node.text) || std::ranges::any_of(node.items, contains_template) ||
+           std::ranges::any_of(node.members, [](const JsonMember& member) {
+               return is_template(member.name) || contains_template(member.value);
+           });
+}
+
 /// A JSON value as HCL reads it: text is a template, and so are the names of members.
 Value evaluate_json(const JsonNode& node, const EvalContext& context, Diagnostics& diagnostics) {
+    if (!context.budget().spend(1 + node.text.size() / kBytesPerStep)) {
+        return Value::unknown();
+    }
     switch (node.kind) {
         case JsonNode::Kind::Null:
         case JsonNode::Kind::Bool:
         case JsonNode::Kind::Number:
             return to_value(node);
         case JsonNode::Kind::String: {
-            if (node.text.find("${") == std::string::npos &&
-                node.text.find("%{") == std::string::npos) {
+            if (!is_template(node.text)) {
                 return Value::string(node.text);
             }
+            // The template is parsed again each time a dynamic block repeats it.
+            constexpr std::size_t kParsedBytesPerStep = 8;
+            context.budget().spend(node.text.size() / kParsedBytesPerStep);
             Pos from = node.range.start;
             ++from.column;
             from.byte = 0;
@@ -83,12 +99,23 @@ bool lists_objects(const JsonNode& value) {
 
 Value BodyAttribute::evaluate(const EvalContext& context, Diagnostics& diagnostics) const {
     const EvalContext inner = scope_ != nullptr ? context.in(*scope_) : context;
-    return expr_ != nullptr ? hcl::evaluate(*expr_, inner, diagnostics)
-                            : evaluate_json(*json_, inner, diagnostics);
+    Value value = expr_ != nullptr ? hcl::evaluate(*expr_, inner, diagnostics)
+                                   : evaluate_json(*json_, inner, diagnostics);
+    // The caller converts or copies the value, which expands whatever it shares.
+    Budget budget = context.budget();
+    budget.spend_bytes(value.weight());
+    if (budget.report_exhaustion(diagnostics, value_range)) {
+        value = Value::unknown();
+    }
+    return value;
 }
 
 Value BodyAttribute::constant(const EvalContext& context, Diagnostics& diagnostics) const {
     return expr_ != nullptr ? evaluate(context, diagnostics) : to_value(*json_);
+}
+
+bool BodyAttribute::has_template() const {
+    return json_ != nullptr && contains_template(*json_);
 }
 
 bool BodyAttribute::is_object_literal() const {
@@ -104,7 +131,26 @@ struct BodyReader {
     std::size_t& made;
     BodyContent out;
 
+    /// Dynamic blocks repeat everything in them, so blocks and arguments count against the budget.
+    bool charge(std::size_t steps, std::size_t bytes, const Range& range) {
+        Budget budget = context.budget();
+        budget.spend(steps + bytes / kBytesPerStep);
+        return !budget.report_exhaustion(diagnostics, range);
+    }
+
+    bool charge(const BodyBlock& block, std::size_t steps) {
+        std::size_t bytes = block.type.size();
+        for (const std::string& label : block.labels) {
+            bytes += sizeof(label) + label.size();
+        }
+        return charge(steps, bytes, block.type_range);
+    }
+
     void add_block(BodyBlock block, const std::shared_ptr<const Scope>& scope) {
+        constexpr std::size_t kBlockSteps = 8;
+        if (!charge(block, kBlockSteps)) {
+            return;
+        }
         if (block.body.scope_ == nullptr) {
             block.body.scope_ = scope;
         }
@@ -139,11 +185,14 @@ struct BodyReader {
     ) {
         block.header_range =
             block.label_ranges.empty() ? block.type_range : block.label_ranges.back();
-        if (value.kind == JsonNode::Kind::Null) {
+        if (!charge(block, 1) || value.kind == JsonNode::Kind::Null) {
             return;
         }
         if (value.kind == JsonNode::Kind::Array) {
             for (const JsonNode& item : value.items) {
+                if (context.budget().exhausted()) {
+                    return;
+                }
                 json_block(block, item, labels, scope);
             }
             return;
@@ -168,6 +217,9 @@ struct BodyReader {
             return;
         }
         for (const JsonMember& member : value.members) {
+            if (context.budget().exhausted()) {
+                return;
+            }
             BodyBlock labelled = block;
             labelled.labels.push_back(member.name);
             labelled.label_ranges.push_back(member.name_range);
@@ -262,6 +314,9 @@ struct BodyReader {
             return;
         }
         const auto one = [&](Value key, const Value& value) {
+            if (!charge(0, iterator.size() + type.size(), dynamic.header_range)) {
+                return;
+            }
             if (++made > kMaxDynamicBlocks) {
                 if (made == kMaxDynamicBlocks + 1) {
                     diagnostics.error(
@@ -376,11 +431,15 @@ BodyContent BodyView::read(
 ) const {
     const EvalContext inner = scope_ != nullptr ? context.in(*scope_) : context;
     BodyReader reader{shapes, inner, diagnostics, made, {}};
+    if (context.budget().exhausted()) {
+        return {};
+    }
     if (native_ != nullptr) {
         reader.out.missing_range = {
             .start = native_->range.start, .end = native_->range.start, .file = native_->range.file
         };
         for (const Attribute& a : native_->attributes) {
+            reader.charge(1, a.name.size(), a.name_range);
             BodyAttribute attribute;
             attribute.name = a.name;
             attribute.name_range = a.name_range;
@@ -401,6 +460,7 @@ BodyContent BodyView::read(
             continue;
         }
         for (const JsonMember& member : object->members) {
+            reader.charge(1, member.name.size(), member.name_range);
             if (member.name == "//") {
                 continue;  // A comment.
             }

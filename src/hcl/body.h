@@ -39,6 +39,8 @@ public:
     Value constant(const EvalContext& context, Diagnostics& diagnostics) const;
     /// Whether the value is written as an object, `{ ... }`.
     bool is_object_literal() const;
+    /// Whether it is JSON with a template anywhere in it.
+    bool has_template() const;
     const Expr* expression() const { return expr_; }
     /// The name if the value is one bare name, "" otherwise.
     std::string expr_name() const;

@@ -4,12 +4,30 @@
 #include "hcl/internal/evaluator.h"
 #include "hcl/text.h"
 
+#include <algorithm>
+
 namespace nl::hcl::internal {
 
 Value Evaluator::run(const Expr& e) {
-    if (!step(e.range)) {
-        return Value::unknown();
+    Value value =
+        budget_.spend(1 + e.name.size() / kBytesPerStep) ? compute(e) : Value::unknown();
+    if (value.weight() > kMaxValueWeight || value.depth() > kMaxValueDepth) {
+        value = too_large(value, e.range);
     }
+    return value;
+}
+
+Value Evaluator::too_large(const Value& value, const Range& range) {
+    return mistake(
+        "Expression too large",
+        value.depth() > kMaxValueDepth
+            ? fmt::format("A value may be nested at most {} levels deep.", kMaxValueDepth)
+            : fmt::format("A value may take at most {} MiB.", kMaxValueWeight >> 20U),
+        range
+    );
+}
+
+Value Evaluator::compute(const Expr& e) {
     switch (e.kind) {
         case ExprKind::Literal:
             return e.value;
@@ -48,6 +66,8 @@ Value Evaluator::run(const Expr& e) {
         case ExprKind::Index: {
             const Value collection = run(*e.operands[0]);
             const Value key = run(*e.operands[1]);
+            // Text is parsed as an index, or compared with keys.
+            budget_.spend_bytes(key.weight() - kNodeWeight);
             const Range brackets{
                 .start = e.operands[0]->range.end, .end = e.range.end, .file = e.range.file
             };
@@ -63,36 +83,47 @@ Value Evaluator::run(const Expr& e) {
 }
 
 Value Evaluator::mistake(std::string summary, std::string detail, const Range& range, Type type) {
+    // `try` and `can` discard errors, so a loop can create any number of them.
+    constexpr std::size_t kErrorSteps = 10;
+    budget_.spend(kErrorSteps + detail.size() / kBytesPerStep);
     diagnostics_.error(std::move(summary), std::move(detail), range);
     return Value::unknown(std::move(type));
 }
 
-bool Evaluator::step(const Range& range) {
-    if (context_.steps == nullptr || ++*context_.steps <= kMaxEvaluationSteps) {
-        return true;
+Result<Value> Evaluator::converted_to(const Value& value, const Type& type) {
+    if (type.kind() == Kind::Dynamic || (type.is_primitive() && value.kind() == type.kind())) {
+        return value;
     }
-    if (*context_.steps == kMaxEvaluationSteps + 1) {
-        diagnostics_.error(
-            "Expression too large",
-            fmt::format(
-                "Evaluating this document takes more than {} steps.", kMaxEvaluationSteps
-            ),
-            range
-        );
+    if (!budget_.spend_bytes(value.weight())) {
+        return Value::unknown(type);
     }
-    return false;
+    auto out = convert(value, type);
+    if (out && out->weight() > value.weight()) {
+        budget_.spend_bytes(out->weight() - value.weight());
+    }
+    return out;
+}
+
+void Evaluator::adopt(const Diagnostics& others) {
+    for (const Diagnostic& d : others.items()) {
+        budget_.spend(1 + d.detail.size() / kBytesPerStep);
+    }
+    diagnostics_.append(others);
 }
 
 Value Evaluator::along(Value value, std::span<const Step> steps) {
+    std::size_t bytes = 0;
     for (const Step& s : steps) {
+        bytes += s.name.size() + s.key.weight() / 4;
         value = s.is_attribute ? attribute_value(value, s.name, s.range, diagnostics_)
                                : index_value(value, s.key, s.range, diagnostics_);
     }
+    budget_.spend_bytes(bytes);
     return value;
 }
 
 /// The reference's own text, with the delimiters it was written with where it stands alone.
-std::string Evaluator::kept_text(const Expr& e) const {
+std::string Evaluator::kept_text(const Expr& e) {
     const std::string_view source = (*context_.kept_sources)[e.range.file];
     std::size_t begin = e.range.start.byte;
     std::size_t end = e.range.end.byte;
@@ -102,6 +133,7 @@ std::string Evaluator::kept_text(const Expr& e) const {
         --begin;
     }
     const std::size_t spaced_end = source.find_first_not_of(" \t", end);
+    budget_.spend_bytes(std::min(spaced_end, source.size()) - begin);
     const bool alone = begin >= 2 && source.substr(begin - 2, 2) == "${" &&
                        spaced_end != std::string_view::npos && source[spaced_end] == '}';
     if (!alone) {
@@ -112,6 +144,7 @@ std::string Evaluator::kept_text(const Expr& e) const {
     while (end < source.size() && source[end] == '}') {
         ++end;
     }
+    budget_.spend_bytes(end - spaced_end);
     return std::string(source.substr(begin - 2, end - begin + 2));
 }
 
@@ -134,6 +167,7 @@ Value Evaluator::variable(const Expr& e) {
             known.push_back(name);
         }
     }
+    budget_.spend(known.size());
     if (known.empty()) {
         return mistake("Variables not allowed", "Variables may not be used here.", root);
     }
@@ -169,7 +203,7 @@ Value Evaluator::text(const Expr& e) {
             known = false;
             continue;
         }
-        auto as_text = convert(v, Kind::String);
+        auto as_text = converted_to(v, Kind::String);
         if (!as_text) {
             mistake(
                 "Invalid template interpolation value",
@@ -182,6 +216,9 @@ Value Evaluator::text(const Expr& e) {
             known = false;
             continue;
         }
+        if (budget_.exhausted()) {
+            return Value::unknown();
+        }
         if (out.size() + as_text->as_string().size() > kMaxTextBytes) {
             return mistake(
                 "Expression too large",
@@ -190,6 +227,7 @@ Value Evaluator::text(const Expr& e) {
             );
         }
         out += as_text->as_string();
+        budget_.spend_bytes(as_text->as_string().size());
     }
     return known ? Value::string(out) : Value::unknown(Kind::String);
 }
@@ -210,6 +248,9 @@ Value Evaluator::object(const Expr& e) {
         if (key.is_unknown()) {
             known = false;
             continue;
+        }
+        if (!budget_.spend_bytes(key.weight())) {
+            return Value::unknown();
         }
         auto text_key = convert(key, Kind::String);
         if (!text_key) {
@@ -240,12 +281,28 @@ const Value* Scope::find(std::string_view name) const {
 }
 
 Value evaluate(const Expr& e, const EvalContext& context, Diagnostics& diagnostics) {
-    return internal::Evaluator(context, diagnostics).run(e);
+    Value value = internal::Evaluator(context, diagnostics).run(e);
+    if (context.budget().report_exhaustion(diagnostics, e.range)) {
+        value = Value::unknown();
+    }
+    return value;
 }
 
 void collect_references(const Expr& e, std::vector<const Expr*>& out) {
     if (e.kind == ExprKind::Variable) {
         out.push_back(&e);
+    }
+    if (e.kind == ExprKind::Binary) {
+        // A chain of operators is too deep on its left side for recursion.
+        std::vector<const Expr*> operands;
+        const Expr* left = &e;
+        for (; left->kind == ExprKind::Binary; left = left->operands[0].get()) {
+            operands.push_back(left->operands[1].get());
+        }
+        for (operands.push_back(left); !operands.empty(); operands.pop_back()) {
+            collect_references(*operands.back(), out);
+        }
+        return;
     }
     for (const ExprPtr& operand : e.operands) {
         collect_references(*operand, out);

@@ -3,6 +3,7 @@
 // on. Work is counted against a budget, since a few lines of loops can ask for any amount of it.
 // Source: HCL2 native syntax specification, "Expressions".
 
+#include "hcl/budget.h"
 #include "hcl/functions.h"
 #include "hcl/syntax/ast.h"
 
@@ -20,11 +21,6 @@ struct Scope {
     const Value* find(std::string_view name) const;
 };
 
-/// Evaluated nodes and loop rounds for one document.
-inline constexpr std::size_t kMaxEvaluationSteps = 5'000'000;
-/// Longest text a template may make.
-inline constexpr std::size_t kMaxTextBytes = 64 * 1024 * 1024;
-
 struct EvalContext {
     const Scope* scope{nullptr};
     const FunctionTable* functions{nullptr};
@@ -34,6 +30,8 @@ struct EvalContext {
     const std::vector<std::string_view>* kept_sources{nullptr};
     std::size_t* steps{nullptr};
     const Value* splat_item{nullptr};
+
+    Budget budget() const { return Budget(steps); }
 
     EvalContext in(const Scope& inner) const {
         EvalContext c = *this;

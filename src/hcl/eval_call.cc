@@ -62,7 +62,7 @@ Value Evaluator::attempt(const Expr& e) {
     for (const ExprPtr& candidate : e.operands) {
         Diagnostics mistakes;
         const Value v = Evaluator(context_, mistakes).run(*candidate);
-        if (!mistakes.has_errors()) {
+        if (!mistakes.has_errors() || budget_.exhausted()) {
             return v;
         }
         all.append(mistakes);
@@ -80,12 +80,16 @@ Value Evaluator::convert_call(const Expr& e) {
         return Value::unknown();
     }
     const Value v = run(*e.operands[0]);
+    const Range& written = e.operands[1]->range;
+    if (!budget_.spend((written.end.byte - written.start.byte) / 4)) {
+        return Value::unknown();
+    }
     const std::size_t before = diagnostics_.error_count();
     const Type type = type_of_expression(*e.operands[1], diagnostics_);
     if (diagnostics_.error_count() != before) {
         return Value::unknown();
     }
-    auto converted = convert(v, type);
+    auto converted = converted_to(v, type);
     if (!converted) {
         return invalid_argument("value", converted.error().message, e.operands[0]->start_range);
     }
@@ -118,6 +122,7 @@ Value Evaluator::unknown_function(const Expr& e) {
     for (const auto& [name, unused] : *context_.functions) {
         known.push_back(name);
     }
+    budget_.spend(known.size());
     const std::string_view near = nearest_name(e.name, known);
     return mistake(
         "Call to unknown function",
@@ -146,6 +151,9 @@ bool Evaluator::evaluate_arguments(const Expr& e, Given& given) {
                               "or set type.",
                 e.operands[i]->range
             );
+            return false;
+        }
+        if (!budget_.spend(v.length())) {
             return false;
         }
         for (const Value& item : v.items()) {
@@ -185,7 +193,8 @@ bool Evaluator::fit_arguments(const Expr& e, const Function& function, Given& gi
     for (std::size_t i = 0; i < given.values.size(); ++i) {
         const Parameter& p = i < parameters.size() ? parameters[i] : *function.rest;
         Value& value = given.values[i];
-        auto converted = convert(value, p.type);
+        // Collections are charged in `call`, before they are converted.
+        auto converted = p.type.is_primitive() ? converted_to(value, p.type) : convert(value, p.type);
         if (!converted) {
             invalid_argument(p.name, converted.error().message, given.sources[i]);
             fit = false;
@@ -221,16 +230,35 @@ Value Evaluator::call(const Expr& e) {
     }
     const Function& function = found->second;
     Given given;
-    if (!evaluate_arguments(e, given) || !fit_arguments(e, function, given)) {
+    if (!evaluate_arguments(e, given)) {
+        return Value::unknown();
+    }
+    const auto charged = [&](const Value& v) {
+        return function.shallow && v.depth() > 0 ? 0 : v.weight() - kNodeWeight;
+    };
+    std::size_t read = 0;
+    for (const Value& argument : given.values) {
+        read += charged(argument);
+    }
+    if (!budget_.spend_bytes(read) || !fit_arguments(e, function, given)) {
         return Value::unknown();
     }
     FunctionEnvironment none;
-    auto result =
-        function.call(given.values, context_.environment != nullptr ? *context_.environment : none);
+    FunctionEnvironment& environment =
+        context_.environment != nullptr ? *context_.environment : none;
+    environment.budget = budget_;
+    auto result = function.call(given.values, environment);
+    if (budget_.exhausted()) {
+        return Value::unknown();
+    }
     if (result) {
+        if (!function.shallow && charged(*result) > read) {
+            budget_.spend_bytes(charged(*result) - read);
+        }
         return std::move(*result);
     }
     const FunctionError& error = result.error();
+    budget_.spend_bytes(error.wasted_bytes);
     if (const auto at = static_cast<std::size_t>(error.argument);
         error.argument >= 0 && at < given.sources.size()) {
         const Parameter& p =

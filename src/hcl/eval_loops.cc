@@ -37,7 +37,7 @@ Value Evaluator::loop(const Expr& e) {
         }
         inner.variables.insert_or_assign(parts.value_name, value);
         one_round(parts, inner_context, as_text, out);
-        return step(e.range);
+        return budget_.spend(1 + (parts.key_name.size() + parts.value_name.size()) / kBytesPerStep);
     };
     if (collection.is_sequence()) {
         std::int64_t index = 0;
@@ -49,7 +49,7 @@ Value Evaluator::loop(const Expr& e) {
         }
     } else {
         for (const auto& [key, v] : collection.attributes()) {
-            if (!round(Value::string(key), v)) {
+            if (!budget_.spend_bytes(key.size()) || !round(Value::string(key), v)) {
                 return Value::unknown();
             }
         }
@@ -82,7 +82,7 @@ void Evaluator::one_round(const ForParts& parts, const EvalContext& inner, bool 
             out.known = false;
             return;
         }
-        const auto decided = convert(wanted, Kind::Bool);
+        const auto decided = converted_to(wanted, Kind::Bool);
         if (!decided) {
             mistake(
                 "Invalid 'for' condition",
@@ -106,6 +106,7 @@ void Evaluator::one_round(const ForParts& parts, const EvalContext& inner, bool 
             out.known = false;
         } else if (out.text.size() + v.as_string().size() <= kMaxTextBytes) {
             out.text += v.as_string();
+            budget_.spend_bytes(v.as_string().size());
         } else {
             mistake(
                 "Expression too large",
@@ -128,6 +129,9 @@ void Evaluator::one_round(const ForParts& parts, const EvalContext& inner, bool 
             parts.key->range
         );
         out.known = false;
+        return;
+    }
+    if (!budget_.spend_bytes(key.weight())) {
         return;
     }
     const auto text_key = convert(key, Kind::String);
@@ -186,6 +190,11 @@ Value Evaluator::splat(const Expr& e) {
     }
     if (source.kind() == Kind::Tuple) {
         return Value::tuple(std::move(items));
+    }
+    for (const Value& v : items) {
+        if (!budget_.spend_bytes(v.weight() - kNodeWeight)) {
+            return Value::unknown();
+        }
     }
     // From elements of one type come results of one type; an empty list is asked for it too.
     const Type type =

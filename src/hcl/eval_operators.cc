@@ -1,5 +1,7 @@
 #include "hcl/internal/evaluator.h"
 
+#include <algorithm>
+
 namespace nl::hcl::internal {
 
 namespace {
@@ -63,12 +65,17 @@ std::string difference(const Type& yes, const Type& no) {
     );
 }
 
+/// Returns the cost of finding a value's type and converting to it; a primitive has its type at hand.
+std::size_t typing_weight(const Value& value) {
+    return value.depth() > 0 ? value.weight() : 0;
+}
+
 }  // namespace
 
 Value Evaluator::unary(const Expr& e) {
     const Type type = e.op == Operator::Negate ? Kind::Number : Kind::Bool;
     const Value operand = run(*e.operands[0]);
-    auto v = convert(operand, type);
+    auto v = converted_to(operand, type);
     if (!v) {
         return mistake(
             "Invalid operand",
@@ -101,7 +108,7 @@ Value Evaluator::binary(const Expr& e) {
     Value left = run(*first);
     for (; !inner.empty(); inner.pop_back()) {
         const Expr& link = *inner.back();
-        if (!step(link.range)) {
+        if (!budget_.spend(1)) {
             return Value::unknown();
         }
         left = operation(link, std::move(left), run(*link.operands[1]));
@@ -115,6 +122,9 @@ Value Evaluator::operation(const Expr& e, Value left, Value right) {
         if (!nulls && (!left.is_wholly_known() || !right.is_wholly_known())) {
             return Value::unknown(Kind::Bool);
         }
+        // Comparing allocates nothing and stops at the end of the smaller value.
+        constexpr std::size_t kDiscount = 8;
+        budget_.spend_bytes(std::min(left.weight(), right.weight()) / kDiscount);
         return Value::boolean((left == right) == (e.op == Operator::Equal));
     }
     const bool logic = e.op == Operator::And || e.op == Operator::Or;
@@ -125,7 +135,7 @@ Value Evaluator::operation(const Expr& e, Value left, Value right) {
     const Type wanted = logic ? Kind::Bool : Kind::Number;
     bool fine = true;
     const auto operand = [&](Value& v, const Expr& from, std::string_view side) {
-        auto converted = convert(v, wanted);
+        auto converted = converted_to(v, wanted);
         if (!converted) {
             mistake(
                 "Invalid operand",
@@ -160,13 +170,16 @@ Value Evaluator::operation(const Expr& e, Value left, Value right) {
     }
     const Number& a = left.as_number();
     const Number& b = right.as_number();
+    const auto number = [&](Number n) {
+        return n.in_range() ? Value::number(std::move(n)) : failed("the result is out of range");
+    };
     switch (e.op) {
         case Operator::Add:
-            return Value::number(a + b);
+            return number(a + b);
         case Operator::Subtract:
-            return Value::number(a - b);
+            return number(a - b);
         case Operator::Multiply:
-            return Value::number(a * b);
+            return number(a * b);
         case Operator::Divide:
             if (b.sign() == 0) {
                 return failed(
@@ -174,9 +187,9 @@ Value Evaluator::operation(const Expr& e, Value left, Value right) {
                                   : "division by zero"
                 );
             }
-            return Value::number(divide(a, b));
+            return number(divide(a, b));
         case Operator::Modulo:
-            return b.sign() == 0 ? left : Value::number(remainder(a, b));
+            return b.sign() == 0 ? left : number(remainder(a, b));
         case Operator::Greater:
             return Value::boolean(compare(a, b) > 0);
         case Operator::GreaterEqual:
@@ -194,6 +207,9 @@ Value Evaluator::conditional(const Expr& e) {
     Diagnostics no_mistakes;
     Value yes = Evaluator(context_, yes_mistakes).run(*e.operands[1]);
     Value no = Evaluator(context_, no_mistakes).run(*e.operands[2]);
+    if (!budget_.spend_bytes(typing_weight(yes) + typing_weight(no))) {
+        return Value::unknown();
+    }
     const std::optional<Type> type = unify({yes.type(), no.type()});
     if (!type) {
         return mistake(
@@ -211,7 +227,7 @@ Value Evaluator::conditional(const Expr& e) {
             e.operands[0]->range
         );
     }
-    const auto decided = convert(condition, Kind::Bool);
+    const auto decided = converted_to(condition, Kind::Bool);
     if (!decided) {
         return mistake(
             "Incorrect condition type",
@@ -222,8 +238,9 @@ Value Evaluator::conditional(const Expr& e) {
     if (decided->is_unknown()) {
         return Value::unknown(*type);
     }
-    diagnostics_.append(decided->as_bool() ? yes_mistakes : no_mistakes);
-    auto chosen = convert(decided->as_bool() ? yes : no, *type);
+    adopt(decided->as_bool() ? yes_mistakes : no_mistakes);
+    const Value& branch = decided->as_bool() ? yes : no;
+    auto chosen = type->is_primitive() ? converted_to(branch, *type) : convert(branch, *type);
     if (!chosen) {
         // Texts in a set that would have to be numbers, for example.
         return mistake(

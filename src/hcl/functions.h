@@ -4,6 +4,7 @@
 // evaluator.
 
 #include "base/time.h"
+#include "hcl/budget.h"
 #include "hcl/value.h"
 
 #include <cstdint>
@@ -37,12 +38,17 @@ struct FunctionEnvironment {
     /// Fills with unpredictable bytes; without it the functions that need them are refused.
     std::function<void(std::span<std::uint8_t>)> entropy;
     const FileAccess* files{nullptr};
+    /// Set by the evaluator, which charges for the arguments and the result. A function charges
+    /// for any work beyond that, and returns an error once the budget is exhausted.
+    Budget budget{};
 };
 
 struct FunctionError {
     /// Which argument is to blame; -1 for the call as a whole.
     int argument{-1};
     std::string message;
+    /// The size of a result that was built and then discarded; it is charged like a result.
+    std::size_t wasted_bytes{0};
 };
 using FunctionResult = std::expected<Value, FunctionError>;
 
@@ -58,6 +64,8 @@ struct Function {
     /// What stands after the parameters, any number of times.
     std::optional<Parameter> rest;
     FunctionResult (*call)(std::span<const Value> arguments, FunctionEnvironment& environment);
+    /// It does not walk the collections that it is given or returns, so they are not charged.
+    bool shallow{false};
 };
 
 using FunctionTable = std::map<std::string_view, Function, std::less<>>;

@@ -35,6 +35,11 @@ public:
     /// As C's %e, %g and the like; `verb` is one of e E f g G.
     std::string formatted(char verb, std::optional<int> precision) const;
 
+    /// False for a result of arithmetic that is far larger, or nearer to zero, than any literal.
+    bool in_range() const;
+    /// The cost of printing or parsing it, in bytes of Value::weight; 0 for machine integers.
+    std::size_t weight() const { return big_ == nullptr ? 0 : big_weight(); }
+
     int sign() const;
     Number negated() const;
     Number floor() const;
@@ -57,6 +62,7 @@ private:
     explicit Number(std::shared_ptr<const Big> big) : big_(std::move(big)) {}
     static Number made(Big&& big);
     Big grown() const;
+    std::size_t big_weight() const;
 
     std::int64_t small_{0};
     std::shared_ptr<const Big> big_;

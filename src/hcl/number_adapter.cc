@@ -19,6 +19,14 @@ using Float = mp::number<
     mp::et_off>;
 // Decimal digits that tell any two 512-bit numbers apart.
 constexpr int kMaxDigits = 156;
+// Above the binary exponent of every literal.
+constexpr std::size_t kMaxBinaryExponent = 21'000;
+
+std::size_t binary_exponent(const Float& value) {
+    int exponent = 0;
+    static_cast<void>(mp::frexp(value, &exponent));
+    return static_cast<std::size_t>(std::abs(exponent));
+}
 }  // namespace
 
 struct Number::Big {
@@ -279,6 +287,16 @@ std::string Number::formatted(char verb, std::optional<int> precision) const {
             return general(str(), verb == 'G' ? 'E' : 'e');
         }
     }
+}
+
+bool Number::in_range() const {
+    return big_ == nullptr || binary_exponent(big_->value) <= kMaxBinaryExponent;
+}
+
+std::size_t Number::big_weight() const {
+    constexpr std::size_t kShortestDigitsSearch = 8192;
+    constexpr std::size_t kPerBit = 64;
+    return kShortestDigitsSearch + kPerBit * binary_exponent(big_->value);
 }
 
 int Number::sign() const {

@@ -1,5 +1,6 @@
 #include "hcl/source.h"
 
+#include "base/strings.h"
 #include "hcl/text.h"
 
 #include <fmt/format.h>
@@ -23,6 +24,11 @@ std::string_view SourceNames::name(std::uint32_t file) const {
 
 void Diagnostics::error(std::string summary, std::string detail, const Range& subject) {
     ++errors_;
+    // Details quote the user's values, which can be huge.
+    constexpr std::size_t kMaxDetailBytes = 16 * 1024;
+    if (detail.size() > kMaxDetailBytes) {
+        detail = detail.substr(0, strings::character_start(detail, kMaxDetailBytes)) + "...";
+    }
     if (items_.size() < kMaxDiagnostics) {
         items_.push_back({Severity::Error, std::move(summary), std::move(detail), subject});
     }

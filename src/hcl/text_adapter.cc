@@ -97,13 +97,49 @@ std::size_t grapheme_count(std::string_view text) {
     return count;
 }
 
+namespace {
+
+void append_composed(std::string& out, std::string_view valid) {
+    utf8proc_uint8_t* composed = nullptr;
+    const auto length = utf8proc_map(
+        bytes(valid),
+        static_cast<utf8proc_ssize_t>(valid.size()),
+        &composed,
+        static_cast<utf8proc_option_t>(UTF8PROC_STABLE | UTF8PROC_COMPOSE)
+    );
+    out += length < 0 ? valid
+                      : std::string_view(
+                            reinterpret_cast<const char*>(composed), static_cast<std::size_t>(length)
+                        );
+    std::free(composed);
+}
+
+/// Whether it is a combining mark, or one of the Tibetan vowels that decompose into such marks.
+bool is_reordered(char32_t c) {
+    return utf8proc_get_property(static_cast<utf8proc_int32_t>(c))->combining_class != 0 ||
+           c == 0x0F73 || c == 0x0F75 || c == 0x0F81;
+}
+
+}  // namespace
+
 std::string normalized(std::string_view text) {
     if (is_ascii(text)) {
         return std::string(text);
     }
+    // utf8proc sorts a run of combining marks in quadratic time, so longer runs are normalized in
+    // parts. UAX #15 allows 30 in stream-safe text.
+    constexpr std::size_t kMaxMarks = 32;
+    std::string out;
     std::string valid;
+    std::size_t marks = 0;
     while (!text.empty()) {
         const CodePoint c = decode(text);
+        marks = c.length > 1 && is_reordered(c.value) ? marks + 1 : 0;
+        if (marks > kMaxMarks) {
+            append_composed(out, valid);
+            valid.clear();
+            marks = 1;
+        }
         if (c.length == 0) {
             append_utf8(valid, kReplacement);
             text.remove_prefix(1);
@@ -112,18 +148,8 @@ std::string normalized(std::string_view text) {
             text.remove_prefix(c.length);
         }
     }
-    utf8proc_uint8_t* composed = nullptr;
-    const auto length = utf8proc_map(
-        bytes(valid),
-        static_cast<utf8proc_ssize_t>(valid.size()),
-        &composed,
-        static_cast<utf8proc_option_t>(UTF8PROC_STABLE | UTF8PROC_COMPOSE)
-    );
-    if (length >= 0) {
-        valid.assign(reinterpret_cast<const char*>(composed), static_cast<std::size_t>(length));
-    }
-    std::free(composed);
-    return valid;
+    append_composed(out, valid);
+    return out;
 }
 
 bool is_letter(char32_t c) {

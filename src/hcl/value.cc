@@ -5,43 +5,92 @@
 #include "hcl/text.h"
 
 #include <algorithm>
+#include <span>
+#include <unordered_set>
 
 namespace nl::hcl {
+
+namespace {
+
+/// The weight and depth of a collection, added up from its elements.
+struct Extent {
+    std::size_t weight{kNodeWeight};
+    std::size_t depth{1};
+
+    template <class Element>
+    void add(const Element& element, std::string_view key = {}) {
+        weight += element.weight() + key.size();
+        depth = std::max(depth, element.depth() + 1);
+    }
+    /// An empty collection can still have a large element type.
+    void cover(const Type& element) {
+        weight = std::max(weight, element.weight());
+        depth = std::max(depth, element.depth() + 1);
+    }
+};
+
+std::uint32_t saturated_weight(std::size_t weight) {
+    return static_cast<std::uint32_t>(std::min<std::size_t>(weight, UINT32_MAX));
+}
+
+std::uint16_t saturated_depth(std::size_t depth) {
+    return static_cast<std::uint16_t>(std::min<std::size_t>(depth, INT16_MAX));
+}
+
+}  // namespace
 
 struct Type::Detail {
     Type element;
     std::vector<Type> elements;
     std::map<std::string, Type, std::less<>> attributes;
+    std::size_t hash{0};
 };
 
+Type::Type(Kind kind, Detail detail) : kind_(kind) {
+    Extent extent;
+    detail.hash = static_cast<std::size_t>(kind);
+    const auto add = [&](const Type& part, std::string_view name) {
+        constexpr std::size_t kPrime = 0x100000001B3;
+        extent.add(part, name);
+        detail.hash = (detail.hash * kPrime) ^ (detail.hash >> 29U) ^ part.hash();
+        detail.hash += name.empty() ? 1 : std::hash<std::string_view>{}(name);
+    };
+    if (kind != Kind::Tuple && kind != Kind::Object) {
+        add(detail.element, {});
+    }
+    for (const Type& part : detail.elements) {
+        add(part, {});
+    }
+    for (const auto& [name, part] : detail.attributes) {
+        add(part, name);
+    }
+    depth_ = saturated_depth(extent.depth);
+    weight_ = saturated_weight(extent.weight);
+    detail_ = std::make_shared<const Detail>(std::move(detail));
+}
+
 Type Type::list(Type element) {
-    Type t(Kind::List);
-    t.detail_ = std::make_shared<const Detail>(Detail{.element = std::move(element)});
-    return t;
+    return {Kind::List, Detail{.element = std::move(element)}};
 }
 
 Type Type::set(Type element) {
-    Type t = list(std::move(element));
-    t.kind_ = Kind::Set;
-    return t;
+    return {Kind::Set, Detail{.element = std::move(element)}};
 }
 
 Type Type::map(Type element) {
-    Type t = list(std::move(element));
-    t.kind_ = Kind::Map;
-    return t;
+    return {Kind::Map, Detail{.element = std::move(element)}};
 }
 
 Type Type::tuple(std::vector<Type> elements) {
-    Type t(Kind::Tuple);
-    t.detail_ = std::make_shared<const Detail>(Detail{.elements = std::move(elements)});
-    return t;
+    return {Kind::Tuple, Detail{.elements = std::move(elements)}};
 }
 
 Type Type::object(std::map<std::string, Type, std::less<>> attributes) {
-    Type t(Kind::Object);
-    t.detail_ = std::make_shared<const Detail>(Detail{.attributes = std::move(attributes)});
-    return t;
+    return {Kind::Object, Detail{.attributes = std::move(attributes)}};
+}
+
+std::size_t Type::hash() const {
+    return detail_ != nullptr ? detail_->hash : static_cast<std::size_t>(kind_);
 }
 
 const Type& Type::element() const {
@@ -112,7 +161,7 @@ bool operator==(const Type& a, const Type& b) {
     if (a.detail_ == b.detail_) {
         return true;
     }
-    if (a.detail_ == nullptr || b.detail_ == nullptr) {
+    if (a.detail_ == nullptr || b.detail_ == nullptr || a.hash() != b.hash()) {
         return false;
     }
     return a.detail_->element == b.detail_->element && a.detail_->elements == b.detail_->elements &&
@@ -121,7 +170,13 @@ bool operator==(const Type& a, const Type& b) {
 
 Value Value::string(std::string_view text) {
     Value v(State::Known, Kind::String);
-    v.data_ = normalized(text);
+    std::string normal = normalized(text);
+    v.weight_ = saturated_weight(kNodeWeight + normal.size());
+    if (normal.size() <= kNodeWeight) {
+        v.data_ = std::move(normal);
+    } else {
+        v.data_ = std::make_shared<const std::string>(std::move(normal));
+    }
     return v;
 }
 
@@ -133,14 +188,40 @@ Value Value::boolean(bool b) {
 
 Value Value::number(Number n) {
     Value v(State::Known, Kind::Number);
+    v.weight_ = saturated_weight(kNodeWeight + n.weight());
     v.data_ = std::move(n);
     return v;
 }
 
+void Value::hold(Kind kind, Items items) {
+    Extent extent;
+    for (const Value& item : items) {
+        extent.add(item);
+        has_unknown_ = has_unknown_ || item.has_unknown_;
+    }
+    extent.cover(type_);
+    kind_ = kind;
+    depth_ = saturated_depth(extent.depth) & kDepthMask;
+    weight_ = saturated_weight(extent.weight);
+    data_ = std::make_shared<const Items>(std::move(items));
+}
+
+void Value::hold(Kind kind, Attributes attributes) {
+    Extent extent;
+    for (const auto& [key, item] : attributes) {
+        extent.add(item, key);
+        has_unknown_ = has_unknown_ || item.has_unknown_;
+    }
+    extent.cover(type_);
+    kind_ = kind;
+    depth_ = saturated_depth(extent.depth) & kDepthMask;
+    weight_ = saturated_weight(extent.weight);
+    data_ = std::make_shared<const Attributes>(std::move(attributes));
+}
+
 Value Value::list(Type element, Items items) {
     Value v(State::Known, std::move(element));
-    v.kind_ = Kind::List;
-    v.data_ = std::make_shared<const Items>(std::move(items));
+    v.hold(Kind::List, std::move(items));
     return v;
 }
 
@@ -156,22 +237,19 @@ Value Value::set(Type element, Items items) {
 
 Value Value::map(Type element, Attributes items) {
     Value v(State::Known, std::move(element));
-    v.kind_ = Kind::Map;
-    v.data_ = std::make_shared<const Attributes>(std::move(items));
+    v.hold(Kind::Map, std::move(items));
     return v;
 }
 
 Value Value::tuple(Items items) {
     Value v(State::Known, {});
-    v.kind_ = Kind::Tuple;
-    v.data_ = std::make_shared<const Items>(std::move(items));
+    v.hold(Kind::Tuple, std::move(items));
     return v;
 }
 
 Value Value::object(Attributes attributes) {
     Value v(State::Known, {});
-    v.kind_ = Kind::Object;
-    v.data_ = std::make_shared<const Attributes>(std::move(attributes));
+    v.hold(Kind::Object, std::move(attributes));
     return v;
 }
 
@@ -207,21 +285,6 @@ Type Value::type() const {
             return kind_;
     }
     NL_UNREACHABLE();
-}
-
-bool Value::is_wholly_known() const {
-    if (state_ != State::Known) {
-        return state_ == State::Null;
-    }
-    if (is_sequence()) {
-        return std::ranges::all_of(items(), &Value::is_wholly_known);
-    }
-    if (is_mapping()) {
-        return std::ranges::all_of(attributes(), [](const auto& a) {
-            return a.second.is_wholly_known();
-        });
-    }
-    return true;
 }
 
 std::size_t Value::length() const {
@@ -632,15 +695,26 @@ std::optional<Type> unify_tuples(const std::vector<Type>& types) {
     return common ? std::optional(Type::list(*common)) : std::nullopt;
 }
 
-}  // namespace
-
-std::optional<Type> unify(const std::vector<Type>& all) {
+/// Returns each type once, in order, without Dynamic.
+std::vector<Type> distinct_types(const std::vector<Type>& all) {
+    constexpr std::size_t kFew = 8;
+    const auto hash = [](const Type& t) { return t.hash(); };
+    std::unordered_set<Type, decltype(hash)> later;
     std::vector<Type> types;
     for (const Type& t : all) {
-        if (t.kind() != Kind::Dynamic && std::ranges::find(types, t) == types.end()) {
+        const auto few = std::span(types).first(std::min(types.size(), kFew));
+        if (t.kind() != Kind::Dynamic && std::ranges::find(few, t) == few.end() &&
+            (types.size() < kFew || later.insert(t).second)) {
             types.push_back(t);
         }
     }
+    return types;
+}
+
+}  // namespace
+
+std::optional<Type> unify(const std::vector<Type>& all) {
+    const std::vector<Type> types = distinct_types(all);
     if (types.empty()) {
         return Type{};
     }
@@ -695,10 +769,14 @@ std::optional<Type> unify(const std::vector<Type>& all) {
         }
         return lists ? Type::list(*common) : (maps ? Type::map(*common) : Type::set(*common));
     }
+    // The type that ruled out one candidate usually rules out the next, so it is tried first.
+    auto obstacle = types.begin();
     for (const Type& candidate : types) {
-        if (std::ranges::all_of(types, [&](const Type& t) {
-                return converts_safely(t, candidate);
-            })) {
+        const auto fits = [&](const Type& t) { return converts_safely(t, candidate); };
+        if (fits(*obstacle)) {
+            obstacle = std::ranges::find_if_not(types, fits);
+        }
+        if (obstacle == types.end()) {
             return candidate;
         }
     }

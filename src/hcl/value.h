@@ -8,6 +8,7 @@
 #include "base/value.h"
 #include "hcl/number.h"
 
+#include <cstdint>
 #include <map>
 #include <memory>
 #include <set>
@@ -19,6 +20,9 @@
 namespace nl::hcl {
 
 enum class Kind : unsigned char { Dynamic, String, Number, Bool, List, Set, Map, Tuple, Object };
+
+/// What every value or type counts for in its weight, besides its text and its elements.
+inline constexpr std::uint32_t kNodeWeight = 64;
 
 class Type {
 public:
@@ -45,11 +49,20 @@ public:
     /// "string", "list of number", "object": as messages name it.
     std::string friendly() const;
 
+    /// As those of Value.
+    std::size_t weight() const { return weight_; }
+    std::size_t depth() const { return depth_; }
+    std::size_t hash() const;
+
     friend bool operator==(const Type& a, const Type& b);
 
 private:
     struct Detail;
+    Type(Kind kind, Detail detail);
+
     Kind kind_{Kind::Dynamic};
+    std::uint16_t depth_{0};
+    std::uint32_t weight_{kNodeWeight};
     std::shared_ptr<const Detail> detail_;
 };
 
@@ -79,11 +92,20 @@ public:
     bool is_unknown() const { return state_ == State::Unknown; }
     bool is_known() const { return state_ != State::Unknown; }
     /// Known down to the last element.
-    bool is_wholly_known() const;
+    bool is_wholly_known() const { return !has_unknown_; }
     bool is_usable() const { return state_ == State::Known; }
 
+    /// The approximate size in bytes if nothing in it were shared, which is what walking it costs.
+    /// It saturates at 4 GiB.
+    std::size_t weight() const { return weight_; }
+    /// The levels of collections in it or in its type; 0 for a primitive.
+    std::size_t depth() const { return depth_; }
+
     /// These ask for a usable value of that kind.
-    const std::string& as_string() const { return std::get<std::string>(data_); }
+    const std::string& as_string() const {
+        const auto* text = std::get_if<std::string>(&data_);
+        return text != nullptr ? *text : *std::get<std::shared_ptr<const std::string>>(data_);
+    }
     bool as_bool() const { return std::get<bool>(data_); }
     const Number& as_number() const { return std::get<Number>(data_); }
     const Items& items() const { return *std::get<std::shared_ptr<const Items>>(data_); }
@@ -105,16 +127,31 @@ public:
 
 private:
     enum class State : unsigned char { Known, Null, Unknown };
-    Value(State state, Type type) : kind_(type.kind()), state_(state), type_(std::move(type)) {}
+    Value(State state, Type type)
+        : kind_(type.kind()),
+          state_(state),
+          has_unknown_(state == State::Unknown),
+          depth_(type.depth() & kDepthMask),
+          weight_(static_cast<std::uint32_t>(type.weight())),
+          type_(std::move(type)) {}
+    /// Makes it a collection of that kind.
+    void hold(Kind kind, Items items);
+    void hold(Kind kind, Attributes attributes);
+
+    static constexpr std::uint16_t kDepthMask = 0x7FFF;
 
     Kind kind_{Kind::Dynamic};
     State state_{State::Null};
+    bool has_unknown_ : 1 {false};
+    std::uint16_t depth_ : 15 {0};
+    std::uint32_t weight_{kNodeWeight};
     Type type_;  // Null, unknown: the whole type. List, set, map: the element's.
     std::variant<
         std::monostate,
         bool,
         Number,
         std::string,
+        std::shared_ptr<const std::string>,  // Long text, so that copying a value is always cheap.
         std::shared_ptr<const Items>,
         std::shared_ptr<const Attributes>>
         data_;

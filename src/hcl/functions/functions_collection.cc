@@ -1,9 +1,14 @@
 #include "hcl/internal/function_groups.h"
 
 #include <algorithm>
+#include <set>
 
 namespace nl::hcl::internal {
 namespace {
+
+bool precedes(const Value& a, const Value& b) {
+    return order(a, b) < 0;
+}
 
 Value::Items elements_of(const Value& v) {
     Value::Items items;
@@ -164,7 +169,7 @@ FunctionResult at_key(Arguments a, FunctionEnvironment&) {
     return wrong("collection must be a list, a map or a tuple");
 }
 
-FunctionResult lookup(Arguments a, FunctionEnvironment&) {
+FunctionResult lookup(Arguments a, FunctionEnvironment& e) {
     if (!a[0].is_mapping()) {
         return wrong("lookup() requires a map as the first argument", 0);
     }
@@ -173,6 +178,7 @@ FunctionResult lookup(Arguments a, FunctionEnvironment&) {
         return found->second;
     }
     if (a[0].kind() == Kind::Map) {
+        e.budget.spend_bytes(a[2].weight());
         auto fallback = convert(a[2], a[0].element_type());
         if (!fallback) {
             return wrong("the default value must have the same type as the map elements", 2);
@@ -283,7 +289,7 @@ FunctionResult intersected(Arguments a, FunctionEnvironment&) {
     Value::Items all;
     for (const Value& v : sets->front().items()) {
         if (std::ranges::all_of(*sets, [&](const Value& s) {
-                return std::ranges::find(s.items(), v) != s.items().end();
+                return std::ranges::binary_search(s.items(), v, precedes);
             })) {
             all.push_back(v);
         }
@@ -291,7 +297,7 @@ FunctionResult intersected(Arguments a, FunctionEnvironment&) {
     return Value::set(sets->front().element_type(), std::move(all));
 }
 
-FunctionResult product(Arguments a, FunctionEnvironment&) {
+FunctionResult product(Arguments a, FunctionEnvironment& e) {
     std::vector<Value::Items> rows{{}};
     std::vector<Type> types;
     bool sets = false;
@@ -313,6 +319,9 @@ FunctionResult product(Arguments a, FunctionEnvironment&) {
                 fmt::format("the product would have more than {} elements", kMaxFunctionElements)
             );
         }
+        if (!e.budget.spend(rows.size() * a[i].length() * (i + 1))) {
+            return over_budget();
+        }
         std::vector<Value::Items> longer;
         for (const auto& row : rows) {
             for (const Value& v : list.items()) {
@@ -325,12 +334,16 @@ FunctionResult product(Arguments a, FunctionEnvironment&) {
     Value::Items items;
     for (auto& row : rows) {
         items.push_back(Value::tuple(std::move(row)));
+        // A set sorts its rows.
+        if (sets && !e.budget.spend_bytes(items.back().weight())) {
+            return over_budget();
+        }
     }
     const Type row = Type::tuple(std::move(types));
     return sets ? Value::set(row, std::move(items)) : Value::list(row, std::move(items));
 }
 
-FunctionResult sliced(Arguments a, FunctionEnvironment&) {
+FunctionResult sliced(Arguments a, FunctionEnvironment& e) {
     if (a[0].kind() != Kind::List && a[0].kind() != Kind::Tuple) {
         return wrong(
             a[0].kind() == Kind::Set
@@ -364,6 +377,7 @@ FunctionResult sliced(Arguments a, FunctionEnvironment&) {
     if (*start > *end) {
         return wrong("start index must not be greater than end index", 1);
     }
+    e.budget.spend(static_cast<std::size_t>(*end - *start));
     Value::Items items(a[0].items().begin() + *start, a[0].items().begin() + *end);
     return a[0].kind() == Kind::List ? Value::list(a[0].element_type(), std::move(items))
                                      : Value::tuple(std::move(items));
@@ -421,10 +435,13 @@ void add_collection_functions(FunctionTable& table) {
     table["concat"] = {.rest = Parameter{.name = "seqs", .type = {}}, .call = concatenated};
     table["contains"] = {
         .parameters = {any, {.name = "value", .type = {}}},
-        .call = [](Arguments a, FunctionEnvironment&) -> FunctionResult {
+        .call = [](Arguments a, FunctionEnvironment& e) -> FunctionResult {
             if (!a[0].is_sequence()) {
                 return wrong("argument must be list, tuple, or set");
             }
+            // Comparing is much cheaper than the other ways of reading a value.
+            constexpr std::size_t kDiscount = 32;
+            e.budget.spend_bytes(a[0].weight() / kDiscount);
             return Value::boolean(std::ranges::find(a[0].items(), a[1]) != a[0].items().end());
         }
     };
@@ -432,8 +449,9 @@ void add_collection_functions(FunctionTable& table) {
         .parameters = {list},
         .call = [](Arguments a, FunctionEnvironment&) -> FunctionResult {
             Value::Items items;
+            std::set<Value, decltype(&precedes)> seen(precedes);
             for (const Value& v : a[0].items()) {
-                if (std::ranges::find(items, v) == items.end()) {
+                if (seen.insert(v).second) {
                     items.push_back(v);
                 }
             }
@@ -462,13 +480,14 @@ void add_collection_functions(FunctionTable& table) {
     };
     table["keys"] = {
         .parameters = {{.name = "inputMap", .type = {}}},
-        .call = [](Arguments a, FunctionEnvironment&) -> FunctionResult {
+        .call = [](Arguments a, FunctionEnvironment& e) -> FunctionResult {
             if (!a[0].is_mapping()) {
                 return wrong("must have map or object type", 0);
             }
             Value::Items items;
             for (const auto& [key, unused] : a[0].attributes()) {
                 items.push_back(Value::string(key));
+                e.budget.spend_bytes(items.back().weight());
             }
             return a[0].kind() == Kind::Map ? Value::list(Kind::String, std::move(items))
                                             : Value::tuple(std::move(items));
@@ -476,10 +495,11 @@ void add_collection_functions(FunctionTable& table) {
     };
     table["values"] = {
         .parameters = {{.name = "mapping", .type = {}}},
-        .call = [](Arguments a, FunctionEnvironment&) -> FunctionResult {
+        .call = [](Arguments a, FunctionEnvironment& e) -> FunctionResult {
             if (!a[0].is_mapping()) {
                 return wrong("values() requires a map as the first argument");
             }
+            e.budget.spend(a[0].length());
             Value::Items items = elements_of(a[0]);
             return a[0].kind() == Kind::Map ? Value::list(a[0].element_type(), std::move(items))
                                             : Value::tuple(std::move(items));
@@ -543,6 +563,10 @@ void add_collection_functions(FunctionTable& table) {
             {{.name = "keys", .type = Type::list(Kind::String)}, {.name = "values", .type = {}}},
         .call = zipped
     };
+    for (const std::string_view name :
+         {"coalescelist", "contains", "element", "index", "keys", "length", "lookup", "slice", "values"}) {
+        table[name].shallow = true;
+    }
 }
 
 }  // namespace nl::hcl::internal

@@ -80,6 +80,10 @@ FunctionResult password_hash(Arguments a, FunctionEnvironment& e) {
     if (!e.entropy) {
         return wrong("no source of entropy here");
     }
+    constexpr std::size_t kStepsPerRound = 32;
+    if (!e.budget.spend(kStepsPerRound << cost)) {
+        return over_budget();
+    }
     std::array<std::uint8_t, 16> salt{};
     e.entropy(salt);
     static constexpr std::string_view kAlphabet =
@@ -105,7 +109,13 @@ FunctionResult password_hash(Arguments a, FunctionEnvironment& e) {
     return Value::string(hash);
 }
 
-FunctionResult decrypted(Arguments a, FunctionEnvironment&) {
+FunctionResult decrypted(Arguments a, FunctionEnvironment& e) {
+    // Decrypting takes cubic time in the size of the key; one of 2048 bits has about 1.7 kB.
+    constexpr std::size_t kStepsPerCubicKilobyte = 500;
+    const std::size_t kilobytes = std::min<std::size_t>(a[1].as_string().size() / 1024 + 1, 1024);
+    if (!e.budget.spend(kStepsPerCubicKilobyte * kilobytes * kilobytes * kilobytes)) {
+        return over_budget();
+    }
     const auto cipher = base64_decode(a[0].as_string());
     if (!cipher) {
         return wrong("failed to decode input: cipher text must be base64-encoded", 0);

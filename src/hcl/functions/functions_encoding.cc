@@ -68,8 +68,18 @@ std::expected<std::vector<std::string>, std::string_view> csv_record(std::string
     return fields;
 }
 
-FunctionResult from_csv(Arguments a, FunctionEnvironment&) {
+/// Charges for the values in a document before they are built: one follows each separator.
+bool charge_values(std::string_view text, std::string_view separators, Budget& budget) {
+    constexpr std::size_t kStepsPerValue = 4;
+    const auto count = std::ranges::count_if(text, [&](char c) { return separators.contains(c); });
+    return budget.spend(static_cast<std::size_t>(count) * kStepsPerValue);
+}
+
+FunctionResult from_csv(Arguments a, FunctionEnvironment& e) {
     std::string_view rest = a[0].as_string();
+    if (!charge_values(rest, ",\n", e.budget)) {
+        return over_budget();
+    }
     const auto refuse = [&](std::string_view why) {
         const std::string_view read(a[0].as_string().data(), a[0].as_string().size() - rest.size());
         return wrong(
@@ -89,17 +99,14 @@ FunctionResult from_csv(Arguments a, FunctionEnvironment&) {
     if (!header) {
         return refuse(header.error());
     }
-    for (std::size_t i = 0; i < header->size(); ++i) {
-        for (std::size_t j = 0; j < i; ++j) {
-            if ((*header)[i] == (*header)[j]) {
-                return wrong(fmt::format("duplicate column name \"{}\"", (*header)[i]));
-            }
-        }
-    }
     Value::Items rows;
     std::map<std::string, Type, std::less<>> types;
+    std::size_t header_bytes = 0;
     for (const std::string& name : *header) {
-        types.emplace(name, Kind::String);
+        if (!types.emplace(name, Kind::String).second) {
+            return wrong(fmt::format("duplicate column name \"{}\"", name));
+        }
+        header_bytes += name.size();
     }
     while (skip_blank(), !rest.empty()) {
         const std::string_view begin = rest;
@@ -110,6 +117,10 @@ FunctionResult from_csv(Arguments a, FunctionEnvironment&) {
         if (record->size() != header->size()) {
             rest = begin;
             return refuse("wrong number of fields");
+        }
+        // Every row has its own copy of the column names.
+        if (!e.budget.spend_bytes(header_bytes)) {
+            return over_budget();
         }
         Value::Attributes row;
         for (std::size_t i = 0; i < record->size(); ++i) {
@@ -163,7 +174,10 @@ void add_encoding_functions(FunctionTable& table) {
     };
     table["jsondecode"] = {
         .parameters = {str},
-        .call = [](Arguments a, FunctionEnvironment&) -> FunctionResult {
+        .call = [](Arguments a, FunctionEnvironment& e) -> FunctionResult {
+            if (!charge_values(a[0].as_string(), ",[{", e.budget)) {
+                return over_budget();
+            }
             Diagnostics diagnostics;
             const auto node = parse_json(a[0].as_string(), 0, diagnostics);
             if (!node) {

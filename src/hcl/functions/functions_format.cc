@@ -208,7 +208,10 @@ std::expected<Verb, std::size_t> read_verb(std::string_view text) {
     return verb;
 }
 
-FunctionResult formatted(std::string_view pattern, Arguments values) {
+FunctionResult formatted(std::string_view pattern, Arguments values, Budget& budget) {
+    if (!budget.spend(values.size() + pattern.size() / kBytesPerStep)) {
+        return over_budget();
+    }
     std::string out;
     std::size_t next = 1;
     std::size_t highest = 0;
@@ -262,13 +265,24 @@ FunctionResult formatted(std::string_view pattern, Arguments values) {
                 values.size()
             ));
         }
-        auto text = one(values[number - 1], *verb);
+        // A verb can name the same argument again, and can turn a short text into a huge number.
+        const Value& argument = values[number - 1];
+        const bool numeric = std::string_view("vtsq").find(verb->letter) == std::string_view::npos;
+        const Value used = numeric ? convert(argument, Kind::Number).value_or(argument) : argument;
+        const auto padding = static_cast<std::size_t>(verb->width + verb->precision.value_or(0));
+        if (!budget.spend_bytes(std::max(used.weight(), argument.weight()) + padding)) {
+            return over_budget();
+        }
+        auto text = one(used, *verb);
         if (!text) {
             return wrong(fmt::format(
                 "unsupported value for \"{}\" at {}: {}", verb->text, percent, text.error()
             ));
         }
         out += *text;
+        if (out.size() > kMaxTextBytes) {
+            return text_too_long();
+        }
         offset = percent + verb->text.size();
     }
     if (highest < values.size()) {
@@ -290,14 +304,14 @@ void add_format_functions(FunctionTable& table) {
     table["format"] = {
         .parameters = {format},
         .rest = args,
-        .call = [](Arguments a, FunctionEnvironment&) -> FunctionResult {
-            return formatted(a[0].as_string(), a.subspan(1));
+        .call = [](Arguments a, FunctionEnvironment& e) -> FunctionResult {
+            return formatted(a[0].as_string(), a.subspan(1), e.budget);
         }
     };
     table["formatlist"] = {
         .parameters = {format},
         .rest = args,
-        .call = [](Arguments a, FunctionEnvironment&) -> FunctionResult {
+        .call = [](Arguments a, FunctionEnvironment& e) -> FunctionResult {
             std::optional<std::size_t> rounds;
             int at = 0;
             int first = 0;
@@ -327,7 +341,7 @@ void add_format_functions(FunctionTable& table) {
                 for (const Value& v : a.subspan(1)) {
                     row.push_back(v.is_usable() && v.is_sequence() ? v.items()[i] : v);
                 }
-                auto text = formatted(a[0].as_string(), row);
+                auto text = formatted(a[0].as_string(), row, e.budget);
                 if (!text) {
                     return wrong(
                         fmt::format("error on format iteration {}: {}", i, text.error().message)

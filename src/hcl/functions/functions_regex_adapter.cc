@@ -16,7 +16,7 @@ void expand(
     const RE2& re,
     const std::vector<re2::StringPiece>& groups
 ) {
-    for (std::size_t i = 0; i < pattern.size(); ++i) {
+    for (std::size_t i = 0; i < pattern.size() && out.size() <= kMaxTextBytes; ++i) {
         if (pattern[i] != '$' || i + 1 >= pattern.size()) {
             out += pattern[i];
             continue;
@@ -78,12 +78,15 @@ std::string go_wording(const RE2& re) {
     return fmt::format("{}: `{}`", what, part);
 }
 
-FunctionResult replaced(Arguments a, FunctionEnvironment&) {
+FunctionResult replaced(Arguments a, FunctionEnvironment& e) {
     const std::string& text = a[0].as_string();
     RE2::Options options;
     options.set_log_errors(false);
     const RE2 re(a[1].as_string(), options);
     if (!re.ok()) {
+        // Finding out that a program is too large takes as long as compiling the largest.
+        constexpr std::size_t kLargestProgram = 500'000;
+        e.budget.spend(re.error_code() == RE2::ErrorPatternTooLarge ? kLargestProgram : 0);
         return wrong("error parsing regexp: " + go_wording(re));
     }
     std::string out;
@@ -92,6 +95,10 @@ FunctionResult replaced(Arguments a, FunctionEnvironment&) {
     std::vector<re2::StringPiece> groups(
         static_cast<std::size_t>(re.NumberOfCapturingGroups()) + 1
     );
+    const RegexCost cost{static_cast<std::size_t>(re.ProgramSize()), groups.size()};
+    if (!e.budget.spend(cost.first_scan(text.size()))) {
+        return over_budget();
+    }
     while (
         at <= text.size() &&
         re.Match(
@@ -104,6 +111,12 @@ FunctionResult replaced(Arguments a, FunctionEnvironment&) {
         // An empty match right behind the last one is none.
         if (end > copied || begin == 0) {
             expand(out, a[2].as_string(), re, groups);
+        }
+        if (out.size() > kMaxTextBytes) {
+            return text_too_long();
+        }
+        if (!e.budget.spend(cost.next_match(text.size() - at) + a[2].as_string().size() / kBytesPerStep)) {
+            return over_budget();
         }
         copied = end;
         // On by a character at least.

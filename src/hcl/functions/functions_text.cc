@@ -1,3 +1,4 @@
+#include "base/search.h"
 #include "base/strings.h"
 #include "hcl/internal/function_groups.h"
 #include "hcl/text.h"
@@ -7,21 +8,22 @@
 namespace nl::hcl::internal {
 namespace {
 
-std::vector<std::string_view> clusters(std::string_view text) {
-    std::vector<std::string_view> all;
-    while (!text.empty()) {
-        const std::size_t n = first_grapheme(text);
-        all.push_back(text.substr(0, n));
-        text.remove_prefix(n);
+/// Returns the number of bytes in the first `count` grapheme clusters.
+std::size_t cluster_bytes(std::string_view text, std::int64_t count) {
+    std::size_t bytes = 0;
+    for (std::int64_t i = 0; i < count && bytes < text.size(); ++i) {
+        bytes += first_grapheme(text.substr(bytes));
     }
-    return all;
+    return bytes;
 }
 
 FunctionResult reversed(Arguments a, FunctionEnvironment&) {
-    std::string out;
-    const auto all = clusters(a[0].as_string());
-    for (auto it = all.rbegin(); it != all.rend(); ++it) {
-        out += *it;
+    std::string_view rest = a[0].as_string();
+    std::string out(rest.size(), '\0');
+    while (!rest.empty()) {
+        const std::size_t n = first_grapheme(rest);
+        rest.copy(out.data() + rest.size() - n, n);
+        rest.remove_prefix(n);
     }
     return Value::string(out);
 }
@@ -35,16 +37,11 @@ FunctionResult substring(Arguments a, FunctionEnvironment&) {
     if (!length) {
         return not_whole();
     }
-    const auto all = clusters(a[0].as_string());
-    const auto size = static_cast<std::int64_t>(all.size());
+    std::string_view text = a[0].as_string();
     const std::int64_t begin =
-        std::clamp<std::int64_t>(*offset < 0 ? size + *offset : *offset, 0, size);
-    const std::int64_t end = *length < 0 || *length > size - begin ? size : begin + *length;
-    std::string out;
-    for (std::int64_t i = begin; i < end; ++i) {
-        out += all[static_cast<std::size_t>(i)];
-    }
-    return Value::string(out);
+        *offset < 0 ? static_cast<std::int64_t>(grapheme_count(text)) + *offset : *offset;
+    text.remove_prefix(cluster_bytes(text, begin));
+    return Value::string(*length < 0 ? text : text.substr(0, cluster_bytes(text, *length)));
 }
 
 /// Whether the code point at the front of `text` is in `set`.
@@ -118,6 +115,9 @@ FunctionResult joined(Arguments a, FunctionEnvironment&) {
             }
             first = false;
             out += item.as_string();
+            if (out.size() > kMaxTextBytes) {
+                return text_too_long();
+            }
             ++at;
         }
     }
@@ -127,6 +127,10 @@ FunctionResult joined(Arguments a, FunctionEnvironment&) {
 FunctionResult split(Arguments a, FunctionEnvironment&) {
     const std::string& separator = a[0].as_string();
     std::string_view rest = a[1].as_string();
+    constexpr std::size_t kMaxParts = kMaxValueWeight / kNodeWeight;
+    if (strings::count(rest, separator) > kMaxParts) {
+        return wrong(fmt::format("the result would have more than {} elements", kMaxParts));
+    }
     Value::Items items;
     if (separator.empty()) {
         while (!rest.empty()) {
@@ -147,7 +151,6 @@ FunctionResult replaced(Arguments a, FunctionEnvironment&) {
     const std::string& text = a[0].as_string();
     const std::string& from = a[1].as_string();
     const std::string& to = a[2].as_string();
-    constexpr std::size_t kMaxResult = 64 * 1024 * 1024;
     std::string out;
     if (from.empty()) {
         // Between all characters, as Go does it.
@@ -158,23 +161,23 @@ FunctionResult replaced(Arguments a, FunctionEnvironment&) {
             out += rest.substr(0, n);
             out += to;
             rest.remove_prefix(n);
-            if (out.size() > kMaxResult) {
-                return wrong("the result is too long");
+            if (out.size() > kMaxTextBytes) {
+                return text_too_long();
             }
         }
         return Value::string(out);
     }
     std::size_t at = 0;
     while (true) {
-        const std::size_t found = text.find(from, at);
+        const std::size_t found = strings::find(text, from, at);
         out.append(text, at, found - at);
         if (found == std::string::npos) {
             return Value::string(out);
         }
         out += to;
         at = found + from.size();
-        if (out.size() > kMaxResult) {
-            return wrong("the result is too long");
+        if (out.size() > kMaxTextBytes) {
+            return text_too_long();
         }
     }
 }
@@ -213,7 +216,12 @@ void add_text_functions(FunctionTable& table) {
     });
     table["trim"] = {
         .parameters = {str, {.name = "cutset", .type = Kind::String}},
-        .call = [](Arguments a, FunctionEnvironment&) -> FunctionResult {
+        .call = [](Arguments a, FunctionEnvironment& e) -> FunctionResult {
+            // Each character is looked up in the whole cutset.
+            constexpr std::size_t kComparisonsPerStep = 1024;
+            if (!e.budget.spend(a[0].as_string().size() * a[1].as_string().size() / kComparisonsPerStep)) {
+                return over_budget();
+            }
             return Value::string(trimmed(a[0].as_string(), a[1].as_string()));
         }
     };
@@ -283,6 +291,9 @@ void add_text_functions(FunctionTable& table) {
                     out += pad;
                 } else {
                     out += c;
+                }
+                if (out.size() > kMaxTextBytes) {
+                    return text_too_long();
                 }
             }
             return Value::string(out);

@@ -101,6 +101,9 @@ public:
         return value;
     }
 
+    /// What reading has cost so far, in steps.
+    std::size_t steps() const { return 4 * nodes_ + copied_ / kBytesPerStep; }
+
 private:
     struct Event {
         yaml_event_t raw{};
@@ -138,6 +141,15 @@ private:
     }
 
     bool remember(const unsigned char* anchor, const Value& value) {
+        // Aliases let a short document describe a huge or deep value.
+        if (value.weight() > kMaxValueWeight || value.depth() > kMaxValueDepth) {
+            error_ = fmt::format(
+                "the document expands to more than {} MiB or {} levels",
+                kMaxValueWeight >> 20U,
+                kMaxValueDepth
+            );
+            return false;
+        }
         if (anchor != nullptr) {
             anchors_.insert_or_assign(reinterpret_cast<const char*>(anchor), value);
         }
@@ -211,12 +223,20 @@ private:
                         error_ = "only strings are allowed as mapping keys";
                         return false;
                     }
+                    copied_ += key.weight();
+                    if (copied_ > kMaxValueWeight) {
+                        error_ = fmt::format("more than {} MiB of keys", kMaxValueWeight >> 20U);
+                        return false;
+                    }
                     if (name->as_string() == "<<") {
                         if (!value.is_usable() || !value.is_mapping()) {
                             error_ = fmt::format(
                                 "cannot merge {} into mapping", value.type().friendly()
                             );
                             return false;
+                        }
+                        for (const auto& entry : value.attributes()) {
+                            copied_ += kNodeWeight + entry.first.size();
                         }
                         inherited = value.attributes();
                     } else {
@@ -338,6 +358,8 @@ private:
     std::map<std::string, Value, std::less<>> anchors_;
     std::string error_;
     std::size_t nodes_{0};
+    /// Bytes of keys, which aliases and merges copy.
+    std::size_t copied_{0};
 };
 
 /// Writes a value as YAML. Text is always quoted or a literal block, so that nothing in it is taken
@@ -362,6 +384,9 @@ public:
         node(value);
         yaml_document_end_event_initialize(&event, 1);
         emit(event);
+        if (out_.size() > kMaxTextBytes) {
+            return std::move(out_);
+        }
         yaml_emitter_flush(&emitter_);
         const bool plain =
             !value.is_usable() || value.kind() == Kind::Number || value.kind() == Kind::Bool;
@@ -374,11 +399,18 @@ public:
 
 private:
     static int append(void* to, unsigned char* bytes, std::size_t length) {
-        static_cast<std::string*>(to)->append(reinterpret_cast<const char*>(bytes), length);
-        return 1;
+        std::string& out = *static_cast<std::string*>(to);
+        out.append(reinterpret_cast<const char*>(bytes), length);
+        return out.size() <= kMaxTextBytes ? 1 : 0;
     }
 
-    void emit(yaml_event_t& event) { static_cast<void>(yaml_emitter_emit(&emitter_, &event)); }
+    void emit(yaml_event_t& event) {
+        if (out_.size() > kMaxTextBytes) {
+            yaml_event_delete(&event);
+        } else {
+            static_cast<void>(yaml_emitter_emit(&emitter_, &event));
+        }
+    }
 
     void scalar(const std::string& text, yaml_scalar_style_t style) {
         yaml_event_t event{};
@@ -454,8 +486,10 @@ private:
 void add_yaml_functions(FunctionTable& table) {
     table["yamldecode"] = {
         .parameters = {{.name = "src", .type = Kind::String}},
-        .call = [](Arguments a, FunctionEnvironment&) -> FunctionResult {
-            auto value = YamlReader(a[0].as_string()).document();
+        .call = [](Arguments a, FunctionEnvironment& e) -> FunctionResult {
+            YamlReader reader(a[0].as_string());
+            auto value = reader.document();
+            e.budget.spend(reader.steps());
             if (!value) {
                 return wrong(value.error());
             }
@@ -465,7 +499,8 @@ void add_yaml_functions(FunctionTable& table) {
     table["yamlencode"] = {
         .parameters = {{.name = "value", .type = {}, .allow_null = true}},
         .call = [](Arguments a, FunctionEnvironment&) -> FunctionResult {
-            return Value::string(YamlWriter().document(a[0]));
+            const std::string text = YamlWriter().document(a[0]);
+            return text.size() > kMaxTextBytes ? text_too_long() : FunctionResult(Value::string(text));
         }
     };
 }

@@ -18,16 +18,22 @@ namespace nl::hcl::internal {
 class Evaluator {
 public:
     Evaluator(const EvalContext& context, Diagnostics& diagnostics)
-        : context_(context), diagnostics_(diagnostics) {}
+        : context_(context), diagnostics_(diagnostics), budget_(context.budget()) {}
 
+    /// Every value passes through here, and is rejected if it exceeds the limits of budget.h. Once
+    /// the budget is exhausted, the result is unknown and `evaluate` reports the error.
     Value run(const Expr& e);
 
 private:
+    Value compute(const Expr& e);
+    Value too_large(const Value& value, const Range& range);
+    /// Converts the value and charges for it.
+    Result<Value> converted_to(const Value& value, const Type& type);
+    void adopt(const Diagnostics& others);
     Value mistake(std::string summary, std::string detail, const Range& range, Type type = {});
-    bool step(const Range& range);
     Value along(Value value, std::span<const Step> steps);
     /// The reference's own text, with the delimiters it was written with where it stands alone.
-    std::string kept_text(const Expr& e) const;
+    std::string kept_text(const Expr& e);
     Value variable(const Expr& e);
     Value text(const Expr& e);
     Value object(const Expr& e);
@@ -66,6 +72,7 @@ private:
 
     const EvalContext& context_;
     Diagnostics& diagnostics_;
+    Budget budget_;
 };
 
 }  // namespace nl::hcl::internal

@@ -21,6 +21,18 @@ inline std::unexpected<FunctionError> not_whole(std::string_view what = "", int 
     return wrong(fmt::format("{}{}", what, kWhole), argument);
 }
 
+/// What a function returns once the budget is exhausted; the evaluator reports that itself.
+inline std::unexpected<FunctionError> over_budget() {
+    return wrong("it takes too many steps");
+}
+
+inline std::unexpected<FunctionError> text_too_long() {
+    return std::unexpected(FunctionError{
+        .message = fmt::format("the result would have more than {} bytes", kMaxTextBytes),
+        .wasted_bytes = kMaxTextBytes
+    });
+}
+
 void add_number_functions(FunctionTable& table);
 void add_text_functions(FunctionTable& table);
 void add_format_functions(FunctionTable& table);

@@ -81,6 +81,7 @@ private:
     Body one_line_body();
     std::optional<std::string> quoted_label(Range& range);
 
+    ExprPtr conditional();
     ExprPtr binary(int level);
     ExprPtr unary();
     ExprPtr with_traversal();

@@ -81,10 +81,24 @@ struct ForParts {
 };
 
 struct Expr {
+    Expr() = default;
+    Expr(const Expr&) = delete;
+    Expr& operator=(const Expr&) = delete;
+    /// Frees a chain of operators in a loop: it is too deep on its left side for recursion.
+    ~Expr() {
+        while (kind == ExprKind::Binary && operands[0] != nullptr &&
+               operands[0]->kind == ExprKind::Binary) {
+            const ExprPtr left = std::move(operands[0]);
+            operands[0] = std::move(left->operands[0]);
+        }
+    }
+
     ExprKind kind{ExprKind::Literal};
     Operator op{};
     bool expand_last{false};  // f(args...)
     bool full_splat{false};   // [*] rather than .*
+    /// Levels of recursion that walking it takes; 0 until the parser has measured it.
+    std::uint32_t height{0};
     Range range;
     /// Where messages about the expression point: its first part.
     Range start_range;

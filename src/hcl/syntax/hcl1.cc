@@ -380,13 +380,16 @@ private:
             block.label_ranges.push_back(keys[i].range);
         }
         block.open_brace = token_.range;
+        // Inside a value, each label becomes one more level of objects.
+        depth_ += block.labels.size();
         block.body = std::make_unique<Body>(braces());
+        depth_ -= block.labels.size();
         out.blocks.push_back(std::move(block));
     }
 
     /// From "{" to after "}".
     Body braces() {  // NOLINT(misc-no-recursion): kMaxNesting
-        if (depth_ == kMaxNesting) {
+        if (depth_ >= kMaxNesting) {
             wrong(
                 "Nesting too deep",
                 "Blocks and values may be nested at most " + std::to_string(kMaxNesting) +
@@ -506,7 +509,7 @@ private:
     }
 
     Range list(Expr& out) {  // NOLINT(misc-no-recursion): kMaxNesting
-        if (depth_ == kMaxNesting) {
+        if (depth_ >= kMaxNesting) {
             wrong("Nesting too deep", "Lists are nested too deep here.", token_.range);
             return {};
         }

@@ -1,6 +1,8 @@
 #include "base/check.h"
 #include "hcl/internal/token_parser.h"
 
+#include <algorithm>
+
 namespace nl::hcl::internal {
 namespace {
 
@@ -43,6 +45,30 @@ bool is_for(const Token& token) {
     return token.kind == TokenKind::Identifier && token.text == "for";
 }
 
+// The nesting limit bounds the parser's recursion, but not the tree: indexes, template directives
+// and operators each add levels within one level of nesting.
+constexpr std::uint32_t kMaxHeight = 2 * kMaxNesting + 24;
+
+std::uint32_t height_of(const ExprPtr& e) {
+    if (e == nullptr || e->height != 0) {
+        return e == nullptr ? 0 : e->height;
+    }
+    std::uint32_t below = 0;
+    for (const ExprPtr& operand : e->operands) {
+        below = std::max(below, height_of(operand));
+    }
+    for (const ObjectItem& item : e->items) {
+        below = std::max({below, height_of(item.key), height_of(item.value)});
+    }
+    if (const ForParts* loop = e->loop.get()) {
+        for (const ExprPtr* part : {&loop->collection, &loop->key, &loop->value, &loop->condition}) {
+            below = std::max(below, height_of(*part));
+        }
+    }
+    e->height = below + 1;
+    return e->height;
+}
+
 }  // namespace
 
 ExprPtr TokenParser::make(ExprKind kind, const Range& range, const Range& start) {
@@ -58,6 +84,22 @@ ExprPtr TokenParser::expression() {
     if (too_deep(peek().range)) {
         return nullptr;
     }
+    ExprPtr e = conditional();
+    if (height_of(e) > kMaxHeight) {
+        error(
+            "Nesting too deep",
+            fmt::format(
+                "Operators, indexes and templates may be nested at most {} levels deep.", kMaxHeight
+            ),
+            e->range
+        );
+        at_ = tokens_.size() - 1;
+        return nullptr;
+    }
+    return e;
+}
+
+ExprPtr TokenParser::conditional() {
     ExprPtr condition = binary(0);
     if (condition == nullptr || peek().kind != TokenKind::Question) {
         return condition;
@@ -116,6 +158,9 @@ ExprPtr TokenParser::binary(int level) {
         }
         ExprPtr e = make(ExprKind::Binary, between(left->range, right->range), left->start_range);
         e->op = found->op;
+        e->height = std::max(
+            height_of(left) + (left->kind == ExprKind::Binary ? 0U : 1U), height_of(right) + 1
+        );
         e->operands.push_back(std::move(left));
         e->operands.push_back(std::move(right));
         left = std::move(e);
