@@ -1,6 +1,7 @@
 #include "jobspec/hcl/decoder.h"
 
 #include "base/letters.h"
+#include "base/nesting.h"
 #include "base/strings.h"
 
 #include <algorithm>
@@ -353,6 +354,9 @@ bool Decoder::assign(const BodyAttribute& from, nl::Value& to) {
         error(std::string(kUnsuitable), "Unsuitable value: value must be known", from.value_range);
         return false;
     }
+    if (!within_nesting_limit(given.depth(), from.name, from.value_range)) {
+        return false;
+    }
     to = to_plain(given);
     const nl::Value::Map* matrix = to.as_map();
     if (matrix == nullptr) {
@@ -360,6 +364,7 @@ bool Decoder::assign(const BodyAttribute& from, nl::Value& to) {
     }
     constexpr std::size_t kCombinationsMax = 10'000;
     nl::Value::List all{nl::Value::Map{}};
+    std::size_t weight = 0;
     for (const auto& [name, values] : *matrix) {
         const nl::Value::List* list = values.as_list();
         if (list == nullptr || all.size() * list->size() > kCombinationsMax) {
@@ -370,6 +375,14 @@ bool Decoder::assign(const BodyAttribute& from, nl::Value& to) {
                     : fmt::format("Unsuitable value: {} combinations at most", kCombinationsMax),
                 from.value_range
             );
+            return false;
+        }
+        // Every combination has its own copy of its names and values.
+        const std::size_t added =
+            given.attributes().find(name)->second.weight() + list->size() * name.size();
+        weight = weight * list->size() + all.size() * added;
+        context_.budget().spend_bytes(weight);
+        if (context_.budget().report_exhaustion(diagnostics_, from.value_range)) {
             return false;
         }
         nl::Value::List wider;
@@ -540,7 +553,29 @@ void Decoder::assign(const hcl::BodyView& body, Map<std::vector<std::string>>& t
     map_block(body, to);
 }
 
-ValueMap Decoder::free_form(const hcl::BodyView& body) {
+bool Decoder::within_nesting_limit(
+    std::size_t levels, std::string_view name, const hcl::Range& range
+) {
+    // Parsing accepts deeper values than registration does, as in Nomad, but the job must stay
+    // within the depth that JSON is read to.
+    constexpr std::size_t kMaxParsedNesting = 200;
+    if (levels <= kMaxParsedNesting) {
+        return true;
+    }
+    error(
+        "Nesting too deep",
+        fmt::format(
+            "\"{}\" is nested more than {} levels deep, where a block counts as two. Flatten it, "
+            "or pass it as a string.",
+            name,
+            nl::kMaxNesting
+        ),
+        range
+    );
+    return false;
+}
+
+ValueMap Decoder::free_form(const hcl::BodyView& body, std::size_t levels) {
     ValueMap out;
     const hcl::BodyContent content = body.read({}, context_, diagnostics_, made_);
     for (const BodyAttribute& a : content.attributes) {
@@ -549,15 +584,23 @@ ValueMap Decoder::free_form(const hcl::BodyView& body) {
             error(std::string(kUnsuitable), "Unsuitable value: value must be known", a.value_range);
             continue;
         }
-        nl::Value plain = to_plain(v);
         // A map written out is a list of one map, as blocks are.
-        if (a.is_object_literal() && !body.is_json()) {
+        const bool wrapped = a.is_object_literal() && !body.is_json();
+        if (!within_nesting_limit(levels + v.depth() + (wrapped ? 1 : 0), a.name, a.name_range)) {
+            continue;
+        }
+        nl::Value plain = to_plain(v);
+        if (wrapped) {
             plain = nl::Value::List{std::move(plain)};
         }
         out.insert_or_assign(a.name, std::move(plain));
     }
     for (const BodyBlock& b : content.blocks) {
-        nl::Value inner = free_form(b.body);
+        const std::size_t inside = levels + 2 * (1 + b.labels.size());
+        if (!within_nesting_limit(inside, b.type, b.type_range)) {
+            continue;
+        }
+        nl::Value inner = free_form(b.body, inside);
         for (auto label = b.labels.rbegin(); label != b.labels.rend(); ++label) {
             nl::Value::Map outer;
             outer.emplace(*label, nl::Value::List{std::move(inner)});

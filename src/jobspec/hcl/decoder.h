@@ -118,7 +118,10 @@ private:
     std::optional<hcl::Value> value_of(const hcl::BodyAttribute& from, const hcl::Type& type);
     /// An element of a list or map; null for HCL's null, which is a mistake there.
     const hcl::Value* element(const hcl::BodyAttribute& from, const hcl::Value& item);
-    ValueMap free_form(const hcl::BodyView& body);
+    /// `levels`: the lists and maps around the body's values, its own map included.
+    ValueMap free_form(const hcl::BodyView& body, std::size_t levels = 1);
+    /// Reports an error and returns false if `levels` is too deep to be sent as JSON.
+    bool within_nesting_limit(std::size_t levels, std::string_view name, const hcl::Range& range);
     template <class M>
     void map_block(const hcl::BodyView& body, M& to);
     void refuse_null(const hcl::BodyAttribute& from);

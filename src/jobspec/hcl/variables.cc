@@ -28,8 +28,8 @@ std::string unsupported(const BodyAttribute& a) {
 }  // namespace
 
 Variables::Variable* Variables::find(std::string_view name) {
-    const auto found = std::ranges::find(variables_, name, &Variable::name);
-    return found == variables_.end() ? nullptr : &*found;
+    const auto found = by_name_.find(name);
+    return found == by_name_.end() ? nullptr : &variables_[found->second];
 }
 
 void Variables::declare(const BodyBlock& block) {
@@ -60,6 +60,7 @@ void Variables::declare(const BodyBlock& block) {
             );
             continue;
         }
+        by_name_.emplace(a.name, variables_.size());
         Variable& variable = variables_.emplace_back();
         variable.name = a.name;
         variable.range = a.name_range;
@@ -151,6 +152,7 @@ void Variables::declare_variable(const BodyBlock& block) {
             );
         }
     }
+    by_name_.emplace(name, variables_.size());
     variables_.push_back(std::move(variable));
 }
 
@@ -411,69 +413,93 @@ Value Variables::values() {
     return Value::object(std::move(all));
 }
 
-void Variables::work_out(
-    const std::string& name, Local& local, const hcl::EvalContext& context, const Range* referred
-) {
-    if (local.state == Local::State::Done) {
-        return;
-    }
-    if (local.state == Local::State::Working) {
-        diagnostics_.error(
-            "Circular reference",
-            fmt::format("The value of local.{} depends on itself.", name),
-            referred != nullptr ? *referred : local.attribute.value_range
-        );
-        local.value = Value::unknown();
-        return;
-    }
-    local.state = Local::State::Working;
-    hcl::Scope scope{.parent = context.scope};
-    Value::Attributes needed;
-    if (local.attribute.expression() != nullptr) {
-        std::vector<const hcl::Expr*> references;
+std::vector<Variables::Dependency> Variables::dependencies_of(const Local& local) {
+    std::vector<Dependency> out;
+    // In JSON the references are inside templates, so a local sees those evaluated before it.
+    const bool is_json = local.attribute.expression() == nullptr;
+    bool whole = is_json && local.attribute.has_template();
+    std::vector<const hcl::Expr*> references;
+    if (!is_json) {
         collect_references(*local.attribute.expression(), references);
-        bool whole = false;
-        for (const hcl::Expr* e : references) {
-            if (e->name != "local") {
-                continue;
-            }
-            whole = whole || e->steps.empty() || !e->steps[0].is_attribute;
-            if (!e->steps.empty() && e->steps[0].is_attribute) {
-                if (const auto other = locals_.find(e->steps[0].name); other != locals_.end()) {
-                    work_out(other->first, other->second, context, &e->steps[0].range);
-                    needed.insert_or_assign(other->first, other->second.value);
-                }
-            }
+    }
+    for (const hcl::Expr* e : references) {
+        if (e->name != "local") {
+            continue;
         }
-        if (whole) {
-            // `local["x"]`: any of them may be meant.
-            for (auto& [other_name, other] : locals_) {
-                if (&other != &local && other.state != Local::State::Working) {
-                    work_out(other_name, other, context);
-                    needed.insert_or_assign(other_name, other.value);
-                }
-            }
+        if (e->steps.empty() ||
+            (!e->steps[0].is_attribute && e->steps[0].key.kind() != Kind::String)) {
+            // `local[x]`: any of them may be meant.
+            whole = true;
+            continue;
         }
-    } else {
-        for (auto& [other_name, other] : locals_) {
-            if (&other != &local && other.state == Local::State::Done) {
-                needed.insert_or_assign(other_name, other.value);
+        const hcl::Step& step = e->steps[0];
+        const auto other = locals_.find(step.is_attribute ? step.name : step.key.as_string());
+        if (other != locals_.end()) {
+            out.push_back({&*other, &step.range});
+        }
+    }
+    if (whole) {
+        for (auto& other : locals_) {
+            const Local::State state = other.second.state;
+            if (is_json ? state == Local::State::Done : state != Local::State::Working) {
+                out.push_back({&other, nullptr});
+                context_.budget().spend(1 + other.first.size() / hcl::kBytesPerStep);
             }
         }
     }
-    scope.variables.emplace("local", Value::object(std::move(needed)));
-    Value value = local.attribute.evaluate(context.in(scope), diagnostics_);
-    if (local.state == Local::State::Working) {
-        local.value = std::move(value);
+    return out;
+}
+
+void Variables::work_out(Locals::value_type& first, const hcl::EvalContext& context) {
+    // A chain of locals can be as long as the file allows, so the stack is explicit.
+    struct Frame {
+        Local* local;
+        std::vector<Dependency> dependencies;
+        std::size_t next{0};
+    };
+    std::vector<Frame> stack;
+    const auto visit = [&](const Dependency& dependency) {
+        Local& local = dependency.local->second;
+        if (local.state == Local::State::Waiting) {
+            local.state = Local::State::Working;
+            stack.push_back({&local, dependencies_of(local)});
+            context.budget().report_exhaustion(diagnostics_, local.attribute.value_range);
+        } else if (local.state == Local::State::Working) {
+            diagnostics_.error(
+                "Circular reference",
+                fmt::format("The value of local.{} depends on itself.", dependency.local->first),
+                dependency.referred != nullptr ? *dependency.referred : local.attribute.value_range
+            );
+            local.value = Value::unknown();
+        }
+    };
+    visit({&first, nullptr});
+    while (!stack.empty() && !context.budget().exhausted()) {
+        Frame& top = stack.back();
+        if (top.next < top.dependencies.size()) {
+            visit(top.dependencies[top.next++]);
+            continue;
+        }
+        Value::Attributes needed;
+        for (const Dependency& dependency : top.dependencies) {
+            needed.insert_or_assign(dependency.local->first, dependency.local->second.value);
+        }
+        hcl::Scope scope{.parent = context.scope};
+        scope.variables.emplace("local", Value::object(std::move(needed)));
+        top.local->value = top.local->attribute.evaluate(context.in(scope), diagnostics_);
+        top.local->state = Local::State::Done;
+        stack.pop_back();
     }
-    local.state = Local::State::Done;
 }
 
 Value Variables::locals(const hcl::EvalContext& context) {
     Value::Attributes all;
-    for (auto& [name, local] : locals_) {
-        work_out(name, local, context);
-        all.insert_or_assign(name, local.value);
+    for (auto& local : locals_) {
+        if (context.budget().exhausted()) {
+            return Value::unknown();
+        }
+        work_out(local, context);
+        all.insert_or_assign(local.first, local.second.value);
     }
     return Value::object(std::move(all));
 }

@@ -71,20 +71,24 @@ private:
         enum class State : unsigned char { Waiting, Working, Done } state{State::Waiting};
         hcl::Value value;
     };
-    /// `referred`: where another local refers to it, if one does.
-    void work_out(
-        const std::string& name,
-        Local& local,
-        const hcl::EvalContext& context,
-        const hcl::Range* referred = nullptr
-    );
+    using Locals = std::map<std::string, Local, std::less<>>;
+    struct Dependency {
+        Locals::value_type* local;
+        /// Where it is referred to by name; null if it only may be meant.
+        const hcl::Range* referred;
+    };
+    std::vector<Dependency> dependencies_of(const Local& local);
+    /// Evaluates the local after those that it depends on.
+    void work_out(Locals::value_type& first, const hcl::EvalContext& context);
 
     const hcl::EvalContext& context_;
     hcl::SourceNames& names_;
     hcl::Diagnostics& diagnostics_;
     std::size_t& made_;
     std::vector<Variable> variables_;
-    std::map<std::string, Local, std::less<>> locals_;
+    /// Positions in `variables_`.
+    std::map<std::string, std::size_t, std::less<>> by_name_;
+    Locals locals_;
     std::vector<std::unique_ptr<hcl::Document>> documents_;
 };
 
