@@ -77,6 +77,10 @@ void action_parts(const model::Action& old, const model::Action& now, Parts& out
     out.text_set("Args", old.args, now.args);
 }
 
+std::string artifact_key(const model::TaskArtifact& artifact) {
+    return artifact.relative_dest;
+}
+
 int artifact_likeness(const model::TaskArtifact& old, const model::TaskArtifact& now, bool) {
     return old.relative_dest == now.relative_dest ? 1 : 0;
 }
@@ -111,7 +115,10 @@ model::TaskDiff task_diff(
     parts.plain("LogConfig", old.log_config, now.log_config);
     parts.plain("DispatchPayload", old.dispatch_payload, now.dispatch_payload);
     parts.list(
-        {.name = "Artifact", .match = Match::Likeness, .likeness = artifact_likeness},
+        {.name = "Artifact",
+         .match = Match::Likeness,
+         .key = artifact_key,
+         .likeness = artifact_likeness},
         old.artifacts,
         now.artifacts
     );

@@ -173,6 +173,7 @@ constexpr Form<Template> kTemplateForm{
     .texts = template_texts,
     .parts = template_parts,
     .match = Match::Likeness,
+    .key = [](const auto& one) { return one.dest_path; },
     .likeness = [](const auto& a, const auto& b, bool
                 ) { return a.dest_path == b.dest_path ? 1 : 0; },
 };

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
 #include <set>
 
 namespace nl::jobspec::differences {
@@ -134,14 +135,14 @@ bool same_maps(const Shape& shape, const void* a, const void* b) {
     return same;
 }
 
-/// Whether one of the first `count` items has the same content.
-bool is_among(const Shape& shape, const void* noun, const Items& items, std::size_t count) {
-    for (std::size_t i = 0; i < count; ++i) {
-        if (same_content(shape, noun, items[i])) {
-            return true;
-        }
+/// Returns the binary form of each item; equal content has equal bytes.
+std::vector<Bytes> encoded_items(const Shape& shape, const Items& items) {
+    std::vector<Bytes> out(items.count);
+    for (std::size_t i = 0; i < items.count; ++i) {
+        codec::Writer writer(out[i]);
+        shape.type->write(*shape.type, writer, items[i]);
     }
-    return false;
+    return out;
 }
 
 }  // namespace
@@ -315,17 +316,17 @@ void Parts::by_key(const AnyForm& form, const Items& before, const Items& after)
 }
 
 void Parts::by_content(const AnyForm& form, const Items& before, const Items& after) {
-    const auto is_new = [&](const Items& here, std::size_t i, const Items& there) {
-        return !is_among(form.shape, here[i], there, there.count) &&
-               !is_among(form.shape, here[i], here, i);
-    };
+    const std::vector<Bytes> old = encoded_items(form.shape, before);
+    const std::vector<Bytes> now = encoded_items(form.shape, after);
+    std::set<BytesView> seen(now.begin(), now.end());
     for (std::size_t i = 0; i < before.count; ++i) {
-        if (is_new(before, i, after)) {
+        if (seen.insert(old[i]).second) {
             add_object(form, before[i], nullptr);
         }
     }
+    seen = std::set<BytesView>(old.begin(), old.end());
     for (std::size_t i = 0; i < after.count; ++i) {
-        if (is_new(after, i, before)) {
+        if (seen.insert(now[i]).second) {
             add_object(form, nullptr, after[i]);
         }
     }
@@ -337,19 +338,30 @@ void Parts::by_likeness(const AnyForm& form, const Items& before, const Items& a
         return;
     }
     std::vector<bool> taken(after.count, false);
+    std::map<std::string, std::set<std::size_t>> free_by_key;
+    for (std::size_t j = 0; j < after.count; ++j) {
+        free_by_key[form.key(form.form, after[j])].insert(j);
+    }
     for (std::size_t i = 0; i < before.count; ++i) {
         int best = 0;
         std::size_t match = after.count;
-        for (std::size_t j = 0; j < after.count; ++j) {
-            const int likeness =
-                taken[j] ? 0 : form.likeness(form.form, before[i], after[j], i == j);
-            if (likeness > best) {
+        const auto consider = [&](std::size_t j) {
+            const int likeness = form.likeness(form.form, before[i], after[j], i == j);
+            if (likeness > best || (likeness == best && best > 0 && j < match)) {
                 best = likeness;
                 match = j;
             }
+        };
+        constexpr std::ptrdiff_t kMaxCandidates = 100;
+        std::ranges::for_each(
+            free_by_key[form.key(form.form, before[i])] | std::views::take(kMaxCandidates), consider
+        );
+        if (i < after.count && !taken[i]) {
+            consider(i);
         }
         if (match < after.count) {
             taken[match] = true;
+            free_by_key[form.key(form.form, after[match])].erase(match);
         }
         add_object(form, before[i], match < after.count ? after[match] : nullptr);
     }

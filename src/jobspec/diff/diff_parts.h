@@ -84,8 +84,8 @@ enum class Match : unsigned char {
     Key,
     /// Equal ones: items are added or deleted, never edited.
     Content,
-    /// Each old item takes the free new item of the greatest `likeness`; 0 is no match. A list of
-    /// one against a list of one is always a match.
+    /// Each old item takes the free new item of the greatest `likeness`, among those with the same
+    /// `key` or place; 0 is no match. A list of one against a list of one is always a match.
     Likeness,
 };
 

@@ -293,6 +293,7 @@ constexpr Form<Service> kServiceForm{
     .name = "Service",
     .parts = service_parts,
     .match = Match::Likeness,
+    .key = name_as_key,
     .likeness = service_likeness,
 };
 

@@ -169,5 +169,20 @@ TEST(Diff, AnnotationsTellWhatAChangeForces) {
     EXPECT_THAT(d.task_groups[0].tasks[0].annotations, ElementsAre("forces in-place update"));
 }
 
+TEST(Diff, LongListsAreMatchedWithoutComparingAllPairs) {
+    constexpr std::size_t kCount = 20'000;
+    model::Job before = job(web("", ""));
+    model::Job after = before;
+    for (std::size_t i = 0; i < kCount; ++i) {
+        before.constraints.emplace_back().l_target = std::to_string(i);
+        after.constraints.emplace_back().l_target = std::to_string(i + 1);
+        before.task_groups[0].services.emplace_back().name = std::to_string(i);
+        after.task_groups[0].services.emplace_back().name = std::to_string(kCount - 1 - i);
+    }
+    const model::JobDiff found = diff(&before, &after, DiffContext::OnlyChanges);
+    EXPECT_EQ(found.objects.size(), 2U);
+    EXPECT_TRUE(found.task_groups[0].objects.empty());
+}
+
 }  // namespace
 }  // namespace nl::jobspec
