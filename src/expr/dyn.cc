@@ -1,14 +1,13 @@
 #include "expr/dyn.h"
 
+#include <algorithm>
 #include <array>
 #include <charconv>
 #include <cmath>
+#include <ranges>
 
 namespace nl::expr {
 namespace {
-
-/// Deeper than that a value is cut: templates build no trees.
-constexpr int kMaxDepth = 64;
 
 /// From here on, and below 0.0001, Go's "%v" writes 1e+06.
 constexpr double kBigNumber = 1e6;
@@ -36,7 +35,7 @@ void write_object(
 }
 
 void write(std::string& out, const Dyn& value, int depth) {  // NOLINT(misc-no-recursion)
-    if (depth > kMaxDepth) {
+    if (depth > kMaxDataDepth) {
         out += "...";
     } else if (value.is_nil()) {
         out += "<nil>";
@@ -60,7 +59,154 @@ void write(std::string& out, const Dyn& value, int depth) {  // NOLINT(misc-no-r
     }
 }
 
+/// What the allocator and the containers add to a string, a list or a field.
+constexpr std::size_t kOverheadBytes = 96;
+/// What each value counts for when it is walked.
+constexpr std::size_t kWalkedBytes = 32;
+
+bool is_collection(const Dyn& value) {
+    return value.as_list() != nullptr || value.as_object() != nullptr;
+}
+
+struct SharedText {
+    std::string text;
+    budget::Allocation allocation;
+};
+
+struct SharedList {
+    DynList items;
+    budget::Allocation allocation;
+
+    ~SharedList() { release_nested(std::move(items)); }
+};
+
+bool measure(const Dyn& value, std::size_t depth, std::size_t& bytes) {  // NOLINT(misc-no-recursion)
+    bytes += kWalkedBytes;
+    if (const std::string* text = value.as_string()) {
+        bytes += text->size();
+    }
+    if (bytes > kMaxTemplateOutput || depth > static_cast<std::size_t>(kMaxDataDepth)) {
+        budget::allows_text(bytes);
+        budget::allows_depth(depth);
+        return false;
+    }
+    if (const DynList* list = value.as_list()) {
+        return std::ranges::all_of(*list, [&](const Dyn& item) {
+            return measure(item, depth + 1, bytes);
+        });
+    }
+    const DynObject* object = value.as_object();
+    if (object == nullptr) {
+        return true;
+    }
+    bytes += object->shown ? object->shown->size() : 0;
+    return (!object->encoded || measure(*object->encoded, depth + 1, bytes)) &&
+           std::ranges::all_of(object->fields, [&](const auto& field) {
+               bytes += field.first.size();
+               return measure(field.second, depth + 1, bytes);
+           });
+}
+
 }  // namespace
+
+Dyn::Dyn(std::string v) {
+    const auto shared = std::make_shared<SharedText>();
+    shared->allocation.resize(kOverheadBytes + v.capacity());
+    shared->text = std::move(v);
+    data_ = std::shared_ptr<const std::string>(shared, &shared->text);
+}
+
+Dyn::Dyn(DynList v) {
+    const auto shared = std::make_shared<SharedList>();
+    shared->allocation.resize(kOverheadBytes + v.capacity() * sizeof(Dyn));
+    shared->items = std::move(v);
+    data_ = std::shared_ptr<const DynList>(shared, &shared->items);
+}
+
+Dyn::Dyn(std::shared_ptr<DynObject> v) {
+    if (v != nullptr) {
+        v->recount();
+    }
+    data_ = std::move(v);
+}
+
+bool Dyn::is_same(const Dyn& other) const {
+    const std::string* text = as_string();
+    return text != nullptr && other.as_string() != nullptr ? *text == *other.as_string()
+                                                           : data_ == other.data_;
+}
+
+void release_nested(DynList values) {
+    // The children of a value that is about to be destroyed move here, so it has none left.
+    const auto keep = [&](const Dyn& child) {
+        if (is_collection(child)) {
+            values.push_back(child);
+        }
+    };
+    while (!values.empty()) {
+        const Dyn last = std::move(values.back());
+        values.pop_back();
+        if (const auto* list = std::get_if<std::shared_ptr<const DynList>>(&last.data_);
+            list != nullptr && list->use_count() == 1) {
+            // No one else can see the list, and SharedList::items is not const.
+            DynList& items = const_cast<DynList&>(**list);  // NOLINT
+            std::ranges::for_each(items, keep);
+            items.clear();
+        } else if (const auto* object = std::get_if<std::shared_ptr<DynObject>>(&last.data_);
+                   object != nullptr && object->use_count() == 1) {
+            std::ranges::for_each((*object)->fields | std::views::values, keep);
+            (*object)->fields.clear();
+        }
+    }
+}
+
+DynObject::~DynObject() {
+    DynList nested;
+    for (auto& [key, value] : fields) {
+        if (is_collection(value)) {
+            nested.push_back(std::move(value));
+        }
+    }
+    release_nested(std::move(nested));
+}
+
+void DynObject::set(std::string key, Dyn value) {
+    const std::size_t bytes = kOverheadBytes + key.size();
+    if (fields.insert_or_assign(std::move(key), std::move(value)).second) {
+        allocation.resize(allocation.size() + bytes);
+    }
+}
+
+void DynObject::erase(std::string_view key) {
+    if (const auto found = fields.find(key); found != fields.end()) {
+        allocation.resize(allocation.size() - std::min(allocation.size(), kOverheadBytes + key.size()));
+        fields.erase(found);
+    }
+}
+
+void DynObject::recount() {
+    std::size_t bytes = sizeof(DynObject) + methods.size() * kOverheadBytes;
+    bytes += shown ? shown->size() : 0;
+    for (const auto& [key, value] : fields) {
+        bytes += kOverheadBytes + key.size();
+    }
+    allocation.resize(bytes);
+}
+
+bool charge_walk(const Dyn& value, std::size_t& total_bytes) {
+    const std::size_t before = total_bytes;
+    return measure(value, 0, total_bytes) && budget::spend_bytes(total_bytes - before);
+}
+
+bool reaches(const Dyn& value, const DynObject& object) {  // NOLINT(misc-no-recursion)
+    const auto inside = [&](const Dyn& item) { return reaches(item, object); };
+    if (const DynList* list = value.as_list()) {
+        return std::ranges::any_of(*list, inside);
+    }
+    const DynObject* own = value.as_object();
+    return own != nullptr &&
+           (own == &object || std::ranges::any_of(own->fields | std::views::values, inside));
+}
 
 bool Dyn::truth() const {
     if (const bool* flag = as_bool()) {

@@ -1,5 +1,6 @@
 #include "expr/filter.h"
 
+#include "base/search.h"
 #include "expr/filter_fields.h"
 #include "expr/filter_node.h"
 
@@ -17,7 +18,40 @@ struct Binding {
     std::string_view name;
     const Value* value;
 };
-using Bindings = std::vector<Binding>;
+
+/// The state of matching one object.
+struct Bindings : std::vector<Binding> {
+    /// Nested `any` and `all` multiply the work.
+    std::size_t steps{0};
+
+    Result<void> spend(std::size_t more) {
+        steps += more;
+        if (steps > kMaxFilterSteps) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "the filter takes more than {} steps for one object; use fewer nested \"any\" and "
+                "\"all\" expressions",
+                kMaxFilterSteps
+            );
+        }
+        return {};
+    }
+};
+
+constexpr std::size_t kBytesPerFilterStep = 256;
+
+/// Returns the steps that matching takes beyond the first.
+std::size_t match_cost(const FilterNode& node, const Value& value) {
+    const std::size_t literal = node.literal.size() / kBytesPerFilterStep;
+    if (const std::string* text = value.as_string()) {
+        const std::size_t passes = node.op == Operator::Matches ? 1 + node.regex->size() / 16
+                                   : node.op == Operator::In    ? 1
+                                                                : 0;
+        return literal + text->size() * passes / kBytesPerFilterStep;
+    }
+    const bool scans_list = node.op == Operator::In && value.as_list() != nullptr;
+    return scans_list ? value.as_list()->size() * (1 + literal) / 4 : literal;
+}
 
 const Value* step(const Value& from, const std::string& name) {
     if (const auto* map = from.as_map()) {
@@ -148,7 +182,7 @@ Error no_operation(std::string_view operation, const Value& value, const Selecto
 
 Result<bool> contains(const Value& value, const FilterNode& node) {
     if (const auto* text = value.as_string()) {
-        return text->find(node.literal) != std::string::npos;
+        return strings::find(*text, node.literal) != std::string::npos;
     }
     if (const auto* map = value.as_map()) {
         return map->find(node.literal) != map->end();
@@ -255,6 +289,7 @@ Result<bool> evaluate_collection(const FilterNode& node, const Value& object, Bi
     }
     if (const auto* map = value->as_map()) {
         for (const auto& [key, item] : *map) {
+            NL_TRY_VOID(bindings.spend(key.size() / kBytesPerFilterStep));
             const Value name(key);
             NL_TRY(
                 const bool holds,
@@ -274,6 +309,7 @@ Result<bool> evaluate_collection(const FilterNode& node, const Value& object, Bi
 }
 
 Result<bool> evaluate(const FilterNode& node, const Value& object, Bindings& bindings) {
+    NL_TRY_VOID(bindings.spend(1));
     if (node.op == Operator::And || node.op == Operator::Or) {
         NL_TRY(const bool left, evaluate(*node.left, object, bindings));
         return left == (node.op == Operator::Or) ? Result<bool>(left)
@@ -287,7 +323,11 @@ Result<bool> evaluate(const FilterNode& node, const Value& object, Bindings& bin
         return evaluate_collection(node, object, bindings);
     }
     const Value* value = resolve(node.selector, object, bindings);
-    return value != nullptr ? match(node, *value) : match_nothing(node, object);
+    if (value == nullptr) {
+        return match_nothing(node, object);
+    }
+    NL_TRY_VOID(bindings.spend(match_cost(node, *value)));
+    return match(node, *value);
 }
 
 /// `bound` are the names that any and all around the node give to items.

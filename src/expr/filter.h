@@ -16,6 +16,10 @@ namespace nl::expr {
 /// Longest expression and deepest nesting that are read.
 inline constexpr std::size_t kMaxFilterBytes = 16 << 10;
 inline constexpr int kMaxFilterDepth = 64;
+/// Conditions, list items and pieces of text that are examined for one object.
+inline constexpr std::size_t kMaxFilterSteps = 250'000;
+/// Instructions of all regular expressions in one filter.
+inline constexpr std::size_t kMaxFilterRegexSize = 500'000;
 
 struct FilterNode;
 
@@ -27,7 +31,7 @@ public:
     static Result<Filter> parse(std::string_view text);
 
     /// Errors: InvalidArgument, for a literal that is none of the value's type, or an operation
-    /// that the value does not have.
+    /// that the value does not have, or more than kMaxFilterSteps.
     Result<bool> matches(const Value& object) const;
     bool matches_all() const { return root_ == nullptr; }
 

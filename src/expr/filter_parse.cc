@@ -289,6 +289,14 @@ private:
         NL_TRY(node->literal, parse_value());
         if (op == Operator::Matches) {
             NL_TRY(node->regex, FilterRegex::compile(node->literal));
+            regex_size_ += node->regex->size();
+            if (regex_size_ > kMaxFilterRegexSize) {
+                return fail(
+                    ErrorCode::InvalidArgument,
+                    "the regular expressions compile to more than {} instructions",
+                    kMaxFilterRegexSize
+                );
+            }
         }
         return node;
     }
@@ -357,6 +365,7 @@ private:
 
     std::string_view text_;
     std::size_t at_ = 0;
+    std::size_t regex_size_ = 0;
 };
 
 }  // namespace

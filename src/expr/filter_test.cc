@@ -112,5 +112,17 @@ TEST(Filter, RefusesWhatIsNoExpression) {
     EXPECT_FALSE(Filter::parse(std::string(kMaxFilterBytes + 1, 'a')).has_value());
 }
 
+TEST(Filter, NestedLoopsAreBounded) {
+    std::string text = "ID == web";
+    for (int i = 0; i < 60; ++i) {
+        text = "all Datacenters as d { " + text + " }";
+    }
+    const auto filter = Filter::parse(text);
+    ASSERT_TRUE(filter) << filter.error().message;
+    const auto matches = filter->matches(job());
+    ASSERT_FALSE(matches);
+    EXPECT_TRUE(matches.error().message.contains("more than 250000 steps"));
+}
+
 }  // namespace
 }  // namespace nl::expr

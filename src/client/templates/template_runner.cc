@@ -65,6 +65,15 @@ TemplateRunner::Script script_of(const model::ChangeScript& script) {
     return {script.command, script.args, script.timeout, script.fail_on_error};
 }
 
+/// Each dependency is a watch or a file read, so one rendering may have about 20,000 of them.
+template <class Keys>
+void add_dependency(Keys& asked, const std::string& key) {
+    constexpr std::size_t kDependencySteps = 1000;
+    if (asked.insert(key).second) {
+        expr::budget::spend(kDependencySteps + key.size());
+    }
+}
+
 }  // namespace
 
 TemplateRunner::TemplateRunner(
@@ -168,7 +177,7 @@ void TemplateRunner::ask_consul_by_templates() {
 void TemplateRunner::ask_files_by_templates() {
     world_.file = [this](const std::string& path) -> expr::TemplateWorld::Maybe<std::string> {
         const std::string key = file_key(path);
-        asked_.insert(key);
+        add_dependency(asked_, key);
         Need& n = needs_[key];
         if (!n.known) {
             if (!n.reading) {
@@ -287,7 +296,7 @@ TemplateRunner::Need& TemplateRunner::need(
     RunnerContext& c, WatchKind kind, const std::string& ns, const std::string& path
 ) {
     const std::string key = key_of(kind, ns, path);
-    asked_.insert(key);
+    add_dependency(asked_, key);
     Need& n = needs_[key];
     if (n.watch == 0) {
         protocol::WatchRequest request;
@@ -543,7 +552,7 @@ void TemplateRunner::ask_vault_by_templates() {
                           const std::string& path
                       ) -> const expr::Dyn* {
         const auto& [key, item] = found;
-        asked_.insert(key);
+        add_dependency(asked_, key);
         if (!item->known) {
             missing_.insert(fmt::format(
                 "vault.{}({}){}", what, path, item->error.empty() ? "" : ": " + item->error

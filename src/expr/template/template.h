@@ -1,8 +1,8 @@
 #pragma once
 // Go's text/template: parsed once, executed over a value with a set of functions. Actions,
 // pipelines, variables, if, range (lists, maps, numbers), with, break and continue, define,
-// template and block, comments, trimming of white space, other delimiters. Pure; output, depth and
-// steps are bounded. Source: the documentation of Go's package text/template.
+// template and block, comments, trimming of white space, other delimiters. Pure; expr/budget.h
+// has the limits of an execution. Source: the documentation of Go's package text/template.
 
 #include "base/error.h"
 #include "expr/dyn.h"
@@ -18,9 +18,6 @@
 namespace nl::expr {
 
 inline constexpr std::size_t kMaxTemplateBytes = 8U << 20;
-inline constexpr std::size_t kMaxTemplateOutput = 64U << 20;
-/// Nodes executed at most: more than any file needs, far less than for ever.
-inline constexpr std::size_t kMaxTemplateSteps = 20'000'000;
 inline constexpr int kMaxTemplateDepth = 200;
 
 using TemplateArguments = std::vector<Dyn>;

@@ -111,7 +111,7 @@ std::string real(double value, char verb, const Flags& flags) {
         std::string text = float_text(value);
         return text == "+Inf" && !flags.plus ? "+Inf" : text;
     }
-    std::array<char, 512> buffer{};
+    std::array<char, 640> buffer{};  // 309 digits before the point and 300 after it.
     const bool upper = verb == 'E' || verb == 'G';
     const char low = upper ? lower_case(verb) : verb;
     const auto format = low == 'e'   ? std::chars_format::scientific
@@ -138,7 +138,7 @@ std::string real(double value, char verb, const Flags& flags) {
 }
 
 std::string go_syntax(const Dyn& value, int depth) {  // NOLINT(misc-no-recursion): bounded
-    if (depth > 32) {
+    if (depth > kMaxDataDepth) {
         return "...";
     }
     if (const std::string* text = value.as_string()) {
@@ -609,7 +609,8 @@ std::string go_sprintf(std::string_view format, const std::vector<Dyn>& argument
             return value;
         };
         if (i < format.size() && format[i] == '[') {
-            const std::size_t end = format.find(']', i);
+            constexpr std::size_t kLongestIndex = 24;
+            const std::size_t end = format.substr(0, i + kLongestIndex).find(']', i);
             std::size_t position = 0;
             if (end != std::string_view::npos) {
                 std::from_chars(format.data() + i + 1, format.data() + end, position);
@@ -618,7 +619,7 @@ std::string go_sprintf(std::string_view format, const std::vector<Dyn>& argument
                 reordered = true;
             }
         }
-        const std::int64_t width = number(0);
+        const std::int64_t width = std::max(number(0), -INT64_MAX);
         flags.minus = flags.minus || width < 0;
         flags.width = std::min(static_cast<std::size_t>(std::abs(width)), kMaxWidth);
         if (i < format.size() && format[i] == '.') {
@@ -638,9 +639,13 @@ std::string go_sprintf(std::string_view format, const std::vector<Dyn>& argument
             out += fmt::format("%!{}(MISSING)", verb);
             ++used;
         } else {
+            // An index can name the same argument any number of times.
+            if (std::size_t bytes = 0; reordered && !charge_walk(arguments[used], bytes)) {
+                break;
+            }
             out += one(verb, arguments[used++], flags);
         }
-        if (out.size() > kMaxTemplateOutput) {
+        if (!budget::allows_text(out.size())) {
             break;
         }
     }
@@ -678,7 +683,7 @@ Result<bool> go_equal(const Dyn& a, const Dyn& b) {
     if (number(a)) {
         return *number(a) == *number(b);
     }
-    return a.data() == b.data();
+    return a.is_same(b);
 }
 
 Result<bool> go_less(const Dyn& a, const Dyn& b) {

@@ -1,7 +1,9 @@
 #include "expr/template/template_calls.h"
 
+#include "base/search.h"
 #include "base/strings.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace nl::expr {
@@ -16,6 +18,13 @@ std::string str(const Dyn& value) {
 
 DynList split_text(std::string_view by, std::string_view text, std::int64_t most) {
     DynList out;
+    constexpr std::size_t kBytesPerPart = 128;
+    const std::size_t parts =
+        most > 0 && !by.empty() ? std::min(strings::count(text, by), static_cast<std::size_t>(most))
+                                : strings::count(text, by);
+    if (!budget::allows_memory(parts * kBytesPerPart)) {
+        return out;
+    }
     if (by.empty()) {
         for (const char c : text) {
             out.emplace_back(std::string(1, c));
@@ -27,6 +36,34 @@ DynList split_text(std::string_view by, std::string_view text, std::int64_t most
         out.emplace_back(std::string(part));
     }
     return out;
+}
+
+std::string join_texts(std::string_view separator, const DynList& items) {
+    std::string out;
+    for (std::size_t i = 0; i < items.size() && budget::allows_text(out.size()); ++i) {
+        out += i > 0 ? separator : "";
+        out += str(items[i]);
+    }
+    return out;
+}
+
+std::string replace_text(std::string_view text, std::string_view from, std::string_view to) {
+    const std::size_t count = from.empty() ? 0 : strings::count(text, from);
+    return budget::allows_text(text.size() - count * from.size() + count * to.size())
+               ? strings::replace_all(text, from, to)
+               : "";
+}
+
+std::string_view trim_text(std::string_view text, std::string_view cutset) {
+    // Each character is looked up in the whole cutset, many bytes at a time.
+    constexpr std::size_t kDiscount = 16;
+    return budget::spend_bytes(text.size() * (cutset.size() / kDiscount))
+               ? strings::trim(text, cutset)
+               : "";
+}
+
+Result<void> refuse_cycle(const DynObject& object, const Dyn& value) {
+    return reaches(value, object) ? wrong("a map cannot contain itself") : Result<void>();
 }
 
 }  // namespace nl::expr

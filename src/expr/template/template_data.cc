@@ -16,8 +16,6 @@
 namespace nl::expr {
 namespace {
 
-constexpr int kMaxDataDepth = 100;
-
 class JsonReader {
 public:
     /// `integers`: numbers without a fraction stay whole, as YAML has them.
@@ -53,6 +51,11 @@ private:
         space();
         if (depth > kMaxDataDepth) {
             return wrong("nested too deep");
+        }
+        // The lists and maps that are being built do not count their memory yet.
+        constexpr std::size_t kBytesPerValue = 64;
+        if (!budget::spend(1) || !budget::allows_memory(++values_ * kBytesPerValue)) {
+            return wrong("too large");
         }
         if (at_ >= text_.size()) {
             return wrong("unexpected end of JSON input");
@@ -161,11 +164,7 @@ private:
             if (const std::size_t known = kFrom.find(kind); known != std::string_view::npos) {
                 out.push_back(kTo[known]);
             } else if (kind == 'u') {
-                NL_TRY(std::uint32_t rune, hex());
-                if (rune >= 0xD800 && rune < 0xDC00 && take("\\u")) {
-                    NL_TRY(const std::uint32_t low, hex());
-                    rune = 0x10000 + ((rune - 0xD800) << 10U) + (low - 0xDC00);
-                }
+                NL_TRY(const std::uint32_t rune, code_point());
                 strings::append_utf8(out, rune);
             } else {
                 return wrong("invalid character in string escape code");
@@ -176,6 +175,22 @@ private:
         }
         ++at_;
         return out;
+    }
+    /// Reads what follows "\u". As in Go, a surrogate without its other half becomes U+FFFD.
+    Result<std::uint32_t> code_point() {
+        NL_TRY(const std::uint32_t first, hex());
+        if (first < 0xD800 || first >= 0xE000) {
+            return first;
+        }
+        const std::size_t after = at_;
+        if (first < 0xDC00 && take("\\u")) {
+            NL_TRY(const std::uint32_t low, hex());
+            if (low >= 0xDC00 && low < 0xE000) {
+                return 0x10000 + ((first - 0xD800) << 10U) + (low - 0xDC00);
+            }
+        }
+        at_ = after;
+        return 0xFFFDU;
     }
     Result<std::uint32_t> hex() {
         std::uint32_t value = 0;
@@ -192,6 +207,7 @@ private:
     std::string_view text_;
     bool integers_;
     std::size_t at_ = 0;
+    std::size_t values_ = 0;
 };
 
 std::string json_string(std::string_view text, bool escape_html) {
@@ -247,6 +263,9 @@ void write_json(  // NOLINT(misc-no-recursion): bounded
     bool escape_html,
     int depth
 ) {
+    if (!budget::allows_text(out.size())) {
+        return;
+    }
     const Dyn& value = encoded(given);
     const auto line = [&](int level) {
         if (pretty) {
@@ -375,7 +394,7 @@ void write_yaml(
 ) {  // NOLINT(misc-no-recursion)
     const Dyn& value = encoded(given);
     const std::string indent(static_cast<std::size_t>(depth) * 2, ' ');
-    if (depth > kMaxDataDepth) {
+    if (depth > kMaxDataDepth || !budget::allows_text(out.size())) {
         out += " null\n";
         return;
     }
@@ -415,7 +434,7 @@ void write_yaml(
     std::string text = value.is_nil() ? "null" : value.text();
     if (value.as_string() != nullptr && text.find('\n') != std::string::npos) {
         out += text.ends_with('\n') ? " |\n" : " |-\n";
-        for (std::size_t at = 0; at < text.size();) {
+        for (std::size_t at = 0; at < text.size() && budget::allows_text(out.size());) {
             const std::size_t end = std::min(text.find('\n', at), text.size());
             out += indent + text.substr(at, end - at) + "\n";
             at = end + 1;
@@ -490,6 +509,10 @@ Result<void> write_toml(  // NOLINT(misc-no-recursion)
     if (depth > kMaxDataDepth) {
         return fail(ErrorCode::InvalidArgument, "toTOML: nested too deep");
     }
+    // Every table repeats the names of those around it.
+    if (!budget::allows_text(out.size()) || !budget::spend_bytes(path.size() * table.fields.size())) {
+        return fail(ErrorCode::InvalidArgument, "toTOML: too large");
+    }
     const std::string indent(static_cast<std::size_t>(depth) * 2, ' ');
     for (const auto& [key, given] : table.fields) {
         const Dyn& item = encoded(given);
@@ -534,11 +557,16 @@ Result<Dyn> parse_yaml(const std::string& text) {
     if (decode == functions.end()) {
         return fail(ErrorCode::Unimplemented, "YAML is not read here");
     }
+    std::size_t steps = 0;
     hcl::FunctionEnvironment environment;
+    environment.budget = hcl::Budget(&steps);
     const std::vector<hcl::Value> given{hcl::Value::string(text)};
     const auto value = decode->second.call(given, environment);
     if (!value) {
         return fail(ErrorCode::InvalidArgument, "{}", value.error().message);
+    }
+    if (!budget::spend(steps + value->weight() / hcl::kBytesPerStep)) {
+        return fail(ErrorCode::InvalidArgument, "too large");
     }
     std::string json;
     hcl::append_json(json, *value);
@@ -586,7 +614,7 @@ std::int64_t to_int(const Dyn& value) {
             error == std::errc{} && stop == end) {
             return number;
         }
-        return static_cast<std::int64_t>(to_float(value));
+        return to_int(to_float(value));
     }
     return 0;
 }

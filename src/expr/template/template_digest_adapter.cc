@@ -1,4 +1,5 @@
 #include "expr/template/template_functions.h"
+#include "hcl/budget.h"
 
 #include <openssl/evp.h>
 #include <openssl/hmac.h>
@@ -38,12 +39,23 @@ namespace {
 
 constexpr std::int64_t kMaxMatches = 1'000'000;
 
-Result<std::unique_ptr<RE2>> compile(const std::string& pattern) {
+hcl::RegexCost cost_of(const RE2& pattern) {
+    return {
+        static_cast<std::size_t>(pattern.ProgramSize()),
+        static_cast<std::size_t>(pattern.NumberOfCapturingGroups())
+    };
+}
+
+/// Compiles the pattern, and charges for that and for one scan of `text`.
+Result<std::unique_ptr<RE2>> compile(const std::string& pattern, const std::string& text) {
     auto out = std::make_unique<RE2>(pattern, RE2::Quiet);
     if (!out->ok()) {
         return fail(
             ErrorCode::InvalidArgument, "error parsing regexp: {}: `{}`", out->error(), pattern
         );
+    }
+    if (!budget::spend(cost_of(*out).first_scan(text.size()))) {
+        return fail(ErrorCode::InvalidArgument, "{}", budget::failure());
     }
     return out;
 }
@@ -53,7 +65,7 @@ std::string expand(
     const std::string& by, const std::vector<re2::StringPiece>& groups, const RE2& pattern
 ) {
     std::string out;
-    for (std::size_t i = 0; i < by.size();) {
+    for (std::size_t i = 0; i < by.size() && budget::allows_text(out.size());) {
         if (by[i] != '$' || i + 1 >= by.size()) {
             out.push_back(by[i++]);
             continue;
@@ -98,14 +110,16 @@ Result<void> each_match(const RE2& pattern, const std::string& text, OnMatch on_
     std::size_t at = 0;
     std::int64_t count = 0;
     while (
-        at <= text.size() && count < kMaxMatches &&
+        at <= text.size() &&
         pattern.Match(
             text, at, text.size(), RE2::UNANCHORED, groups.data(), static_cast<int>(groups.size())
         )
     ) {
         const auto start = static_cast<std::size_t>(groups[0].data() - text.data());
-        ++count;
-        if (!on_match(start, groups)) {
+        if (++count > kMaxMatches) {
+            return fail(ErrorCode::InvalidArgument, "more than {} matches", kMaxMatches);
+        }
+        if (!budget::spend(cost_of(pattern).next_match(text.size() - at)) || !on_match(start, groups)) {
             break;
         }
         const std::size_t end = start + groups[0].size();
@@ -117,21 +131,21 @@ Result<void> each_match(const RE2& pattern, const std::string& text, OnMatch on_
 }  // namespace
 
 Result<bool> regex_matches(const std::string& pattern, const std::string& text) {
-    NL_TRY(const auto re, compile(pattern));
+    NL_TRY(const auto re, compile(pattern, text));
     return RE2::PartialMatch(text, *re);
 }
 
 Result<std::string> regex_replace(
     const std::string& pattern, const std::string& by, const std::string& text, bool literal
 ) {
-    NL_TRY(const auto re, compile(pattern));
+    NL_TRY(const auto re, compile(pattern, text));
     std::string out;
     std::size_t last = 0;
     NL_TRY_VOID(each_match(*re, text, [&](std::size_t start, const auto& groups) {
         out.append(text, last, start - last);
         out += literal ? by : expand(by, groups, *re);
         last = start + groups[0].size();
-        return true;
+        return budget::spend_bytes(by.size()) && budget::allows_text(out.size());
     }));
     return out + text.substr(last);
 }
@@ -139,7 +153,7 @@ Result<std::string> regex_replace(
 Result<std::vector<std::string>> regex_find_all(
     const std::string& pattern, const std::string& text, std::int64_t most
 ) {
-    NL_TRY(const auto re, compile(pattern));
+    NL_TRY(const auto re, compile(pattern, text));
     std::vector<std::string> out;
     NL_TRY_VOID(each_match(*re, text, [&](std::size_t, const auto& groups) {
         if (most >= 0 && static_cast<std::int64_t>(out.size()) >= most) {
@@ -154,7 +168,7 @@ Result<std::vector<std::string>> regex_find_all(
 Result<std::vector<std::string>> regex_split(
     const std::string& pattern, const std::string& text, std::int64_t most
 ) {
-    NL_TRY(const auto re, compile(pattern));
+    NL_TRY(const auto re, compile(pattern, text));
     std::vector<std::string> out;
     if (most == 0) {
         return out;

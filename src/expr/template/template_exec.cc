@@ -1,5 +1,7 @@
+#include "base/strings.h"
 #include "expr/template/template.h"
 #include "expr/template/template_node.h"
+#include "expr/template/variable_stack.h"
 
 #include <fmt/format.h>
 
@@ -14,6 +16,61 @@ using Definitions = std::map<std::string, std::shared_ptr<const TemplateNode>, s
 
 enum class Flow : unsigned char { On, Break, Continue };
 
+/// Which arguments a function only stores, returns or indexes. Those are not walked and cost
+/// nothing, so a loop can look things up in a large map.
+enum class Unwalked : unsigned char { None, First, Values, All };
+
+Unwalked unwalked_arguments(std::string_view function) {
+    static const std::map<std::string_view, Unwalked> kFunctions{
+        {"index", Unwalked::First},
+        {"len", Unwalked::First},
+        {"not", Unwalked::All},
+        {"slice", Unwalked::First},
+        {"sprig_append", Unwalked::First},
+        {"sprig_coalesce", Unwalked::All},
+        {"sprig_default", Unwalked::All},
+        {"sprig_dict", Unwalked::Values},
+        {"sprig_empty", Unwalked::All},
+        {"sprig_first", Unwalked::First},
+        {"sprig_get", Unwalked::First},
+        {"sprig_hasKey", Unwalked::First},
+        {"sprig_kindOf", Unwalked::All},
+        {"sprig_last", Unwalked::First},
+        {"sprig_prepend", Unwalked::First},
+        {"sprig_push", Unwalked::First},
+        {"sprig_rest", Unwalked::First},
+        {"sprig_set", Unwalked::First},
+        {"sprig_slice", Unwalked::First},
+        {"sprig_ternary", Unwalked::All},
+        {"sprig_unset", Unwalked::First},
+    };
+    const auto found = kFunctions.find(function);
+    return found == kFunctions.end() ? Unwalked::None : found->second;
+}
+
+bool charge_arguments(const std::vector<Dyn>& arguments, Unwalked unwalked) {
+    std::size_t total_bytes = 0;
+    for (std::size_t i = 0; i < arguments.size(); ++i) {
+        const bool skipped = unwalked == Unwalked::All || (unwalked == Unwalked::First && i == 0) ||
+                             (unwalked == Unwalked::Values && i % 2 == 1);
+        if (!skipped && !charge_walk(arguments[i], total_bytes)) {
+            return false;
+        }
+    }
+    return true;
+}
+
+/// Messages quote values and source text, and end up in task events.
+std::string abbreviated(std::string_view text) {
+    constexpr std::size_t kMaxBytes = 2000;
+    return text.size() <= kMaxBytes
+               ? std::string(text)
+               : std::string(text.substr(0, strings::character_start(text, kMaxBytes))) + "...";
+}
+
+/// The cost of an operand, a field or a variable, besides the length of its name.
+constexpr std::size_t kOperandBytes = kTemplateBytesPerStep / 4;
+
 class Executor {
 public:
     Executor(
@@ -24,9 +81,13 @@ public:
         : options_(options), definitions_(definitions), functions_(functions) {}
 
     Result<std::string> run(const Dyn& data) {
-        variables_.emplace_back("$", data);
-        NL_TRY(const Flow flow, walk(*definitions_.at(options_.name), data, 0));
+        variables_ = VariableStack(data);
+        const TemplateNode& root = *definitions_.at(options_.name);
+        NL_TRY(const Flow flow, walk(root, data, 0));
         static_cast<void>(flow);
+        if (!budget::ok()) {
+            return over_budget(root);
+        }
         return std::move(out_);
     }
 
@@ -38,9 +99,45 @@ private:
             options_.name,
             at.line,
             options_.name,
-            at.text,
-            what
+            abbreviated(at.text),
+            abbreviated(what)
         );
+    }
+
+    std::unexpected<Error> over_budget(const TemplateNode& at) const {
+        return wrong(at, budget::failure());
+    }
+
+    /// Calls a function or method within the budget.
+    template <class Function>
+    Result<Dyn> invoke(
+        const TemplateNode& at,
+        std::string_view name,
+        const Function& function,
+        std::vector<Dyn>& given,
+        Unwalked unwalked
+    ) {
+        if (!charge_arguments(given, unwalked)) {
+            return over_budget(at);
+        }
+        Result<Dyn> result = function(given);
+        const std::string* text = result ? result->as_string() : nullptr;
+        if (!budget::allows_text(text != nullptr ? text->size() : 0)) {
+            return over_budget(at);
+        }
+        if (!result) {
+            return wrong(at, fmt::format("error calling {}: {}", name, result.error().message));
+        }
+        return result;
+    }
+
+    void bind(const TemplateNode& pipe, const std::string& name, const Dyn& value) {
+        budget::spend_bytes(name.size());
+        if (!pipe.assigns) {
+            variables_.declare(name, value);
+        } else if (Dyn* known = variables_.find(name)) {
+            *known = value;
+        }
     }
 
     Result<void> emit(const TemplateNode& at, std::string_view text) {
@@ -54,8 +151,8 @@ private:
     Result<Flow> walk(
         const TemplateNode& node, const Dyn& dot, int depth
     ) {  // NOLINT(misc-no-recursion)
-        if (++steps_ > kMaxTemplateSteps) {
-            return wrong(node, fmt::format("more than {} steps", kMaxTemplateSteps));
+        if (!budget::spend(1)) {
+            return over_budget(node);
         }
         if (depth > kMaxTemplateDepth) {
             return wrong(
@@ -68,11 +165,11 @@ private:
                 for (const TemplateNode& child : node.children) {
                     NL_TRY(const Flow flow, walk(child, dot, depth));
                     if (flow != Flow::On) {
-                        variables_.resize(mark);
+                        variables_.unwind(mark);
                         return flow;
                     }
                 }
-                variables_.resize(mark);
+                variables_.unwind(mark);
                 return Flow::On;
             }
             case Kind::Text:
@@ -82,6 +179,9 @@ private:
                 const TemplateNode& pipe = node.children.front();
                 NL_TRY(const Dyn value, evaluate(pipe, dot, depth));
                 if (pipe.variables.empty()) {
+                    if (std::size_t bytes = 0; !charge_walk(value, bytes)) {
+                        return over_budget(node);
+                    }
                     NL_TRY_VOID(emit(node, value.is_nil() ? "<no value>" : value.text()));
                 }
                 return Flow::On;
@@ -96,12 +196,13 @@ private:
                 } else if (node.children.size() > 2) {
                     flow = walk(node.children[2], dot, depth + 1);
                 }
-                variables_.resize(mark);
+                variables_.unwind(mark);
                 return flow;
             }
             case Kind::Range:
                 return range(node, dot, depth);
             case Kind::Call: {
+                budget::spend_bytes(node.text.size());
                 const auto found = definitions_.find(node.text);
                 if (found == definitions_.end()) {
                     return wrong(node, fmt::format("template \"{}\" not defined", node.text));
@@ -110,8 +211,7 @@ private:
                 if (!node.children.empty()) {
                     NL_TRY(data, evaluate(node.children[0], dot, depth));
                 }
-                auto saved = std::exchange(variables_, {});
-                variables_.emplace_back("$", data);
+                VariableStack saved = std::exchange(variables_, VariableStack(data));
                 auto flow = walk(*found->second, data, depth + 1);
                 variables_ = std::move(saved);
                 return flow;
@@ -142,27 +242,14 @@ private:
         NL_TRY(const Dyn over, evaluate_commands(pipe, dot, depth));
         const auto once = [&](const Dyn& key, const Dyn& item) -> Result<Flow> {
             const std::size_t inner = variables_.size();
-            const auto bind = [&](const std::string& name, const Dyn& value) {
-                if (!pipe.assigns) {
-                    variables_.emplace_back(name, value);
-                    return;
-                }
-                const auto at =
-                    std::find_if(variables_.rbegin(), variables_.rend(), [&](const auto& v) {
-                        return v.first == name;
-                    });
-                if (at != variables_.rend()) {
-                    at->second = value;
-                }
-            };
             if (pipe.variables.size() == 1) {
-                bind(pipe.variables[0], item);
+                bind(pipe, pipe.variables[0], item);
             } else if (pipe.variables.size() == 2) {
-                bind(pipe.variables[0], key);
-                bind(pipe.variables[1], item);
+                bind(pipe, pipe.variables[0], key);
+                bind(pipe, pipe.variables[1], item);
             }
             auto flow = walk(node.children[1], item, depth + 1);
-            variables_.resize(inner);
+            variables_.unwind(inner);
             return flow;
         };
         bool any = false;
@@ -184,8 +271,8 @@ private:
             }
         } else if (DynObject* object = over.as_object(); object != nullptr && !object->is_struct) {
             // What the body does to a shared object must not move the ground under the loop.
-            const auto fields = object->fields;
-            for (const auto& [key, item] : fields) {
+            const DynObject copy = *object;
+            for (const auto& [key, item] : copy.fields) {
                 any = true;
                 NL_TRY(const Flow flow, once(key, item));
                 if (flow == Flow::Break) {
@@ -193,9 +280,12 @@ private:
                 }
             }
         } else if (!over.is_nil()) {
+            if (std::size_t bytes = 0; !charge_walk(over, bytes)) {
+                return over_budget(pipe);
+            }
             return wrong(pipe, fmt::format("range can't iterate over {}", over.text()));
         }
-        variables_.resize(mark);
+        variables_.unwind(mark);
         if (!any && node.children.size() > 2) {
             return walk(node.children[2], dot, depth + 1);
         }
@@ -209,17 +299,7 @@ private:
     ) {  // NOLINT(misc-no-recursion)
         NL_TRY(Dyn value, evaluate_commands(pipe, dot, depth));
         for (const std::string& name : pipe.variables) {
-            if (!pipe.assigns) {
-                variables_.emplace_back(name, value);
-                continue;
-            }
-            const auto at =
-                std::find_if(variables_.rbegin(), variables_.rend(), [&](const auto& v) {
-                    return v.first == name;
-                });
-            if (at != variables_.rend()) {
-                at->second = value;
-            }
+            bind(pipe, name, value);
         }
         return value;
     }
@@ -227,7 +307,10 @@ private:
     Result<Dyn> evaluate_commands(
         const TemplateNode& pipe, const Dyn& dot, int depth
     ) {  // NOLINT(misc-no-recursion)
-        if (++steps_ > kMaxTemplateSteps || depth > kMaxTemplateDepth) {
+        if (!budget::spend(1)) {
+            return over_budget(pipe);
+        }
+        if (depth > kMaxTemplateDepth) {
             return wrong(pipe, "the template does not come to an end");
         }
         std::optional<Dyn> value;
@@ -262,6 +345,7 @@ private:
     Result<Dyn> operand(
         const TemplateNode& node, const Dyn& dot, int depth
     ) {  // NOLINT(misc-no-recursion)
+        budget::spend_bytes(kOperandBytes);
         switch (node.kind) {
             case Kind::Literal:
                 return node.value;
@@ -301,11 +385,10 @@ private:
         return wrong(node, "this is no value");
     }
 
-    Dyn variable(const std::string& name) const {
-        const auto at = std::find_if(variables_.rbegin(), variables_.rend(), [&](const auto& v) {
-            return v.first == name;
-        });
-        return at == variables_.rend() ? Dyn() : at->second;
+    Dyn variable(const std::string& name) {
+        budget::spend_bytes(name.size());
+        const Dyn* found = variables_.find(name);
+        return found == nullptr ? Dyn() : *found;
     }
 
     Result<Dyn> fields(
@@ -323,6 +406,7 @@ private:
         const std::string& name,
         std::vector<Dyn> arguments
     ) {
+        budget::spend_bytes(kOperandBytes + name.size());
         const DynObject* object = value.as_object();
         if (object == nullptr) {
             if (value.is_nil()) {
@@ -336,11 +420,7 @@ private:
             );
         }
         if (const auto method = object->methods.find(name); method != object->methods.end()) {
-            auto result = method->second(arguments);
-            return result ? std::move(result)
-                          : Result<Dyn>(
-                                wrong(node, "error calling " + name + ": " + result.error().message)
-                            );
+            return invoke(node, name, method->second, arguments, Unwalked::None);
         }
         if (!arguments.empty()) {
             return wrong(
@@ -408,7 +488,10 @@ private:
         const Dyn* last,
         int depth
     ) {
-        if (++steps_ > kMaxTemplateSteps || depth > kMaxTemplateDepth) {
+        if (!budget::spend(1)) {
+            return over_budget(node);
+        }
+        if (depth > kMaxTemplateDepth) {
             return wrong(node, "the template does not come to an end");
         }
         const std::string& name = node.text;
@@ -426,11 +509,7 @@ private:
         if (function == nullptr) {
             return wrong(node, fmt::format("\"{}\" is not a defined function", name));
         }
-        auto result = (*function)(given);
-        if (!result) {
-            return wrong(node, fmt::format("error calling {}: {}", name, result.error().message));
-        }
-        return result;
+        return invoke(node, name, *function, given, unwalked_arguments(name));
     }
 
     /// The first that is empty (and) or not (or); what follows it is not evaluated.
@@ -463,14 +542,14 @@ private:
     const TemplateOptions& options_;
     const Definitions& definitions_;
     const TemplateFunctions& functions_;
-    std::vector<std::pair<std::string, Dyn>> variables_;
+    VariableStack variables_;
     std::string out_;
-    std::size_t steps_ = 0;
 };
 
 }  // namespace
 
 Result<std::string> Template::execute(const Dyn& data, const TemplateFunctions& functions) const {
+    const budget::Execution limits;
     return Executor(options_, *definitions_, functions).run(data);
 }
 

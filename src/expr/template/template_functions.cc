@@ -3,6 +3,7 @@
 #include "expr/template/template_functions.h"
 
 #include "base/bytes.h"
+#include "base/search.h"
 #include "base/strings.h"
 #include "expr/template/template_calls.h"
 #include "hcl/text.h"
@@ -78,10 +79,10 @@ std::string title(const std::string& text) {
 /// An empty `from` is found around every character.
 std::string replace_all(const std::string& from, const std::string& to, const std::string& text) {
     if (!from.empty()) {
-        return strings::replace_all(text, from, to);
+        return replace_text(text, from, to);
     }
     std::string out = to;
-    for (std::size_t i = 0; i < text.size(); ++i) {
+    for (std::size_t i = 0; i < text.size() && budget::allows_text(out.size()); ++i) {
         out.push_back(text[i]);
         if (i + 1 == text.size() || !strings::is_continuation(text[i + 1])) {
             out += to;
@@ -163,7 +164,8 @@ Result<Dyn> loop(Args& a) {
         }
         bounds[a.size() == 1 ? 1 : i] = to_int(a[i]);
     }
-    if (bounds[1] - bounds[0] > static_cast<std::int64_t>(kMaxLoop)) {
+    if (bounds[1] > bounds[0] &&
+        static_cast<std::uint64_t>(bounds[1]) - static_cast<std::uint64_t>(bounds[0]) > kMaxLoop) {
         return wrong(fmt::format("loop: more than {} rounds", kMaxLoop));
     }
     DynList out;
@@ -175,14 +177,15 @@ Result<Dyn> loop(Args& a) {
 
 bool member(const Dyn& item, const Dyn& of) {
     if (const DynList* list = of.as_list()) {
+        const std::string wanted = item.text();
         return std::ranges::any_of(*list, [&](const Dyn& one) {
-            return one.text() == item.text();
+            return one.as_string() != nullptr ? *one.as_string() == wanted : one.text() == wanted;
         });
     }
     if (const DynObject* map = of.as_object()) {
         return map->fields.contains(str(item));
     }
-    return of.as_string() != nullptr && of.as_string()->find(str(item)) != std::string::npos;
+    return of.as_string() != nullptr && strings::find(*of.as_string(), str(item)) != std::string::npos;
 }
 
 /// contains… of a list of wanted items (first) and a list.
@@ -194,6 +197,9 @@ TemplateFunction contains_some(Decide decide) {
         std::size_t found = 0;
         if (const DynList* list = a[0].as_list()) {
             for (const Dyn& item : *list) {
+                if (std::size_t bytes = 0; a[1].as_object() == nullptr && !charge_walk(a[1], bytes)) {
+                    break;
+                }
                 ++wanted;
                 found += member(item, a[1]) ? 1U : 0U;
             }
@@ -238,15 +244,29 @@ Result<Dyn> explode(const std::map<std::string, Dyn, std::less<>>& pairs) {
     for (const auto& [path, value] : pairs) {
         Value::Map* at = &tree;
         const DynList parts = split("/", std::string(strings::trim(path, "/")));
+        if (!budget::allows_depth(parts.size()) || !budget::spend(4 * parts.size())) {
+            return Dyn();
+        }
+        const auto conflict = [&](std::size_t count) {
+            const DynList prefix(parts.begin(), parts.begin() + static_cast<std::ptrdiff_t>(count));
+            return wrong(fmt::format(
+                "key \"{}\" has a value and also keys below it; rename or delete one of them",
+                join_texts("/", prefix)
+            ));
+        };
         for (std::size_t i = 0; i + 1 < parts.size(); ++i) {
-            Value& next = (*at)[*parts[i].as_string()];
+            Value& next = at->try_emplace(*parts[i].as_string(), Value::Map{}).first->second;
             if (next.as_map() == nullptr) {
-                next = Value::Map{};
+                return conflict(i + 1);
             }
             at = next.as_map();
         }
-        if (!parts.empty()) {
-            (*at)[*parts.back().as_string()] = to_value(value);
+        // Consul marks a folder with an empty key that ends in a slash.
+        const bool is_folder = path.ends_with('/') && str(value).empty();
+        if (!parts.empty() &&
+            !at->try_emplace(*parts.back().as_string(), is_folder ? Value(Value::Map{}) : to_value(value)).second &&
+            !is_folder) {
+            return conflict(parts.size());
         }
     }
     return to_dyn(Value(std::move(tree)));
@@ -319,7 +339,7 @@ void add_text(TemplateFunctions& f) {
     f["toTitle"] = text_to([](const std::string& s) { return title(s); });
     f["trimSpace"] = text_to([](const std::string& s) { return std::string(strings::trim(s)); });
     f["trim"] = text_with([](const std::string& set, const std::string& s) {
-        return std::string(strings::trim(s, set));
+        return std::string(trim_text(s, set));
     });
     f["trimPrefix"] = text_with([](const std::string& p, const std::string& s) {
         return s.starts_with(p) ? s.substr(p.size()) : s;
@@ -332,21 +352,17 @@ void add_text(TemplateFunctions& f) {
     });
     f["join"] = [](Args& a) -> Result<Dyn> {
         NL_TRY_VOID(want(a, 2, 2));
-        std::string out;
-        const DynList* list = a[1].as_list();
-        for (std::size_t i = 0; list != nullptr && i < list->size(); ++i) {
-            out += (i > 0 ? str(a[0]) : "") + str((*list)[i]);
-        }
-        return out;
+        return a[1].as_list() != nullptr ? join_texts(str(a[0]), *a[1].as_list()) : "";
     };
     f["splitToMap"] = [](Args& a) -> Result<Dyn> {
         NL_TRY_VOID(want(a, 3, 3));
         std::map<std::string, Dyn, std::less<>> out;
+        const std::string separator = str(a[1]);
         for (const Dyn& item : split(str(a[0]), str(a[2]))) {
             const std::string text = str(item);
-            const std::size_t at = text.find(str(a[1]));
+            const std::size_t at = strings::find(text, separator);
             if (at != std::string::npos) {
-                out.insert_or_assign(text.substr(0, at), Dyn(text.substr(at + str(a[1]).size())));
+                out.insert_or_assign(text.substr(0, at), Dyn(text.substr(at + separator.size())));
             }
         }
         return make_map(std::move(out));
@@ -374,7 +390,7 @@ void add_text(TemplateFunctions& f) {
         const std::string prefix(static_cast<std::size_t>(spaces), ' ');
         const std::string text = str(a[1]);
         std::string out;
-        for (std::size_t at = 0; at < text.size();) {
+        for (std::size_t at = 0; at < text.size() && budget::allows_text(out.size());) {
             const std::size_t end = std::min(text.find('\n', at), text.size());
             out += (end > at ? prefix : "") + text.substr(at, end - at) +
                    (end < text.size() ? "\n" : "");
@@ -474,7 +490,7 @@ Result<Dyn> by_key(Args& a) {
         auto fields = pair.as_object()->fields;
         fields.insert_or_assign("Key", key.substr(slash + 1));
         const Dyn& folder = folders.try_emplace(key.substr(0, slash), make_map({})).first->second;
-        folder.as_object()->fields[key.substr(slash + 1)] = make_struct(std::move(fields));
+        folder.as_object()->set(key.substr(slash + 1), make_struct(std::move(fields)));
     }
     return make_map(std::move(folders));
 }
@@ -482,9 +498,11 @@ Result<Dyn> by_key(Args& a) {
 /// What one key of byMeta, "zone" or "shard|int", adds to the name of an instance's group.
 Result<std::string> meta_part(const Dyn& instance, const std::string& key) {
     constexpr std::string_view kAsNumber = "|int";
+    budget::spend_bytes(key.size());
     const bool as_number = key.ends_with(kAsNumber);
     const std::string name = key.substr(0, key.size() - (as_number ? kAsNumber.size() : 0));
     std::string value = str(field_of(field_of(instance, "ServiceMeta"), name));
+    budget::spend_bytes(value.size());
     if (as_number) {
         NL_TRY(const Dyn number, parse_number(value, "byMeta", false));
         return fmt::format("{:05}", to_int(number));
@@ -497,11 +515,20 @@ Result<std::string> meta_part(const Dyn& instance, const std::string& key) {
 Result<Dyn> by_meta(Args& a) {
     NL_TRY_VOID(want(a, 2, 2));
     std::map<std::string, DynList> groups;
+    std::size_t name_bytes = 0;
+    const DynList keys = split(",", str(a[0]));
     for (const Dyn& instance : a[1].as_list() != nullptr ? *a[1].as_list() : DynList{}) {
         std::string name;
-        for (const Dyn& key : split(",", str(a[0]))) {
+        for (const Dyn& key : keys) {
             NL_TRY(const std::string part, meta_part(instance, str(key)));
             name += (name.empty() ? "" : "_") + part;
+            if (!budget::spend(1) || !budget::allows_text(name.size())) {
+                return Dyn();
+            }
+        }
+        name_bytes += groups.contains(name) ? 0 : name.size();
+        if (!budget::allows_memory(name_bytes)) {
+            return Dyn();
         }
         groups[name].push_back(instance);
     }

@@ -1,6 +1,7 @@
 #include "base/strings.h"
 #include "expr/template/template.h"
 #include "expr/template/template_node.h"
+#include "expr/template/variable_stack.h"
 
 #include <fmt/format.h>
 
@@ -245,8 +246,8 @@ private:
         const char* last = digits.data() + digits.size();
         const auto [stop, error] = std::from_chars(digits.data(), last, whole, base);
         if (error == std::errc{} && stop == last && !digits.empty()) {
-            const auto value = static_cast<std::int64_t>(whole);
-            push(Token::Kind::Number, shown, line_, negative ? -value : value);
+            const auto value = static_cast<std::int64_t>(negative ? 0 - whole : whole);
+            push(Token::Kind::Number, shown, line_, value);
             at_ = end;
             return {};
         }
@@ -436,10 +437,10 @@ private:
             next();
             NL_TRY(const std::string defined, template_name("define clause"));
             NL_TRY_VOID(close("define clause"));
-            const std::vector<std::string> scope = std::exchange(scope_, {"$"});
+            VariableStack scope = std::exchange(scope_, VariableStack());
             const int loops = std::exchange(loops_, 0);
             NL_TRY(TemplateNode body, list(depth + 1, "define"));
-            scope_ = scope;
+            scope_ = std::move(scope);
             loops_ = loops;
             NL_TRY_VOID(ended("define clause"));
             out_->insert_or_assign(defined, std::make_shared<const TemplateNode>(std::move(body)));
@@ -457,9 +458,9 @@ private:
                 next();
             }
             if (name == "block") {
-                const std::vector<std::string> scope = std::exchange(scope_, {"$"});
+                VariableStack scope = std::exchange(scope_, VariableStack());
                 NL_TRY(TemplateNode body, list(depth + 1, "block"));
-                scope_ = scope;
+                scope_ = std::move(scope);
                 NL_TRY_VOID(ended("block clause"));
                 out_->try_emplace(node.text, std::make_shared<const TemplateNode>(std::move(body)));
             }
@@ -515,14 +516,14 @@ private:
                 wrapped.line = inner.line;
                 wrapped.children.push_back(std::move(inner));
                 node.children.push_back(std::move(wrapped));
-                scope_.resize(mark);
+                scope_.unwind(mark);
                 return {};
             }
             NL_TRY_VOID(close("else"));
             NL_TRY(TemplateNode otherwise, list(depth + 1, name));
             node.children.push_back(std::move(otherwise));
         }
-        scope_.resize(mark);
+        scope_.unwind(mark);
         return ended(name);
     }
 
@@ -581,8 +582,8 @@ private:
                 next();
                 for (const std::string& name : names) {
                     if (!out.assigns) {
-                        scope_.push_back(name);
-                    } else if (std::ranges::find(scope_, name) == scope_.end()) {
+                        scope_.declare(name);
+                    } else if (scope_.find(name) == nullptr) {
                         return wrong(fmt::format("undefined variable \"{}\"", name));
                     }
                 }
@@ -683,7 +684,7 @@ private:
                 out.names.push_back(token.text.substr(1));
                 return out;
             case T::Variable:
-                if (std::ranges::find(scope_, token.text) == scope_.end()) {
+                if (scope_.find(token.text) == nullptr) {
                     return wrong(fmt::format("undefined variable \"{}\"", token.text));
                 }
                 out.kind = Kind::Variable;
@@ -723,7 +724,7 @@ private:
     std::size_t at_ = 0;
     int loops_ = 0;
     std::string ended_;
-    std::vector<std::string> scope_{"$"};
+    VariableStack scope_;
     std::map<std::string, std::shared_ptr<const TemplateNode>, std::less<>>* out_ = nullptr;
 };
 

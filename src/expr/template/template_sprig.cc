@@ -3,6 +3,7 @@
 
 #include "base/bytes.h"
 #include "base/letters.h"
+#include "base/search.h"
 #include "base/strings.h"
 #include "expr/template/template_calls.h"
 #include "expr/template/template_functions.h"
@@ -14,6 +15,7 @@
 #include <charconv>
 #include <cmath>
 #include <set>
+#include <span>
 
 namespace nl::expr {
 namespace {
@@ -56,7 +58,7 @@ Dyn numbered(const DynList& parts) {
 
 std::string indent(std::int64_t spaces, const std::string& text) {
     const std::string pad(static_cast<std::size_t>(std::clamp<std::int64_t>(spaces, 0, 1000)), ' ');
-    return pad + strings::replace_all(text, "\n", "\n" + pad);
+    return pad + replace_text(text, "\n", "\n" + pad);
 }
 
 std::string snake(const std::string& text, char joint) {
@@ -99,6 +101,9 @@ std::string wrap(std::int64_t width, const std::string& joint, const std::string
     std::string out;
     std::size_t column = 0;
     for (const Dyn& word : split_text(" ", text)) {
+        if (!budget::allows_text(out.size())) {
+            break;
+        }
         const std::string item = str(word);
         if (!out.empty() || column > 0) {
             if (static_cast<std::int64_t>(column + 1 + item.size()) > width) {
@@ -138,7 +143,14 @@ bool same(const Dyn& a, const Dyn& b, int depth = 0) {  // NOLINT(misc-no-recurs
             return x.first == y.first && same(x.second, y.second, depth + 1);
         });
     }
-    return a.data() == b.data();
+    return a.is_same(b);
+}
+
+/// For callers that search in a loop: each comparison is charged.
+bool has(std::span<const Dyn> items, const Dyn& wanted) {
+    std::size_t bytes = 0;
+    return charge_walk(wanted, bytes) && budget::spend_bytes(bytes * items.size()) &&
+           std::ranges::any_of(items, [&](const Dyn& item) { return same(item, wanted); });
 }
 
 Result<Dyn> fold(
@@ -169,12 +181,18 @@ Result<Dyn> steps(std::int64_t from, std::int64_t to, std::int64_t step) {
     if (step == 0 || (to > from && step < 0) || (to < from && step > 0)) {
         return DynList{};
     }
-    if (std::abs((to - from) / step) > kMaxItems) {
+    const auto distance = [](std::int64_t x, std::int64_t y) {
+        return static_cast<std::uint64_t>(std::max(x, y)) - static_cast<std::uint64_t>(std::min(x, y));
+    };
+    if (distance(from, to) / distance(step, 0) > static_cast<std::uint64_t>(kMaxItems)) {
         return wrong(fmt::format("more than {} numbers", kMaxItems));
     }
     DynList out;
-    for (std::int64_t i = from; step > 0 ? i < to : i > to; i += step) {
+    for (std::int64_t i = from; step > 0 ? i < to : i > to;) {
         out.emplace_back(i);
+        if (__builtin_add_overflow(i, step, &i)) {
+            break;
+        }
     }
     return out;
 }
@@ -205,8 +223,16 @@ Result<Dyn> merge(Args& a, bool override_old) {
     for (std::size_t i = 1; i < a.size(); ++i) {
         // A copy, since a dict may be merged into itself.
         const Fields from = fields_of(a[i]);
+        // Earlier arguments may have changed this one, and make the target grow.
+        if (std::size_t bytes = 0; i > 1 && (!charge_walk(a[0], bytes) || !charge_walk(a[i], bytes))) {
+            break;
+        }
+        for (const auto& [key, value] : from) {
+            NL_TRY_VOID(refuse_cycle(*into, value));
+        }
         merge_into(into->fields, from, override_old, 0);
     }
+    into->recount();
     return a[0];
 }
 
@@ -359,8 +385,8 @@ const Entry kEntries[] = {
          return out;
      }},
     {"trim", 1, 1, [](Args& a) -> Result<Dyn> { return std::string(strings::trim(str(a[0]))); }},
-    {"trimAll", 2, 2, [](Args& a) -> Result<Dyn> { return std::string(strings::trim(str(a[1]), str(a[0]))); }},
-    {"trimall", 2, 2, [](Args& a) -> Result<Dyn> { return std::string(strings::trim(str(a[1]), str(a[0]))); }},
+    {"trimAll", 2, 2, [](Args& a) -> Result<Dyn> { return std::string(trim_text(str(a[1]), str(a[0]))); }},
+    {"trimall", 2, 2, [](Args& a) -> Result<Dyn> { return std::string(trim_text(str(a[1]), str(a[0]))); }},
     {"trimPrefix", 2, 2, [](Args& a) -> Result<Dyn> {
          return str(a[1]).starts_with(str(a[0])) ? str(a[1]).substr(str(a[0]).size()) : str(a[1]);
      }},
@@ -371,10 +397,11 @@ const Entry kEntries[] = {
     {"repeat", 2, 2, [](Args& a) -> Result<Dyn> {
          const std::int64_t count = to_int(a[0]);
          const std::string text = str(a[1]);
-         if (count < 0 || count * static_cast<std::int64_t>(text.size() + 1) > kMaxItems * 8) {
+         if (count < 0 || count > kMaxItems * 8 / static_cast<std::int64_t>(text.size() + 1)) {
              return wrong("repeat: the result is too long");
          }
          std::string out;
+         budget::spend_bytes(static_cast<std::size_t>(count) * 4);
          for (std::int64_t i = 0; i < count; ++i) {
              out += text;
          }
@@ -417,7 +444,7 @@ const Entry kEntries[] = {
      }},
     {"wrap", 2, 2, [](Args& a) -> Result<Dyn> { return wrap(to_int(a[0]), "\n", str(a[1])); }},
     {"wrapWith", 3, 3, [](Args& a) -> Result<Dyn> { return wrap(to_int(a[0]), str(a[1]), str(a[2])); }},
-    {"contains", 2, 2, [](Args& a) -> Result<Dyn> { return str(a[1]).find(str(a[0])) != std::string::npos; }},
+    {"contains", 2, 2, [](Args& a) -> Result<Dyn> { return strings::find(str(a[1]), str(a[0])) != std::string::npos; }},
     {"hasPrefix", 2, 2, [](Args& a) -> Result<Dyn> { return str(a[1]).starts_with(str(a[0])); }},
     {"hasSuffix", 2, 2, [](Args& a) -> Result<Dyn> { return str(a[1]).ends_with(str(a[0])); }},
     {"quote", 0, kAny, [](Args& a) -> Result<Dyn> {
@@ -443,7 +470,7 @@ const Entry kEntries[] = {
      }},
     {"indent", 2, 2, [](Args& a) -> Result<Dyn> { return indent(to_int(a[0]), str(a[1])); }},
     {"nindent", 2, 2, [](Args& a) -> Result<Dyn> { return "\n" + indent(to_int(a[0]), str(a[1])); }},
-    {"replace", 3, 3, [](Args& a) -> Result<Dyn> { return strings::replace_all(str(a[2]), str(a[0]), str(a[1])); }},
+    {"replace", 3, 3, [](Args& a) -> Result<Dyn> { return replace_text(str(a[2]), str(a[0]), str(a[1])); }},
     {"plural", 3, 3, [](Args& a) -> Result<Dyn> { return to_int(a[2]) == 1 ? a[0] : a[1]; }},
     {"snakecase", 1, 1, [](Args& a) -> Result<Dyn> { return snake(str(a[0]), '_'); }},
     {"kebabcase", 1, 1, [](Args& a) -> Result<Dyn> { return snake(str(a[0]), '-'); }},
@@ -460,13 +487,7 @@ const Entry kEntries[] = {
          return out;
      }},
     {"join", 2, 2, [](Args& a) -> Result<Dyn> {
-         std::string out;
-         bool first = true;
-         for (const Dyn& item : a[1].as_list() != nullptr ? list_of(a[1]) : DynList{a[1]}) {
-             out += (first ? "" : str(a[0])) + str(item);
-             first = false;
-         }
-         return out;
+         return a[1].as_list() != nullptr ? join_texts(str(a[0]), list_of(a[1])) : str(a[1]);
      }},
     {"splitList", 2, 2, [](Args& a) -> Result<Dyn> { return split_text(str(a[0]), str(a[1])); }},
     {"split", 2, 2, [](Args& a) -> Result<Dyn> { return numbered(split_text(str(a[0]), str(a[1]))); }},
@@ -561,8 +582,9 @@ const Entry kEntries[] = {
          std::int64_t from = a.size() > 1 ? to_int(a[0]) : 1;
          const std::int64_t to = a.empty() ? 0 : to_int(a.back());
          const std::int64_t step = a.size() > 2 ? to_int(a[1]) : from <= to ? 1 : -1;
-         NL_TRY(const Dyn numbers, steps(from, a.empty() ? from : to + (step > 0 ? 1 : -1), step));
+         NL_TRY(const Dyn numbers, steps(from, a.empty() ? from : wrap_add(to, step > 0 ? 1 : -1), step));
          std::string out;
+         budget::spend(list_of(numbers).size() / 2);
          for (const Dyn& item : list_of(numbers)) {
              out += (out.empty() ? "" : " ") + str(item);
          }
@@ -626,8 +648,13 @@ const Entry kEntries[] = {
      }},
     {"uniq", 1, 1, [](Args& a) -> Result<Dyn> {
          DynList out;
+         std::map<std::string, DynList> by_text;
          for (const Dyn& item : list_of(a[0])) {
-             if (std::ranges::none_of(out, [&](const Dyn& o) { return same(o, item); })) {
+             // Zero is the one value that prints in two ways.
+             const std::string text = item.as_float() != nullptr && !item.truth() ? "0" : item.text();
+             DynList& alike = by_text[text];
+             if (budget::spend(1) && !has(alike, item)) {
+                 alike.push_back(item);
                  out.push_back(item);
              }
          }
@@ -636,7 +663,7 @@ const Entry kEntries[] = {
     {"without", 1, kAny, [](Args& a) -> Result<Dyn> {
          DynList out;
          for (const Dyn& item : list_of(a[0])) {
-             if (std::none_of(a.begin() + 1, a.end(), [&](const Dyn& o) { return same(o, item); })) {
+             if (!has(std::span(a).subspan(1), item)) {
                  out.push_back(item);
              }
          }
@@ -691,21 +718,23 @@ const Entry kEntries[] = {
          if (a[0].as_object() == nullptr) {
              return wrong("set: the first must be a dict");
          }
-         a[0].as_object()->fields.insert_or_assign(str(a[1]), a[2]);
+         NL_TRY_VOID(refuse_cycle(*a[0].as_object(), a[2]));
+         a[0].as_object()->set(str(a[1]), a[2]);
          return a[0];
      }},
     {"unset", 2, 2, [](Args& a) -> Result<Dyn> {
          if (a[0].as_object() == nullptr) {
              return wrong("unset: the first must be a dict");
          }
-         a[0].as_object()->fields.erase(str(a[1]));
+         a[0].as_object()->erase(str(a[1]));
          return a[0];
      }},
     {"hasKey", 2, 2, [](Args& a) -> Result<Dyn> { return fields_of(a[0]).contains(str(a[1])); }},
     {"pluck", 1, kAny, [](Args& a) -> Result<Dyn> {
          DynList out;
+         const std::string key = str(a[0]);
          for (std::size_t i = 1; i < a.size(); ++i) {
-             const auto at = fields_of(a[i]).find(str(a[0]));
+             const auto at = fields_of(a[i]).find(key);
              if (at != fields_of(a[i]).end()) {
                  out.push_back(at->second);
              }
@@ -793,12 +822,13 @@ const Entry kEntries[] = {
          return std::to_string((high_sum << 16U) | low_sum);
      }},
     {"semver", 1, 1, [](Args& a) { return version_of(str(a[0])); }},
-    {"duration", 1, 1, [](Args& a) -> Result<Dyn> { return to_string(Duration{to_int(a[0]) * 1'000'000'000}); }},
+    {"duration", 1, 1, [](Args& a) -> Result<Dyn> { return to_string(Duration{wrap_mul(to_int(a[0]), 1'000'000'000)}); }},
     {"hello", 0, 0, [](Args&) -> Result<Dyn> { return "Hello!"; }},
 };
 
 std::string random_text(const TemplateWorld& world, std::size_t size, std::string_view letters) {
     std::string out;
+    budget::spend(size / 8);
     for (std::size_t i = 0; i < size; ++i) {
         out.push_back(letters[world.entropy() % letters.size()]);
     }
@@ -851,8 +881,8 @@ void add_sprig_functions(TemplateFunctions& functions, const TemplateWorld& worl
         if (a.size() != 2 || to_int(a[1]) <= to_int(a[0])) {
             return wrong("randInt: want a lower and a higher bound");
         }
-        const auto span = static_cast<std::uint64_t>(to_int(a[1]) - to_int(a[0]));
-        return to_int(a[0]) + static_cast<std::int64_t>(world.entropy() % span);
+        const auto span = static_cast<std::uint64_t>(wrap_add(to_int(a[1]), wrap_mul(to_int(a[0]), -1)));
+        return wrap_add(to_int(a[0]), static_cast<std::int64_t>(world.entropy() % span));
     };
     functions["sprig_uuidv4"] = [&world](Args&) -> Result<Dyn> {
         std::uint64_t high = world.entropy();

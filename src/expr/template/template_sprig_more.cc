@@ -170,6 +170,10 @@ Result<Dyn> semver_compare(Args& a) {
         return wrong("Invalid Semantic Version");
     }
     const std::string rules = str(a[0]);
+    // Each rule can compare the whole pre-release.
+    if (!budget::spend_bytes(rules.size() * version->pre.size())) {
+        return false;
+    }
     for (std::size_t at = 0; at <= rules.size();) {
         const std::size_t end = std::min(rules.find("||", at), rules.size());
         NL_TRY(
@@ -285,7 +289,7 @@ Result<Dyn> abbreviate_both(Args& a) {
     NL_TRY_VOID(expect(a, 3));
     const std::string text = str(a[2]);
     const auto size = static_cast<std::int64_t>(text.size());
-    const std::int64_t left = std::min(to_int(a[0]), size);
+    const std::int64_t left = std::clamp<std::int64_t>(to_int(a[0]), 0, size);
     const std::int64_t width = to_int(a[1]);
     if (width < 4 || (left > 0 && width < 7) || size <= width) {
         return text;
@@ -394,6 +398,7 @@ void add_more_sprig_functions(TemplateFunctions& f, const TemplateWorld& world) 
         f["sprig_shuffle"] = [&world](Args& a) -> Result<Dyn> {
             NL_TRY_VOID(expect(a, 1));
             std::string text = str(a[0]);
+            budget::spend(text.size() / 8);
             for (std::size_t i = text.size(); i > 1; --i) {
                 std::swap(text[i - 1], text[world.entropy() % i]);
             }

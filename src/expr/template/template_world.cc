@@ -61,7 +61,7 @@ std::string format_time(WallTime at, std::string_view layout) {
         {"5", std::to_string(t.second)},
     };
     std::string out;
-    while (!layout.empty()) {
+    while (!layout.empty() && budget::spend(1)) {
         const auto part =
             std::ranges::find_if(parts, [&](const auto& p) { return layout.starts_with(p.first); });
         if (part == parts.end()) {
@@ -85,6 +85,9 @@ Dyn make_scratch() {
             if (self == nullptr) {
                 return wrong("the scratch is gone");
             }
+            for (const Dyn& argument : a) {
+                NL_TRY_VOID(refuse_cycle(*self, argument));
+            }
             return act(*self, a);
         };
     };
@@ -100,12 +103,14 @@ Dyn make_scratch() {
     });
     scratch->methods["Set"] = with([](DynObject& s, const Given& a) -> Result<Dyn> {
         NL_TRY_VOID(want(a, 2, 2));
-        s.fields.insert_or_assign(str(a[0]), a[1]);
+        s.set(str(a[0]), a[1]);
         return Dyn("");
     });
     scratch->methods["SetX"] = with([](DynObject& s, const Given& a) -> Result<Dyn> {
         NL_TRY_VOID(want(a, 2, 2));
-        s.fields.emplace(str(a[0]), a[1]);
+        if (!s.fields.contains(str(a[0]))) {
+            s.set(str(a[0]), a[1]);
+        }
         return Dyn("");
     });
     const auto map_set = [](bool keep) {
@@ -124,7 +129,7 @@ Dyn make_scratch() {
             } else {
                 fields.insert_or_assign(str(a[1]), a[2]);
             }
-            s.fields.insert_or_assign(str(a[0]), make_map(std::move(fields)));
+            s.set(str(a[0]), make_map(std::move(fields)));
             return Dyn("");
         };
     };
@@ -321,10 +326,10 @@ void add_world_functions(TemplateFunctions& f, const TemplateWorld& w) {
         }
         // Rendezvous hashing: each key has its own stable order of the instances.
         DynList rows = **found;
-        const std::string key = str(a[1]);
+        const auto key = crc32c(str(a[1]));
         std::ranges::sort(rows, {}, [&](const Dyn& row) {
             const std::string id = str(row.as_object()->fields.at("ID"));
-            return std::pair(crc32c(id, crc32c(key)), id);
+            return std::pair(crc32c(id, key), id);
         });
         const std::int64_t most = to_int(a[0]);
         if (most >= 0 && static_cast<std::size_t>(most) < rows.size()) {
