@@ -29,7 +29,9 @@ bool never(const Datum& /*found*/) {
 Datum Machine::eval(const Expr& e, Trace* trace) {
     const Deeper deeper(*this, e.pos);
     where_ = e.pos;
-    if (!spend(1)) {
+    // Looking up a name compares it, in every scope.
+    constexpr std::size_t kNameBytesAStep = 256;
+    if (!spend(1 + (e.kind == ExprKind::Text ? 0 : e.text.size() / kNameBytesAStep))) {
         return {};
     }
     Datum out = eval_kind(e, trace);
@@ -282,7 +284,7 @@ void Machine::visit(
         }
         for (const Datum& key : keys) {
             const auto found = map->items.find(key);
-            if (failed() || (found != map->items.end() && !each(key, found->second))) {
+            if (!scan(key) || (found != map->items.end() && !each(key, found->second))) {
                 return;
             }
         }
@@ -409,7 +411,7 @@ Datum Machine::index(const Expr& e) {
         return missing(e.pos, "", &e, object);
     }
     if (const Map* map = map_of(object)) {
-        const auto found = is_key(key) ? map->items.find(key) : map->items.end();
+        const auto found = is_key(key) && scan(key) ? map->items.find(key) : map->items.end();
         return found != map->items.end() ? found->second : missing(e.pos, "", &e, object);
     }
     const List* list = list_of(object);
@@ -516,6 +518,11 @@ Datum Machine::call(Pos at, const Datum& function, std::span<const Datum> argume
             if (undefined != arguments.end()) {
                 return *undefined;
             }
+        }
+        // length() is the only function that does not read the text it is given.
+        if (native.name != "length" &&
+            !std::ranges::all_of(arguments, [this](const Datum& one) { return scan(one); })) {
+            return {};
         }
         return native.call(*this, at, bound->self, arguments);
     }

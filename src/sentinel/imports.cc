@@ -2,6 +2,7 @@
 #include "sentinel/internal/imports.h"
 
 #include "base/bytes.h"
+#include "base/search.h"
 #include "base/strings.h"
 #include "hcl/syntax/json.h"
 #include "hcl/text.h"
@@ -64,6 +65,11 @@ Datum trim(Machine& m, Pos at, Map*, Arguments a) {
         return {};
     }
     const std::string_view cut = set != nullptr ? std::string_view(*set) : strings::kWhiteSpace;
+    // Each character is looked up in the whole set.
+    constexpr std::size_t kComparisonsAStep = 4096;
+    if (!m.spend(text->size() * cut.size() / kComparisonsAStep)) {
+        return {};
+    }
     const std::string_view rest = Left ? strings::trim_left(*text, cut) : *text;
     return m.text(std::string(Right ? strings::trim_right(rest, cut) : rest));
 }
@@ -80,7 +86,8 @@ void join_into(
     if (const List* list = list_of(from)) {
         const Machine::Deeper deeper(m, at);
         for (const Datum& one : list->items) {
-            if (m.failed()) {
+            // Lists of empty lists add no text, and can be shared to any size.
+            if (!m.spend(list_of(one) != nullptr ? 1 : 0)) {
                 return;
             }
             join_into(m, at, out, one, between, first);
@@ -130,7 +137,7 @@ Datum split(Machine& m, Pos at, Map*, Arguments a) {
         // Between nothing and nothing stands each character.
         const std::size_t end = between->empty()
                                     ? std::max<std::size_t>(hcl::decode(rest).length, 1)
-                                    : rest.find(*between);
+                                    : strings::find(rest, *between);
         if (end >= rest.size()) {
             if (!rest.empty() || !between->empty()) {
                 m.append(*out, m.text(std::string(rest)));
@@ -161,7 +168,7 @@ Datum replace(Machine& m, Pos at, Map*, Arguments a) {
     std::string out;
     std::string_view rest = *text;
     while (times != 0 && !old->empty()) {
-        const std::size_t found = rest.find(*old);
+        const std::size_t found = strings::find(rest, *old);
         if (found == std::string_view::npos || !m.spend(1) || !m.reserve(found + fresh->size())) {
             break;
         }
@@ -278,7 +285,7 @@ void append_json(Machine& m, Pos at, std::string& out, const Datum& d) {
         out += '[';
         bool first = true;
         for (const Datum& one : list->items) {
-            if (!is_undefined(one) && !m.failed()) {
+            if (m.spend(is_undefined(one) ? 1 : 0) && !is_undefined(one)) {
                 out += first ? "" : ",";
                 first = false;
                 append_json(m, at, out, one);
@@ -289,13 +296,14 @@ void append_json(Machine& m, Pos at, std::string& out, const Datum& d) {
         out += '{';
         bool first = true;
         for (const auto& [key, item] : map->items) {
-            if (is_undefined(item) || m.failed()) {
+            if (!m.spend(is_undefined(item) ? 1 : 0) || is_undefined(item)) {
                 continue;
             }
             out += first ? "" : ",";
             first = false;
             hcl::append_json_text(out, shown(key, kMemoryBytesMax));
             out += ':';
+            m.reserve(text_of(key) != nullptr ? text_of(key)->size() : 0);
             append_json(m, at, out, item);
         }
         out += '}';

@@ -9,6 +9,9 @@ using hcl::Number;
 
 extern const Native kMethods[];
 
+/// Of Number::weight, which grows with the work of printing and parsing a number.
+constexpr std::size_t kWeightAStep = 256;
+
 std::optional<Number> number_in(Machine& m, Pos at, const Datum& given) {
     const Datum* own = field(map_of(given), "string");
     const Datum& from = own != nullptr ? *own : given;
@@ -21,6 +24,8 @@ std::optional<Number> number_in(Machine& m, Pos at, const Datum& given) {
     }
     if (!out) {
         m.fail(at, fmt::format("{} is no decimal number", shown(given, 100, true)));
+    } else if (!m.spend(out->weight() / kWeightAStep / 4)) {
+        out.reset();
     }
     return out;
 }
@@ -28,7 +33,7 @@ std::optional<Number> number_in(Machine& m, Pos at, const Datum& given) {
 Datum made(Machine& m, const Number& n) {
     constexpr std::uint64_t kSteps = 20;
     Map* out = m.map();
-    if (!m.spend(kSteps)) {
+    if (!m.spend(kSteps + n.weight() / kWeightAStep)) {
         return {};
     }
     m.put(*out, "string", m.text(n.str()));

@@ -1,4 +1,5 @@
 // Operators on values, and the run's own memory.
+#include "base/search.h"
 #include "sentinel/internal/machine.h"
 
 #include <algorithm>
@@ -76,6 +77,12 @@ bool Machine::spend(std::uint64_t steps) {
     return !failed();
 }
 
+bool Machine::scan(const Datum& value) {
+    constexpr std::size_t kScannedBytesAStep = 512;
+    const std::string* text = text_of(value);
+    return spend(text != nullptr ? text->size() / kScannedBytesAStep : 0);
+}
+
 bool Machine::reserve(std::size_t bytes) {
     bytes_ += bytes;
     if (bytes_ > kMemoryBytesMax) {
@@ -109,7 +116,7 @@ void Machine::append(List& list, const Datum& item) {
 
 void Machine::put(Map& map, const Datum& key, const Datum& item) {
     constexpr std::size_t kNodeBytes = 2 * sizeof(Datum) + 32;
-    if (reserve(kNodeBytes) && spend(1)) {
+    if (reserve(kNodeBytes) && spend(1) && scan(key)) {
         map.items.insert_or_assign(key, item);
     }
 }
@@ -257,6 +264,7 @@ Datum Machine::contains(Pos at, const Datum& collection, const Datum& item) {
         Datum undefined = false;
         for (const Datum& one : list->items) {
             if (is_undefined(one)) {
+                spend(1);
                 undefined = one;
             } else if (equal(at, one, item)) {
                 return true;
@@ -265,7 +273,7 @@ Datum Machine::contains(Pos at, const Datum& collection, const Datum& item) {
         return undefined;
     }
     if (const Map* map = map_of(collection)) {
-        return is_key(item) && map->items.contains(item);
+        return is_key(item) && scan(item) && map->items.contains(item);
     }
     const std::string* text = text_of(collection);
     if (text == nullptr) {
@@ -280,9 +288,7 @@ Datum Machine::contains(Pos at, const Datum& collection, const Datum& item) {
     if (part == nullptr) {
         return fail(at, fmt::format("text contains text, not {}", kind_of(item)));
     }
-    // Finding may try each place anew.
-    spend(text->size() / kBytesAStep * (1 + part->size() / kBytesAStep));
-    return !failed() && text->find(*part) != std::string::npos;
+    return spend(text->size() / kBytesAStep) && strings::find(*text, *part) != std::string::npos;
 }
 
 Datum Machine::matches(Pos at, const Datum& text, const Datum& pattern) {
@@ -291,6 +297,7 @@ Datum Machine::matches(Pos at, const Datum& text, const Datum& pattern) {
             at, fmt::format("text matches text, not {} {}", kind_of(text), kind_of(pattern))
         );
     }
+    scan(pattern);
     auto found = patterns_.find(*text_of(pattern));
     if (found == patterns_.end()) {
         if (patterns_.size() == kPatternsMax) {

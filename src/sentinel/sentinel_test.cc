@@ -140,5 +140,19 @@ TEST(Sentinel, Parameters) {
     EXPECT_EQ(run(source), "p:2:1: the parameter \"name\" has no value; give it a default");
 }
 
+TEST(Sentinel, WorkInFunctionsCounts) {
+    const std::string text = "import \"strings\"\ns = \"0\"\nfor range(20) as i { s += s }\n";
+    for (const char* work :
+         {"l = []\nfor range(60) as i { l = [l, l] }\nx = strings.join(l, \"\")",
+          "for range(50000) as i { x = int(s) }",
+          "for range(50000) as i { x = strings.has_prefix(s, s) }",
+          "x = strings.trim(s, s)",
+          "m = {s: 1}\nfor range(50000) as i { x = m[s] }"}) {
+        EXPECT_THAT(
+            run(text + work + "\nmain = rule { true }"), HasSubstr("takes more than 1000000 steps")
+        ) << work;
+    }
+}
+
 }  // namespace
 }  // namespace nl::sentinel

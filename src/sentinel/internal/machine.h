@@ -31,6 +31,8 @@ public:
     Datum missing(Pos at, std::string_view why, const Expr* expr = nullptr, const Datum& from = {});
     /// Counts work; false once there was too much.
     bool spend(std::uint64_t steps);
+    /// Counts one quick pass over the value if it is text, as for a key or an argument.
+    bool scan(const Datum& value);
     /// Counts what the policy makes.
     bool reserve(std::size_t bytes);
 
