@@ -7,6 +7,7 @@
 
 #include <fmt/format.h>
 
+#include <cmath>
 #include <cstring>
 #include <utility>
 
@@ -30,6 +31,11 @@ public:
     void append(std::string& out, const void* object, bool, const JsonField*) const override {
         const fmt::format_int text(+load<T>(object));
         out.append(text.data(), text.size());
+    }
+    Value to_value(const void* object, bool, const JsonField*) const override {
+        const auto number = +load<T>(object);
+        return std::in_range<std::int64_t>(number) ? Value(static_cast<std::int64_t>(number))
+                                                   : Value(static_cast<double>(number));
     }
     Result<void> read(const Value& value, void* object, std::string_view where) const override {
         if (value.as_int() == nullptr || !std::in_range<T>(*value.as_int())) {
@@ -62,9 +68,10 @@ public:
     }
 
     void append(std::string& out, const void* object, bool, const JsonField*) const override {
-        const auto number = load<std::uint8_t>(object);
-        NL_ASSERT(number < names_.size());
-        append_json_string(out, names_[number]);
+        append_json_string(out, name_of(object));
+    }
+    Value to_value(const void* object, bool, const JsonField*) const override {
+        return std::string(name_of(object));
     }
     Result<void> read(const Value& value, void* object, std::string_view where) const override {
         const std::string* text = value.as_string();
@@ -80,11 +87,20 @@ public:
     std::string schema(JsonSchemas&, bool) const override { return R"({"type":"string"})"; }
 
 private:
+    /// The codec does not check the number, and a newer agent may know more states.
+    std::string_view name_of(const void* object) const {
+        const auto number = load<std::uint8_t>(object);
+        return number < names_.size() ? names_[number] : "unknown";
+    }
+
     std::span<const std::string_view> names_;
 };
 
 void write(std::string& out, bool v, const JsonField*) {
     out += v ? "true" : "false";
+}
+Value as_value(bool v, const JsonField*) {
+    return v;
 }
 Result<void> parse(const Value& value, bool& out, std::string_view where) {
     if (value.as_bool() == nullptr) {
@@ -96,6 +112,14 @@ Result<void> parse(const Value& value, bool& out, std::string_view where) {
 
 void write(std::string& out, double v, const JsonField*) {
     append_json_number(out, v);
+}
+Value as_value(double v, const JsonField*) {
+    // Whole numbers below this are written without a point or exponent, and read as integers.
+    constexpr double kFirstWithExponent = 1e16;
+    if (std::trunc(v) == v && std::fabs(v) < kFirstWithExponent) {
+        return static_cast<std::int64_t>(v);
+    }
+    return std::isfinite(v) ? Value(v) : Value();
 }
 Result<void> parse(const Value& value, double& out, std::string_view where) {
     if (value.as_int() != nullptr) {
@@ -115,6 +139,9 @@ void write(std::string& out, Duration v, const JsonField* how) {
         const fmt::format_int text(v.ns);
         out.append(text.data(), text.size());
     }
+}
+Value as_value(Duration v, const JsonField* how) {
+    return how != nullptr && how->duration_text ? Value(to_string(v)) : Value(v.ns);
 }
 Result<void> parse(const Value& value, Duration& out, std::string_view where) {
     if (value.as_int() != nullptr) {
@@ -144,6 +171,9 @@ void write(std::string& out, WallTime v, const JsonField*) {
         append_json_string(out, to_rfc3339(v));
     }
 }
+Value as_value(WallTime v, const JsonField*) {
+    return v.is_zero() ? Value() : Value(to_rfc3339(v));
+}
 Result<void> parse(const Value& value, WallTime& out, std::string_view where) {
     if (value.as_string() == nullptr) {
         return json_mismatch(value, where, "time.Time");
@@ -154,6 +184,9 @@ Result<void> parse(const Value& value, WallTime& out, std::string_view where) {
 
 void write(std::string& out, const std::string& v, const JsonField*) {
     append_json_string(out, v);
+}
+Value as_value(const std::string& v, const JsonField*) {
+    return v;
 }
 Result<void> parse(const Value& value, std::string& out, std::string_view where) {
     if (value.as_string() == nullptr) {
@@ -170,6 +203,9 @@ void write(std::string& out, const Blob& v, const JsonField*) {
         append_json_string(out, base64_encode(v.bytes));
     }
 }
+Value as_value(const Blob& v, const JsonField*) {
+    return v.bytes.empty() ? Value() : Value(base64_encode(v.bytes));
+}
 Result<void> parse(const Value& value, Blob& out, std::string_view where) {
     if (value.as_string() == nullptr) {
         return json_mismatch(value, where, "[]uint8");
@@ -180,6 +216,9 @@ Result<void> parse(const Value& value, Blob& out, std::string_view where) {
 
 void write(std::string& out, const Uuid& v, const JsonField*) {
     append_json_string(out, v.str());
+}
+Value as_value(const Uuid& v, const JsonField*) {
+    return v.str();
 }
 Result<void> parse(const Value& value, Uuid& out, std::string_view where) {
     if (value.as_string() == nullptr) {
@@ -192,12 +231,15 @@ Result<void> parse(const Value& value, Uuid& out, std::string_view where) {
 void write(std::string& out, const Value& v, const JsonField*) {
     out += write_json(v);
 }
+Value as_value(const Value& v, const JsonField*) {
+    return v;
+}
 Result<void> parse(const Value& value, Value& out, std::string_view) {
     out = value;
     return {};
 }
 
-/// A type with its `write` and `parse` above.
+/// A type with its `write`, `as_value` and `parse` above.
 template <class T>
 class JsonScalar final : public JsonType {
 public:
@@ -205,6 +247,9 @@ public:
 
     void append(std::string& out, const void* object, bool, const JsonField* how) const override {
         write(out, *static_cast<const T*>(object), how);
+    }
+    Value to_value(const void* object, bool, const JsonField* how) const override {
+        return as_value(*static_cast<const T*>(object), how);
     }
     Result<void> read(const Value& value, void* object, std::string_view where) const override {
         return parse(value, *static_cast<T*>(object), where);

@@ -1,6 +1,5 @@
 #include "wire/json_type.h"
 
-#include "base/check.h"
 #include "base/letters.h"
 #include "model/job/task.h"
 #include "wire/json.h"
@@ -71,6 +70,9 @@ public:
     void append(std::string& out, const void* object, bool, const JsonField*) const override {
         out += is_default(object) ? "false" : "true";
     }
+    Value to_value(const void* object, bool, const JsonField*) const override {
+        return !is_default(object);
+    }
     Result<void> read(const Value& value, void* object, std::string_view where) const override {
         if (value.as_bool() == nullptr) {
             return json_mismatch(value, where, "bool");
@@ -97,6 +99,9 @@ public:
             duration_.append(out, object, written, how);
         }
     }
+    Value to_value(const void* object, bool written, const JsonField* how) const override {
+        return is_default(object) ? Value("") : duration_.to_value(object, written, how);
+    }
     Result<void> read(const Value& value, void* object, std::string_view where) const override {
         return duration_.read(value, object, where);
     }
@@ -117,6 +122,7 @@ public:
 
     void append(std::string& out, const void* object, bool written, const JsonField* how)
         const override;
+    Value to_value(const void* object, bool written, const JsonField* how) const override;
     Result<void> read(const Value& value, void* object, std::string_view where) const override;
     bool is_default(const void* object) const override;
     std::string schema(JsonSchemas& all, bool duration_text) const override;
@@ -133,6 +139,7 @@ public:
 
     void append(std::string& out, const void* object, bool written, const JsonField* how)
         const override;
+    Value to_value(const void* object, bool written, const JsonField* how) const override;
     Result<void> read(const Value& value, void* object, std::string_view where) const override;
     bool is_default(const void* object) const override;
     std::string schema(JsonSchemas& all, bool duration_text) const override;
@@ -149,6 +156,7 @@ public:
 
     void append(std::string& out, const void* object, bool written, const JsonField* how)
         const override;
+    Value to_value(const void* object, bool written, const JsonField* how) const override;
     Result<void> read(const Value& value, void* object, std::string_view where) const override;
     bool is_default(const void* object) const override;
     std::string schema(JsonSchemas& all, bool duration_text) const override;
@@ -168,11 +176,16 @@ public:
 
     void append(std::string& out, const void* object, bool written, const JsonField* how)
         const override;
+    Value to_value(const void* object, bool written, const JsonField* how) const override;
     Result<void> read(const Value& value, void* object, std::string_view where) const override;
     bool is_default(const void* object) const override;
     std::string schema(JsonSchemas& all, bool duration_text) const override;
 
 private:
+    /// Calls `visit(field, member, how)` for each field that is written. `member` is null where ""
+    /// is written in its place.
+    template <class Visit>
+    void each_written(const void* object, bool all, const JsonField* how, Visit visit) const;
     std::string_view name_of(std::size_t field) const { return fields_[field].name; }
 
     std::string_view noun_;
@@ -191,6 +204,11 @@ void JsonNullable::append(std::string& out, const void* object, bool written, co
     }
 }
 
+Value JsonNullable::to_value(const void* object, bool written, const JsonField* how) const {
+    const void* held = shape_.get(object);
+    return held != nullptr ? held_.to_value(held, written, how) : Value();
+}
+
 Result<void> JsonNullable::read(const Value& value, void* object, std::string_view where) const {
     shape_.reset(object);
     if (value.is_null()) {
@@ -203,12 +221,20 @@ bool JsonNullable::is_default(const void* object) const {
     return shape_.get(object) == nullptr;
 }
 
+/// Inside a map or list, an empty list was put there.
+bool empty_list_is_null(const JsonField* how) {
+    return how != nullptr && !how->empty_not_null && !selector_names;
+}
+
+bool empty_map_is_null(const JsonField* how) {
+    return (how == nullptr || !how->empty_not_null) && !selector_names;
+}
+
 void JsonList::append(std::string& out, const void* object, bool written, const JsonField* how)
     const {
     std::size_t count = 0;
     const char* at = static_cast<const char*>(shape_.items(object, count));
-    // Inside a map or list it was put there.
-    if (count == 0 && how != nullptr && !how->empty_not_null && !selector_names) {
+    if (count == 0 && empty_list_is_null(how)) {
         out += "null";
         return;
     }
@@ -221,6 +247,20 @@ void JsonList::append(std::string& out, const void* object, bool written, const 
         type.append(out, at, written, nullptr);
     }
     out += ']';
+}
+
+Value JsonList::to_value(const void* object, bool written, const JsonField* how) const {
+    std::size_t count = 0;
+    const char* at = static_cast<const char*>(shape_.items(object, count));
+    if (count == 0 && empty_list_is_null(how)) {
+        return {};
+    }
+    Value::List out;
+    out.reserve(count);
+    for (std::size_t i = 0; i < count; ++i, at += shape_.stride) {
+        out.push_back(item_.to_value(at, written, nullptr));
+    }
+    return out;
 }
 
 Result<void> JsonList::read(const Value& value, void* object, std::string_view where) const {
@@ -247,7 +287,7 @@ bool JsonList::is_default(const void* object) const {
 
 void JsonMap::append(std::string& out, const void* object, bool written, const JsonField* how)
     const {
-    if (shape_.size(object) == 0 && (how == nullptr || !how->empty_not_null) && !selector_names) {
+    if (shape_.size(object) == 0 && empty_map_is_null(how)) {
         out += "null";
         return;
     }
@@ -269,6 +309,22 @@ void JsonMap::append(std::string& out, const void* object, bool written, const J
         at.type.append(at.out, item, at.written, nullptr);
     });
     out += '}';
+}
+
+Value JsonMap::to_value(const void* object, bool written, const JsonField* how) const {
+    if (shape_.size(object) == 0 && empty_map_is_null(how)) {
+        return {};
+    }
+    struct Context {
+        Value::Map out;
+        const JsonType& type;
+        bool written;
+    } context{{}, item_, written};
+    shape_.each(object, &context, [](void* raw, std::string_view key, const void* item) {
+        Context& at = *static_cast<Context*>(raw);
+        at.out.emplace_hint(at.out.end(), key, at.type.to_value(item, at.written, nullptr));
+    });
+    return {std::move(context.out)};
 }
 
 Result<void> JsonMap::read(const Value& value, void* object, std::string_view where) const {
@@ -307,8 +363,9 @@ void JsonStruct::add_fields(const codec::StructType& type, JsonTypes& types) {
         field.name = json_name(noun, member.name);
         append_json_string(field.key, field.name);
         field.key += ':';
-        if (const std::string name = written_name(noun, member.name); !name.empty()) {
-            append_json_string(field.written_key, name);
+        field.written_name = written_name(noun, member.name);
+        if (!field.written_name.empty()) {
+            append_json_string(field.written_key, field.written_name);
             field.written_key += ':';
         }
         field.where = fmt::format("{}.{}", noun, field.name);
@@ -331,14 +388,12 @@ void JsonStruct::add_fields(const codec::StructType& type, JsonTypes& types) {
     std::ranges::sort(by_name_, less_fold, [this](std::size_t i) { return name_of(i); });
 }
 
-void JsonStruct::append(std::string& out, const void* object, bool written, const JsonField* how)
+template <class Visit>
+void JsonStruct::each_written(const void* object, bool all, const JsonField* how, Visit visit)
     const {
-    const bool all = written || written_;
     const bool no_nulls = how != nullptr && how->empty_not_null;
     // Of the outermost struct alone.
     const auto* fields = std::exchange(only_fields, nullptr);
-    bool first = true;
-    out += '{';
     for (const JsonField& field : fields_) {
         if ((field.only_as_written && !all) || (field.written_key.empty() && all)) {
             continue;
@@ -353,6 +408,20 @@ void JsonStruct::append(std::string& out, const void* object, bool written, cons
         if (may_go && field.type->is_default(member)) {
             continue;
         }
+        const bool is_blank =
+            field.duration_text && has_empty_durations(noun_) && field.type->is_default(member);
+        // Without its field an empty list is one.
+        const bool is_list = no_nulls && !field.duration_text;
+        visit(field, is_blank ? nullptr : member, is_list ? nullptr : &field);
+    }
+}
+
+void JsonStruct::append(std::string& out, const void* object, bool written, const JsonField* how)
+    const {
+    const bool all = written || written_;
+    bool first = true;
+    out += '{';
+    each_written(object, all, how, [&](const JsonField& field, const void* member, const JsonField* as) {
         if (!first) {
             out += ',';
         }
@@ -363,15 +432,25 @@ void JsonStruct::append(std::string& out, const void* object, bool written, cons
         } else {
             out += all ? field.written_key : field.key;
         }
-        if (field.duration_text && has_empty_durations(noun_) && field.type->is_default(member)) {
+        if (member == nullptr) {
             out += "\"\"";
         } else {
-            // Without its field an empty list is one.
-            const bool is_list = no_nulls && !field.duration_text;
-            field.type->append(out, member, all, is_list ? nullptr : &field);
+            field.type->append(out, member, all, as);
         }
-    }
+    });
     out += '}';
+}
+
+Value JsonStruct::to_value(const void* object, bool written, const JsonField* how) const {
+    const bool all = written || written_;
+    Value::Map out;
+    each_written(object, all, how, [&](const JsonField& field, const void* member, const JsonField* as) {
+        out.insert_or_assign(
+            selector_names ? selector_name(field.name) : (all ? field.written_name : field.name),
+            member == nullptr ? Value("") : field.type->to_value(member, all, as)
+        );
+    });
+    return out;
 }
 
 Result<void> JsonStruct::read(const Value& value, void* object, std::string_view where) const {
@@ -462,6 +541,15 @@ public:
             }
         }
         out += '}';
+    }
+    Value to_value(const void* object, bool written, const JsonField* how) const override {
+        Value out = JsonMap::to_value(object, written, how);
+        for (const auto& [task, lifecycle] : *static_cast<const Map<model::TaskLifecycleConfig>*>(object)) {
+            if (lifecycle.hook.empty()) {
+                out.as_map()->insert_or_assign(task, Value());
+            }
+        }
+        return out;
     }
     std::string schema(JsonSchemas& all, bool duration_text) const override {
         return "{\"type\":\"object\",\"nullable\":true,\"additionalProperties\":{\"nullable\":true,"
@@ -556,12 +644,7 @@ void append(std::string& out, const JsonType& type, const void* object) {
 }
 
 Value to_value(const JsonType& type, const void* object) {
-    // One spelling for text and tree: what is read back is exactly what was written.
-    std::string text;
-    append(text, type, object);
-    auto parsed = parse_json(text);
-    NL_ASSERT(parsed.has_value());
-    return std::move(*parsed);
+    return type.to_value(object, false, nullptr);
 }
 
 Result<void> read(const Value& value, const JsonType& type, void* object, std::string_view noun) {

@@ -27,6 +27,7 @@ struct JsonField {
     std::string name;         ///< Job
     std::string key;          ///< "Job":
     std::string written_key;  ///< The same in a job as written.
+    std::string written_name;
     std::string where;        ///< Evaluation.Job, as error texts name it
     std::size_t offset;
     const JsonType* type;
@@ -48,6 +49,8 @@ public:
     /// types leave nothing out. `how`: the field that holds it, null inside lists and maps.
     virtual void append(std::string& out, const void* object, bool written, const JsonField* how)
         const = 0;
+    /// Returns what `append` writes, as a value.
+    virtual Value to_value(const void* object, bool written, const JsonField* how) const = 0;
     /// Reads into the object at `object`. Errors: InvalidArgument naming `where`.
     virtual Result<void> read(const Value& value, void* object, std::string_view where) const = 0;
     /// Whether a field that omits its zero value leaves this one out.

@@ -4,7 +4,6 @@
 #include "api/access/access.h"
 #include "api/consul/catalog_view.h"
 #include "api/handling/json_text.h"
-#include "base/check.h"
 #include "crypto/hash.h"
 #include "model/agent_service.h"
 #include "wire/value_json.h"
@@ -232,9 +231,7 @@ std::string list_json(const JsonTexts& items) {
 }
 
 Value value_of_json(std::string_view json) {
-    auto value = wire::parse_json(json);
-    NL_ASSERT(value.has_value());
-    return std::move(*value);
+    return wire::parse_json(json).value_or(Value());
 }
 
 }  // namespace nl::api::consul

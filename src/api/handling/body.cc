@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/letters.h"
+#include "base/nesting.h"
 #include "wire/names.h"
 #include "wire/value_json.h"
 
@@ -206,6 +207,12 @@ Result<Value> optional_body(const Request& request) {
         return fail(ErrorCode::InvalidArgument, "the request body must be a JSON object");
     }
     NL_TRY_VOID(check_forms(*value.as_map()));
+    for (const auto& [key, item] : *value.as_map()) {
+        // In a job, the limit applies to each free-form field: take_job checks those.
+        if (!same_ignoring_case(key, "Job") && !same_ignoring_case(key, "Jobs")) {
+            NL_TRY_VOID(check_nesting(item, key));
+        }
+    }
     return value;
 }
 

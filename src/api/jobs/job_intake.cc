@@ -20,6 +20,7 @@
 #include "server/updates/rollouts.h"
 #include "state/commands/job.h"
 #include "state/features.h"
+#include "wire/free_form.h"
 #include "wire/json.h"
 
 #include <fmt/format.h>
@@ -254,6 +255,9 @@ std::expected<Intake, Response> take_job(
     }
     const bool thorough = purpose == IntakeFor::Registration ||
                           bool_param(request, "thorough").value_or(false).value_or(false);
+    if (const auto nesting = thorough ? wire::check_free_form(*spec) : Result<void>(); !nesting) {
+        return std::unexpected(error_response(nesting.error()));
+    }
     jobspec::Findings found = validated(out.job, context, thorough);
     if (thorough) {
         std::ranges::move(jobspec::ignored_settings(*spec), std::back_inserter(found.warnings));

@@ -8,6 +8,7 @@
 #include "jobspec/step_graph.h"
 #include "jobspec/validate/ignored.h"
 #include "jobspec/validate/validate.h"
+#include "wire/free_form.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -21,6 +22,7 @@ namespace {
 Result<model::JobSpec> read_spec(const Value& job) {
     constexpr std::int64_t kUsualPriority = 50;
     NL_TRY(model::JobSpec spec, wire::from_value<model::JobSpec>(job));
+    NL_TRY_VOID(wire::check_free_form(spec));
     if (spec.region.value_or("").empty()) {
         spec.region = "global";
     }

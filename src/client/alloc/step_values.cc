@@ -1,5 +1,6 @@
 #include "client/alloc/step_values.h"
 
+#include "base/nesting.h"
 #include "model/runs/step_names.h"
 #include "model/runs/steps.h"
 #include "wire/value_json.h"
@@ -23,6 +24,13 @@ bool is_name(std::string_view text) {
            std::ranges::all_of(text, [](char c) {
                return std::isalnum(static_cast<unsigned char>(c)) != 0 || c == '_';
            });
+}
+
+Result<ValueMap> within_nesting_limit(ValueMap values, std::string_view step) {
+    for (const auto& [name, value] : values) {
+        NL_TRY_VOID(check_nesting(value, fmt::format("value \"{}\" of step \"{}\"", name, step)));
+    }
+    return values;
 }
 
 template <class Each>
@@ -69,7 +77,7 @@ Result<ValueMap> read_step_values(
                 whole ? "" : ": " + whole.error().message
             );
         }
-        return *whole->as_map();
+        return within_nesting_limit(*whole->as_map(), step);
     }
     ValueMap out;
     std::size_t number = 0;
@@ -98,7 +106,7 @@ Result<ValueMap> read_step_values(
             std::string(line.substr(0, equals)), json ? std::move(*json) : Value(std::string(value))
         );
     }
-    return out;
+    return within_nesting_limit(std::move(out), step);
 }
 
 std::string run_values_file(std::string_view task) {
