@@ -1,6 +1,7 @@
 #include "compose/notes.h"
 
 #include <algorithm>
+#include <map>
 #include <tuple>
 
 namespace nl::compose {
@@ -12,10 +13,7 @@ std::string shown(const std::vector<Source>& sources, Place place) {
 }
 
 void Notes::keep(Place place, std::string text) {
-    const bool known = std::ranges::any_of(notes_, [&](const Note& note) {
-        return note.text == text && note.place.file == place.file && note.place.line == place.line;
-    });
-    if (!known) {
+    if (known_.emplace(place.file, place.line, text).second) {
         notes_.push_back({place, std::move(text)});
     }
 }
@@ -28,6 +26,7 @@ std::vector<std::string> Notes::lines(const std::vector<Source>& sources) const 
         std::string_view text;
     };
     std::vector<Line> grouped;
+    std::map<std::tuple<std::uint32_t, std::uint32_t, std::string_view>, std::size_t> named;
     for (const Note& note : notes_) {
         const std::size_t space = note.text.find(' ');
         const bool is_named =
@@ -36,17 +35,15 @@ std::vector<std::string> Notes::lines(const std::vector<Source>& sources) const 
             is_named ? std::string_view(note.text).substr(0, space - 1) : std::string_view();
         const std::string_view text =
             is_named ? std::string_view(note.text).substr(space + 1) : std::string_view(note.text);
-        const auto same = std::ranges::find_if(grouped, [&](const Line& line) {
-            return !line.names.empty() && is_named && line.text == text &&
-                   line.place.file == note.place.file && line.place.line == note.place.line;
-        });
-        if (same != grouped.end()) {
-            same->names.push_back(name);
-        } else {
+        const std::size_t at =
+            is_named ? named.try_emplace({note.place.file, note.place.line, text}, grouped.size())
+                           .first->second
+                     : grouped.size();
+        if (at == grouped.size()) {
             grouped.push_back({note.place, {}, text});
-            if (is_named) {
-                grouped.back().names.push_back(name);
-            }
+        }
+        if (is_named) {
+            grouped[at].names.push_back(name);
         }
     }
     std::ranges::stable_sort(grouped, {}, [](const Line& line) {

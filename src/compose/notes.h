@@ -5,7 +5,9 @@
 
 #include <fmt/format.h>
 
+#include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -37,6 +39,7 @@ private:
         std::string text;
     };
     std::vector<Note> notes_;
+    std::set<std::tuple<std::uint32_t, std::uint32_t, std::string>> known_;
 };
 
 /// "file:line: ", "" for no place.

@@ -1,6 +1,10 @@
 #include "compose/reading/env_file.h"
 
+#include "base/strings.h"
+#include "compose/reading/node.h"
+
 #include <algorithm>
+#include <map>
 
 namespace nl::compose {
 namespace {
@@ -27,11 +31,7 @@ std::string_view trimmed(std::string_view text) {
 
 /// Lines as Windows ends them are lines as well.
 std::string with_plain_ends(std::string_view text) {
-    std::string out(text);
-    for (std::size_t at = out.find("\r\n"); at != std::string::npos; at = out.find("\r\n", at)) {
-        out.erase(at, 1);
-    }
-    return out;
+    return strings::replace_all(text, "\r\n", "\n");
 }
 
 bool is_name(std::string_view text) {
@@ -103,7 +103,7 @@ private:
         }
         take(text_.find_first_of("=:\n"));
         if (text_.empty() || text_.front() == '\n') {
-            out_.push_back({name, std::nullopt});
+            keep({name, std::nullopt});
             return {};
         }
         take(1);
@@ -192,14 +192,12 @@ private:
     Result<void> add(const std::string& name, std::string value, int line) {
         const Lookup here = [this](std::string_view wanted) {
             auto outside = lookup_(wanted);
-            // The last one counts.
-            const auto before =
-                std::ranges::find(out_.rbegin(), out_.rend(), wanted, &EnvEntry::name);
-            return outside || before == out_.rend() ? outside : before->value;
+            const auto before = latest_.find(wanted);
+            return outside || before == latest_.end() ? outside : out_[before->second].value;
         };
         auto filled = interpolate(value, here, [&](std::string_view) { on_unset_(line, name); });
         if (!filled) {
-            return filled.error().code == ErrorCode::NotFound
+            return filled.error().code != ErrorCode::InvalidArgument
                        ? wrong(file_, line, "{}", filled.error().message)
                        : wrong(
                              file_,
@@ -209,8 +207,19 @@ private:
                              name
                          );
         }
-        out_.push_back({name, std::move(*filled)});
+        bytes_ += filled->size();
+        if (bytes_ > kMaxExpandedBytes) {
+            return wrong(
+                file_, line, "the values expand to more than {} MiB", kMaxExpandedBytes >> 20U
+            );
+        }
+        keep({name, std::move(*filled)});
         return {};
+    }
+
+    void keep(EnvEntry entry) {
+        latest_.insert_or_assign(entry.name, out_.size());
+        out_.push_back(std::move(entry));
     }
 
     std::string_view text_;
@@ -218,6 +227,9 @@ private:
     const Lookup& lookup_;
     const std::function<void(int, std::string_view)>& on_unset_;
     std::vector<EnvEntry> out_;
+    /// The position in `out_` of the last entry of each name.
+    std::map<std::string, std::size_t, std::less<>> latest_;
+    std::size_t bytes_{0};
     int line_{1};
 };
 

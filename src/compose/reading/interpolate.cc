@@ -6,6 +6,8 @@ namespace nl::compose {
 namespace {
 
 constexpr int kMaxNesting = 50;
+/// No job file can hold a longer value.
+constexpr std::size_t kMaxValueBytes = std::size_t{16} << 20U;
 
 bool begins_name(char c) {
     return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || c == '_';
@@ -74,6 +76,13 @@ public:
                 // As in "$(date)" and "$2a$14$": such a dollar sign is part of the text.
                 out += name.empty() ? "$" : plain(name);
                 in.remove_prefix(name.size());
+            }
+            if (out.size() > kMaxValueBytes) {
+                return fail(
+                    ErrorCode::TooLarge,
+                    "variables expand this value to more than {} MiB",
+                    kMaxValueBytes >> 20U
+                );
             }
         }
         return out;

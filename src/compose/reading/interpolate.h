@@ -17,7 +17,7 @@ using Lookup = std::function<std::optional<std::string>(std::string_view name)>;
 
 /// `on_unset` is told the variables that are not set and have no word for that case: they are
 /// empty. Errors: InvalidArgument (a form that is none), NotFound (a `?` whose variable is
-/// missing).
+/// missing), TooLarge.
 Result<std::string> interpolate(
     std::string_view text,
     const Lookup& lookup,

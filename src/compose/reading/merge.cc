@@ -3,9 +3,34 @@
 #include <algorithm>
 #include <array>
 #include <functional>
+#include <map>
 
 namespace nl::compose {
 namespace {
+
+/// Adds members to a map without searching all of it for each.
+class Members {
+public:
+    explicit Members(Node& map) : items_(map.items) {
+        for (std::size_t i = 0; i < items_.size(); ++i) {
+            positions_.emplace(items_[i].name, i);
+        }
+    }
+
+    /// Appends a copy of `member` and returns null, or returns the member that has its name.
+    Node* add_or_find(const Node& member) {
+        const auto [at, is_new] = positions_.try_emplace(member.name, items_.size());
+        if (!is_new) {
+            return &items_[at->second];
+        }
+        items_.push_back(member);
+        return nullptr;
+    }
+
+private:
+    std::vector<Node>& items_;
+    std::map<std::string, std::size_t> positions_;
+};
 
 /// "NAME=value" and "NAME" as members of a map.
 void pairs_to_map(Node* list, char sign) {
@@ -14,6 +39,7 @@ void pairs_to_map(Node* list, char sign) {
     }
     Node out = map_node(list->name, list->place);
     out.merging = list->merging;
+    Members members(out);
     for (const Node& item : list->items) {
         const std::size_t at = item.text.find(sign);
         Node member = text_node(
@@ -22,10 +48,8 @@ void pairs_to_map(Node* list, char sign) {
             item.place
         );
         member.kind = at == std::string::npos ? Node::Kind::Null : Node::Kind::Text;
-        if (Node* same = out.find(member.name)) {
+        if (Node* same = members.add_or_find(member)) {
             *same = std::move(member);
-        } else {
-            out.items.push_back(std::move(member));
         }
     }
     *list = std::move(out);
@@ -37,13 +61,12 @@ void names_to_map(Node* list) {
     }
     Node out = map_node(list->name, list->place);
     out.merging = list->merging;
+    Members members(out);
     for (const Node& item : list->items) {
-        if (out.find(item.text) == nullptr) {
-            Node member;
-            member.name = item.text;
-            member.place = item.place;
-            out.items.push_back(std::move(member));
-        }
+        Node member;
+        member.name = item.text;
+        member.place = item.place;
+        members.add_or_find(member);
     }
     *list = std::move(out);
 }
@@ -89,17 +112,35 @@ std::string whole_text(const Node& node) {
     return node.text;
 }
 
+/// Returns a string that is equal for nodes with equal content, wherever they are written.
+std::string content_key(const Node& node) {  // NOLINT(misc-no-recursion): bounded by the reader
+    std::string out = std::to_string(static_cast<int>(node.kind));
+    for (const std::string* text : {&node.name, &node.text}) {
+        out += ',' + std::to_string(text->size()) + ':' + *text;
+    }
+    for (const Node& item : node.items) {
+        out += '(' + content_key(item) + ')';
+    }
+    return out;
+}
+
 /// A list's items that stand for the same thing replace each other.
 Node joined(Node base, const Node& over, const std::function<std::string(const Node&)>& key) {
+    // An item without a key is the same only as one with equal content.
+    const auto identity = [&](const Node& item) {
+        const std::string name = key(item);
+        return name.empty() ? content_key(item) : "=" + name;
+    };
+    std::map<std::string, std::size_t> positions;
+    for (std::size_t i = 0; i < base.items.size(); ++i) {
+        positions.emplace(identity(base.items[i]), i);
+    }
     for (const Node& item : over.items) {
-        const auto same = std::ranges::find_if(base.items, [&](const Node& old) {
-            const std::string name = key(item);
-            return old.same_as(item) || (!name.empty() && key(old) == name);
-        });
-        if (same == base.items.end()) {
+        const auto [at, is_new] = positions.try_emplace(identity(item), base.items.size());
+        if (is_new) {
             base.items.push_back(item);
         } else {
-            *same = item;
+            base.items[at->second] = item;
         }
     }
     base.place = over.place;
@@ -170,11 +211,9 @@ Node merged(Node base, const Node& over) {  // NOLINT(misc-no-recursion): bounde
                                                                : whole_text
         );
     }
+    Members members(base);
     for (const Node& member : over.items) {
-        Node* old = base.find(member.name);
-        if (old == nullptr) {
-            base.items.push_back(member);
-        } else {
+        if (Node* old = members.add_or_find(member)) {
             *old = merged(std::move(*old), member);
         }
     }

@@ -34,11 +34,12 @@ std::string Node::text_at(std::string_view key) const {
     return member == nullptr ? "" : member->text;
 }
 
-bool Node::same_as(const Node& other) const {  // NOLINT(misc-no-recursion): bounded by the reader
-    return name == other.name && kind == other.kind && text == other.text &&
-           std::ranges::equal(items, other.items, [](const Node& a, const Node& b) {
-               return a.same_as(b);
-           });
+std::size_t weight_of(const Node& node) {  // NOLINT(misc-no-recursion): bounded by the reader
+    std::size_t bytes = sizeof(Node) + node.name.size() + node.text.size();
+    for (const Node& item : node.items) {
+        bytes += weight_of(item);
+    }
+    return bytes;
 }
 
 Node text_node(std::string name, std::string text, Place place) {

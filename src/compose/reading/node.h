@@ -3,6 +3,7 @@
 // of it can name them. Numbers and switches stay the text that was written: compose files mix them
 // freely ("80", 80).
 
+#include <cstddef>
 #include <cstdint>
 #include <string>
 #include <string_view>
@@ -36,9 +37,14 @@ struct Node {
     Node* find(std::string_view key);
     /// The text of a member, "" if it is missing or no text.
     std::string text_at(std::string_view key) const;
-    /// Whether both say the same, wherever they stand.
-    bool same_as(const Node& other) const;
 };
+
+/// The limit of a project's tree after aliases, variables and `extends` are expanded, as
+/// `weight_of` counts it, and of one file of variables. A short file can expand to a huge one.
+inline constexpr std::size_t kMaxExpandedBytes = std::size_t{64} << 20U;
+
+/// Returns the approximate memory of the node and everything in it.
+std::size_t weight_of(const Node& node);
 
 Node text_node(std::string name, std::string text, Place place);
 Node list_node(std::string name, Place place);

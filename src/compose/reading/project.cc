@@ -6,6 +6,7 @@
 
 #include <algorithm>
 #include <filesystem>
+#include <map>
 #include <set>
 #include <span>
 
@@ -94,6 +95,18 @@ private:
         return assemble(std::move(parsed), variables);
     }
 
+    Result<void> count_expansion(std::size_t bytes, Place place) {
+        expanded_bytes_ += bytes;
+        if (expanded_bytes_ > kMaxExpandedBytes) {
+            return wrong(
+                place,
+                "variables and \"extends\" expand the project to more than {} MiB",
+                kMaxExpandedBytes >> 20U
+            );
+        }
+        return {};
+    }
+
     Result<void> prepare(Node& document, const Lookup& variables) {
         for (Node& member : document.items) {
             if (!member.name.starts_with("x-")) {
@@ -103,13 +116,14 @@ private:
         if (Node* services = document.find("services")) {
             for (Node& service : services->items) {
                 normalize_service(service);
-                take_from_caller(service.find("environment"), variables);
+                NL_TRY_VOID(take_from_caller(service.find("environment"), variables));
             }
         }
         if (Node* configs = document.find("configs")) {
             for (Node& config : configs->items) {
                 const auto value = variables(config.text_at("environment"));
                 if (value && config.find("content") == nullptr) {
+                    NL_TRY_VOID(count_expansion(value->size(), config.place));
                     config.items.push_back(text_node("content", *value, config.place));
                 }
             }
@@ -118,14 +132,16 @@ private:
     }
 
     /// A variable that is only named has the caller's value.
-    static void take_from_caller(Node* environment, const Lookup& variables) {
+    Result<void> take_from_caller(Node* environment, const Lookup& variables) {
         for (Node& one :
              environment == nullptr ? std::span<Node>{} : std::span(environment->items)) {
             if (const auto value = variables(one.name); value && one.kind == Node::Kind::Null) {
                 one.kind = Node::Kind::Text;
                 one.text = *value;
+                NL_TRY_VOID(count_expansion(value->size(), one.place));
             }
         }
+        return {};
     }
 
     Result<void> fill_in(  // NOLINT(misc-no-recursion): bounded by the reader
@@ -146,6 +162,7 @@ private:
             if (!text) {
                 return wrong(node.place, "{}", text.error().message);
             }
+            NL_TRY_VOID(count_expansion(text->size(), node.place));
             node.text = std::move(*text);
         }
         for (Node& item : node.items) {
@@ -208,24 +225,30 @@ private:
         return {};
     }
 
+    using Services = std::map<std::string, Node*>;
+
     Result<void> extend_all(Node& root, const Lookup& variables) {  // NOLINT(misc-no-recursion)
         Node* services = root.find("services");
         if (services == nullptr || services->kind != Node::Kind::Map) {
             return {};
         }
-        for (std::size_t i = 0; i < services->items.size(); ++i) {
-            NL_TRY_VOID(extend(*services, services->items[i].name, variables, 0));
+        Services by_name;
+        for (Node& service : services->items) {
+            by_name.emplace(service.name, &service);
+        }
+        for (const Node& service : services->items) {
+            NL_TRY_VOID(extend(by_name, std::string(service.name), variables, 0));
         }
         return {};
     }
 
     Result<void> extend(  // NOLINT(misc-no-recursion): kMaxFiles, kMaxExtends
-        Node& services,
+        const Services& services,
         const std::string& name,
         const Lookup& variables,
         std::size_t steps
     ) {
-        Node* service = services.find(name);
+        Node* service = services.contains(name) ? services.at(name) : nullptr;
         const Node* extends = service == nullptr ? nullptr : service->find("extends");
         if (extends == nullptr) {
             return {};
@@ -240,11 +263,10 @@ private:
         Node base;
         if (file.empty()) {
             NL_TRY_VOID(extend(services, other, variables, steps + 1));
-            const Node* found = services.find(other);
-            if (found == nullptr) {
+            if (!services.contains(other)) {
                 return wrong(place, "there is no service \"{}\" to extend", other);
             }
-            base = *found;
+            base = *services.at(other);
         } else {
             const std::string path = joined_path(world_, project_.sources[place.file].folder, file);
             NL_TRY(const Node root, read(path, folder_of(path), variables));
@@ -255,10 +277,11 @@ private:
             }
             base = *found;
         }
-        Node own = *services.find(name);
+        NL_TRY_VOID(count_expansion(weight_of(base), place));
+        Node own = *service;
         std::erase_if(own.items, [](const Node& member) { return member.name == "extends"; });
         base.name = name;
-        *services.find(name) = merged(std::move(base), own);
+        *service = merged(std::move(base), own);
         return {};
     }
 
@@ -266,6 +289,7 @@ private:
     Notes& notes_;
     Project& project_;
     std::set<std::string, std::less<>> unset_;
+    std::size_t expanded_bytes_{0};
 };
 
 /// The first version of the format had the services at the top.
@@ -342,6 +366,7 @@ Result<Project> load_project(const Request& request, const World& world, Notes& 
                   : "there are no services in this file"
         );
     }
+    out.services = ServiceIndex(*services);
     return out;
 }
 

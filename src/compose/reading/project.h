@@ -7,6 +7,7 @@
 #include "compose/reading/interpolate.h"
 #include "compose/reading/node.h"
 #include "compose/reading/paths.h"
+#include "compose/reading/service_index.h"
 #include "compose/reading/world.h"
 #include "compose/services/settings.h"
 
@@ -25,6 +26,8 @@ struct Project {
     std::vector<std::string> profiles;
     /// The caller's variables, and those of the .env file.
     Lookup variables;
+    /// Points into `root`, so a project may be moved but not copied.
+    ServiceIndex services;
 };
 
 /// Errors: NotFound, InvalidArgument; with file and line.

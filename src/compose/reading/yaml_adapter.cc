@@ -140,7 +140,9 @@ private:
     static std::size_t line_of(const Event& event) { return event.raw.start_mark.line + 1; }
 
     void remember(const yaml_char_t* anchor, const Node& node, const Extent& extent) {
-        if (anchor != nullptr) {
+        // Over the limit, reading fails at the next value.
+        if (anchor != nullptr && copied_bytes_ <= kMaxExpandedBytes) {
+            copied_bytes_ += weight_of(node);
             anchors_.insert_or_assign(std::string(text_of(anchor)), Anchored{node, extent});
         }
     }
@@ -159,7 +161,7 @@ private:
         if (event.raw.type == YAML_ALIAS_EVENT) {
             return alias(event, depth, out);
         }
-        if (depth >= kMaxDepth || ++nodes_ > kMaxNodes) {
+        if (depth >= kMaxDepth || ++nodes_ > kMaxNodes || copied_bytes_ > kMaxExpandedBytes) {
             return too_much(line);
         }
         Extent extent;
@@ -193,6 +195,11 @@ private:
     }
 
     std::unexpected<Error> too_much(std::size_t line) const {
+        if (copied_bytes_ > kMaxExpandedBytes) {
+            return wrong(
+                line, "anchors and aliases expand to more than {} MiB", kMaxExpandedBytes >> 20U
+            );
+        }
         return wrong(
             line, "the file stands for more than {} values or {} levels", kMaxNodes, kMaxDepth
         );
@@ -201,6 +208,10 @@ private:
     Result<Extent> alias(const Event& event, std::size_t depth, Node& out) {
         const std::string_view name = text_of(event.raw.data.alias.anchor);
         const auto found = anchors_.find(name);
+        copied_bytes_ += found == anchors_.end() ? 0 : weight_of(found->second.node);
+        if (copied_bytes_ > kMaxExpandedBytes) {
+            return too_much(line_of(event));
+        }
         if (found == anchors_.end()) {
             return wrong(line_of(event), "there is no anchor \"&{}\" above this line", name);
         }
@@ -285,6 +296,7 @@ private:
     std::string_view name_;
     std::map<std::string, Anchored, std::less<>> anchors_;
     std::size_t nodes_{};
+    std::size_t copied_bytes_{};
 };
 
 }  // namespace

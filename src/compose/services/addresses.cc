@@ -7,26 +7,6 @@
 namespace nl::compose {
 namespace {
 
-struct Address {
-    const Node* owner;
-    std::string text;
-};
-
-std::vector<Address> addresses_of(const Project& project) {
-    std::vector<Address> out;
-    for (const Node& service : project.root.find("services")->items) {
-        const Node* networks = service.find("networks");
-        for (const Node& network : networks == nullptr ? std::vector<Node>{} : networks->items) {
-            for (const char* key : {"ipv4_address", "ipv6_address"}) {
-                if (std::string text = network.text_at(key); !text.empty()) {
-                    out.push_back({&service, std::move(text)});
-                }
-            }
-        }
-    }
-    return out;
-}
-
 /// Whether the address stands in the text, and is no part of a longer one.
 bool names(std::string_view text, std::string_view address) {
     constexpr std::string_view kInside = "0123456789abcdefABCDEF.";
@@ -42,15 +22,12 @@ bool names(std::string_view text, std::string_view address) {
 }  // namespace
 
 const Node* owner_of(const Project& project, std::string_view address) {
-    const std::vector<Address> all = addresses_of(project);
-    const auto at = std::ranges::find(all, address, &Address::text);
-    return at == all.end() ? nullptr : at->owner;
+    return project.services.owner_of(address);
 }
 
 void note_addresses(Draft& draft, const Node& service) {
-    const std::vector<Address> all = addresses_of(draft.project);
     const auto look = [&](const auto& self, const Node& node) -> void {
-        for (const Address& address : all) {
+        for (const ServiceIndex::Address& address : draft.project.services.addresses()) {
             if (names(node.text, address.text)) {
                 draft.note(
                     node,

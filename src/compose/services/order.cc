@@ -110,6 +110,7 @@ private:
             steps_.push_back({.service = &service, .replicas = replicas});
         }
         waits_.resize(steps_.size());
+        awaited_.resize(steps_.size());
     }
 
     Result<void> add_wait(
@@ -132,10 +133,11 @@ private:
                                             "; add -profile " + out->second
             );
         }
-        const bool known = std::ranges::any_of(waits_[from], [&](const Wait& wait) {
-            return wait.step == found->second;
-        });
+        // The waits of one step are added together, so a repeated one is the latest.
+        std::vector<Wait>& awaited = awaited_[found->second];
+        const bool known = !awaited.empty() && awaited.back().step == from;
         if (!known && found->second != from) {
+            awaited.push_back({from, condition, &node});
             waits_[from].push_back({found->second, std::move(condition), &node});
         }
         return {};
@@ -212,7 +214,7 @@ private:
         const Node* deploy = service.find("deploy");
         const std::string mode = deploy == nullptr ? "" : deploy->text_at("mode");
         return once_.contains(service.name) || mode.ends_with("-job") ||
-               is_awaited(step, [](const Wait& wait) {
+               std::ranges::any_of(awaited_[step], [](const Wait& wait) {
                    return wait.condition == "service_completed_successfully";
                });
     }
@@ -221,16 +223,7 @@ private:
     bool is_served(std::size_t step) const {
         const Node& service = *steps_[step].service;
         return service.find("ports") != nullptr || has_healthcheck(service) ||
-               is_awaited(step, [](const Wait&) { return true; });
-    }
-
-    template <class Predicate>
-    bool is_awaited(std::size_t step, Predicate predicate) const {
-        return std::ranges::any_of(waits_, [&](const std::vector<Wait>& waits) {
-            return std::ranges::any_of(waits, [&](const Wait& wait) {
-                return wait.step == step && predicate(wait);
-            });
-        });
+               !awaited_[step].empty();
     }
 
     /// Main tasks begin when those before them have ended, and what these need runs beside them.
@@ -308,6 +301,8 @@ private:
     std::vector<Step> steps_;
     /// Of each step.
     std::vector<std::vector<Wait>> waits_;
+    /// The same in reverse: for each step, the steps that wait for it.
+    std::vector<std::vector<Wait>> awaited_;
     std::map<std::string, std::size_t, std::less<>> by_name_;
     /// Services that don't run, with their profile.
     std::map<std::string, std::string, std::less<>> left_out_;
@@ -327,19 +322,11 @@ bool has_healthcheck(const Node& service) {
 }
 
 std::string other_service(const Project& project, std::string_view mode) {
-    const std::string name(mode.substr(std::min(mode.find(':') + 1, mode.size())));
-    if (mode.starts_with("service:")) {
-        return name;
-    }
-    const std::vector<Node>& all = project.root.find("services")->items;
-    const auto at = std::ranges::find_if(all, [&](const Node& service) {
-        return mode.starts_with("container:") && service.text_at("container_name") == name;
-    });
-    return at == all.end() ? "" : at->name;
+    return project.services.referred_by(mode);
 }
 
 std::string task_of(const Project& project, const std::string& service) {
-    const Node* node = project.root.find("services")->find(service);
+    const Node* node = project.services.find(service);
     return node != nullptr && replicas_of(*node) > 1 ? service + "-1" : service;
 }
 

@@ -12,11 +12,34 @@
 
 #include <algorithm>
 #include <array>
+#include <map>
 
 namespace nl::compose {
 namespace {
 
 using Pairs = std::vector<std::pair<std::string, std::string>>;
+
+/// Environment variables in the order of their first definition; the last value counts.
+class Variables {
+public:
+    void put(const std::string& name, const std::string& value) {
+        const auto [at, is_new] = positions_.try_emplace(name, pairs_.size());
+        if (is_new) {
+            pairs_.emplace_back(name, value);
+        } else {
+            pairs_[at->second].second = value;
+        }
+    }
+    std::optional<std::string> find(std::string_view name) const {
+        const auto at = positions_.find(name);
+        return at == positions_.end() ? std::nullopt : std::optional(pairs_[at->second].second);
+    }
+    const Pairs& pairs() const { return pairs_; }
+
+private:
+    Pairs pairs_;
+    std::map<std::string, std::size_t, std::less<>> positions_;
+};
 
 /// A word of compose and the option of the docker driver that it is.
 struct Option {
@@ -268,19 +291,7 @@ private:
         }
         // "db:database" of another service is a name that this one has for everybody, and so is
         // one that another gives to its address.
-        for (const Node& other : draft_.project.root.find("services")->items) {
-            for (const auto& [name, address] : hosts_of(other)) {
-                if (owner_of(draft_.project, address) == &service_) {
-                    add(name);
-                }
-            }
-            for (const std::string& link : texts_of(other.find("links"))) {
-                const std::size_t colon = link.find(':');
-                if (colon != std::string::npos && link.substr(0, colon) == service_.name) {
-                    add(link.substr(colon + 1));
-                }
-            }
-        }
+        std::ranges::for_each(draft_.project.services.aliases_of(service_.name), add);
         return out;
     }
 
@@ -378,13 +389,7 @@ private:
             draft_.needs.privileged = draft_.needs.privileged || mode == "host";
         }
         // Engines let others in only where it is said.
-        const bool is_shared = std::ranges::any_of(
-            draft_.project.root.find("services")->items,
-            [&](const Node& other) {
-                return other_service(draft_.project, other.text_at("ipc")) == service_.name;
-            }
-        );
-        if (is_shared && service_.text_at("ipc").empty()) {
+        if (draft_.project.services.shares_ipc(service_.name) && service_.text_at("ipc").empty()) {
             config.set_text("ipc_mode", "shareable");
         }
     }
@@ -411,16 +416,11 @@ private:
         }
     }
 
-    Result<void> read_env_files(Pairs& to) {
-        const Node* environment = service_.find("environment");
+    /// `own` is the service's `environment`.
+    Result<void> read_env_files(const Variables& own, Variables& to) {
         const Lookup variables = [&](std::string_view name) {
-            auto value = draft_.project.variables(name);
-            const Node* own = environment == nullptr ? nullptr : environment->find(name);
-            if (!value && own != nullptr && own->kind == Node::Kind::Text) {
-                value = own->text;
-            }
-            const auto before = std::ranges::find(to, name, &Pairs::value_type::first);
-            return value || before == to.end() ? value : std::optional(before->second);
+            return draft_.project.variables(name).or_else([&] { return own.find(name); }
+            ).or_else([&] { return to.find(name); });
         };
         const Node* files = service_.find("env_file");
         for (const Node& file : files == nullptr ? std::vector<Node>{} : files->items) {
@@ -459,31 +459,27 @@ private:
             );
             for (const EnvEntry& entry : entries) {
                 if (const auto value = entry.value ? entry.value : variables(entry.name)) {
-                    put(to, entry.name, *value);
+                    to.put(entry.name, *value);
                 }
             }
         }
         return {};
     }
 
-    static void put(Pairs& to, const std::string& name, const std::string& value) {
-        const auto same = std::ranges::find(to, name, &Pairs::value_type::first);
-        if (same == to.end()) {
-            to.emplace_back(name, value);
-        } else {
-            same->second = value;
-        }
-    }
-
     Result<void> add_environment(HclBody& task) {
-        Pairs pairs;
-        NL_TRY_VOID(read_env_files(pairs));
+        Variables own;
         const Node* environment = service_.find("environment");
         for (const Node& one : environment == nullptr ? std::vector<Node>{} : environment->items) {
             if (one.kind != Node::Kind::Null) {
-                put(pairs, one.name, one.text);
+                own.put(one.name, one.text);
             }
         }
+        Variables all;
+        NL_TRY_VOID(read_env_files(own, all));
+        for (const auto& [name, value] : own.pairs()) {
+            all.put(name, value);
+        }
+        const Pairs& pairs = all.pairs();
         if (pairs.empty()) {
             return {};
         }
