@@ -41,9 +41,9 @@ def read_everything(api):
     return answers | {path: api.get(path) for path in SINGLE}
 
 
-def server_config(rpc):
+def server_config(rpc, acl=True):
     return (f"ports {{\n  http = 0\n  rpc = {rpc}\n  serf = {rpc}\n}}\nserver {{\n  enabled = true\n  bootstrap_expect = 1\n{AGELESS}}}\n"
-            "acl {\n  enabled = true\n}\n")
+            + ("acl {\n  enabled = true\n}\n" if acl else ""))
 
 
 def client_config(rpc):

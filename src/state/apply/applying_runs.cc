@@ -11,6 +11,8 @@ namespace {
 
 /// From which level on runs are kept (state/features.h).
 constexpr std::uint64_t kLevelOfRuns = 3;
+/// From this level on a run never takes the ID of another run of the same command.
+constexpr std::uint64_t kLevelOfDistinctRuns = 7;
 
 }  // namespace
 
@@ -24,6 +26,12 @@ void Applying::begin_run(const model::Job& job, bool resumes) {
     model::Run run;
     // One command may register many jobs.
     run.id = Uuid::derived(id_seed(), pair_hash(job.namespace_, job.id));
+    // The hash has only 32 bits, and a command may register one job twice. Each round tries a new
+    // ID, so the number of runs bounds the loop.
+    while (tables_.runs.slot_of<RunById>({run.id}) != kNoSlot &&
+           feature_level(tables_) >= kLevelOfDistinctRuns) {
+        run.id = Uuid::derived(run.id, 0);
+    }
     run.namespace_ = job.namespace_;
     run.job_id = job.id;
     run.job_version = job.version;

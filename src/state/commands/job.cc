@@ -1,16 +1,22 @@
 #include "state/commands/job.h"
 
+#include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/apply/scaling_policies.h"
 #include "state/commands/apply_job.h"
 
 #include <algorithm>
 #include <array>
+#include <set>
 #include <utility>
 
 namespace nl::state::commands {
 namespace {
 
 using model::Job;
+
+/// From this feature level on versions that are in use are never pruned (state/features.h).
+constexpr std::uint64_t kLevelOfVersionsInUse = 7;
 
 std::shared_ptr<const Job> find_job(Applying& a, std::string_view ns, std::string_view id) {
     const JobRow* row = a.tables().jobs.find<JobByName>({ns, id});
@@ -55,27 +61,64 @@ std::size_t kept_versions(std::uint32_t given) {
     return given != 0 ? given : kKeptJobVersions;
 }
 
-/// Keeps the newest versions, tagged ones, and one stable version to go back to.
+using JobVersions = std::vector<std::pair<Slot, std::shared_ptr<const Job>>>;
+
+/// Returns the current version, those that allocations run, and the stable one that the current
+/// version rolls back to. Pruning one of these would drop placements or hide a rollback.
+std::set<std::uint64_t> versions_in_use(Applying& a, const Job& current, const JobVersions& all) {
+    std::set<std::uint64_t> used{current.version};
+    const auto owns = [&](const AllocRow& row) {
+        const Job& job = *row.origin->share->job;
+        return job.id == current.id && job.namespace_ == current.namespace_;
+    };
+    for (const AllocView alloc : a.tables().allocs.owned<AllocByJob>(
+             JobOwnedKey::of(current.namespace_, current.id, Uuid{}),
+             JobOwnedKey::of(current.namespace_, current.id, kLastUuid),
+             owns
+         )) {
+        if (!alloc.terminal() && alloc.job().create_index == current.create_index) {
+            used.insert(alloc.job().version);
+        }
+    }
+    for (auto at = all.rbegin(); at != all.rend() && !current.stable; ++at) {
+        if (at->second->stable && !spec_changed(*at->second, current)) {
+            used.insert(at->second->version);
+            break;
+        }
+    }
+    return used;
+}
+
+/// Keeps the newest versions, tagged ones, those in use, and one stable version to go back to.
 void prune_versions(Applying& a, const std::string& ns, const std::string& id, std::size_t kept) {
     auto& table = a.tables().job_versions;
-    std::vector<std::pair<Slot, std::shared_ptr<const Job>>> untagged;
+    JobVersions untagged;
     const auto range = table.range<VersionById>({ns, id, 0}, {ns, id, UINT64_MAX});
     for (auto it = range.begin(); it != range.end(); ++it) {
         if (!(*it).job->version_tag) {
             untagged.emplace_back(it.slot(), (*it).job);
         }
     }
-    while (untagged.size() > kept) {
-        // Ascending: the first is the oldest. The only stable one stays; the next oldest goes.
-        const auto stable =
-            std::ranges::count_if(untagged, [](const auto& v) { return v.second->stable; });
-        const std::size_t victim = untagged[0].second->stable && stable == 1 ? 1 : 0;
+    std::set<std::uint64_t> used;
+    if (untagged.size() > kept && feature_level(a.tables()) >= kLevelOfVersionsInUse) {
+        if (const auto current = find_job(a, ns, id)) {
+            used = versions_in_use(a, *current, untagged);
+        }
+    }
+    auto stable = std::ranges::count_if(untagged, [](const auto& v) { return v.second->stable; });
+    std::size_t left = untagged.size();
+    // Oldest first.
+    for (const auto& [slot, job] : untagged) {
+        if (left <= kept || used.contains(job->version) || (job->stable && stable == 1)) {
+            continue;
+        }
         Change& change = a.note(TableId::JobVersions, Change::Kind::Delete);
         change.namespace_ = ns;
         change.key = id;
         change.job_id = id;
-        table.erase(a.heap(), untagged[victim].first);
-        untagged.erase(untagged.begin() + static_cast<std::ptrdiff_t>(victim));
+        table.erase(a.heap(), slot);
+        stable -= job->stable ? 1 : 0;
+        --left;
     }
     auto& submissions = a.tables().job_submissions;
     const auto slots = submissions.range<SubmissionById>({ns, id, 0}, {ns, id, UINT64_MAX}).slots();
@@ -98,72 +141,6 @@ void put_submission(Applying& a, const Box<model::JobSubmission>& submission, co
     const Slot slot = table.slot_of<SubmissionById>({job.namespace_, job.id, job.version});
     a.touch(TableId::JobSubmissions);
     table.put(a.heap(), slot, std::move(row));
-}
-
-/// The policies of the job's groups and tasks replace those it had; a policy of the same target
-/// keeps its id.
-void put_scaling_policies(Applying& a, const Job& job) {
-    auto& table = a.tables().scaling_policies;
-    std::map<std::string, Slot> old;
-    const auto target_key = [](const model::ScalingPolicy& policy) {
-        std::string key = policy.type;
-        for (const auto& [name, value] : policy.target) {
-            key += '\0' + name + '\0' + value;
-        }
-        return key;
-    };
-    const auto range =
-        table.range<PolicyByJob>({job.namespace_, job.id, {}}, {job.namespace_, job.id, kLastText});
-    for (auto it = range.begin(); it != range.end(); ++it) {
-        old.emplace(target_key(*it), it.slot());
-    }
-    std::uint64_t number = 0;
-    const auto put =
-        [&](const model::ScalingPolicy& given, const std::string& group, const std::string& task) {
-            model::ScalingPolicy policy = given;
-            policy.namespace_ = job.namespace_;
-            policy.type = policy.type.empty() ? "horizontal" : policy.type;
-            policy.target = {{"Namespace", job.namespace_}, {"Job", job.id}, {"Group", group}};
-            if (!task.empty()) {
-                policy.target.emplace("Task", task);
-            }
-            const auto known = old.find(target_key(policy));
-            const Slot slot = known == old.end() ? kNoSlot : known->second;
-            const model::ScalingPolicy* before = slot == kNoSlot ? nullptr : table.at(slot);
-            if (before != nullptr) {
-                policy.id = before->id;
-                old.erase(known);
-            } else {
-                policy.id = Uuid::derived(a.id_seed(), number).str();
-            }
-            ++number;
-            a.stamp(policy, before);
-            Change& change = a.note(
-                TableId::ScalingPolicies,
-                before == nullptr ? Change::Kind::Create : Change::Kind::Update
-            );
-            change.namespace_ = job.namespace_;
-            change.job_id = job.id;
-            change.key = policy.id;
-            table.put(a.heap(), slot, std::move(policy));
-        };
-    for (const model::TaskGroup& group : job.task_groups) {
-        if (group.scaling) {
-            put(*group.scaling, group.name, {});
-        }
-        for (const model::Task& task : group.tasks) {
-            for (const model::ScalingPolicy& policy : task.scaling_policies) {
-                put(policy, group.name, task.name);
-            }
-        }
-    }
-    for (const auto& [key, slot] : old) {
-        Change& change = a.note(TableId::ScalingPolicies, Change::Kind::Delete);
-        change.namespace_ = job.namespace_;
-        change.job_id = job.id;
-        change.key = table.at(slot)->id;
-        table.erase(a.heap(), slot);
-    }
 }
 
 /// The child of the job's parent that was dispatched with the same idempotency token.

@@ -13,6 +13,8 @@ namespace {
 
 /// From this feature level on configurations tell when they were first set (state/features.h).
 constexpr std::uint64_t kCreatedConfigLevel = 4;
+/// From this feature level on a bootstrap token replaces the token that has its secret.
+constexpr std::uint64_t kReplacedSecretLevel = 7;
 
 /// Replaces the only row of a table.
 template <class Row, class Table>
@@ -132,7 +134,7 @@ Result<void> check_variable(Applying& a, const VariableApply& command, const Var
         case VariableOp::Reencrypt:
             return {};
     }
-    NL_UNREACHABLE();
+    return fail(ErrorCode::InvalidArgument, "the operation on the variable is unknown");
 }
 
 }  // namespace
@@ -212,6 +214,16 @@ Result<void> apply(Applying& a, const AclBootstrap& command) {
     }
     auto& table = a.tables().acl_tokens;
     model::ACLToken token = command.token;
+    if (feature_level(a.tables()) >= kReplacedSecretLevel) {
+        // An operator who resets the bootstrap may choose the same secret again. Revoking that
+        // secret must not leave a second token that accepts it.
+        const TextKey secret{token.secret_id, {}, {}};
+        for (Slot same = table.slot_of<TokenBySecret>(secret); same != kNoSlot;
+             same = table.slot_of<TokenBySecret>(secret)) {
+            a.note(TableId::AclTokens, Change::Kind::Delete).key = table.at(same)->accessor_id;
+            table.erase(a.heap(), same);
+        }
+    }
     a.stamp(token, static_cast<const model::ACLToken*>(nullptr));
     const Slot slot = table.slot_of<TokenByAccessor>({token.accessor_id, {}, {}});
     a.note(TableId::AclTokens, Change::Kind::Create).key = token.accessor_id;

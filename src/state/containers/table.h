@@ -2,7 +2,8 @@
 // A table: rows in slots and the indexes over them, each declared in one line (state/tables.h). A
 // status change that moves no key touches only the slots. The object itself is small and copyable;
 // a copy is an immutable version (see heap.h). Rows are owned by the table: replacing or erasing
-// retires the old one.
+// retires the old one. The key of the first index is the primary key: inserting it twice fails an
+// assertion. Rows may share a key in the other indexes, where the primary key then orders them.
 
 #include "state/containers/heap.h"
 #include "state/containers/keys.h"
@@ -31,6 +32,8 @@ bool in_index(const Row& row) {
 
 template <class RowType, class... Indexes>
 class Table {
+    using First = std::tuple_element_t<0, std::tuple<Indexes...>>;
+
 public:
     using Row = RowType;
 
@@ -52,7 +55,6 @@ public:
     Range<Row> ordered() const { return Range<Row>(&slots_, trees_[0].begin(), trees_[0].end()); }
     /// The slot of the row with the same key in the first index.
     Slot slot_of_row(const Row& row) const {
-        using First = std::tuple_element_t<0, std::tuple<Indexes...>>;
         return slot_of<First>(First::key(row));
     }
     template <class I>
@@ -141,11 +143,18 @@ private:
     struct Lookup {
         const Slots* slots;
         typename I::Key key;
+        /// If set, only the entry of this row matches among the entries with the key.
+        const Row* row = nullptr;
 
         Probe probe() const { return {key.prefix(), compare, this}; }
         static int compare(const void* context, Slot slot) {
             const auto& self = *static_cast<const Lookup*>(context);
-            const auto order = I::key(*static_cast<const Row*>(self.slots->at(slot))) <=> self.key;
+            const Row& other = *static_cast<const Row*>(self.slots->at(slot));
+            const auto order = I::key(other) <=> self.key;
+            if (order == 0 && self.row != nullptr && self.row != &other) {
+                const auto primary = First::key(other) <=> First::key(*self.row);
+                return primary < 0 ? -1 : (primary > 0 ? 1 : 0);
+            }
             return order < 0 ? -1 : (order > 0 ? 1 : 0);
         }
     };
@@ -170,14 +179,14 @@ private:
     template <class I>
     void add_entry(Heap& heap, const Row& row, Slot slot) {
         if (in_index<I>(row)) {
-            const Lookup<I> lookup{&slots_, I::key(row)};
+            const Lookup<I> lookup{&slots_, I::key(row), &row};
             trees_[position<I>()].insert(heap, lookup.probe(), slot);
         }
     }
     template <class I>
     void drop_entry(Heap& heap, const Row& row, bool wanted) {
         if (wanted && in_index<I>(row)) {
-            const Lookup<I> lookup{&slots_, I::key(row)};
+            const Lookup<I> lookup{&slots_, I::key(row), &row};
             trees_[position<I>()].erase(heap, lookup.probe());
         }
     }

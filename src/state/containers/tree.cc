@@ -163,6 +163,8 @@ Split insert_into(Heap& heap, TreeNode* old, const Probe& probe, Slot slot) {
     TreeNode* node = writable(heap, old);
     if (node->leaf) {
         const std::uint32_t position = partition(*node, probe, false);
+        // Erasing one of two equal entries could leave the other pointing at a freed slot.
+        NL_ASSERT(position == node->count || order(node->entries[position], probe) != 0);
         TreeNode* right = nullptr;
         TreeNode* target = node;
         std::uint32_t place = position;

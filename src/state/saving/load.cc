@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/codec.h"
+#include "state/apply/scaling_policies.h"
 #include "state/apply/use_keeper.h"
 #include "state/containers/row_of.h"
 #include "state/saving/saved.h"
@@ -151,6 +152,7 @@ private:
                 if (end.rows != rows_) {
                     return damaged("counts other rows than there were");
                 }
+                load_scaling_policies(heap_, tables_, std::move(policies_));
                 uses_.flush();
                 done_ = true;
                 return {};
@@ -195,6 +197,12 @@ private:
 
     Result<void> insert(AllocTable&, BytesView) {
         return damaged("has an allocation in the wrong form");
+    }
+
+    Result<void> insert(ScalingPolicyTable&, BytesView bytes) {
+        NL_TRY(model::ScalingPolicy policy, decode<model::ScalingPolicy>(bytes));
+        policies_.push_back(std::move(policy));
+        return {};
     }
 
     Result<void> insert(NodeTable& table, BytesView bytes) {
@@ -342,6 +350,8 @@ private:
     std::map<std::tuple<Uuid, Uuid, std::uint64_t, std::uint64_t, Index, std::int64_t>, Ref<Origin>>
         origins_;
     std::vector<std::shared_ptr<const model::AllocMetric>> metrics_;
+    /// Inserted at the end, because repairing duplicate IDs needs all of them.
+    std::vector<model::ScalingPolicy> policies_;
     std::uint64_t rows_ = 0;
     bool done_ = false;
 };

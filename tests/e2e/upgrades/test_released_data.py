@@ -78,7 +78,7 @@ def test_a_server_and_a_node(release):
 
 def test_a_snapshot(release):
     """In a new cluster, with the key of a server that saved it where the manual says."""
-    server = Agent(release, "fresh", server_config(free_port()).replace("acl {\n  enabled = true\n}\n", ""))
+    server = Agent(release, "fresh", server_config(free_port(), acl=False))
     release.servers.append(server)
     server.api().wait_leader()
     refused = server.cli("operator", "snapshot", "restore", f"{FOLDER}/saved.snap", check=False)
