@@ -6,6 +6,7 @@
 #include "api/handling/params.h"
 #include "api/images/stored_images.h"
 #include "api/jobs/change_mode_default.h"
+#include "api/jobs/job_cycles.h"
 #include "api/jobs/vault_use.h"
 #include "api/regions/elsewhere.h"
 #include "api/status.h"
@@ -398,6 +399,9 @@ Result<void> check_registration(
             "know yet",
             job.id
         ));
+    }
+    if (auto text = dependency_cycle(job, context.state); !text.empty()) {
+        problems.push_back(std::move(text));
     }
     if (server::uses_rollouts(job) && !state::cluster_tends_itself(context.state)) {
         problems.push_back(fmt::format(

@@ -230,6 +230,8 @@ Outcome force_launch(
     }
     model::Job child = child_of(*job, free_launch_id(*job, context), context);
     child.periodic.reset();
+    // The token belongs to the dispatch that created the parent.
+    child.dispatch_idempotency_token.clear();
     server::aim_backup(context.state, child);
     NL_TRY_VOID(admit_job(child, nullptr, overrides, context));
     commands::JobRegister command;

@@ -106,7 +106,10 @@ std::vector<state::Command> RunTriggers::tick(
         std::optional<Index> next;
         for (const model::Dependency& dependency : job->periodic->after) {
             const auto ends = state::ends_after(snapshot, job->namespace_, dependency, since);
-            if (!ends.empty() && (!next || ends.front() < *next)) {
+            // Registration rejects cycles, but not those of earlier releases or of jobs that were
+            // registered at the same moment.
+            if (!ends.empty() && (!next || ends.front() < *next) &&
+                !state::closes_launch_cycle(snapshot, *job, dependency)) {
                 next = ends.front();
             }
         }

@@ -132,5 +132,19 @@ TEST(RunTriggers, EachGoodRunLaunchesOnce) {
     EXPECT_EQ(rig.launches("test"), 5U);
 }
 
+TEST(RunTriggers, ACycleThatWasStoredLaunchesNothing) {
+    Rig rig;
+    for (const auto& [id, other] : {std::pair{"ping", "job.pong"}, std::pair{"pong", "job.ping"}}) {
+        model::Job job = make_job(id, "batch", 1);
+        job.periodic.ensure().enabled = true;
+        job.periodic->after = {{other, ""}, {"job.backup", ""}};
+        rig.cluster.run_job(job);
+    }
+    rig.run("backup", false);
+    rig.cluster.advance(seconds(30));
+    EXPECT_EQ(rig.launches("ping"), 1U);
+    EXPECT_EQ(rig.launches("pong"), 1U);
+}
+
 }  // namespace
 }  // namespace nl::server

@@ -7,6 +7,8 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <set>
+#include <utility>
 
 namespace nl::state {
 namespace {
@@ -215,6 +217,38 @@ std::vector<Index> ends_after(
     }
     std::ranges::sort(out);
     return out;
+}
+
+bool closes_launch_cycle(
+    const Snapshot& snapshot, const model::Job& job, const model::Dependency& dependency
+) {
+    // The names point into the arguments and into the snapshot's jobs.
+    using Name = std::pair<std::string_view, std::string_view>;
+    std::set<Name> seen;
+    std::vector<Name> open;
+    const auto follow = [&](std::string_view ns, const model::Dependency& edge) {
+        if (const auto work = model::outside_work(edge.name); work && !work->is_service) {
+            const Name name{work->namespace_.empty() ? ns : work->namespace_, work->name};
+            if (seen.insert(name).second) {
+                open.push_back(name);
+            }
+        }
+    };
+    follow(job.namespace_, dependency);
+    while (!open.empty()) {
+        const Name name = open.back();
+        open.pop_back();
+        if (name.first == job.namespace_ && name.second == job.id) {
+            return true;
+        }
+        const auto other = snapshot.job(name.first, name.second);
+        if (other != nullptr && other->periodic && other->periodic->enabled && !other->stop) {
+            for (const model::Dependency& edge : other->periodic->after) {
+                follow(other->namespace_, edge);
+            }
+        }
+    }
+    return false;
 }
 
 }  // namespace nl::state

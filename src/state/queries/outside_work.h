@@ -35,4 +35,10 @@ std::vector<Index> ends_after(
     const Snapshot& snapshot, Text ns, const model::Dependency& dependency, Index since
 );
 
+/// Returns true if `dependency`, an entry of the job's `periodic { after }`, names the job itself
+/// or a job that is launched after it, directly or through other jobs. `job` need not be stored.
+bool closes_launch_cycle(
+    const Snapshot& snapshot, const model::Job& job, const model::Dependency& dependency
+);
+
 }  // namespace nl::state
