@@ -128,6 +128,8 @@ Map<model::TaskState> PackedStates::tasks() const {
     if (data_ == nullptr) {
         return {};
     }
+    // The bytes were encoded here or checked by from_bytes(). A task state holds no free-form value,
+    // so its depth is fixed and no report of a node can make this fail.
     auto states = decode<TaskStates>(bytes());
     NL_ASSERT(states.has_value());
     for (auto& [name, state] : states->tasks) {

@@ -18,11 +18,13 @@
 #include "state/commands/run.h"
 #include "state/commands/sentinel.h"
 #include "state/commands/settings.h"
+#include "state/features.h"
 #include "state/saving/load.h"
 #include "state/version.h"
 
 #include <algorithm>
 #include <array>
+#include <type_traits>
 #include <utility>
 
 namespace nl::state {
@@ -75,9 +77,40 @@ void Store::replaced(Index index) {
 
 namespace {
 
+/// Every release rejects a deeper body when it applies the entry. Accepting one would replay an old
+/// log differently, and would make the servers of a mixed cluster diverge.
+constexpr int kCommandDepthMax = 64;
+
+template <class Body>
+Result<void> validate_body(const Command& command) {
+    const auto body = decode<Body>(command.body.bytes, kCommandDepthMax);
+    if (!body && decode<Body>(command.body.bytes)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "the {} command is nested more than {} levels deep; flatten its free-form values",
+            to_string(command.type),
+            kCommandDepthMax
+        );
+    }
+    if (!body) {
+        return fail(ErrorCode::InvalidArgument, "{}", body.error().message);
+    }
+    if constexpr (std::is_same_v<Body, commands::ClusterMetaSet>) {
+        if (body->feature_level > kFeatureLevel) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "feature level {} is above level {} of this server",
+                body->feature_level,
+                kFeatureLevel
+            );
+        }
+    }
+    return {};
+}
+
 template <class Body>
 Result<void> carry_out(Applying& a, const Command& command) {
-    auto body = decode<Body>(command.body.bytes);
+    auto body = decode<Body>(command.body.bytes, kCommandDepthMax);
     if (!body) {
         return std::unexpected(body.error());
     }
@@ -93,6 +126,16 @@ struct CommandList {
         std::array<CommandType, sizeof...(Bodies)> all{Bodies::kType...};
         std::ranges::sort(all);
         return std::ranges::adjacent_find(all) == all.end();
+    }
+
+    /// The command's type must be in the list.
+    static Result<void> validate(const Command& command) {
+        Result<void> (*check)(const Command&) = nullptr;
+        static_cast<void>(
+            ((Bodies::kType == command.type ? (check = &validate_body<Bodies>, true) : false) || ...)
+        );
+        NL_ASSERT(check != nullptr);
+        return check(command);
     }
 
     static Result<void> dispatch(Applying& a, const Command& command) {
@@ -196,6 +239,17 @@ bool Store::understands(CommandType type) {
     return AllCommands::contains(type);
 }
 
+Result<void> Store::validate(const Command& command) {
+    if (!understands(command.type)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "command {} is unknown to this server; upgrade it to the version of the other servers",
+            static_cast<std::uint32_t>(command.type)
+        );
+    }
+    return AllCommands::validate(command);
+}
+
 Effects Store::apply(Index index, const Command& command) {
     NL_ASSERT(index > core_->tables.index);
     current_ = Snapshot();
@@ -217,6 +271,8 @@ Snapshot Store::snapshot() {
         version->core = core_;
         version->tables = core_->tables;
         version->epoch = core_->heap.publish();
+        version->live_versions = live_versions() + 1;
+        version->retired_objects = core_->heap.waiting();
         current_ = Snapshot(version.get());
         core_->versions.push_back(std::move(version));
     }
@@ -232,6 +288,13 @@ void Store::collect() {
 
 std::size_t Store::live_versions() const {
     return core_->versions.size();
+}
+
+Store::Retention Store::retention(const Snapshot& snapshot) {
+    if (!snapshot) {
+        return {};
+    }
+    return {snapshot.version_->live_versions, snapshot.version_->retired_objects};
 }
 
 }  // namespace nl::state

@@ -37,6 +37,9 @@ public:
     /// Whether this version has the command. One that it has not must not be passed over: the state
     /// would be another one than that of the servers which carry it out.
     static bool understands(CommandType type);
+    /// Checks a command before it is proposed. Errors: InvalidArgument, if this version cannot
+    /// decode or apply it.
+    static Result<void> validate(const Command& command);
     /// An entry of the log that is no command of ours (a membership change, a leader's first
     /// entry).
     void skip(Index index);
@@ -62,6 +65,15 @@ public:
 
     /// Versions not freed yet, the current one included; for tests and metrics.
     std::size_t live_versions() const;
+
+    /// What snapshots keep from being freed. Both numbers grow with every write for as long as one
+    /// old snapshot is held.
+    struct Retention {
+        std::size_t live_versions;
+        std::size_t retired_objects;
+    };
+    /// Returns the numbers as of the time at which the snapshot was published. Any thread.
+    static Retention retention(const Snapshot& snapshot);
 
 private:
     explicit Store(Core* core);

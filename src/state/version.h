@@ -20,6 +20,9 @@ struct Version {
     std::uint64_t epoch;
     Tables tables;
     mutable SnapshotCount handles;
+    /// Store::live_versions() and Heap::waiting() when this version was published.
+    std::size_t live_versions;
+    std::size_t retired_objects;
 };
 
 struct Core {

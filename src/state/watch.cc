@@ -66,7 +66,6 @@ WatchKey watch_of_deployment(TableId table, const Uuid& deployment) {
 
 bool WatchRegistry::add(WatchId id, std::span<const WatchKey> keys, Index seen) {
     NL_ASSERT(!watches_.contains(id));
-    NL_ASSERT(keys.size() <= kMaxKeys);
     if (seen < forgotten_) {
         return false;
     }

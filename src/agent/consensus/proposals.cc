@@ -40,6 +40,26 @@ bool is_worth_another_try(ErrorCode code) {
            code == ErrorCode::Timeout || code == ErrorCode::Cancelled;
 }
 
+/// A committed entry that cannot be applied would stop every server at every start.
+Result<void> check_proposal(BytesView bytes) {
+    // These are not the store's. The applier decodes them itself and survives a damaged one.
+    constexpr std::string_view kRestorePrefix = "NLRESTORE";
+    constexpr std::uint32_t kFirstApplierCommand = 200;
+    constexpr std::uint32_t kLastApplierCommand = 201;
+    if (bytes.starts_with(kRestorePrefix)) {
+        return {};
+    }
+    const auto command = decode<state::Command>(bytes);
+    if (!command) {
+        return fail(ErrorCode::InvalidArgument, "{}", command.error().message);
+    }
+    const auto type = static_cast<std::uint32_t>(command->type);
+    if (type >= kFirstApplierCommand && type <= kLastApplierCommand) {
+        return {};
+    }
+    return state::Store::validate(*command);
+}
+
 }  // namespace
 
 struct Proposals::Request {
@@ -69,6 +89,13 @@ struct Proposals::Request {
 };
 
 void Proposals::propose(Bytes command, bool patient, Done done) {
+    if (auto valid = check_proposal(command); !valid) {
+        // Callers may hold a lock that their callback takes.
+        parts_.retries.must_post([error = std::move(valid.error()), callback = std::move(done)] {
+            callback(std::unexpected(error));
+        });
+        return;
+    }
     telemetry::trace_command(command, done);
     auto request = std::make_shared<Request>();
     request->command = std::move(command);
@@ -187,6 +214,10 @@ void Proposals::answer(
     auto command = decode<ForwardedCommand>(call.request);
     if (!command || command->request.is_nil()) {
         responder->finish(fail(ErrorCode::InvalidArgument, "a forwarded command cannot be read"));
+        return;
+    }
+    if (auto valid = check_proposal(command->command); !valid) {
+        responder->finish(std::move(valid));
         return;
     }
     if (!parts_.leader().self) {

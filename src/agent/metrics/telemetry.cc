@@ -155,6 +155,9 @@ void add_raft_metrics(
     out.gauge("nomad.raft.replica_queue", figures.replica_queue);
     out.gauge("nomad.raft.applier_queue", figures.applier_queue);
     out.gauge("nomad.raft.requests_remembered", figures.requests);
+    const auto retention = state::Store::retention(server.consensus().snapshot());
+    out.gauge("nomad.state.live_versions", retention.live_versions);
+    out.gauge("nomad.state.retired_objects", retention.retired_objects);
     // As the original spells them.
     out.gauge("nomad.raft.appliedIndex", replica.raft.applied.value);
     out.gauge("nomad.raft.lastIndex", replica.raft.last.value);

@@ -167,7 +167,7 @@ Result<void> apply(Applying& a, const DeploymentAllocHealth& command) {
     }
     set_health(a, command.deployment_id, command.healthy, true);
     set_health(a, command.deployment_id, command.unhealthy, false);
-    if (command.update) {
+    if (command.update && a.deployment(command.update->deployment_id) != nullptr) {
         set_status(a, *command.update);
     }
     return finish(a, command.eval, command.rollback);

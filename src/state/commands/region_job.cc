@@ -67,6 +67,10 @@ Result<void> apply(Applying& a, const RegionJobPut& command) {
     row.version = known == nullptr ? 0 : known->version;
     row.job_create_index = known == nullptr ? Index(0) : known->job_create_index;
     if (command.registration) {
+        const auto& registered = command.registration->job;
+        if (registered == nullptr || registered->namespace_ != ns || registered->id != id) {
+            return fail(ErrorCode::InvalidArgument, "the command does not register job \"{}\"", id);
+        }
         NL_TRY_VOID(apply(a, *command.registration));
         const JobRow* job = a.tables().jobs.find<JobByName>({ns, id});
         const bool is_changed = job->job->job_modify_index == a.index();

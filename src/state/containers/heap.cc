@@ -13,6 +13,7 @@ Heap::~Heap() {
 
 std::uint64_t Heap::publish() {
     if (!pending_.empty()) {
+        batched_ += pending_.size();
         batches_.push_back({epoch_, std::move(pending_)});
         pending_.clear();
     }
@@ -22,17 +23,14 @@ std::uint64_t Heap::publish() {
 void Heap::collect(std::uint64_t oldest) {
     // A batch of epoch e was part of snapshots of epochs below e only.
     while (!batches_.empty() && batches_.front().epoch <= oldest) {
+        batched_ -= batches_.front().objects.size();
         free_all(batches_.front().objects);
         batches_.pop_front();
     }
 }
 
 std::size_t Heap::waiting() const {
-    std::size_t count = pending_.size();
-    for (const auto& batch : batches_) {
-        count += batch.objects.size();
-    }
-    return count;
+    return pending_.size() + batched_;
 }
 
 void Heap::free_all(std::vector<Retired>& objects) {

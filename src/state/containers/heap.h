@@ -48,6 +48,8 @@ private:
     std::uint64_t epoch_ = 1;
     std::vector<Retired> pending_;
     std::deque<Batch> batches_;
+    /// The number of objects in batches_.
+    std::size_t batched_ = 0;
 };
 
 }  // namespace nl::state
