@@ -1,5 +1,6 @@
 // What a request waits for and what ends it, with a backend that does nothing by itself.
 #include "agent/http/api_pump.h"
+#include "agent/requests/stream.h"
 #include "io/clock.h"
 #include "state/store.h"
 
@@ -27,6 +28,9 @@ public:
     }
     bool write(Bytes chunk) override {
         const std::lock_guard lock(mutex_);
+        if (is_full_) {
+            return false;
+        }
         response_->body += chunk;
         return true;
     }
@@ -40,11 +44,22 @@ public:
         const std::lock_guard lock(mutex_);
         leave_ = std::move(callback);
     }
-    void on_writable(std::function<void()>) override {}
+    void on_writable(std::function<void()> callback) override {
+        const std::lock_guard lock(mutex_);
+        on_writable_ = std::move(callback);
+    }
     bool start_session(std::function<void(Bytes)>) override { return false; }
     bool send_message(Bytes) override { return true; }
     void close_session(std::uint16_t, std::string) override {}
 
+    /// While full, writes are refused.
+    void set_full(bool is_full) {
+        const std::lock_guard lock(mutex_);
+        is_full_ = is_full;
+        if (!is_full && on_writable_) {
+            on_writable_();
+        }
+    }
     void leave() {
         std::function<void()> callback;
         {
@@ -75,7 +90,9 @@ private:
     std::condition_variable ready_;
     std::optional<api::Response> response_;
     bool ended_{false};
+    bool is_full_{false};
     std::function<void()> leave_;
+    std::function<void()> on_writable_;
 };
 
 class FakeBackend final : public ApiBackend {
@@ -379,6 +396,35 @@ TEST_F(Requests, WhatAFallenLeaderBeganIsAskedOfTheNext) {
     const auto begun = std::make_shared<AwaitedAnswer>();
     pump.carry_out(stream(), {.sink = begun}, api::Request{.method = "GET"});
     EXPECT_EQ(begun->get_all().body, "half");
+}
+
+api::Stream echoed_events() {
+    return {.headers = {}, .source = api::EventSource{}, .machine = std::make_unique<Echo>()};
+}
+
+TEST_F(Requests, AStalledEventStreamIsCutAndReleasesItsSnapshots) {
+    state::Store store;
+    const auto publish = [&store] {
+        store.skip(store.index().next());
+        return store.snapshot();
+    };
+    backend.source = [&](SourceHandlers& handlers) {
+        handlers.on_input(api::Item{"refused"});
+        const state::Snapshot old = publish();
+        for (std::size_t i = 0; i <= StreamedAnswer::kWaitingSnapshotsMax; ++i) {
+            handlers.on_input(api::EffectsItem{.effects = nullptr, .state = old});
+        }
+    };
+    // This client never reads, and nothing reports that it has left.
+    const auto answer = std::make_shared<AwaitedAnswer>();
+    answer->set_full(true);
+    pump.carry_out(echoed_events(), {.sink = answer});
+    EXPECT_EQ(answer->get_all().body, "");
+    const Instant deadline = io::now() + seconds(20);
+    while (state::Store::retention(publish()).live_versions > 1 && io::now() < deadline) {
+        std::this_thread::yield();
+    }
+    EXPECT_EQ(store.live_versions(), 1U);
 }
 
 TEST_F(Requests, TheServersMachineryIsAskedAndItsAnswerTold) {

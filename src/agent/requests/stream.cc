@@ -1,6 +1,16 @@
 #include "agent/requests/stream.h"
 
+#include "io/clock.h"
+
 namespace nl::agent {
+namespace {
+
+bool holds_snapshot(const api::StreamInput& input) {
+    const auto* event = std::get_if<api::EffectsItem>(&input);
+    return event != nullptr && event->state;
+}
+
+}  // namespace
 
 void StreamedAnswer::begin(
     ApiPump& pump, Asker asker, api::Stream stream, std::optional<api::Request> request
@@ -13,7 +23,7 @@ void StreamedAnswer::begin(
 
 void StreamedAnswer::open() {
     sink().on_writable(later([this] { flush(); }));
-    step(api::Opened{});
+    take(api::Opened{});
     if (!closed()) {
         source_ = backend().open(
             stream_.source, {later([this](api::StreamInput input) { take(std::move(input)); })}
@@ -24,9 +34,24 @@ void StreamedAnswer::open() {
 void StreamedAnswer::take(api::StreamInput input) {
     if (unsent_.empty()) {
         step(input);
-    } else {
-        waiting_.push_back(std::move(input));
+        flush();
+        return;
     }
+    const Instant now = io::now();
+    if (holds_snapshot(input)) {
+        const bool is_stale = !waiting_.empty() && now - waiting_.front().since > kEventWaitMax;
+        if (is_stale || waiting_snapshots_ == kWaitingSnapshotsMax) {
+            cut();
+            return;
+        }
+        ++waiting_snapshots_;
+    }
+    waiting_.push_back({std::move(input), now});
+}
+
+void StreamedAnswer::cut() {
+    sink().abort();
+    close();
 }
 
 void StreamedAnswer::step(const api::StreamInput& input) {
@@ -50,8 +75,7 @@ void StreamedAnswer::step(const api::StreamInput& input) {
         taken_ += item->bytes.size();
     }
     if (out.cut) {
-        sink().abort();
-        close();
+        cut();
         return;
     }
     ending_ = out.end;
@@ -59,35 +83,40 @@ void StreamedAnswer::step(const api::StreamInput& input) {
     if (out.wake != Instant::max() && !ending_) {
         set_timer(out.wake, [this] {
             if (unsent_.empty()) {
-                step(api::Tick{});
+                take(api::Tick{});
             }
         });
     }
-    flush();
 }
 
+// A loop, because thousands of inputs may wait and recursion would overflow the stack.
 void StreamedAnswer::flush() {
+    while (!closed() && send() && !waiting_.empty()) {
+        const api::StreamInput next = std::move(waiting_.front().input);
+        waiting_.pop_front();
+        waiting_snapshots_ -= holds_snapshot(next) ? 1U : 0U;
+        step(next);
+    }
+}
+
+bool StreamedAnswer::send() {
     if (!unsent_.empty()) {
         // A copy stays here until the sink has taken it: it refuses while the reader is slow, and
         // the source is held back meanwhile because no credit is given.
         if (!sink().write(unsent_)) {
-            return;
+            return false;
         }
         unsent_.clear();
     }
     if (ending_) {
         sink().end();
         close();
-        return;
+        return false;
     }
     if (source_ && taken_ > 0) {
         source_->credit(std::exchange(taken_, 0));
     }
-    if (!waiting_.empty()) {
-        const api::StreamInput next = std::move(waiting_.front());
-        waiting_.pop_front();
-        step(next);
-    }
+    return true;
 }
 
 void StreamedAnswer::release() {

@@ -169,12 +169,14 @@ void InboundState::forget() {
 }
 
 void InboundState::cancel() {
-    if (!close()) {
-        return;
-    }
     std::function<void()> callback;
     {
+        // on_cancel() must not see a call that is over but not yet cancelled: it would drop its
+        // callback.
         const std::lock_guard lock(mutex_);
+        if (!close()) {
+            return;
+        }
         is_cancelled_ = true;
         callback = std::exchange(on_cancel_, nullptr);
     }

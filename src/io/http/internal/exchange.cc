@@ -108,11 +108,11 @@ Exchange::~Exchange() {
 }
 
 template <class Function>
-void Exchange::on_strand(Function function) {
+bool Exchange::on_strand(Function function) {
     // Once the socket is closed nothing is posted: the server may have stopped, and its event loop
     // would then keep the connection, and so itself, for ever.
     if (connection_->dead_) {
-        return;
+        return false;
     }
     asio::dispatch(
         connection_->strand_,
@@ -120,6 +120,7 @@ void Exchange::on_strand(Function function) {
             function(*connection, number);
         }
     );
+    return true;
 }
 
 bool Exchange::advance(Stage from, Stage to) {
@@ -203,13 +204,10 @@ void Exchange::end() {
 }
 
 void Exchange::on_close(std::function<void()> callback) {
-    if (connection_->dead_) {
+    // The connection may die at any moment, so one check must decide who calls the callback.
+    if (!on_strand([callback](Connection& c, std::uint64_t n) { c.set_on_close(n, callback); })) {
         callback();
-        return;
     }
-    on_strand([callback = std::move(callback)](Connection& c, std::uint64_t n) mutable {
-        c.set_on_close(n, std::move(callback));
-    });
 }
 
 void Exchange::on_writable(std::function<void()> callback) {

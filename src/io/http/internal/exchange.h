@@ -39,7 +39,7 @@ private:
     bool reserve(std::size_t size);
     bool advance(Stage from, Stage to);
     template <class Function>
-    void on_strand(Function function);
+    bool on_strand(Function function);
 
     std::shared_ptr<Connection> connection_;
     std::uint64_t number_;
