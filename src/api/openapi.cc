@@ -1,7 +1,9 @@
 // The OpenAPI 3.0 description, made from the table of routes and the model's field lists.
 #include "api/handling/json_text.h"
 #include "api/handling/params.h"
+#include "api/request_bodies.h"
 #include "api/routes.h"
+#include "base/check.h"
 #include "wire/schema.h"
 
 #include <fmt/format.h>
@@ -17,19 +19,50 @@ std::string ref(std::string_view noun) {
     return fmt::format("{{\"$ref\":\"#/components/schemas/{}\"}}", noun);
 }
 
-std::string schema_of(std::string_view type) {
-    if (type.starts_with("[]")) {
-        return fmt::format("{{\"type\":\"array\",\"items\":{}}}", ref(type.substr(2)));
+/// Converts the type at the start of `text`, in the notation of api/request_bodies.h, and removes it.
+std::string take_schema(std::string_view& text) {
+    const auto skip = [&text](std::string_view token) {
+        const bool is_there = text.starts_with(token);
+        text.remove_prefix(is_there ? token.size() : 0);
+        return is_there;
+    };
+    const auto take_word = [&text] {
+        const std::string_view word = text.substr(0, text.find_first_of(": }"));
+        NL_ASSERT(!word.empty());
+        text.remove_prefix(word.size());
+        return word;
+    };
+    if (skip("[]")) {
+        return fmt::format(R"({{"type":"array","items":{}}})", take_schema(text));
     }
-    if (type.starts_with('{')) {
-        const std::string_view noun = type.substr(1, type.size() - 2);
-        return fmt::format("{{\"type\":\"object\",\"properties\":{{\"{}\":{}}}}}", noun, ref(noun));
+    if (skip("{")) {
+        std::string members;
+        while (!skip("}")) {
+            const std::string_view name = take_word();
+            const std::string schema = skip(":") ? take_schema(text) : ref(name);
+            members += fmt::format(R"({}"{}":{})", members.empty() ? "" : ",", name, schema);
+            skip(" ");
+        }
+        return fmt::format(R"({{"type":"object","properties":{{{}}}}})", members);
     }
-    return type.empty() ? "{}" : ref(type);
+    const std::string_view word = take_word();
+    if (word == "string" || word == "integer" || word == "boolean" || word == "object") {
+        return fmt::format(R"({{"type":"{}"}})", word);
+    }
+    if (word == "strings") {
+        return R"({"type":"object","additionalProperties":{"type":"string"}})";
+    }
+    if (word == "duration") {
+        return R"({"oneOf":[{"type":"string"},{"type":"integer"}]})";
+    }
+    return ref(word);
 }
 
 std::string content(std::string_view type) {
-    return fmt::format("{{\"application/json\":{{\"schema\":{}}}}}", schema_of(type));
+    if (type == "bytes") {
+        return R"({"application/octet-stream":{"schema":{"type":"string","format":"binary"}}})";
+    }
+    return fmt::format(R"({{"application/json":{{"schema":{}}}}})", take_schema(type));
 }
 
 /// The pattern as OpenAPI writes it, and the names in it.
@@ -99,9 +132,11 @@ std::string operation(
         id += word ? c : '_';
     }
     std::string body;
-    if (!route.body.empty()) {
+    if (std::string_view type = request_body(route, method); !type.empty() && type != kNoBody) {
+        const bool is_required = !type.starts_with('?');
+        type.remove_prefix(is_required ? 0 : 1);
         body = fmt::format(
-            "\"requestBody\":{{\"required\":true,\"content\":{}}},", content(route.body)
+            R"("requestBody":{{"required":{},"content":{}}},)", is_required, content(type)
         );
     }
     std::string tag = "pages";

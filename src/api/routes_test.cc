@@ -1,6 +1,7 @@
 #include "api/routes.h"
 
 #include "api/regions/global_writes.h"
+#include "api/request_bodies.h"
 #include "api/status.h"
 #include "api/testing/bodies.h"
 #include "api/testing/cluster_rig.h"
@@ -86,11 +87,17 @@ TEST(Routes, NounsOfRowsHaveSchemas) {
     const Value description = wire::parse_json(openapi_json("1")).value_or(Value());
     const auto& schemas = *description.as_map()->at("components").as_map()->at("schemas").as_map();
     for (const Route& route : routes()) {
-        for (const std::string_view type : {route.body, route.answer}) {
-            std::string noun(type);
-            std::erase_if(noun, [](char c) { return std::string_view("[]{}").contains(c); });
-            EXPECT_TRUE(noun.empty() || schemas.contains(noun)) << route.pattern << " " << noun;
-        }
+        std::string noun(route.answer);
+        std::erase_if(noun, [](char c) { return std::string_view("[]{}").contains(c); });
+        EXPECT_TRUE(noun.empty() || schemas.contains(noun)) << route.pattern << " " << noun;
+    }
+}
+
+TEST(Routes, EveryWriteDescribesItsBody) {
+    // api/request_bodies.h has the notation, and the type for a route without a body.
+    for (const Route& route : routes()) {
+        EXPECT_TRUE((route.methods & kPut) == 0 || !request_body(route, kPut).empty())
+            << route.pattern;
     }
 }
 

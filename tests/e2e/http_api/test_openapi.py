@@ -1,6 +1,8 @@
 """The OpenAPI description: whole in itself, and true of what the agent answers."""
+import re
+
 import pytest
-from harness import Cluster
+from harness import ApiError, Cluster
 
 PREFIX = "#/components/schemas/"
 
@@ -110,3 +112,20 @@ def test_answers_are_as_described(agent, description):
         assert problem is None
         checked += 1
     assert checked >= 25
+
+
+def test_a_write_that_needs_a_body_describes_it(agent, description):
+    tried = 0
+    for path, operations in description["paths"].items():
+        assert "requestBody" not in operations.get("get", {}), path
+        # The agent's own routes would join, leave or reload.
+        if "put" not in operations or "requestBody" in operations["put"] or path.startswith(("/v1/agent/", "/v1/operator/raft/")):
+            continue
+        try:
+            agent.api().call("PUT", re.sub(r"\{\w+\}", "00000000-0000-0000-0000-000000000001", path))
+        except ApiError as refused:
+            assert "body is empty" not in refused.text, path
+        tried += 1
+    assert tried >= 15
+    scale = description["paths"]["/v1/job/{id}/scale"]["put"]["requestBody"]["content"]["application/json"]["schema"]
+    assert mismatch({"Count": 2, "Target": {"Group": "g"}}, scale, description["components"]["schemas"], "scale") is None
