@@ -77,16 +77,17 @@ def test_a_server_and_a_node(release):
 
 
 def test_a_snapshot(release):
-    """In a new cluster, with the key of a server that saved it where the manual says."""
+    """In a new cluster, with the key file that was saved beside it, or else with the key of the server that saved it."""
     server = Agent(release, "fresh", server_config(free_port(), acl=False))
     release.servers.append(server)
     server.api().wait_leader()
-    refused = server.cli("operator", "snapshot", "restore", f"{FOLDER}/saved.snap", check=False)
-    assert refused.returncode == 1 and "nothing was restored" in refused.stderr
-    server.terminate()
-    shutil.copy(f"{FOLDER}/server/server/keystore/server.key", f"{FOLDER}/fresh/server/keystore/old.key")
-    server.start()
-    server.api().wait_leader()
+    if not os.path.exists(f"{FOLDER}/saved.snap.key"):
+        refused = server.cli("operator", "snapshot", "restore", f"{FOLDER}/saved.snap", check=False)
+        assert refused.returncode == 1 and "nothing was restored" in refused.stderr
+        server.terminate()
+        shutil.copy(f"{FOLDER}/server/server/keystore/server.key", f"{FOLDER}/fresh/server/keystore/old.key")
+        server.start()
+        server.api().wait_leader()
     server.cli("operator", "snapshot", "restore", f"{FOLDER}/saved.snap")
     assert server.api().get("/v1/var/app/secret?namespace=apps")["Items"] == {"word": "swordfish"}
     was = {j["ID"] for j in release.told["answers"]["/v1/jobs?namespace=*"]}
