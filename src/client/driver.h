@@ -57,7 +57,16 @@ struct TaskMount {
     bool read_only{};
     /// "private" (also ""), "host-to-task" or "bidirectional".
     std::string propagation;
-    NL_FIELDS(TaskMount, (1, host_path), (2, task_path), (3, read_only), (4, propagation))
+    /// The name of a volume that the job created, which is filled from the image while it is empty.
+    std::string created_volume{};
+    NL_FIELDS(
+        TaskMount,
+        (1, host_path),
+        (2, task_path),
+        (3, read_only),
+        (4, propagation),
+        (5, created_volume)
+    )
 };
 
 /// A device node of the node. `permissions` of r, w and m; "" is "rwm".

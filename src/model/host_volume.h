@@ -11,9 +11,17 @@
 
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace nl::model {
+
+// Values of HostVolume::state. Allocations are placed only on a volume that is ready.
+inline constexpr std::string_view kVolumeReady = "ready";
+/// Its users are stopped for the last pass of a move.
+inline constexpr std::string_view kVolumeMoving = "moving";
+/// Created for a restore that has not succeeded yet.
+inline constexpr std::string_view kVolumeRestoring = "restoring";
 
 struct HostVolumeCapability {
     std::string attachment_mode{};
@@ -42,6 +50,10 @@ struct HostVolume {
     Index modify_index{};
     std::int64_t modify_time{};
     std::vector<AllocListStub> allocations{};
+    /// During a move: the node that receives the copy. The data is still on `node_id`.
+    std::string move_node_id{};
+    /// After a finished or cancelled move: the node whose obsolete copy is yet to be removed.
+    std::string stale_node_id{};
 
     NL_FIELDS(
         HostVolume,
@@ -63,7 +75,9 @@ struct HostVolume {
         (16, create_time),
         (17, modify_index),
         (18, modify_time),
-        (19, allocations)
+        (19, allocations),
+        (20, move_node_id),
+        (21, stale_node_id)
     )
 };
 

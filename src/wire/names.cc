@@ -107,6 +107,9 @@ constexpr auto kOmitEmpty = std::to_array<Field>({
 // What Nomad does not have; left out while it has no value, so that Nomad's clients see what they
 // know.
 constexpr auto kAddition = std::to_array<Field>({
+    {"HostVolume", "move_node_id"},
+    {"HostVolume", "stale_node_id"},
+    {"VolumeRequest", "create"},
     {"Multiregion", "failover"},
     {"PeriodicConfig", "missed"},
     {"ParameterizedJobConfig", "max_parallel"},

@@ -224,6 +224,7 @@ migrate: they are copied if the replacement runs on another node
 type = required: `host`, a folder of a node, or `csi`
 source = required: the volume's name or id
 read_only: for all its mounts
+create: create the dynamic host volume when the job is registered, if there is none of this name; the docker driver fills an empty one from the image
 per_alloc: copy 0 uses `SOURCE[0]`, copy 1 `SOURCE[1]` and so on
 sticky: a replacement gets the very same dynamic host volume, not just one of that name; a service that writes it with `count = 1` always does
 access_mode: `single-node-writer`, `single-node-reader-only`, `single-node-single-writer`, `single-node-multi-writer`; for CSI, where it is required, also `multi-node-reader-only`, `multi-node-single-writer`, `multi-node-multi-writer`

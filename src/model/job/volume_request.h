@@ -30,6 +30,8 @@ struct VolumeRequest {
     std::string attachment_mode{};
     Box<CSIMountOptions> mount_options{};
     bool per_alloc{};
+    /// Registering the job creates the dynamic host volume if the namespace has none of this name.
+    bool create{};
 
     NL_FIELDS(
         VolumeRequest,
@@ -41,7 +43,8 @@ struct VolumeRequest {
         (6, access_mode),
         (7, attachment_mode),
         (8, mount_options),
-        (9, per_alloc)
+        (9, per_alloc),
+        (10, create)
     )
 };
 
