@@ -6,6 +6,7 @@
 #include "model/answers/node_answers.h"
 #include "protocol/node_session.h"
 #include "protocol/output_calls.h"
+#include "protocol/volume_calls.h"
 
 #include <fmt/format.h>
 
@@ -37,7 +38,8 @@ void Node::answer(std::uint64_t call, Bytes item, Effects& out) {
 }
 
 Result<void> Node::check_call(const protocol::CallRequest& request) {
-    if (protocol::is_about_kept_outputs(request.method)) {
+    if (protocol::is_about_kept_outputs(request.method) ||
+        request.method == protocol::kVolumeCall) {
         return {};
     }
     using enum protocol::CallMethod;

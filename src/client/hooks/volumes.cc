@@ -38,6 +38,7 @@ public:
             spec.task_path = destination.starts_with('/') ? destination : "/" + destination;
             spec.read_only = mount.read_only || request->second.read_only || volume->read_only;
             spec.propagation = mount.propagation_mode;
+            spec.created_volume = request->second.create ? volume->name : "";
             if (!has_own_files(c.task.driver)) {
                 work.emplace_back(env::MountVolume{
                     c.alloc.id,
@@ -62,7 +63,9 @@ private:
             source += fmt::format("[{}]", alloc_index(c.alloc.name));
         }
         const auto volume = c.node.host_volumes.find(source);
-        if (volume == c.node.host_volumes.end()) {
+        // A job needs no host_volume policy for a volume that it creates, so it must never get a
+        // static volume of the same name.
+        if (volume == c.node.host_volumes.end() || (request.create && volume->second.id.empty())) {
             return fail(ErrorCode::NotFound, "this node has no host volume \"{}\"", source);
         }
         return volume->second;

@@ -4,6 +4,7 @@
 #include "drivers/engine/connection/answer.h"
 #include "drivers/engine/container_network.h"
 #include "drivers/engine/driver_task.h"
+#include "drivers/engine/named_volumes.h"
 #include "drivers/oci/oci_files.h"
 #include "io/clock.h"
 #include "io/log.h"
@@ -72,17 +73,15 @@ Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::Tas
         policy.shared_cores = left;
     }
     NL_TRY(ContainerPlan plan, plan_container(policy, spec, folder(spec.id)));
-    NL_TRY(
-        const std::string image,
-        images_.acquire(
-            plan,
-            spec.id.str(),
-            [this, id = spec.id](const std::string& message) {
-                tell({{}, id, client::DriverMessage{message}});
-            },
-            stop_
-        )
-    );
+    const auto notify = [this, id = spec.id](const std::string& message) {
+        tell({{}, id, client::DriverMessage{message}});
+    };
+    NL_TRY(const std::string image, images_.acquire(plan, spec.id.str(), notify, stop_));
+    if (policy_.engine == Engine::Docker) {
+        NL_TRY_VOID(prepare_created_volumes(
+            {engine_, containers_, policy_.call_timeout, stop_, notify}, spec, plan
+        ));
+    }
     if (policy_.engine == Engine::Podman) {
         // Its name may mean another image to podman's docker-like calls.
         Value::Map body = *plan.create.as_map();

@@ -1,6 +1,7 @@
 #include "drivers/files/host_volumes.h"
 
 #include "drivers/processes/plugin_program.h"
+#include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
 
@@ -88,7 +89,7 @@ Map<model::ClientHostVolumeConfig> HostVolumes::offered() const {
     Map<model::ClientHostVolumeConfig> out = options_.fixed;
     const std::scoped_lock lock(mutex_);
     for (const auto& [id, volume] : volumes_) {
-        if (missing_.contains(id)) {
+        if (missing_.contains(id) || volume.state == model::kVolumeMoving) {
             continue;
         }
         out[volume.name] = {
@@ -134,12 +135,51 @@ Result<void> HostVolumes::keep(const model::HostVolume& volume) {
     return {};
 }
 
+Result<void> HostVolumes::drop(const std::string& id) {
+    NL_TRY_VOID(store_.erase(std::string(kPrefix) + id));
+    {
+        const std::scoped_lock lock(mutex_);
+        volumes_.erase(id);
+        missing_.erase(id);
+    }
+    created_.erase(id);
+    options_.on_change(offered());
+    return {};
+}
+
+std::optional<model::HostVolume> HostVolumes::find(const std::string& id) const {
+    const std::scoped_lock lock(mutex_);
+    const auto at = volumes_.find(id);
+    return at == volumes_.end() ? std::nullopt : std::optional(at->second);
+}
+
+Result<void> HostVolumes::check_name_is_free(const model::HostVolume& volume) const {
+    const std::scoped_lock lock(mutex_);
+    for (const auto& [id, other] : volumes_) {
+        // The copy that an abandoned move has left is never offered.
+        if (other.name == volume.name && id != volume.id && other.state != model::kVolumeMoving) {
+            return fail(
+                ErrorCode::AlreadyExists, "this node has a volume \"{}\" already", volume.name
+            );
+        }
+    }
+    if (options_.fixed.contains(volume.name)) {
+        return fail(
+            ErrorCode::AlreadyExists,
+            "this node's configuration has a volume \"{}\" already",
+            volume.name
+        );
+    }
+    return {};
+}
+
 void HostVolumes::create(model::HostVolume volume, OnDone done) {
     loop_.must_post([this, v = std::move(volume), d = std::move(done)]() mutable {
         auto made = run_create(v);
         if (made) {
             v.host_path = made->host_path;
             v.capacity_bytes = made->capacity_bytes;
+            created_[v.id] = io::now();
             if (auto kept = keep(v); !kept) {
                 made = std::unexpected(kept.error());
             }
@@ -159,6 +199,7 @@ void HostVolumes::register_one(model::HostVolume volume, OnDone done) {
             ));
             return;
         }
+        created_[v.id] = io::now();
         if (auto kept = keep(v); !kept) {
             d(std::unexpected(kept.error()));
             return;
@@ -169,25 +210,8 @@ void HostVolumes::register_one(model::HostVolume volume, OnDone done) {
 
 void HostVolumes::remove(model::HostVolume volume, OnDone done) {
     loop_.must_post([this, v = std::move(volume), d = std::move(done)] {
-        {
-            const std::scoped_lock lock(mutex_);
-            if (!volumes_.contains(v.id)) {
-                d(protocol::VolumeAnswer{});
-                return;
-            }
-        }
-        if (auto removed = run_remove(v); !removed) {
-            d(std::unexpected(removed.error()));
-            return;
-        }
-        static_cast<void>(store_.erase(std::string(kPrefix) + v.id));
-        {
-            const std::scoped_lock lock(mutex_);
-            volumes_.erase(v.id);
-            missing_.erase(v.id);
-        }
-        options_.on_change(offered());
-        d(protocol::VolumeAnswer{});
+        const auto removed = discard_copy(v.id);
+        d(removed ? Result<protocol::VolumeAnswer>() : std::unexpected(removed.error()));
     });
 }
 
@@ -235,23 +259,7 @@ Result<protocol::VolumeAnswer> HostVolumes::run_create(const model::HostVolume& 
     if (!is_volume_id(v.id)) {
         return fail(ErrorCode::InvalidArgument, "\"{}\" is no volume's id", v.id);
     }
-    {
-        const std::scoped_lock lock(mutex_);
-        for (const auto& [id, other] : volumes_) {
-            if (other.name == v.name && id != v.id) {
-                return fail(
-                    ErrorCode::AlreadyExists, "this node has a volume \"{}\" already", v.name
-                );
-            }
-        }
-        if (options_.fixed.contains(v.name)) {
-            return fail(
-                ErrorCode::AlreadyExists,
-                "this node's configuration has a volume \"{}\" already",
-                v.name
-            );
-        }
-    }
+    NL_TRY_VOID(check_name_is_free(v));
     NL_TRY_VOID(io::make_directories(options_.volumes_dir, 0711));
     if (v.plugin_id == "mkdir") {
         const std::string path = options_.volumes_dir + "/" + v.id;
@@ -336,6 +344,7 @@ Result<void> HostVolumes::run_remove(const model::HostVolume& asked) {
             return fail(ErrorCode::InvalidArgument, "\"{}\" is no volume's id", v.id);
         }
         std::error_code error;
+        std::filesystem::remove_all(link_directory(v.id), error);
         std::filesystem::remove_all(path, error);
         return error ? fail(ErrorCode::Unavailable, "{}: {}", path, error.message())
                      : Result<void>{};
@@ -368,6 +377,7 @@ Result<void> HostVolumes::run_remove(const model::HostVolume& asked) {
 StringMap HostVolumes::attributes() const {
     StringMap out;
     out["plugins.host_volume.mkdir.version"] = kMkdirVersion;
+    out[std::string(protocol::kServesVolumeCalls)] = "true";
     const auto names = options_.plugin_dir.empty()
                            ? Result<std::vector<std::string>>(std::vector<std::string>{})
                            : io::list_directory(options_.plugin_dir);

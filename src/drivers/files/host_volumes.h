@@ -11,11 +11,12 @@
 #include "io/loop.h"
 #include "model/host_volume.h"
 #include "model/node.h"
-#include "protocol/node_calls.h"
+#include "protocol/volume_calls.h"
 
 #include <functional>
 #include <map>
 #include <mutex>
+#include <optional>
 #include <set>
 #include <string>
 
@@ -37,6 +38,8 @@ public:
     };
     using OnDone = std::function<void(Result<protocol::VolumeAnswer>)>;
 
+    using OnReply = std::function<void(Result<protocol::VolumeReply>)>;
+
     /// `records` of the local state are read for volumes; `store` outlives this.
     HostVolumes(Options options, env::BlobStore& store, const env::BlobsLoaded& records);
     ~HostVolumes();
@@ -49,14 +52,41 @@ public:
     /// Of a directory that is there already.
     void register_one(model::HostVolume volume, OnDone done);
     void remove(model::HostVolume volume, OnDone done);
+    /// One step of a move.
+    void serve(protocol::VolumeCall call, OnReply done);
     /// "plugins.host_volume.<name>.version" of each plugin that answers.
     StringMap attributes() const;
     Map<model::ClientHostVolumeConfig> offered() const;
 
 private:
+    /// The progress of a move. It is lost when the agent restarts; the pass then starts again and
+    /// transfers only the blocks that differ.
+    struct MovePass {
+        /// The newest modify_index of the volume that a call has carried.
+        Index token{};
+        int number{1};
+        protocol::VolumePosition position{};
+        std::int64_t written_bytes{};
+        bool is_complete{};
+    };
+
     Result<protocol::VolumeAnswer> run_create(const model::HostVolume& volume);
     Result<void> run_remove(const model::HostVolume& volume);
     Result<void> keep(const model::HostVolume& volume);
+    /// Removes the record, not the files.
+    Result<void> drop(const std::string& id);
+    std::optional<model::HostVolume> find(const std::string& id) const;
+    Result<void> check_name_is_free(const model::HostVolume& volume) const;
+
+    // host_volume_moves.cc
+    Result<protocol::VolumeReply> run_step(protocol::VolumeCall& call);
+    Result<std::string> prepare_copy(const model::HostVolume& volume);
+    Result<protocol::VolumeReply> update_copy(
+        const protocol::VolumeCall& call, const model::HostVolume& own, MovePass& pass
+    );
+    Result<protocol::VolumeReply> discard_copy(const std::string& id);
+    Result<protocol::VolumeReply> forget_orphan(const std::string& id);
+    std::string link_directory(const std::string& id) const;
 
     Options options_;
     env::BlobStore& store_;
@@ -64,6 +94,9 @@ private:
     std::map<std::string, model::HostVolume> volumes_;
     /// Those that could not be made ready, by id.
     std::set<std::string> missing_;
+    /// These two are by volume ID, and belong to the loop.
+    std::map<std::string, MovePass> passes_;
+    std::map<std::string, Instant> created_;
     io::EventLoop loop_;
 };
 

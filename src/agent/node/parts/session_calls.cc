@@ -88,6 +88,20 @@ void SessionCalls::input(protocol::CallInput input) {
 
 bool SessionCalls::serve_volume(const client::ReadCall& read) {
     const protocol::CallMethod method = read.request.method;
+    if (method == protocol::kVolumeCall) {
+        const auto reply = [this, call = read.call](Result<protocol::VolumeReply> result) {
+            if (result) {
+                send_item(call, encode(*result));
+            }
+            end_call(call, result ? Result<void>{} : std::unexpected(result.error()));
+        };
+        if (auto step = decode<protocol::VolumeCall>(read.request.path)) {
+            needs_.storage->volumes().serve(std::move(*step), reply);
+        } else {
+            reply(std::unexpected(step.error()));
+        }
+        return true;
+    }
     if (method != protocol::CallMethod::VolumeCreate &&
         method != protocol::CallMethod::VolumeRegister &&
         method != protocol::CallMethod::VolumeDelete) {

@@ -2,6 +2,7 @@
 
 #include "drivers/engine/advice.h"
 #include "drivers/engine/connection/answer.h"
+#include "drivers/engine/named_volumes.h"
 
 #include <unistd.h>
 
@@ -106,6 +107,7 @@ model::DriverInfo look_at_engine(
         engine.learn_version(*version);
         attributes[prefix + ".version"] = text_at(*version, {"Version"});
         attributes[prefix + ".os_type"] = text_at(*version, {"Os"});
+        add_docker_volume_attributes(engine, stop, attributes);
     }
     if (policy.allow_privileged) {
         attributes[prefix + ".privileged.enabled"] = "true";

@@ -1,0 +1,33 @@
+#pragma once
+// Makes the host volumes that jobs create behave like Docker's named volumes, and reports the named
+// volumes that Docker has (model/docker_volumes.h). Blocking; any thread.
+
+#include "drivers/engine/containers.h"
+
+#include <functional>
+#include <string>
+
+namespace nl::drivers {
+
+/// Adds nothing if the engine does not list its volumes.
+void add_docker_volume_attributes(
+    const EngineClient& engine, const EngineCancel& stop, StringMap& out
+);
+
+struct CreatedVolumeSetup {
+    const EngineClient& engine;
+    Containers& containers;
+    Duration timeout;
+    const EngineCancel& stop;
+    /// Adds an event to the task.
+    std::function<void(const std::string&)> notify;
+};
+
+/// Fills each of the task's created volumes that is empty with what the image has at the mount
+/// point, including the directory's owner and mode. A volume that is one of Docker's own is mounted
+/// by name instead, which keeps `docker volume prune` from removing it.
+Result<void> prepare_created_volumes(
+    const CreatedVolumeSetup& setup, const client::TaskSpec& task, ContainerPlan& plan
+);
+
+}  // namespace nl::drivers
