@@ -50,7 +50,16 @@ struct BackupRecord {
     std::int64_t verify_time{};
     /// Of the last verification; "" if it went well.
     std::string verify_error;
-    NL_FIELDS(BackupRecord, (1, series), (2, backups), (3, verify_time), (4, verify_error))
+    /// The schedule of a deleted volume, until the next backup under this name.
+    model::BackupPlan ended_plan;
+    NL_FIELDS(
+        BackupRecord,
+        (1, series),
+        (2, backups),
+        (3, verify_time),
+        (4, verify_error),
+        (5, ended_plan)
+    )
 };
 
 /// "NAMESPACE/TYPE/NAME": the repository's place among the others.

@@ -4,12 +4,15 @@
 #include "api/backups/backup_records.h"
 #include "api/backups/backup_status.h"
 #include "api/handling/params.h"
+#include "api/handling/writing.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "api/volumes/volume_users.h"
 #include "base/strings.h"
 #include "jobspec/driver_options.h"
 #include "model/csi_use.h"
 #include "server/backups/backup_jobs.h"
+#include "state/commands/records.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -161,19 +164,19 @@ Result<std::vector<std::string>> backup_volume_paths(
     if (!task.alloc.group().volumes.empty()) {
         return {};
     }
-    const model::CSIVolume& csi = *context.state.csi_volume(volume.namespace_, volume.name);
+    const model::CSIVolume* csi = context.state.csi_volume(volume.namespace_, volume.name);
     for (const state::AllocView& user : server::volume_users(context.state, volume)) {
-        if (user.node_id() == node.id && !user.server_terminal() &&
+        const model::CSIClaim* claim = csi == nullptr ? nullptr : model::claim_of(*csi, user.id());
+        if (claim != nullptr && user.node_id() == node.id && !user.server_terminal() &&
             user.client_status() == model::AllocClientStatus::Running) {
-            const model::CSIClaim& claim = *model::claim_of(csi, user.id());
             const std::string published = model::csi_publish_path(
                 user.id(),
-                csi.id,
-                model::csi_usage(claim.read_only, claim.attachment_mode, claim.access_mode)
+                csi->id,
+                model::csi_usage(claim->read_only, claim->attachment_mode, claim->access_mode)
             );
             return std::vector{
-                model::csi_plugin_folder("node", csi.plugin_id) + "/" + published,
-                model::csi_plugin_folder("monolith", csi.plugin_id) + "/" + published
+                model::csi_plugin_folder("node", csi->plugin_id) + "/" + published,
+                model::csi_plugin_folder("monolith", csi->plugin_id) + "/" + published
             };
         }
     }
@@ -206,8 +209,9 @@ std::vector<std::pair<state::AllocView, std::string>> backup_command_tasks(
                 (named.empty() ? !mounts : one.name != named)) {
                 continue;
             }
-            const bool writes =
-                mounts && !mount->read_only && !user.group().volumes.at(label).read_only;
+            const auto request = user.group().volumes.find(label);
+            const bool writes = mounts && !mount->read_only &&
+                                request != user.group().volumes.end() && !request->second.read_only;
             out.emplace(writes && !one.lifecycle ? out.begin() : out.end(), user, one.name);
         }
     }
@@ -221,6 +225,10 @@ Result<void> permit_volume(
     model::BackupPermit& out
 ) {
     NL_TRY(const server::BackupVolume volume, volume_of_task(task, context));
+    if (const auto* row = context.state.host_volume(volume.namespace_, volume.series);
+        row != nullptr && row->state == model::kVolumeMoving) {
+        return fail(ErrorCode::InvalidArgument, "volume \"{}\" is being moved", volume.name);
+    }
     out.series = volume.series;
     out.node = volume.type == "csi" ? volume.type : node.name;
     if (task.order.action == model::kRestoreBackup) {
@@ -338,11 +346,12 @@ Outcome run_backup_command(const Request& request, const PathValues&, const Cont
     const auto& command = text_param(request, "which") == "before" ? plan.before : plan.after;
     const std::string name = text_param(request, "task");
     for (const auto& [user, one] : backup_command_tasks(task, volume, context)) {
-        if (command.empty() || one != name || user.id().str() != text_param(request, "alloc")) {
+        const auto found = std::ranges::find(user.group().tasks, name, &model::Task::name);
+        if (command.empty() || one != name || found == user.group().tasks.end() ||
+            user.id().str() != text_param(request, "alloc")) {
             continue;
         }
-        const auto driver = std::ranges::find(user.group().tasks, name, &model::Task::name)->driver;
-        if (jobspec::isolation_of(driver) == jobspec::DriverIsolation::None &&
+        if (jobspec::isolation_of(found->driver) == jobspec::DriverIsolation::None &&
             !task.order.node_exec) {
             return denied(policy::bit(policy::Capability::AllocNodeExec), volume.namespace_);
         }
@@ -385,6 +394,7 @@ void note_backup_report(
     BackupSeries& series = record.series[report.series];
     if (!report.backup_id.empty()) {
         series = {now.unix_ns, report.backup_id, report.size_bytes, report.added_bytes, 0, ""};
+        record.ended_plan = {};
     }
     series.tried_time = now.unix_ns;
     series.error = error;
@@ -393,6 +403,26 @@ void note_backup_report(
             return entry.second.tried_time;
         }));
     }
+}
+
+/// Lets jobs use a volume that was created for this restore.
+Outcome open_restored_volume(const std::string& ns, const std::string& id, const Context& context) {
+    const NextVolumeStep respond = [](const Context&) -> Outcome { return json_response("{}"); };
+    const model::HostVolume* row = context.state.host_volume(ns, id);
+    if (row == nullptr) {
+        return respond(context);
+    }
+    const NextVolumeStep evaluate = [ns, name = row->name, respond](const Context& c) {
+        return evaluate_volume_users(ns, name, c, respond);
+    };
+    if (row->state != model::kVolumeRestoring) {
+        return evaluate(context);
+    }
+    commands::HostVolumeUpsert command{.rows = {*row}, .expected = {row->modify_index}};
+    command.rows.front().state = model::kVolumeReady;
+    return propose(command, context, [evaluate](const Context& c, const Applied&) {
+        return evaluate(c);
+    });
 }
 
 Outcome take_backup_report(const Request& request, const PathValues&, const Context& context) {
@@ -413,7 +443,15 @@ Outcome take_backup_report(const Request& request, const PathValues&, const Cont
         [action = task.order.action, report, now = context.wall](BackupRecord& record) {
             note_backup_report(record, action, report, now);
         },
-        [](const Context&) -> Outcome { return json_response("{}"); }
+        [ns = std::string(task.alloc.namespace_()),
+         id = report.series,
+         is_restored = task.order.action == model::kRestoreBackup &&
+                       report.error.empty()](const Context& c) -> Outcome {
+            if (is_restored) {
+                return open_restored_volume(ns, id, c);
+            }
+            return json_response("{}");
+        }
     );
 }
 

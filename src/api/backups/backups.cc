@@ -1,8 +1,8 @@
 // Routes with which users back up, verify, list and restore volumes. Ours, beside Nomad's. Each
 // checks what can be known in advance, and registers a job (server/backups/backup_jobs.h).
 #include "api/access/access.h"
-#include "api/access/sentinel_admission.h"
 #include "api/backups/backup_records.h"
+#include "api/backups/backup_schedules.h"
 #include "api/backups/backup_status.h"
 #include "api/handling/body.h"
 #include "api/handling/params.h"
@@ -46,7 +46,15 @@ Result<BackupVolume> asked_volume(
     const std::string type = text_param(request, "type");
     const std::string node = text_param(request, "node_id");
     NL_TRY_VOID(check_volume_type(type));
-    auto found = server::find_backup_volumes(context.state, ns, name, type, node);
+    // A node's name, such as "db", must not be taken for the beginning of another node's ID.
+    std::string wanted = node;
+    std::size_t named = 0;
+    for (const model::Node& one : context.state.nodes()) {
+        if (one.name == node) {
+            wanted = ++named == 1 ? one.id.str() : node;
+        }
+    }
+    auto found = server::find_backup_volumes(context.state, ns, name, type, wanted);
     if (found.empty() || context.state.namespace_(ns) == nullptr) {
         return fail(
             ErrorCode::NotFound,
@@ -154,6 +162,9 @@ Result<void> check_backup_place(const Context& context, const BackupVolume& volu
     auto id = Uuid::parse(volume.node_id);
     if (volume.type == "csi") {
         const model::CSIVolume* csi = context.state.csi_volume(volume.namespace_, volume.name);
+        if (csi == nullptr) {
+            return fail(ErrorCode::NotFound, "there is no volume \"{}\"", volume.name);
+        }
         if (std::ranges::none_of(csi->requested_capabilities, [](const auto& one) {
                 return one.attachment_mode == "file-system";
             })) {
@@ -179,36 +190,6 @@ Result<void> check_backup_place(const Context& context, const BackupVolume& volu
 
 // ---- jobs
 
-Outcome register_backup_job(
-    const std::string& ns, const std::string& id, const model::BackupOrder& order, const Context& c
-) {
-    model::Job job = server::backup_job(c.state, ns, id, order);
-    job.region = c.agent->region;
-    job.priority = c.agent->limits.job_priority_default;
-    job.submit_time = c.wall.unix_ns;
-    job.nomad_token_id = submitter(c);
-    const auto old = c.state.job(ns, id);
-    if (old != nullptr && !server::is_backup_job(*old)) {
-        return text_response(409, fmt::format("another job has the id \"{}\": purge it first", id));
-    }
-    NL_TRY_VOID(admit_job(job, old.get(), false, c));
-    commands::JobRegister command;
-    command.keep_versions = c.agent->job_tracked_versions;
-    ValueMap answer{{"JobID", id}, {"EvalID", ""}};
-    if (!job.periodic) {
-        command.eval = new_eval(job, "job-register", c);
-        answer["EvalID"] = command.eval->id.str();
-    }
-    command.job = std::make_shared<const model::Job>(std::move(job));
-    return propose(
-        command,
-        c,
-        [json = wire::write_json(Value(std::move(answer)))](
-            const Context&, const Applied& applied
-        ) -> Outcome { return write_response(json, applied.index); }
-    );
-}
-
 /// `id` is "" for a job that runs once.
 Outcome start_backup_job(
     const std::string& ns, std::string id, const model::BackupOrder& order, const Context& context
@@ -231,7 +212,12 @@ Outcome start_backup_job(
     }
     NL_TRY(const BackupKeys known, backup_keys(context));
     const auto then = [ns, id, order](const Context& c) {
-        return register_backup_job(ns, id, order, c);
+        const auto respond = [id](const Context&, const Uuid& eval, Index index) -> Outcome {
+            return write_response(
+                wire::write_json(Value(ValueMap{{"JobID", id}, {"EvalID", eval.str()}})), index
+            );
+        };
+        return register_backup_job(ns, id, order, c, respond);
     };
     if (!known.keys.empty()) {
         return then(context);
@@ -392,7 +378,11 @@ Outcome restore_volume(const Request& request, const PathValues& path, const Con
     NL_TRY_VOID(check_mount_right(context, ns, order.from_type, order.from_name, false));
     NL_TRY_VOID(check_volume_unused(context, volume));
     NL_TRY_VOID(check_backup_place(context, volume));
-    return start_backup_job(ns, "", order, context);
+    const AfterBackupWrite start = [volume, order](const Context& c) {
+        return start_backup_job(volume.namespace_, "", order, c);
+    };
+    const bool replaces_volume = order.from_name == order.name && order.from_type == order.type;
+    return replaces_volume ? inherit_backup_schedule(volume, context, start) : start(context);
 }
 
 constexpr Route kBackupRoutes[] = {

@@ -8,6 +8,7 @@
 #include "api/jobs/job_handlers.h"
 #include "api/jobs/job_intake.h"
 #include "api/status.h"
+#include "api/volumes/job_volumes.h"
 #include "state/commands/job.h"
 #include "wire/value_json.h"
 
@@ -80,6 +81,10 @@ void take_item(
     const auto old = context.state.job(job.namespace_, job.id);
     if (const auto allowed = check_registration(job, old.get(), context); !allowed) {
         item.error = allowed.error().message;
+        return;
+    }
+    if (has_missing_volumes(job, context)) {
+        item.error = "the job has volumes to create: register it by itself the first time";
         return;
     }
     keep_stored_form(job, old.get(), context);

@@ -10,6 +10,7 @@
 #include "api/jobs/vault_use.h"
 #include "api/regions/elsewhere.h"
 #include "api/status.h"
+#include "api/volumes/job_volumes.h"
 #include "jobspec/canonicalize.h"
 #include "jobspec/driver_options.h"
 #include "jobspec/region_copy.h"
@@ -316,7 +317,8 @@ Result<void> check_job_access(
         for (const auto& [name, volume] : group.volumes) {
             const auto mount = volume.read_only ? policy::HostVolumeMount::ReadOnly
                                                 : policy::HostVolumeMount::ReadWrite;
-            if (volume.type == "host" && !acl.allows_host_volume(volume.source, mount)) {
+            if (volume.type == "host" && !acl.allows_host_volume(volume.source, mount) &&
+                !is_volume_of_job(job, volume, context)) {
                 return fail(
                     ErrorCode::PermissionDenied,
                     "{}. This needs a policy with host_volume \"{}\" {{ policy = \"{}\" }}",
@@ -378,6 +380,7 @@ Result<void> check_registration(
     const auto refuse = [](std::string text) {
         return std::unexpected(Error{ErrorCode::Internal, std::move(text)});
     };
+    NL_TRY_VOID(check_created_volumes(job, context));
     const model::Namespace* ns = context.state.namespace_(job.namespace_);
     std::vector<std::string> problems;
     if (ns == nullptr) {

@@ -7,6 +7,7 @@
 #include "api/routes.h"
 #include "api/runs/job_launches.h"
 #include "api/status.h"
+#include "api/volumes/job_volumes.h"
 #include "jobspec/diff/diff.h"
 #include "model/answers/job_answers.h"
 #include "sched/scheduler.h"
@@ -115,7 +116,9 @@ Outcome plan(const Request& request, const PathValues& path, const Context& cont
     job.submit_time = context.wall.unix_ns;
     model::Evaluation eval = new_eval(job, "job-register", context);
     eval.annotate_plan = true;
-    const auto fresh = proposed(job, old.get(), context);
+    model::Job assumed = job;
+    assume_missing_volumes(assumed, context);
+    const auto fresh = proposed(std::move(assumed), old.get(), context);
     eval.job_modify_index = fresh != nullptr ? fresh->job_modify_index : old->job_modify_index;
     out.next_periodic_launch = next_launch(job, context);
     auto run = std::make_shared<DryRun>(DryRun{

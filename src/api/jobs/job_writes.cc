@@ -13,6 +13,7 @@
 #include "api/routes.h"
 #include "api/status.h"
 #include "api/volumes/csi_volumes.h"
+#include "api/volumes/job_volumes.h"
 #include "model/answers/job_answers.h"
 #include "state/commands/alloc.h"
 #include "state/commands/eval.h"
@@ -226,6 +227,12 @@ Outcome register_once(
     }
     keep_stored_form(job, old.get(), context);
     NL_TRY(const auto& admitted, admit_job(job, old.get(), body.policy_override, context));
+    if (has_missing_volumes(job, context)) {
+        return create_missing_volume(job, context, [request, path, decisions](const Context& now) {
+            return register_once(request, path, now, decisions);
+        });
+    }
+    std::vector<std::string> more = created_volume_warnings(job, old.get(), context);
     job.submit_time = context.wall.unix_ns;
     job.nomad_token_id = submitter(context);
     Uuid eval_id;
@@ -240,7 +247,6 @@ Outcome register_once(
     command.job = std::make_shared<const model::Job>(std::move(job));
     command.keep_versions = context.agent->job_tracked_versions;
     command.resume = body.resume;
-    std::vector<std::string> more;
     take_submission(body.submission, context.agent->limits.job_source_max, command, more);
     more.insert(more.end(), admitted.begin(), admitted.end());
     std::string warnings = with_warnings(intake.warnings, more);

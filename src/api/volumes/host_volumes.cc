@@ -1,7 +1,10 @@
 // Routes of dynamic host volumes: made on a node by its plugin, written down when they are there.
+#include "api/volumes/host_volumes.h"
+
 #include "api/access/access.h"
 #include "api/access/sentinel_admission.h"
 #include "api/allocations/task_messages.h"
+#include "api/backups/backup_schedules.h"
 #include "api/handling/body.h"
 #include "api/handling/listing.h"
 #include "api/handling/params.h"
@@ -9,12 +12,13 @@
 #include "api/handling/writing.h"
 #include "api/route_list.h"
 #include "api/status.h"
+#include "api/volumes/volume_moves.h"
+#include "api/volumes/volume_nodes.h"
 #include "base/uuid_prefix.h"
 #include "model/host_volume.h"
 #include "protocol/node_calls.h"
-#include "sched/feasible/operators.h"
-#include "sched/feasible/regex_adapter.h"
 #include "state/commands/records.h"
+#include "state/features.h"
 #include "state/queries/quota_storage.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
@@ -116,35 +120,16 @@ void fill_defaults(model::HostVolume& volume, bool registering) {
     }
 }
 
-struct VolumeUsers {
-    std::vector<Uuid> all;
-    /// Some of them are to go on.
-    bool wanted = false;
-};
-
-/// Allocations that use the volume now.
-VolumeUsers users_of(const Context& context, const model::HostVolume& volume) {
-    VolumeUsers out;
-    const auto node = Uuid::parse(volume.node_id);
-    if (!node) {
-        return out;
+/// For a volume whose creator does not know how jobs will request it.
+void offer_all_access_modes(model::HostVolume& volume) {
+    volume.requested_capabilities.clear();
+    for (const char* mode :
+         {"single-node-writer",
+          "single-node-single-writer",
+          "single-node-multi-writer",
+          "single-node-reader-only"}) {
+        volume.requested_capabilities.push_back({"file-system", mode});
     }
-    for (const state::AllocView alloc : context.state.allocs_of_node(*node)) {
-        if (alloc.client_terminal() || alloc.namespace_() != volume.namespace_) {
-            continue;
-        }
-        for (const auto& [name, request] : alloc.group().volumes) {
-            const std::string source =
-                request.per_alloc ? fmt::format("{}[{}]", request.source, alloc.name_index())
-                                  : request.source;
-            if (request.type == "host" && source == volume.name) {
-                out.all.push_back(alloc.id());
-                out.wanted |= !alloc.server_terminal();
-                break;
-            }
-        }
-    }
-    return out;
 }
 
 /// What is wrong with the change of a volume that is there; "" if nothing is.
@@ -153,6 +138,9 @@ std::string update_problem(
 ) {
     if (!users.empty()) {
         return fmt::format("cannot update a volume in use: claimed by allocs ({})", users.front());
+    }
+    if (!known.move_node_id.empty() || !known.stale_node_id.empty()) {
+        return "it is being moved: finish or cancel `volume move` first";
     }
     if (!change.node_id.empty() && change.node_id != known.node_id) {
         return "node ID cannot be updated";
@@ -186,101 +174,26 @@ std::string missing_object(const Context& context, const model::HostVolume& volu
     return "";
 }
 
-/// Whether a volume may be made on a node, and if not why.
-Result<void> fits(
-    const model::Node& node,
-    const model::HostVolume& volume,
-    bool registering,
-    sched::RegexCache& regexes
-) {
-    if (node.status != model::NodeStatus::Ready) {
-        return fail(ErrorCode::FailedPrecondition, "node {} is not ready", node.id);
-    }
-    if (!volume.node_pool.empty() && volume.node_pool != "all" &&
-        node.node_pool != volume.node_pool) {
-        return fail(
-            ErrorCode::FailedPrecondition,
-            "node {} is not in node pool \"{}\"",
-            node.id,
-            volume.node_pool
-        );
-    }
-    if (!registering &&
-        !node.attributes.contains("plugins.host_volume." + volume.plugin_id + ".version")) {
-        return fail(
-            ErrorCode::FailedPrecondition,
-            "node {} has no host volume plugin \"{}\"",
-            node.id,
-            volume.plugin_id
-        );
-    }
-    if (const auto same = node.host_volumes.find(volume.name);
-        same != node.host_volumes.end() && same->second.id != volume.id) {
-        return fail(
-            ErrorCode::AlreadyExists, "node {} has a volume \"{}\" already", node.id, volume.name
-        );
-    }
-    for (const model::Constraint& c : volume.constraints) {
-        std::string left;
-        std::string right;
-        if (!sched::holds(
-                c.operand,
-                sched::resolve_target(c.l_target, node, left),
-                sched::resolve_target(c.r_target, node, right),
-                regexes
-            )) {
-            return fail(
-                ErrorCode::FailedPrecondition,
-                "node {} does not fit: {} {} {}",
-                node.id,
-                c.l_target,
-                c.operand,
-                c.r_target
-            );
+/// Another volume of the same name in the namespace; null if there is none.
+const model::HostVolume* namesake_of(const model::HostVolume& volume, const Context& context) {
+    for (const model::HostVolume& other : context.state.host_volumes(volume.namespace_)) {
+        if (other.name == volume.name && other.id != volume.id) {
+            return &other;
         }
     }
-    return {};
+    return nullptr;
 }
 
-Result<Uuid> choose_node(
-    const Context& context, const model::HostVolume& volume, bool registering
-) {
-    sched::RegexCache regexes;
-    if (!volume.node_id.empty()) {
-        NL_TRY(const Uuid id, Uuid::parse(volume.node_id));
-        const model::Node* node = context.state.node(id);
-        if (node == nullptr) {
-            return fail(ErrorCode::NotFound, "no such node {}", volume.node_id);
-        }
-        NL_TRY_VOID(fits(*node, volume, registering, regexes));
-        return id;
-    }
-    std::optional<Uuid> best;
-    std::size_t least = 0;
-    std::size_t looked_at = 0;
-    std::string why;
-    for (const auto& node : context.state.nodes()) {
-        ++looked_at;
-        if (const auto fitting = fits(node, volume, registering, regexes); !fitting) {
-            why = fitting.error().message;
-            continue;
-        }
-        // Spread: the one with the fewest volumes.
-        if (!best || node.host_volumes.size() < least) {
-            best = node.id;
-            least = node.host_volumes.size();
-        }
-    }
-    if (!best) {
-        return fail(
-            ErrorCode::FailedPrecondition,
-            "no node meets constraints: {}",
-            looked_at == 0   ? "there are no nodes"
-            : looked_at == 1 ? why
-                             : fmt::format("{} were looked at, for example {}", looked_at, why)
-        );
-    }
-    return *best;
+std::string namesake_warning(const model::HostVolume& other, const Context& context) {
+    const model::Node* node = node_by_id(context, other.node_id);
+    return fmt::format(
+        "node \"{}\" has a volume \"{}\" too, and the two do not share data. A job that has "
+        "claimed that one stays with it until it is deleted (`volume delete -type host {}`); other "
+        "jobs may get either",
+        node == nullptr ? other.node_id : node->name,
+        other.name,
+        other.id
+    );
 }
 
 std::string volume_body(const model::HostVolume& volume, const std::string& warnings) {
@@ -327,6 +240,8 @@ Result<const model::HostVolume*> complete(
     model::HostVolume& volume, bool registering, const Context& context
 ) {
     const model::HostVolume* known = nullptr;
+    volume.move_node_id.clear();
+    volume.stale_node_id.clear();
     if (!volume.id.empty()) {
         known = context.state.host_volume(volume.namespace_, volume.id);
         if (known == nullptr && !registering) {
@@ -339,7 +254,7 @@ Result<const model::HostVolume*> complete(
         }
     }
     if (known != nullptr) {
-        const std::string problem = update_problem(volume, *known, users_of(context, *known).all);
+        const std::string problem = update_problem(volume, *known, host_volume_users(context, *known).all);
         if (!problem.empty()) {
             return fail(
                 ErrorCode::Internal,
@@ -410,14 +325,21 @@ Result<void> check_volume(
     return {};
 }
 
+struct VolumeWrite {
+    model::HostVolume volume;
+    bool registering{};
+    bool policy_override{};
+    /// The volume stays unusable until a restore into it has succeeded.
+    bool for_restore{};
+    /// Takes the place of the usual response, if set.
+    NextVolumeStep next{};
+    bool is_new{};
+    std::vector<std::string> warnings{};
+};
+
 /// Stores a volume as its node has made it.
-Outcome note_made(
-    model::HostVolume v,
-    bool is_new,
-    const std::string& warnings,
-    const NodeAnswered& answered,
-    const Context& now
-) {
+Outcome note_made(VolumeWrite write, const NodeAnswered& answered, const Context& now) {
+    model::HostVolume& v = write.volume;
     if (!answered.items) {
         return text_response(
             500,
@@ -434,21 +356,83 @@ Outcome note_made(
     );
     v.host_path = made.host_path;
     v.capacity_bytes = made.capacity_bytes;
-    v.state = "ready";
+    v.state = write.for_restore ? model::kVolumeRestoring : model::kVolumeReady;
+    const bool was_created = write.is_new && !write.registering;
+    if (write.next && namesake_of(v, now) != nullptr) {
+        return give_up(v, true, {ErrorCode::Conflict, "another request has just created it"});
+    }
     commands::HostVolumeUpsert command;
     command.rows.push_back(v);
     return propose(
         command,
         now,
-        [ns = v.namespace_,
-         id = v.id,
-         warnings](const Context& c, const Applied& applied) -> Outcome {
-            const auto* row = c.state.host_volume(ns, id);
-            return row == nullptr ? text_response(500, "volume not found")
-                                  : write_response(volume_body(*row, warnings), applied.index);
+        [write](const Context& c, const Applied& applied) -> Outcome {
+            const auto* row = c.state.host_volume(write.volume.namespace_, write.volume.id);
+            if (row == nullptr) {
+                return text_response(500, "volume not found");
+            }
+            const Response response =
+                write_response(volume_body(*row, with_warnings("", write.warnings)), applied.index);
+            const NextVolumeStep respond = [response](const Context&) -> Outcome { return response; };
+            return evaluate_volume_users(
+                row->namespace_, row->name, c, write.next ? write.next : respond
+            );
         },
-        [v, is_new](const Context&, const Applied& applied) {
-            return give_up(v, is_new, applied.result.error());
+        [v, was_created](const Context&, const Applied& applied) {
+            return give_up(v, was_created, applied.result.error());
+        }
+    );
+}
+
+Outcome make_on_node(VolumeWrite write, const Uuid& node) {
+    WaitNode call;
+    call.node = node;
+    call.request.method = write.registering ? protocol::CallMethod::VolumeRegister
+                                            : protocol::CallMethod::VolumeCreate;
+    call.request.path = encode(write.volume);
+    return ask_node(
+        std::move(call),
+        [write = std::move(write)](const Context& now, const NodeAnswered& answered) {
+            return note_made(write, answered, now);
+        }
+    );
+}
+
+Outcome write_host_volume(VolumeWrite write, const Context& context) {
+    model::HostVolume& volume = write.volume;
+    NL_TRY(const model::HostVolume* known, complete(volume, write.registering, context));
+    NL_TRY_VOID(check_volume(volume, known, write.registering, context));
+    const auto node = choose_volume_node(context, volume, write.registering);
+    if (!node) {
+        return text_response(
+            500, fmt::format("could not place volume \"{}\": {}", volume.name, node.error().message)
+        );
+    }
+    const model::Node& chosen = *context.state.node(*node);
+    volume.node_id = node->str();
+    volume.node_pool = chosen.node_pool;
+    NL_TRY(write.warnings, admit_host_volume(volume, known, write.policy_override, context));
+    volume.state = "pending";
+    volume.modify_time = context.wall.unix_ns;
+    write.is_new = known == nullptr;
+    if (const auto* other = write.is_new ? namesake_of(volume, context) : nullptr) {
+        write.warnings.push_back(namesake_warning(*other, context));
+    }
+    // Registering an orphan under its own ID brings it back.
+    if (const auto* orphan = orphaned_volume(context, chosen, volume.name);
+        orphan == nullptr || orphan->id == volume.id) {
+        return make_on_node(std::move(write), *node);
+    }
+    return set_orphan_aside(
+        context,
+        *node,
+        volume.name,
+        [write, id = *node](const Context&, const std::string& warning) {
+            VolumeWrite warned = write;
+            if (!warning.empty()) {
+                warned.warnings.push_back(warning);
+            }
+            return make_on_node(std::move(warned), id);
         }
     );
 }
@@ -471,34 +455,14 @@ Outcome make(const Request& request, const Context& context, bool registering) {
     if (context.state.namespace_(volume.namespace_) == nullptr) {
         return text_response(500, fmt::format("namespace \"{}\" not found", volume.namespace_));
     }
-    NL_TRY(const model::HostVolume* known, complete(volume, registering, context));
-    NL_TRY_VOID(check_volume(volume, known, registering, context));
-    const auto node = choose_node(context, volume, registering);
-    if (!node) {
-        return text_response(
-            500, fmt::format("could not place volume \"{}\": {}", volume.name, node.error().message)
-        );
+    // An older leader would never mark the volume as ready.
+    const bool for_restore = bool_member(body, "ForRestore") && volume.id.empty() &&
+                             state::has_feature_level_7(context.state);
+    if (for_restore && volume.requested_capabilities.empty()) {
+        offer_all_access_modes(volume);
     }
-    volume.node_id = node->str();
-    volume.node_pool = context.state.node(*node)->node_pool;
-    NL_TRY(
-        const auto& admitted,
-        admit_host_volume(volume, known, bool_member(body, "PolicyOverride"), context)
-    );
-    volume.state = "pending";
-    volume.modify_time = context.wall.unix_ns;
-    WaitNode call;
-    call.node = *node;
-    call.request.method =
-        registering ? protocol::CallMethod::VolumeRegister : protocol::CallMethod::VolumeCreate;
-    call.request.path = encode(volume);
-    return ask_node(
-        std::move(call),
-        [v = std::move(volume),
-         warnings = with_warnings("", admitted),
-         is_new = known == nullptr && !registering](
-            const Context& now, const NodeAnswered& answered
-        ) mutable -> Outcome { return note_made(std::move(v), is_new, warnings, answered, now); }
+    return write_host_volume(
+        {std::move(volume), registering, bool_member(body, "PolicyOverride"), for_restore}, context
     );
 }
 
@@ -515,7 +479,7 @@ Result<Look> get_host_volume(const Context& c, const Query& query) {
         return missing(c, TableId::HostVolumes, "volume not found");
     }
     model::HostVolume shown = *row;
-    for (const Uuid& user : users_of(c, *row).all) {
+    for (const Uuid& user : host_volume_users(c, *row).all) {
         model::AllocListStub& stub = shown.allocations.emplace_back(c.state.alloc(user)->stub());
         stub.allocated_resources.reset();
         fill_display_messages(stub.task_states);
@@ -541,7 +505,12 @@ Outcome remove_when_free(
     if (row == nullptr) {
         return text_response(500, fmt::format("no such volume: {}", id));
     }
-    if (const VolumeUsers users = users_of(context, *row); !users.all.empty()) {
+    if (!row->move_node_id.empty() && !force) {
+        return text_response(
+            409, fmt::format("volume {} is being moved: finish or cancel `volume move` first", id)
+        );
+    }
+    if (const VolumeUsers users = host_volume_users(context, *row); !users.all.empty()) {
         if (!users.wanted && context.now < deadline) {
             Parked parked;
             parked.on = WaitChange{
@@ -562,8 +531,15 @@ Outcome remove_when_free(
     }
     commands::HostVolumeDelete command;
     command.names = {{ns, id}};
-    const auto answer = [](const Context&, const Applied& applied) -> Outcome {
-        return write_response("{}", applied.index);
+    const auto answer = [deleted = *row](const Context& now, const Applied& applied) {
+        const NextVolumeStep respond = [index = applied.index](const Context&) -> Outcome {
+            return write_response("{}", index);
+        };
+        // A job that had claimed the volume may now use another one of its name.
+        const NextVolumeStep evaluate = [deleted, respond](const Context& c) {
+            return evaluate_volume_users(deleted.namespace_, deleted.name, c, respond);
+        };
+        return end_backup_schedule(deleted, now, evaluate);
     };
     const auto node = Uuid::parse(row->node_id);
     if (!node || context.state.node(*node) == nullptr) {
@@ -636,18 +612,26 @@ Outcome claims(const Request& request, const PathValues&, const Context& context
 
 Outcome remove_claim(const Request& request, const PathValues& path, const Context& context) {
     const std::string ns = namespace_of(request);
-    bool known = false;
+    const model::TaskGroupHostVolumeClaim* known = nullptr;
     for (const auto& row : context.state.host_volume_claims()) {
         // A claim of another namespace is none that the caller can see.
-        known = known || (row.id == path[0] && (ns == kAllNamespaces || ns == row.namespace_) &&
-                          may(context, row.namespace_, Capability::HostVolumeDelete));
+        if (row.id == path[0] && (ns == kAllNamespaces || ns == row.namespace_) &&
+            may(context, row.namespace_, Capability::HostVolumeDelete)) {
+            known = &row;
+        }
     }
-    if (!known) {
+    if (known == nullptr) {
         return text_response(404, "task group volume claim does not exist");
     }
     commands::HostVolumeClaimDelete command;
     command.names = {path[0]};
-    return propose(command, context, answer_index);
+    return propose(command, context, [claim = *known](const Context& c, const Applied& applied) {
+        return evaluate_volume_users(
+            claim.namespace_, claim.volume_name, c, [index = applied.index](const Context&) -> Outcome {
+                return write_empty(index);
+            }
+        );
+    });
 }
 
 constexpr Route kHostVolumesRoutes[] = {
@@ -657,6 +641,21 @@ constexpr Route kHostVolumesRoutes[] = {
     {{kPut, "/v1/volume/host/register", Where::Leader, "some-ns:host-volume-register", ""},
      "Register a host volume.",
      register_one},
+    {{kPut,
+      "/v1/volume/host/{id}/move",
+      Where::Leader,
+      "ns:host-volume-create&ns:host-volume-delete",
+      ""},
+     "Take the next step in moving a host volume to another node.",
+     move_host_volume,
+     {.body = "{NodeID:string Until:string Force:boolean}"}},
+    {{kDelete,
+      "/v1/volume/host/{id}/move",
+      Where::Leader,
+      "ns:host-volume-create&ns:host-volume-delete",
+      "until"},
+     "Cancel the move of a host volume.",
+     cancel_host_volume_move},
     {{kGet, "/v1/volume/host/{id}", Where::Server, "ns:host-volume-read", ""},
      "A host volume.",
      reads<get_host_volume>,
@@ -681,6 +680,15 @@ constexpr Route kHostVolumesRoutes[] = {
 };
 
 }  // namespace
+
+Outcome create_volume_of_job(model::HostVolume volume, const Context& context, NextVolumeStep next) {
+    const bool registering = !volume.host_path.empty();
+    volume.plugin_id = registering ? "" : "mkdir";
+    offer_all_access_modes(volume);
+    return write_host_volume(
+        {.volume = std::move(volume), .registering = registering, .next = std::move(next)}, context
+    );
+}
 
 std::span<const Route> host_volume_routes() {
     return kHostVolumesRoutes;

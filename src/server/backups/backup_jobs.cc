@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "jobspec/canonicalize.h"
 #include "model/csi_use.h"
+#include "model/host_volume.h"
 #include "server/nodes/node_evals.h"
 #include "state/commands/job.h"
 #include "wire/json.h"
@@ -207,6 +208,15 @@ BackupLaunch prepare_backup_launch(
     for (const state::JobRow& child : snapshot.jobs_of_parent(job.namespace_, job.id)) {
         if (is_unplaced_backup(snapshot, *child.job)) {
             out.commands.push_back(stop_backup_job(*child.job, wall, rng));
+        }
+    }
+    for (const model::HostVolume& volume : snapshot.host_volumes(job.namespace_)) {
+        // During a move or a restore the schedule stays, but this launch is skipped.
+        if (order->type == "host" && volume.name == order->name &&
+            (volume.stale_node_id == order->node_id ||
+             (volume.node_id == order->node_id && volume.state != model::kVolumeReady))) {
+            out.ends = true;
+            return out;
         }
     }
     // A static volume that is missing may be a mistake in a configuration: that has to be noticed.

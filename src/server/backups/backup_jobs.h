@@ -49,7 +49,8 @@ bool is_unplaced_backup(const state::Snapshot& snapshot, const model::Job& job);
 struct BackupLaunch {
     /// To be proposed before the launch.
     std::vector<state::Command> commands;
-    /// They remove the schedule, as its volume was deleted: nothing is launched.
+    /// Nothing is launched: the volume is being moved or restored, or it was deleted and the
+    /// commands remove its schedule.
     bool ends{false};
 };
 /// What precedes the launch of a periodic job; nothing unless it is the schedule of backups.

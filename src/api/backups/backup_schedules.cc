@@ -1,0 +1,179 @@
+#include "api/backups/backup_schedules.h"
+
+#include "api/access/access.h"
+#include "api/access/sentinel_admission.h"
+#include "api/backups/backup_status.h"
+#include "api/jobs/job_handlers.h"
+#include "api/status.h"
+#include "server/backups/backup_jobs.h"
+#include "state/commands/job.h"
+
+#include <optional>
+#include <utility>
+
+namespace nl::api {
+namespace {
+
+server::BackupVolume volume_on_node(const model::HostVolume& volume, const std::string& node_id) {
+    return {volume.namespace_, "host", volume.name, node_id, false, volume.id};
+}
+
+std::optional<model::BackupOrder> scheduled_order(
+    const Context& context, const server::BackupVolume& volume
+) {
+    const auto job = backup_schedule(context, volume);
+    return job == nullptr ? std::nullopt : server::backup_order(*job);
+}
+
+Outcome register_schedule(
+    const server::BackupVolume& volume,
+    const model::BackupOrder& order,
+    const Context& context,
+    AfterBackupWrite next
+) {
+    return register_backup_job(
+        volume.namespace_,
+        server::backup_schedule_id(volume),
+        order,
+        context,
+        [next = std::move(next)](const Context& c, const Uuid&, Index) { return next(c); }
+    );
+}
+
+/// Also removes the backups that still wait for the volume's node, one write each.
+Outcome purge_schedule(
+    const server::BackupVolume& volume, const Context& context, const AfterBackupWrite& next
+) {
+    const std::string id = server::backup_schedule_id(volume);
+    commands::JobDeregister command;
+    command.namespace_ = volume.namespace_;
+    command.purge = true;
+    for (const state::JobRow& child : context.state.jobs_of_parent(volume.namespace_, id)) {
+        if (server::is_unplaced_backup(context.state, *child.job)) {
+            command.job_id = child.job->id;
+            command.eval = new_eval(*child.job, "job-deregister", context);
+        }
+    }
+    if (command.job_id.empty() && backup_schedule(context, volume) == nullptr) {
+        return next(context);
+    }
+    command.job_id = command.job_id.empty() ? id : command.job_id;
+    return propose(command, context, [volume, next](const Context& c, const Applied&) {
+        return purge_schedule(volume, c, next);
+    });
+}
+
+}  // namespace
+
+Outcome register_backup_job(
+    const std::string& ns,
+    const std::string& id,
+    const model::BackupOrder& order,
+    const Context& context,
+    std::function<Outcome(const Context&, const Uuid& eval, Index index)> next
+) {
+    model::Job job = server::backup_job(context.state, ns, id, order);
+    job.region = context.agent->region;
+    job.priority = context.agent->limits.job_priority_default;
+    job.submit_time = context.wall.unix_ns;
+    job.nomad_token_id = submitter(context);
+    const auto old = context.state.job(ns, id);
+    if (old != nullptr && !server::is_backup_job(*old)) {
+        return text_response(409, fmt::format("another job has the id \"{}\": purge it first", id));
+    }
+    NL_TRY_VOID(admit_job(job, old.get(), false, context));
+    commands::JobRegister command;
+    command.keep_versions = context.agent->job_tracked_versions;
+    Uuid eval;
+    if (!job.periodic) {
+        command.eval = new_eval(job, "job-register", context);
+        eval = command.eval->id;
+    }
+    command.job = std::make_shared<const model::Job>(std::move(job));
+    return propose(
+        command,
+        context,
+        [eval, next = std::move(next)](const Context& c, const Applied& applied) {
+            return next(c, eval, applied.index);
+        }
+    );
+}
+
+Outcome move_backup_schedule(
+    const model::HostVolume& volume,
+    const std::string& old_node_id,
+    const Context& context,
+    AfterBackupWrite next
+) {
+    const server::BackupVolume before = volume_on_node(volume, old_node_id);
+    auto order = scheduled_order(context, before);
+    if (!order) {
+        return next(context);
+    }
+    order->node_id = volume.node_id;
+    return register_schedule(
+        volume_on_node(volume, volume.node_id),
+        *order,
+        context,
+        [before, next = std::move(next)](const Context& c) {
+            return purge_schedule(before, c, next);
+        }
+    );
+}
+
+Outcome end_backup_schedule(
+    const model::HostVolume& volume, const Context& context, AfterBackupWrite next
+) {
+    const server::BackupVolume deleted = volume_on_node(volume, volume.node_id);
+    const auto order = scheduled_order(context, deleted);
+    if (!order) {
+        return next(context);
+    }
+    return purge_schedule(
+        deleted,
+        context,
+        [repository = backup_repository_name(volume.namespace_, "host", volume.name),
+         plan = order->plan,
+         next = std::move(next)](const Context& c) {
+            return change_backup_record(
+                c, repository, [plan](BackupRecord& record) { record.ended_plan = plan; }, next
+            );
+        }
+    );
+}
+
+Outcome inherit_backup_schedule(
+    const server::BackupVolume& volume, const Context& context, AfterBackupWrite next
+) {
+    const std::string& ns = volume.namespace_;
+    NL_TRY(
+        const BackupRecord record,
+        backup_record(context, backup_repository_name(ns, volume.type, volume.name))
+    );
+    if (volume.type != "host" || record.series.contains(volume.series) ||
+        backup_schedule(context, volume) != nullptr) {
+        return next(context);
+    }
+    model::BackupOrder order;
+    order.action = model::kBackUp;
+    order.type = order.from_type = volume.type;
+    order.name = order.from_name = volume.name;
+    order.node_id = volume.node_id;
+    order.is_static = volume.is_static;
+    order.node_exec = may(context, ns, policy::Capability::AllocNodeExec);
+    order.plan = record.ended_plan;
+    for (const auto& other :
+         server::find_backup_volumes(context.state, ns, volume.name, "host", "")) {
+        if (const auto scheduled = scheduled_order(context, other)) {
+            order.plan = scheduled->plan;
+        }
+    }
+    const bool runs_commands = !order.plan.before.empty() || !order.plan.after.empty();
+    if (order.plan.schedule.empty() ||
+        (runs_commands && !may(context, ns, policy::Capability::AllocExec))) {
+        return next(context);
+    }
+    return register_schedule(volume, order, context, std::move(next));
+}
+
+}  // namespace nl::api

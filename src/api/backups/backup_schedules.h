@@ -1,0 +1,43 @@
+#pragma once
+// Registers the jobs of backups, and keeps a schedule with its volume when that is moved, deleted
+// or replaced by a restore.
+
+#include "api/backups/backup_records.h"
+#include "model/host_volume.h"
+#include "server/backups/backup_volumes.h"
+
+#include <functional>
+#include <string>
+
+namespace nl::api {
+
+/// `next` gets the ID of the job's evaluation, which is nil for a schedule, and the write's index.
+Outcome register_backup_job(
+    const std::string& ns,
+    const std::string& id,
+    const model::BackupOrder& order,
+    const Context& context,
+    std::function<Outcome(const Context&, const Uuid& eval, Index index)> next
+);
+
+/// Moves the schedule that the volume had on `old_node_id`, if any, to the volume's node.
+Outcome move_backup_schedule(
+    const model::HostVolume& volume,
+    const std::string& old_node_id,
+    const Context& context,
+    AfterBackupWrite next
+);
+
+/// Removes the schedule of a deleted volume, and remembers it for a restore under the same name.
+Outcome end_backup_schedule(
+    const model::HostVolume& volume, const Context& context, AfterBackupWrite next
+);
+
+/// Gives a host volume that has never been backed up the schedule of the volume that it replaces:
+/// another one of its name, or the last one that was deleted. Does nothing if that schedule runs
+/// commands that the caller may not run.
+Outcome inherit_backup_schedule(
+    const server::BackupVolume& volume, const Context& context, AfterBackupWrite next
+);
+
+}  // namespace nl::api

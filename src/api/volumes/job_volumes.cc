@@ -1,0 +1,411 @@
+#include "api/volumes/job_volumes.h"
+
+#include "api/status.h"
+#include "api/volumes/host_volumes.h"
+#include "api/volumes/volume_nodes.h"
+#include "model/docker_volumes.h"
+#include "sched/feasible/docker_volume_nodes.h"
+#include "state/features.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::api {
+namespace {
+
+constexpr std::size_t kCreatedVolumesMax = 100;
+constexpr std::size_t kCreatedVolumeNameMax = 200;
+
+std::vector<const model::HostVolume*> volumes_named(
+    const Context& context, const std::string& ns, const std::string& name
+) {
+    std::vector<const model::HostVolume*> out;
+    for (const model::HostVolume& volume : context.state.host_volumes(ns)) {
+        if (volume.name == name) {
+            out.push_back(&volume);
+        }
+    }
+    return out;
+}
+
+bool is_missing_volume(
+    const model::Job& job, const model::VolumeRequest& request, const Context& context
+) {
+    return request.create && volumes_named(context, job.namespace_, request.source).empty();
+}
+
+bool creates_volume(const model::Job* job, const std::string& name) {
+    return job != nullptr && std::ranges::any_of(job->task_groups, [&](const auto& group) {
+               return std::ranges::any_of(group.volumes, [&](const auto& entry) {
+                   return entry.second.create && entry.second.source == name;
+               });
+           });
+}
+
+bool runs_docker(const model::TaskGroup& group) {
+    return std::ranges::count(group.tasks, "docker", &model::Task::driver) > 0;
+}
+
+/// The node whose Docker volume `name` holds the job's data; null if there is none.
+Result<const model::Node*> docker_volume_source(
+    const model::Job& job,
+    const model::TaskGroup& group,
+    const std::string& name,
+    const Context& context
+) {
+    std::vector<const model::Node*> nodes;
+    for (const Uuid& id : sched::docker_volume_holders(context.state, job, name)) {
+        const model::Node* node = context.state.node(id);
+        if (node == nullptr) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "its data is in Docker's volume on node {}, which has left the cluster. Restore "
+                "the volume, or create an empty one with `volume create`",
+                id
+            );
+        }
+        // If a host volume has the name there, the data belongs to another namespace.
+        const auto offered = node->host_volumes.find(name);
+        if (offered == node->host_volumes.end() &&
+            unmet_constraint(*node, job.constraints) == nullptr &&
+            unmet_constraint(*node, group.constraints) == nullptr) {
+            nodes.push_back(node);
+        }
+    }
+    if (nodes.size() > 1) {
+        std::vector<std::string> names;
+        names.reserve(nodes.size());
+        for (const model::Node* node : nodes) {
+            names.push_back(node->name);
+        }
+        return fail(
+            ErrorCode::InvalidArgument,
+            "the nodes {} each have a Docker volume of this name. Choose the one with the right "
+            "data by adding a constraint on ${{node.unique.name}} for this one registration",
+            fmt::join(names, ", ")
+        );
+    }
+    if (nodes.empty()) {
+        return nullptr;
+    }
+    const model::Node& node = *nodes.front();
+    const char* problem =
+        node.status != model::NodeStatus::Ready                     ? "is not ready"
+        : !node.attributes.contains(model::kDockerVolumesAttribute) ? "needs its agent upgraded"
+        : model::docker_volume_path(node, name).empty()
+            ? "does not report it (nodes report new volumes within a minute)"
+        : !node.attributes.contains("driver.docker.volumes.enabled")
+            ? "needs volumes { enabled = true } in its docker plugin to hand it over"
+            : nullptr;
+    if (problem != nullptr) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "its data is in Docker's volume on node \"{}\", which {}. To start without that data, "
+            "create the volume with `volume create`",
+            node.name,
+            problem
+        );
+    }
+    return &node;
+}
+
+/// The nodes on which the group would have all its existing data; empty if it has none yet.
+Result<std::vector<std::string>> nodes_with_group_data(
+    const model::Job& job, const model::TaskGroup& group, const Context& context
+) {
+    std::vector<std::string> out;
+    const auto bound = sched::docker_volume_nodes(context.state, job, group);
+    for (const Uuid& id : bound.value_or(std::vector<Uuid>())) {
+        out.push_back(id.str());
+    }
+    for (const auto& [label, request] : group.volumes) {
+        std::vector<std::string> nodes;
+        for (const auto* volume : volumes_named(context, job.namespace_, request.source)) {
+            nodes.push_back(volume->node_id);
+        }
+        if (nodes.empty() && request.create && runs_docker(group)) {
+            const auto source = docker_volume_source(job, group, request.source, context);
+            if (!source) {
+                return fail(
+                    ErrorCode::InvalidArgument,
+                    "volume \"{}\": {}",
+                    request.source,
+                    source.error().message
+                );
+            }
+            if (*source != nullptr) {
+                nodes.push_back((*source)->id.str());
+            }
+        }
+        if (request.type != "host" || nodes.empty()) {
+            continue;
+        }
+        if (!out.empty()) {
+            std::erase_if(nodes, [&](const auto& id) { return std::ranges::count(out, id) == 0; });
+        }
+        if (nodes.empty()) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "volume \"{}\" is on another node than the other volumes of group \"{}\"",
+                request.source,
+                group.name
+            );
+        }
+        out = std::move(nodes);
+    }
+    return out;
+}
+
+/// An empty volume would hide data that the servers have merely lost track of.
+Result<void> check_no_orphan(const std::string& name, const Context& context) {
+    for (const model::Node& node : context.state.nodes()) {
+        const auto* orphan = orphaned_volume(context, node, name);
+        if (orphan != nullptr && node.status == model::NodeStatus::Ready) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "node \"{}\" has a volume \"{}\" that the servers do not know. To use its data, "
+                "run `volume register` with id \"{}\", node_id \"{}\" and host_path \"{}\". To "
+                "start empty, run `volume create`",
+                node.name,
+                name,
+                orphan->id,
+                node.id,
+                orphan->path
+            );
+        }
+    }
+    return {};
+}
+
+model::HostVolume new_job_volume(
+    const model::Job& job, const model::TaskGroup& group, const std::string& name
+) {
+    model::HostVolume out;
+    out.namespace_ = job.namespace_;
+    out.name = name;
+    out.parameters = {{std::string(kCreatedByJob), job.id}, {"mode", "0755"}};
+    // Containers take the owner from their image. Other tasks run as nobody by default.
+    if (std::ranges::all_of(group.tasks, [](const model::Task& task) {
+            return (task.driver == "exec" || task.driver == "java") && task.user.empty();
+        })) {
+        out.parameters["uid"] = "65534";
+    }
+    return out;
+}
+
+/// The candidates in order of preference: the node on which the group runs now, a node with free
+/// capacity, and a node on which the group can wait for capacity.
+std::vector<model::Job> trials_for_new_volume(
+    const model::Job& job,
+    const model::TaskGroup& group,
+    const std::string& name,
+    const std::vector<std::string>& allowed,
+    const Context& context
+) {
+    std::vector<std::string> free_nodes;
+    for (const model::Node& node : context.state.nodes()) {
+        if (!node.host_volumes.contains(name) &&
+            (allowed.empty() || std::ranges::count(allowed, node.id.str()) > 0)) {
+            free_nodes.push_back(node.id.str());
+        }
+    }
+    if (free_nodes.empty()) {
+        return {};
+    }
+    model::TaskGroup wanted = group;
+    if (runs_docker(group)) {
+        model::Constraint& fills = wanted.constraints.emplace_back();
+        fills.l_target = fmt::format("${{attr.{}}}", model::kDockerVolumesAttribute);
+        fills.operand = "is_set";
+    }
+    model::TaskGroup small = wanted;
+    small.networks.clear();
+    for (model::Task& task : small.tasks) {
+        if (task.resources) {
+            task.resources->cpu = task.resources->memory_mb = 1;
+            task.resources->cores = task.resources->memory_max_mb = 0;
+            task.resources->networks.clear();
+        }
+    }
+    std::vector<std::string> current;
+    for (const state::AllocView alloc : context.state.allocs_of_job(job.namespace_, job.id)) {
+        if (!alloc.terminal() && alloc.task_group() == group.name &&
+            std::ranges::count(free_nodes, alloc.node_id().str()) > 0) {
+            current.push_back(alloc.node_id().str());
+        }
+    }
+    std::vector<model::Job> out;
+    if (!current.empty()) {
+        out.push_back(placement_trial(context, job, small, current));
+    }
+    out.push_back(placement_trial(context, job, wanted, free_nodes));
+    out.push_back(placement_trial(context, job, small, free_nodes));
+    return out;
+}
+
+Outcome create_group_volume(
+    const model::Job& job,
+    const model::TaskGroup& group,
+    const std::string& name,
+    const Context& context,
+    NextVolumeStep next
+) {
+    NL_TRY_VOID(check_no_orphan(name, context));
+    NL_TRY(const std::vector<std::string> allowed, nodes_with_group_data(job, group, context));
+    model::HostVolume volume = new_job_volume(job, group, name);
+    if (allowed.size() == 1) {
+        volume.node_id = allowed.front();
+        const model::Node* source =
+            runs_docker(group) ? docker_volume_source(job, group, name, context).value_or(nullptr)
+                               : nullptr;
+        volume.host_path = source == nullptr ? "" : model::docker_volume_path(*source, name);
+        return create_volume_of_job(std::move(volume), context, std::move(next));
+    }
+    return run_placement_trials(
+        context,
+        trials_for_new_volume(job, group, name, allowed, context),
+        [volume, group_name = group.name, next = std::move(next)](
+            const Context& c, const std::vector<Result<Uuid>>& nodes
+        ) -> Outcome {
+            const auto found =
+                std::ranges::find_if(nodes, [](const auto& one) { return one.has_value(); });
+            if (!volumes_named(c, volume.namespace_, volume.name).empty()) {
+                return next(c);
+            }
+            if (found == nodes.end()) {
+                return fail(
+                    ErrorCode::InvalidArgument,
+                    "volume \"{}\" cannot be created, because no node can run group \"{}\": {}",
+                    volume.name,
+                    group_name,
+                    nodes.empty() ? "there is no node without a volume of this name"
+                                  : nodes.back().error().message
+                );
+            }
+            model::HostVolume placed = volume;
+            placed.node_id = (*found)->str();
+            return create_volume_of_job(std::move(placed), c, next);
+        }
+    );
+}
+
+const char* created_volume_problem(
+    const model::Job& job, const model::VolumeRequest& request, const Context& context
+) {
+    const auto is_name_character = [](char c) {
+        return (c >= 'a' && c <= 'z') || (c >= 'A' && c <= 'Z') || (c >= '0' && c <= '9') ||
+               c == '_' || c == '-' || c == '.';
+    };
+    if (request.type != "host" || request.per_alloc) {
+        return "create needs type = \"host\" and does not work with per_alloc";
+    }
+    if (job.type == "system" || job.type == "sysbatch" || job.multiregion) {
+        return "create does not work in system, sysbatch and multiregion jobs: use `volume create`";
+    }
+    if (request.source.size() > kCreatedVolumeNameMax ||
+        !std::ranges::all_of(request.source, is_name_character)) {
+        return "with create, source may have at most 200 letters, digits, \"_\", \"-\" and \".\"";
+    }
+    return state::has_feature_level_7(context.state) ? nullptr
+                                                     : "create needs all servers to be upgraded";
+}
+
+}  // namespace
+
+Result<void> check_created_volumes(const model::Job& job, const Context& context) {
+    std::size_t count = 0;
+    for (const model::TaskGroup& group : job.task_groups) {
+        for (const auto& [label, request] : group.volumes) {
+            const char* problem =
+                request.create ? created_volume_problem(job, request, context) : nullptr;
+            if (problem != nullptr) {
+                return fail(ErrorCode::InvalidArgument, "volume \"{}\": {}", label, problem);
+            }
+            if (request.create && ++count > kCreatedVolumesMax) {
+                return fail(
+                    ErrorCode::InvalidArgument, "a job may create {} volumes", kCreatedVolumesMax
+                );
+            }
+        }
+    }
+    return {};
+}
+
+bool is_volume_of_job(
+    const model::Job& job, const model::VolumeRequest& request, const Context& context
+) {
+    const auto is_created = [](const model::HostVolume* volume) {
+        return volume->parameters.contains(kCreatedByJob);
+    };
+    // The scheduler gives a sticky request no static volume.
+    return request.create && request.sticky &&
+           (std::ranges::all_of(
+                volumes_named(context, job.namespace_, request.source), is_created
+            ) ||
+            creates_volume(context.state.job(job.namespace_, job.id).get(), request.source));
+}
+
+bool has_missing_volumes(const model::Job& job, const Context& context) {
+    return !job.stop && std::ranges::any_of(job.task_groups, [&](const model::TaskGroup& group) {
+        return std::ranges::any_of(group.volumes, [&](const auto& entry) {
+            return is_missing_volume(job, entry.second, context);
+        });
+    });
+}
+
+Outcome create_missing_volume(const model::Job& job, const Context& context, NextVolumeStep next) {
+    for (const model::TaskGroup& group : job.task_groups) {
+        for (const auto& [label, request] : group.volumes) {
+            if (is_missing_volume(job, request, context)) {
+                return create_group_volume(job, group, request.source, context, std::move(next));
+            }
+        }
+    }
+    return next(context);
+}
+
+void assume_missing_volumes(model::Job& job, const Context& context) {
+    for (model::TaskGroup& group : job.task_groups) {
+        std::erase_if(group.volumes, [&](const auto& entry) {
+            return is_missing_volume(job, entry.second, context);
+        });
+    }
+}
+
+std::vector<std::string> created_volume_warnings(
+    const model::Job& job, const model::Job* old, const Context& context
+) {
+    std::vector<std::string> out;
+    const auto is_creating = [](const model::TaskGroup& group) {
+        return std::ranges::any_of(group.volumes, [](const auto& one) {
+            return one.second.create;
+        });
+    };
+    if (std::ranges::none_of(job.task_groups, is_creating)) {
+        return out;
+    }
+    for (const model::HostVolume& volume : context.state.host_volumes(job.namespace_)) {
+        const model::Node* node = node_by_id(context, volume.node_id);
+        if (node == nullptr || !volume.parameters.contains(kCreatedByJob) ||
+            !creates_volume(&job, volume.name) ||
+            (old != nullptr && volume.create_index < old->job_modify_index)) {
+            continue;
+        }
+        if (volume.plugin_id.empty()) {
+            out.push_back(fmt::format(
+                "Volume \"{}\" uses the data of Docker's volume of that name on node \"{}\".",
+                volume.name,
+                node->name
+            ));
+        } else if (creates_volume(old, volume.name)) {
+            out.push_back(fmt::format(
+                "Volume \"{}\" had been deleted, and was created again, empty, on node \"{}\".",
+                volume.name,
+                node->name
+            ));
+        }
+    }
+    return out;
+}
+
+}  // namespace nl::api

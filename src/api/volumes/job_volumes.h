@@ -1,0 +1,37 @@
+#pragma once
+// Volumes that a job requests with `create = true`. Registering the job creates those that are
+// missing, on a node where their group can run. If a node has a Docker volume of the same name, the
+// new host volume takes it over in place.
+
+#include "api/volumes/volume_users.h"
+#include "model/job/job.h"
+
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace nl::api {
+
+/// Rejects a `create` that cannot take effect.
+Result<void> check_created_volumes(const model::Job& job, const Context& context);
+
+/// Whether the request needs no host_volume policy: it can reach only a volume that a job of the
+/// namespace has created, or that this job has already.
+bool is_volume_of_job(
+    const model::Job& job, const model::VolumeRequest& request, const Context& context
+);
+
+bool has_missing_volumes(const model::Job& job, const Context& context);
+
+/// Creates one of the missing volumes. `next` is to handle the registration again.
+Outcome create_missing_volume(const model::Job& job, const Context& context, NextVolumeStep next);
+
+/// Removes the requests for missing volumes, for a dry run.
+void assume_missing_volumes(model::Job& job, const Context& context);
+
+/// Tells where the data of the job's volumes comes from if that is not obvious. `old` may be null.
+std::vector<std::string> created_volume_warnings(
+    const model::Job& job, const model::Job* old, const Context& context
+);
+
+}  // namespace nl::api

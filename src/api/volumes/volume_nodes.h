@@ -1,0 +1,72 @@
+#pragma once
+// Which node a dynamic host volume may be on, and the calls that the leader makes to that node.
+
+#include "api/context.h"
+#include "api/outcome.h"
+#include "model/job/job.h"
+#include "model/node.h"
+#include "protocol/volume_calls.h"
+
+#include <functional>
+#include <string>
+#include <vector>
+
+namespace nl::api {
+
+/// Null if the ID is invalid or the node is unknown.
+const model::Node* node_by_id(const Context& context, const std::string& id);
+
+/// The first constraint that the node does not meet; null if it meets all.
+const model::Constraint* unmet_constraint(
+    const model::Node& node, const std::vector<model::Constraint>& constraints
+);
+
+/// Checks the volume's node_id, or chooses a node if it has none. A node that takes no new work is
+/// chosen only if no other fits.
+Result<Uuid> choose_volume_node(
+    const Context& context, const model::HostVolume& volume, bool registering
+);
+
+/// The dynamic volume of this name that the node offers although the servers have no record of it
+/// there: it was deleted with -force while the node was unreachable, or the servers are new. Null
+/// if there is none.
+const model::ClientHostVolumeConfig* orphaned_volume(
+    const Context& context, const model::Node& node, const std::string& name
+);
+
+/// Frees the name on the node if an orphaned volume has it. Its files stay, and `next` gets a
+/// warning that says where; it is empty if there was no such volume.
+Outcome set_orphan_aside(
+    const Context& context,
+    const Uuid& node_id,
+    const std::string& name,
+    std::function<Outcome(const Context&, const std::string& warning)> next
+);
+
+/// A failure becomes the response: 400 if trying again cannot help, else 503.
+Outcome call_volume_node(
+    const Context& context,
+    const std::string& node_id,
+    const protocol::VolumeCall& call,
+    std::function<Outcome(const Context&, protocol::VolumeReply)> next
+);
+
+/// A job with one instance of the group and without its CSI and dynamic host volumes, with which
+/// the scheduler can be asked where the group could run. `node_ids` limits the nodes unless it is
+/// empty.
+model::Job placement_trial(
+    const Context& context,
+    const model::Job& job,
+    const model::TaskGroup& group,
+    const std::vector<std::string>& node_ids
+);
+
+/// Runs the scheduler on each trial without changing anything. `next` gets, in the same order, the
+/// chosen node or the reason why there is none.
+Outcome run_placement_trials(
+    const Context& context,
+    std::vector<model::Job> trials,
+    std::function<Outcome(const Context&, const std::vector<Result<Uuid>>&)> next
+);
+
+}  // namespace nl::api

@@ -1,0 +1,35 @@
+#pragma once
+// The allocations and jobs that use a dynamic host volume.
+
+#include "api/context.h"
+#include "api/outcome.h"
+#include "model/host_volume.h"
+
+#include <functional>
+#include <string>
+#include <vector>
+
+namespace nl::api {
+
+/// The next step of a request that makes several writes.
+using NextVolumeStep = std::function<Outcome(const Context&)>;
+
+struct VolumeUsers {
+    std::vector<Uuid> all;
+    /// At least one of them has not been told to stop.
+    bool wanted = false;
+};
+
+/// The allocations that use the volume and have not ended.
+VolumeUsers host_volume_users(const Context& context, const model::HostVolume& volume);
+
+/// Whether the request is for a host volume of this name, for any index if it is per_alloc.
+bool requests_host_volume(const model::VolumeRequest& request, std::string_view name);
+
+/// Evaluates the jobs that request a volume of this name. Blocked evaluations are woken by changes
+/// of nodes, not of volumes or claims.
+Outcome evaluate_volume_users(
+    const std::string& ns, const std::string& name, const Context& context, NextVolumeStep next
+);
+
+}  // namespace nl::api
