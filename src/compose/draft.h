@@ -2,12 +2,14 @@
 // A job while it is being made from a project: what its parts need to know of each other.
 
 #include "base/error.h"
+#include "compose/created_volumes.h"
 #include "compose/import.h"
 #include "compose/notes.h"
 #include "compose/reading/project.h"
 #include "compose/reading/world.h"
 
 #include <cstdint>
+#include <map>
 #include <set>
 #include <string>
 #include <vector>
@@ -46,6 +48,8 @@ struct Draft {
     std::vector<Secret> secrets;
     /// Nothing unless somebody builds the images (Request::deploy).
     std::optional<std::vector<Build>> builds{};
+    /// The named volumes that become host volumes, by their key in the compose file.
+    std::map<std::string, CreatedVolume> volumes{};
 
     template <class... Args>
     void note(const Node& node, fmt::format_string<Args...> format, Args&&... args) {

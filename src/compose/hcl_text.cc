@@ -1,5 +1,7 @@
 #include "compose/hcl_text.h"
 
+#include "hcl/syntax/format.h"
+
 #include <fmt/format.h>
 
 #include <algorithm>
@@ -169,6 +171,22 @@ std::string HclBody::str() const {  // NOLINT(misc-no-recursion): as deep as job
         out += item.body ? " {\n" + item.body->str() + "}\n" : std::string("\n");
     }
     return out;
+}
+
+Result<std::string> formatted_job_file(const std::string& text, std::string_view origin) {
+    hcl::Diagnostics errors;
+    std::string out = hcl::format(text, 0, errors);
+    if (!errors.has_errors()) {
+        return out;
+    }
+    const hcl::Diagnostic& first = errors.items().front();
+    return fail(
+        ErrorCode::InvalidArgument,
+        "{}: the job file would not be valid: {}; {}",
+        origin,
+        first.summary,
+        first.detail
+    );
 }
 
 }  // namespace nl::compose

@@ -2,6 +2,8 @@
 // The text of a job file, put together from values. Whatever a value holds comes out of the job
 // language, and of the node that fills in `${...}` at run time, as it went in.
 
+#include "base/error.h"
+
 #include <cstdint>
 #include <memory>
 #include <string>
@@ -23,6 +25,10 @@ std::string hcl_map(const std::vector<std::pair<std::string, std::string>>& pair
 std::string hcl_key(std::string_view name);
 /// Whether it can be the name of an argument.
 bool is_hcl_name(std::string_view name);
+
+/// The text in the usual layout. Errors: InvalidArgument if the parser rejects it, as it does one
+/// that is too large; the message starts with `origin`.
+Result<std::string> formatted_job_file(const std::string& text, std::string_view origin);
 
 /// The lines between a block's braces: arguments first, whenever they were set.
 class HclBody {

@@ -1,6 +1,5 @@
 #include "compose/import.h"
 
-#include "base/check.h"
 #include "base/letters.h"
 #include "compose/draft.h"
 #include "compose/hcl_text.h"
@@ -8,7 +7,6 @@
 #include "compose/publishing.h"
 #include "compose/services/order.h"
 #include "compose/services/service.h"
-#include "hcl/syntax/format.h"
 #include "jobspec/capabilities.h"
 
 #include <algorithm>
@@ -62,7 +60,7 @@ void add_policies(const Draft& draft, bool ends, HclBody& group) {
             // Two versions can share neither a fixed port nor a database's files.
             set_replacement(
                 update,
-                !draft.needs.volumes &&
+                !draft.needs.volumes && draft.volumes.empty() &&
                     std::ranges::all_of(
                         draft.ports, [](const auto& port) { return port.host == 0; }
                     )
@@ -272,13 +270,14 @@ Result<Import> import_project(const Request& request, const World& world) {
     add_ports(draft, group);
     group.append(std::move(service));
     add_policies(draft, ends, group);
+    for (const auto& [label, volume] : draft.volumes) {
+        add_created_volume(group, label, volume);
+    }
     group.append(std::move(tasks));
 
-    hcl::Diagnostics mistakes;
     Import out{project.name, "", notes.lines(project.sources), draft.secrets};
     const std::string head = request.deploy ? describe_builds(draft, steps, out) : "";
-    out.job = hcl::format(head + file.str(), 0, mistakes);
-    NL_ASSERT(!mistakes.has_errors());
+    NL_TRY(out.job, formatted_job_file(head + file.str(), project.sources.front().name));
     return out;
 }
 

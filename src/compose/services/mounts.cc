@@ -81,6 +81,30 @@ Mount mount_of(const Node& node) {
     return out;
 }
 
+bool skips_copy(const Mount& mount) {
+    const Node* options = mount.node->find("volume");
+    return std::ranges::count(mount.options, "nocopy") > 0 ||
+           (options != nullptr && is_true(options->find("nocopy")));
+}
+
+/// Whether any service mounts the named volume with an option that only Docker's volumes have.
+bool has_docker_mount_options(const Node& services, const std::string& source) {
+    for (const Node& service : services.items) {
+        const Node* volumes = service.find("volumes");
+        for (std::size_t i = 0; volumes != nullptr && i < volumes->items.size(); ++i) {
+            const Node& one = volumes->items[i];
+            const Mount mount = one.kind == Node::Kind::Map ? mount_of(one) : mount_of_text(one);
+            const Node* options = one.find("volume");
+            if (mount.source == source &&
+                (skips_copy(mount) || (options != nullptr && !options->text_at("subpath").empty())
+                )) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 /// Marks around what a template fills in that the text does not have; nothing if it needs none.
 std::optional<std::pair<std::string_view, std::string_view>> delimiters_for(std::string_view text) {
     constexpr std::array<std::pair<std::string_view, std::string_view>, 4> kMarks{
@@ -201,16 +225,48 @@ private:
         const Node* all = draft_.project.root.find("volumes");
         const Node* known = all == nullptr ? nullptr : all->find(mount.source);
         std::string name = fmt::format("{}_{}", draft_.project.name, mount.source);
+        bool is_external = false;
         if (known != nullptr) {
             const Node* external = known->find("external");
             const std::string given = known->text_at("name");
-            const bool is_external =
+            is_external =
                 external != nullptr && (is_true(external) || external->kind == Node::Kind::Map);
             name = !given.empty()                      ? given
                    : !is_external                      ? name
                    : external->text_at("name").empty() ? mount.source
                                                        : external->text_at("name");
         }
+        const bool has_driver =
+            known != nullptr &&
+            (known->find("driver_opts") != nullptr ||
+             (!known->text_at("driver").empty() && known->text_at("driver") != "local"));
+        if (has_driver) {
+            add_docker_volume(mount, name, known, true);
+        } else if (!draft_.volumes.contains(mount.source) &&
+                   has_docker_mount_options(*draft_.project.root.find("services"), mount.source)) {
+            draft_.note(
+                *mount.node,
+                "{}: {} stays a Docker volume, because it is mounted with nocopy or subpath: it "
+                "cannot be backed up or moved",
+                service_.name,
+                mount.source
+            );
+            add_docker_volume(mount, name, known, false);
+        } else {
+            for (const Node* owner : {known, mount.node->find("volume")}) {
+                if (const Node* labels = owner == nullptr ? nullptr : owner->find("labels")) {
+                    draft_.note(*labels, "the labels of the volume {} are left out", mount.source);
+                }
+            }
+            draft_.volumes[mount.source] = {name, is_external};
+            add_volume_mount(task_, mount.source, mount.target, mount.read_only);
+        }
+    }
+
+    /// `known` is the volume's entry at the top of the file, or null.
+    void add_docker_volume(
+        const Mount& mount, const std::string& name, const Node* known, bool has_driver
+    ) {
         draft_.needs.volumes = true;
         HclBody& block = mounts_.block("mount");
         block.set_text("type", "volume");
@@ -221,8 +277,7 @@ private:
         }
         const Node* own = mount.node->find("volume");
         HclBody more;
-        if (std::ranges::find(mount.options, "nocopy") != mount.options.end() ||
-            (own != nullptr && is_true(own->find("nocopy")))) {
+        if (skips_copy(mount)) {
             more.set("no_copy", "true");
         }
         if (own != nullptr && !own->text_at("subpath").empty()) {
@@ -241,10 +296,10 @@ private:
         if (!labels.empty()) {
             more.set("labels", hcl_map({labels.begin(), labels.end()}));
         }
-        const Node* options = known == nullptr ? nullptr : known->find("driver_opts");
-        const std::string driver = known == nullptr ? "" : known->text_at("driver");
-        if (options != nullptr || (!driver.empty() && driver != "local")) {
-            add_driver(driver, options, more.block("driver_config"));
+        if (has_driver && known != nullptr) {
+            add_driver(
+                known->text_at("driver"), known->find("driver_opts"), more.block("driver_config")
+            );
         }
         if (!more.empty()) {
             block.block("volume_options").append(std::move(more));

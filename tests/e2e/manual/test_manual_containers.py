@@ -59,10 +59,10 @@ services:
     init: true
     command: [sh, -c, "echo from the database > /www/index.html; exec httpd -f -p 5432 -h /www"]
 """)
-# What the page's settings allow.
+# A named volume, which the job creates.
 WITH_A_VOLUME = """echo '{name: kept, services: {db: {image: "base:1", command: [sleep, "0"], volumes: ["data:/www"]}}, volumes: {data: {}}}' > kept.yml
 nomad-lite job import compose -run -detach kept.yml
-until docker volume ls | grep kept_data; do sleep 0.1; done
+nomad-lite volume status -type host | grep kept_data
 nomad-lite job stop -detach -purge kept
 nomad-lite job stop -detach -purge shop
 """
