@@ -1,8 +1,9 @@
 #include "cli/deploy/application.h"
 
 #include "agent/images/layer_files.h"
-#include "base/letters.h"
 #include "base/strings.h"
+#include "cli/deploy/dockerfile.h"
+#include "cli/deploy/folder_files.h"
 #include "cli/requests/json.h"
 #include "cli/result.h"
 #include "compose/words.h"
@@ -11,7 +12,6 @@
 #include <unistd.h>
 
 #include <algorithm>
-#include <map>
 #include <vector>
 
 namespace nl::cli {
@@ -41,13 +41,13 @@ std::string only_elf_program(const std::string& folder) {
 
 /// "" if nothing says how the folder is run.
 std::string command_of_folder(const std::string& folder) {
-    const Bytes procfile = io::read_file(folder + "/Procfile").value_or("");
+    const Bytes procfile = read_folder_text(folder + "/Procfile").value_or("");
     for (const std::string_view line : strings::split(procfile, "\n")) {
         if (line.starts_with("web:")) {
             return std::string(strings::trim(line.substr(line.find(':') + 1)));
         }
     }
-    const auto package = parse_json(io::read_file(folder + "/package.json").value_or(""));
+    const auto package = parse_json(read_folder_text(folder + "/package.json").value_or(""));
     if (package && !Doc(*package)["scripts"]["start"].text().empty()) {
         return "npm start";
     }
@@ -67,7 +67,7 @@ std::string install_steps(std::string_view lists, std::string_view command, bool
 }
 
 std::string steps_for_requirements(const std::string& folder) {
-    const Bytes text = io::read_file(folder + "/requirements.txt").value_or("");
+    const Bytes text = read_folder_text(folder + "/requirements.txt").value_or("");
     // Options such as -r and -e, and paths.
     const bool reads_others =
         std::ranges::any_of(strings::split(text, "\n"), [](std::string_view written) {
@@ -82,7 +82,7 @@ std::string steps_for_requirements(const std::string& folder) {
 }
 
 std::string steps_for_pyproject(const std::string& folder) {
-    const Bytes text = io::read_file(folder + "/pyproject.toml").value_or("");
+    const Bytes text = read_folder_text(folder + "/pyproject.toml").value_or("");
     const bool is_package = !text.contains("[project]") || text.contains("[build-system]") ||
                             text.contains("[project.scripts]") ||
                             text.contains("[tool.setuptools") || io::exists(folder + "/src");
@@ -99,7 +99,7 @@ std::string steps_for_pyproject(const std::string& folder) {
 }
 
 std::string steps_for_npm(const std::string& folder) {
-    const Bytes text = io::read_file(folder + "/package.json").value_or("");
+    const Bytes text = read_folder_text(folder + "/package.json").value_or("");
     const Value package = parse_json(text).value_or(Value());
     const auto hooks = {"preinstall", "install", "postinstall", "prepublish", "prepare"};
     const bool reads_others = io::exists(folder + "/.npmrc") || text.contains("\"file:") ||
@@ -174,38 +174,6 @@ bool has_compose_file(const std::string& folder) {
     return !first_file_of(folder, names).empty();
 }
 
-std::int64_t exposed_port(std::string_view dockerfile) {
-    const std::string joined =
-        strings::replace_all(strings::replace_all(dockerfile, "\r", ""), "\\\n", " ");
-    std::map<std::string, std::string> variables;
-    std::int64_t port = 0;
-    for (const std::string_view line : strings::split(joined, "\n")) {
-        const auto words = compose::split_words(line).value_or(std::vector<std::string>());
-        const std::string instruction = words.empty() ? "" : upper_case(words.front());
-        port = instruction == "FROM" ? 0 : port;
-        for (std::size_t i = 1; i < words.size(); ++i) {
-            const auto halves = strings::split(words[i], "=", 2);
-            if (instruction == "ENV" || instruction == "ARG") {
-                // "ENV PORT 80" is the older form.
-                const std::string value =
-                    halves.size() == 2 ? std::string(halves[1]) : words.back();
-                if (!value.contains('$') && (halves.size() == 2 || (i == 1 && words.size() == 3))) {
-                    variables[std::string(halves[0])] = value;
-                }
-            } else if (instruction == "EXPOSE" && port == 0 && !words[i].ends_with("/udp")) {
-                const auto parts = strings::split(
-                    strings::trim(strings::split(words[i], "/").front(), "${}"), ":-"
-                );
-                const auto known = variables.find(std::string(parts.front()));
-                const auto range =
-                    compose::read_range(known == variables.end() ? parts.back() : known->second);
-                port = range ? range->first : 0;
-            }
-        }
-    }
-    return port;
-}
-
 std::vector<std::string> command_words(const std::string& line, bool in_local) {
     auto words = compose::split_words(line).value_or(std::vector<std::string>());
     const bool is_one_command = line.find_first_of(";&|()\n") == std::string::npos &&
@@ -235,8 +203,11 @@ Result<Application> recognise_folder(const std::string& folder, const Wishes& wi
         );
     }
     if (!wishes.compose && !dockerfile.empty()) {
-        NL_TRY(const Bytes text, io::read_file(folder + "/" + dockerfile));
-        return container_application("A " + dockerfile, exposed_port(text), wishes);
+        NL_TRY(const Bytes text, read_folder_text(folder + "/" + dockerfile));
+        const DockerfileFacts facts = read_dockerfile(text);
+        Application out = container_application("A " + dockerfile, facts.port, wishes);
+        out.volumes = facts.volumes;
+        return out;
     }
     if (!says_how && has_compose_file(folder)) {
         return Application{Application::Kind::Compose};

@@ -41,13 +41,13 @@ struct Application {
     /// To be written; "" for none.
     std::string dockerfile{};
     std::string dockerignore{};
+    /// Container: the paths that get a volume each.
+    std::vector<std::string> volumes{};
 };
 
 /// "Dockerfile" or "Containerfile"; "" if the folder has neither.
 std::string dockerfile_in(const std::string& folder);
 bool has_compose_file(const std::string& folder);
-/// The TCP port that the last stage of a Dockerfile exposes first; 0 for none.
-std::int64_t exposed_port(std::string_view dockerfile);
 
 /// A command line as a task's `command` and `args`. `in_local`: the folder lies in `local`.
 std::vector<std::string> command_words(const std::string& line, bool in_local);
@@ -56,6 +56,6 @@ std::string command_instruction(const std::string& line);
 
 Result<Application> recognise_folder(const std::string& folder, const Wishes& wishes);
 /// Not for a compose project.
-std::string job_file_text(const Application& application, const Wishes& wishes);
+Result<std::string> job_file_text(const Application& application, const Wishes& wishes);
 
 }  // namespace nl::cli

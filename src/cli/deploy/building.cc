@@ -201,11 +201,15 @@ Result<std::string> build_context(const compose::Build& build, const std::string
     if (build.is_remote) {
         return build.context;
     }
-    auto rules = io::read_file(build.dockerfile + ".dockerignore");
-    for (const char* name : {"/.containerignore", "/.dockerignore"}) {
-        rules = rules ? rules : io::read_file(build.context + name);
-    }
-    NL_TRY(const auto entries, list_folder(build.context, "", IgnoreRules(rules.value_or(""))));
+    NL_TRY(
+        const IgnoreRules rules,
+        read_ignore_rules(
+            {build.dockerfile + ".dockerignore",
+             build.context + "/.containerignore",
+             build.context + "/.dockerignore"}
+        )
+    );
+    NL_TRY(const auto entries, list_folder(build.context, "", rules));
     const std::string copy = scratch + "/context";
     NL_TRY_VOID(io::make_directories(copy, 0755));
     NL_TRY_VOID(copy_entries(build.context, entries, copy));

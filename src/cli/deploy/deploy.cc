@@ -4,6 +4,7 @@
 #include "base/strings.h"
 #include "cli/deploy/address.h"
 #include "cli/deploy/application.h"
+#include "cli/deploy/dockerfile.h"
 #include "cli/deploy/file_flags.h"
 #include "cli/deploy/folder_files.h"
 #include "cli/deploy/hook.h"
@@ -94,6 +95,13 @@ Result<Wishes> wishes_of(const Context& context, const std::string& folder) {
 std::string pause_words(Doc job) {
     for (const Value& group : job["TaskGroups"].list()) {
         for (const Value& task : Doc(group)["Tasks"].list()) {
+            if (const Doc mount = Doc(task)["VolumeMounts"].at(0); !mount.is_null()) {
+                return fmt::format(
+                    "{} keeps data in the volume {}",
+                    Doc(task)["Name"].text(),
+                    Doc(group)["Volumes"][mount["Volume"].text()]["Source"].text()
+                );
+            }
             for (const Value& mount : Doc(task)["Config"]["mount"].list()) {
                 if (Doc(mount)["type"].text() == "volume" && !Doc(mount)["source"].text().empty()) {
                     return fmt::format(
@@ -111,6 +119,29 @@ std::string pause_words(Doc job) {
         }
     }
     return "";
+}
+
+/// Whether any task mounts something at the path.
+bool mounts_path(Doc job, const std::string& path) {
+    std::vector<std::string> targets;
+    for (const Doc group : job["TaskGroups"].list()) {
+        for (const Doc task : group["Tasks"].list()) {
+            for (const Doc mount : task["VolumeMounts"].list()) {
+                targets.push_back(mount["Destination"].text());
+            }
+            for (const Doc mount : task["Config"]["mount"].list()) {
+                targets.push_back(mount["target"].text());
+            }
+            for (const Doc bind : task["Config"]["volumes"].list()) {
+                const std::string text = bind.text();
+                const auto parts = strings::split(text, ":");
+                targets.emplace_back(parts.size() > 1 ? parts[1] : "");
+            }
+        }
+    }
+    return std::ranges::any_of(targets, [&](const std::string& target) {
+        return strings::clean_path("/" + target) == path;
+    });
 }
 
 class Deploy {
@@ -168,7 +199,7 @@ private:
         }
         NL_TRY(const Value job, read_job_file(image_placeholders(file_)));
         return check_file_flags(
-            context_, file_, job, io::read_file(folder_ + "/Dockerfile").value_or("")
+            context_, file_, job, read_folder_text(folder_ + "/Dockerfile").value_or("")
         );
     }
 
@@ -194,10 +225,11 @@ private:
             wishes.host = wishes.name + "." + domain;
         }
         path = path.empty() ? fmt::format("{}/{}{}", folder_, wishes.name, kJobFileEnding) : path;
-        file_ = {
-            std::filesystem::path(path).filename(),
-            project ? project->job : job_file_text(application, wishes)
-        };
+        file_.name = std::filesystem::path(path).filename();
+        NL_TRY(
+            file_.text,
+            project ? Result<std::string>(project->job) : job_file_text(application, wishes)
+        );
         is_new_file_ = writes;
         return writes ? write_files(path, application, project) : Result<void>();
     }
@@ -341,6 +373,9 @@ private:
                 why + ", so versions replace each other with a pause instead of overlapping."
             );
         }
+        if (images.contains("image") && !context_.flags().given("image")) {
+            warn_of_unmounted_volumes(job);
+        }
         Value::Map request;
         if (is_preview()) {
             // Without its source: whoever ran that again would replace the job itself.
@@ -389,6 +424,29 @@ private:
         }
         tell_address(context_, api_, file_, stored, had_certificate, waits);
         return {};
+    }
+
+    /// The job file may be older than the Dockerfile's VOLUME.
+    void warn_of_unmounted_volumes(Doc job) const {
+        const std::string dockerfile = dockerfile_in(folder_);
+        const DockerfileFacts facts =
+            read_dockerfile(read_folder_text(folder_ + "/" + dockerfile).value_or(""));
+        std::vector<std::string> paths = facts.volumes;
+        std::erase_if(paths, [&](const std::string& path) { return mounts_path(job, path); });
+        if (is_new_file_) {
+            paths.insert(
+                paths.end(), facts.unresolved_volumes.begin(), facts.unresolved_volumes.end()
+            );
+        }
+        for (const std::string& path : paths) {
+            context_.ui().warn(fmt::format(
+                "{0} has VOLUME {1}, but {2} mounts nothing there, so each version starts with an "
+                "empty {1}. Add a volume with create = true and a volume_mount to {2}.",
+                dockerfile,
+                path,
+                file_.name
+            ));
+        }
     }
 
     /// The job as it is stored then.

@@ -3,6 +3,7 @@
 #include "agent/images/layer_files.h"
 #include "base/strings.h"
 #include "cli/result.h"
+#include "hcl/user_text.h"
 #include "io/files.h"
 
 #include <fnmatch.h>
@@ -44,7 +45,9 @@ bool never_travels(std::string_view name) {
 
 Result<void> refuse_private_key(const std::string& file, const std::string& shown) {
     NL_TRY(const Bytes head, agent::read_file_part(file, 0, kFirstLineBytes));
-    const std::string_view line = strings::split(strings::trim_left(head), "\n", 2).front();
+    // The set includes the bytes of a byte order mark.
+    const std::string_view line =
+        strings::split(strings::trim_left(head, " \t\n\v\f\r\xEF\xBB\xBF"), "\n", 2).front();
     if ((line.starts_with("-----BEGIN ") && line.contains("PRIVATE KEY")) ||
         line.starts_with("PuTTY-User-Key-File-")) {
         return failure(
@@ -101,6 +104,26 @@ Result<void> add_folder_entries(
 }
 
 }  // namespace
+
+Result<std::string> read_folder_text(const std::string& path) {
+    constexpr std::string_view kByteOrderMark = "\xEF\xBB\xBF";
+    NL_TRY(const Bytes bytes, io::read_file(path));
+    auto text = hcl::user_text(bytes, path);
+    if (text || bytes.contains('\0')) {
+        return text;
+    }
+    // Docker accepts a comment in a legacy code page, too.
+    return bytes.substr(bytes.starts_with(kByteOrderMark) ? kByteOrderMark.size() : 0);
+}
+
+Result<IgnoreRules> read_ignore_rules(const std::vector<std::string>& paths) {
+    const auto path = std::ranges::find_if(paths, io::exists);
+    if (path == paths.end()) {
+        return IgnoreRules();
+    }
+    NL_TRY(const std::string text, read_folder_text(*path));
+    return IgnoreRules(text);
+}
 
 IgnoreRules::IgnoreRules(std::string_view text) {
     for (std::string_view line : strings::split(text, "\n")) {

@@ -13,6 +13,10 @@ namespace nl::cli {
 
 inline constexpr std::string_view kJobFileEnding = ".nomad.hcl";
 
+/// A text file of the user's folder as UTF-8 without a byte order mark. Errors: NotFound;
+/// InvalidArgument if it is not text.
+Result<std::string> read_folder_text(const std::string& path);
+
 class IgnoreRules {
 public:
     /// Of the text of a .dockerignore.
@@ -30,6 +34,10 @@ private:
     };
     std::vector<Rule> rules_;
 };
+
+/// The rules of the first of these files that exists. One that cannot be read is an error, because
+/// the files that it names would enter the image.
+Result<IgnoreRules> read_ignore_rules(const std::vector<std::string>& paths);
 
 struct FolderEntry {
     enum class Kind : unsigned char { File, Folder, Link };

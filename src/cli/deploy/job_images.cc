@@ -73,7 +73,7 @@ Result<agent::ShownManifest> send_folder(
     const std::string place =
         strings::clean_path(use.artifact["RelativeDest"].text_or("local")) + "/";
     const std::string below = is_site && root.starts_with(place) ? root.substr(place.size()) : "";
-    IgnoreRules rules(io::read_file(folder + "/.dockerignore").value_or(""));
+    NL_TRY(IgnoreRules rules, read_ignore_rules({folder + "/.dockerignore"}));
     if (!below.empty() && rules.ignores(below)) {
         // What is built is usually ignored, and is here all that is wanted.
         rules = IgnoreRules();

@@ -1,11 +1,14 @@
 // The job file that `deploy` writes: plain HCL, short enough to be read.
 
-#include "base/check.h"
+#include "base/bytes.h"
 #include "base/strings.h"
 #include "cli/deploy/application.h"
+#include "cli/deploy/words.h"
+#include "compose/created_volumes.h"
 #include "compose/hcl_text.h"
 #include "compose/publishing.h"
-#include "hcl/syntax/format.h"
+
+#include <set>
 
 namespace nl::cli {
 namespace {
@@ -96,12 +99,29 @@ void add_application_service(
         }
         compose::add_web_service(group, wishes.name, "http", wishes.host, wishes.health);
     }
-    compose::set_replacement(group.block("update"), listens && !is_fixed);
+    compose::set_replacement(
+        group.block("update"), listens && !is_fixed && application.volumes.empty()
+    );
+}
+
+/// The volume for /var/lib/data of the job "shop" is "shop_var-lib-data".
+std::vector<std::string> volume_labels(const Application& application) {
+    std::vector<std::string> out;
+    std::set<std::string> used{""};
+    for (const std::string& path : application.volumes) {
+        std::string label = as_label(path);
+        if (used.contains(label)) {
+            label = as_label(fmt::format("{:08x}-{}", crc32c(path), label));
+        }
+        used.insert(label);
+        out.push_back(std::move(label));
+    }
+    return out;
 }
 
 }  // namespace
 
-std::string job_file_text(const Application& application, const Wishes& wishes) {
+Result<std::string> job_file_text(const Application& application, const Wishes& wishes) {
     constexpr std::string_view kSecretsMark = "# SECRETS\n";
     const bool is_periodic = !wishes.schedule.empty();
     const bool is_site = application.kind == Application::Kind::Site;
@@ -120,18 +140,24 @@ std::string job_file_text(const Application& application, const Wishes& wishes) 
     if (!is_periodic) {
         add_application_service(application, wishes, listens, group);
     }
+    const std::vector<std::string> labels = volume_labels(application);
+    for (const std::string& label : labels) {
+        compose::add_created_volume(group, label, {wishes.name + "_" + label});
+    }
     HclBody& task = group.block("task", {part});
     add_application_task(application, listens, task);
+    for (std::size_t i = 0; i < labels.size(); ++i) {
+        compose::add_volume_mount(task, labels[i], application.volumes[i], false);
+    }
     task.comment("SECRETS");
 
     std::string text = strings::replace_all(file.str(), "{\n}\n", "{}\n");
     text.replace(
         text.rfind(kSecretsMark), kSecretsMark.size(), is_site ? "" : secrets_template(wishes)
     );
-    hcl::Diagnostics mistakes;
-    text = hcl::format(compose::image_variables_text({"image"}) + text, 0, mistakes);
-    NL_ASSERT(!mistakes.has_errors());
-    return text;
+    return compose::formatted_job_file(
+        compose::image_variables_text({"image"}) + text, wishes.name
+    );
 }
 
 }  // namespace nl::cli

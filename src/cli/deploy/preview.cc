@@ -33,6 +33,11 @@ Doc field_of(const Value::Map& object, std::string_view key) {
     return at == object.end() ? Doc() : Doc(at->second);
 }
 
+/// A preview may read the job's volumes, and creates its own where the job does.
+bool keeps_volume(Doc volume) {
+    return volume["ReadOnly"].flag() || volume["Create"].flag();
+}
+
 class PreviewMaker {
 public:
     PreviewMaker(std::string job, std::string id, std::string host)
@@ -119,9 +124,13 @@ private:
             NL_TRY_VOID(replace_volume_mounts(*task, field_of(group, "Volumes")));
         }
         for (Value::Map* volumes : objects_in(group, "Volumes")) {
-            std::erase_if(*volumes, [](const auto& entry) {
-                return !Doc(entry.second)["ReadOnly"].flag();
-            });
+            std::erase_if(*volumes, [](const auto& entry) { return !keeps_volume(entry.second); });
+            for (auto& [label, volume] : *volumes) {
+                if (Doc(volume)["Create"].flag()) {
+                    const std::string source = id_ + "_" + Doc(volume)["Source"].text();
+                    (*volume.as_map())["Source"] = source;
+                }
+            }
         }
         return {};
     }
@@ -212,7 +221,7 @@ private:
         Value::List kept;
         for (const Value::Map* mount : objects_in(task, "VolumeMounts")) {
             const std::string name = field_of(*mount, "Volume").text();
-            if (volumes[name]["ReadOnly"].flag()) {
+            if (keeps_volume(volumes[name])) {
                 kept.emplace_back(*mount);
                 continue;
             }

@@ -57,6 +57,18 @@ def test_the_first_command_after_an_installation_ends_with_an_address(tmp_path):
         stop_leftovers(str(root))
 
 
+@pytest.mark.parametrize("encoding", ["utf-8-sig", "utf-16", "latin-1"])
+def test_the_first_ignore_rule_counts_in_any_encoding(agent, tmp_path, encoding):
+    site = write(tmp_path / "encoded", {"index.html": "one", "passwords.txt": "secret", ".dockerignore": "passwords.txt\r\n# café\r\n".encode(encoding)})
+    assert "Packed 2 files" in deploy(agent, site, "-detach").stderr
+
+
+def test_a_job_file_that_would_be_too_large_is_rejected(tmp_path):
+    services = "".join(f"  {name}:\n    image: a\n    env_file: big.env\n" for name in "ab")
+    project = write(tmp_path / "big", {"compose.yaml": "services:\n" + services, "big.env": "K=" + "x" * 9_000_000})
+    assert "compose.yaml" in deploy(None, project, "-output", code=1, NOMAD_ADDR=f"unix://{tmp_path}/no-agent").stderr
+
+
 def test_a_site_is_served_as_browsers_expect(agent, tmp_path):
     film = os.urandom(9 << 20)
     files = {"index.html": "top", "docs/index.html": "docs", "about.html": "about", "film.mp4": film, "ü ber.txt": "umlaut", ".hidden": "x", ".env": "A=1"}
@@ -211,6 +223,10 @@ def test_a_preview_shares_nothing_with_its_job(agent, tmp_path):
         ({"main.py": "", "requirements.txt": "flask"}, "to = 8080"),
         ({"package.json": '{"scripts": {"start": "x"}}', "index.html": "", "dist/index.html": ""}, '"local/dist"'),
         ({"Containerfile": "FROM a\nEXPOSE 1\nFROM b\nENV PORT=3000\nexpose 53/udp ${PORT}/tcp 9\n", "index.html": ""}, "to = 3000 # EXPOSE"),
+        ({"Dockerfile": "\ufeffFROM a AS base\r\nENV HOME=/srv\r\nVOLUME $HOME/data\r\nFROM base\r\n"}, '"app_srv-data"'),
+        ({"Dockerfile": 'FROM a\nVOLUME ["/a b", \\\n# a comment\n "/a-b/"]\n'}, 'destination = "/a-b"'),
+        ({"Procfile": "web: ./run\r\n".encode("utf-16")}, '"local/run"'),
+        ({"package.json": '\ufeff{"scripts": {"start": "x"}}'}, "to = 8080"),
     ],
 )
 def test_what_a_folder_is(agent, tmp_path, files, words):

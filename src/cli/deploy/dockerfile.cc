@@ -1,0 +1,142 @@
+#include "cli/deploy/dockerfile.h"
+
+#include "base/letters.h"
+#include "base/strings.h"
+#include "cli/requests/json.h"
+#include "compose/words.h"
+
+#include <algorithm>
+#include <map>
+
+namespace nl::cli {
+namespace {
+
+using BuildVariables = std::map<std::string, std::string, std::less<>>;
+
+/// One line for each instruction, without comments.
+std::string join_dockerfile_lines(std::string_view text) {
+    std::string out;
+    for (const std::string_view written : strings::split(text, "\n")) {
+        const std::string_view line = strings::trim_right(written);
+        if (line.empty() || strings::trim_left(line).starts_with('#')) {
+            continue;
+        }
+        const bool continues = line.ends_with('\\');
+        out += line.substr(0, line.size() - (continues ? 1 : 0));
+        out += continues ? ' ' : '\n';
+    }
+    return out;
+}
+
+/// Replaces $NAME, ${NAME} and ${NAME:-default}. An unknown variable is left as it is.
+std::string expand_build_variables(std::string_view text, const BuildVariables& variables) {
+    constexpr std::size_t kExpandedBytesMax = 4096;
+    constexpr std::string_view kNameCharacters =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_";
+    std::string out;
+    for (std::size_t at = text.find('$');
+         at != std::string_view::npos && out.size() < kExpandedBytesMax;
+         at = text.find('$')) {
+        out += text.substr(0, at);
+        text.remove_prefix(at);
+        const bool has_braces = text.starts_with("${") && text.contains('}');
+        const std::size_t length =
+            has_braces ? text.find('}') + 1
+                       : std::min(text.find_first_not_of(kNameCharacters, 1), text.size());
+        const auto parts = strings::split(
+            has_braces ? text.substr(2, length - 3) : text.substr(1, length - 1), ":-", 2
+        );
+        const auto known = parts.empty() ? variables.end() : variables.find(parts.front());
+        out += known != variables.end() ? std::string_view(known->second)
+               : parts.size() == 2      ? parts.back()
+                                        : text.substr(0, length);
+        text.remove_prefix(length);
+    }
+    return out + std::string(text);
+}
+
+void set_build_variables(const std::vector<std::string>& words, BuildVariables& variables) {
+    for (std::size_t i = 1; i < words.size(); ++i) {
+        const auto halves = strings::split(words[i], "=", 2);
+        // "ENV PORT 80" is the older form.
+        if (halves.size() == 2 || (halves.size() == 1 && i == 1 && words.size() == 3)) {
+            const std::string value =
+                expand_build_variables(halves.size() == 2 ? halves[1] : words.back(), variables);
+            if (!value.contains('$')) {
+                variables[std::string(halves[0])] = value;
+            }
+        }
+    }
+}
+
+std::int64_t first_tcp_port(
+    const std::vector<std::string>& words, const BuildVariables& variables
+) {
+    for (std::size_t i = 1; i < words.size(); ++i) {
+        const std::string word = expand_build_variables(words[i], variables);
+        const auto range = compose::read_range(word.substr(0, word.find('/')));
+        if (range && !word.ends_with("/udp")) {
+            return range->first;
+        }
+    }
+    return 0;
+}
+
+void add_declared_volumes(
+    std::string_view line,
+    std::vector<std::string> words,
+    const BuildVariables& variables,
+    DockerfileFacts& out
+) {
+    words.erase(words.begin());
+    const auto json = parse_json(line.substr(std::min(line.find('['), line.size())));
+    if (json && json->as_list() != nullptr) {
+        words.clear();
+        for (const Doc path : *json->as_list()) {
+            words.push_back(path.text());
+        }
+    }
+    for (const std::string& word : words) {
+        const std::string path = strings::clean_path("/" + expand_build_variables(word, variables));
+        if (path.contains('$')) {
+            out.unresolved_volumes.push_back(word);
+        } else if (path != "/" && std::ranges::count(out.volumes, path) == 0) {
+            out.volumes.push_back(path);
+        }
+    }
+}
+
+}  // namespace
+
+DockerfileFacts read_dockerfile(std::string_view text) {
+    const std::string joined = join_dockerfile_lines(text);
+    BuildVariables variables;
+    std::map<std::string, DockerfileFacts> stages;
+    std::string stage;
+    DockerfileFacts out;
+    // A stage's own EXPOSE comes before an inherited one.
+    bool has_own_port = false;
+    for (const std::string_view line : strings::split(joined, "\n")) {
+        const auto words = compose::split_words(line).value_or(std::vector<std::string>());
+        const std::string instruction = words.size() < 2 ? "" : upper_case(words.front());
+        if (instruction == "FROM") {
+            stages[stage] = out;
+            const bool is_named = words.size() > 3 && upper_case(words[words.size() - 2]) == "AS";
+            stage = is_named ? lower_case(words.back()) : "";
+            const auto base = stages.find(lower_case(words[words.size() - (is_named ? 3 : 1)]));
+            out = base == stages.end() ? DockerfileFacts() : base->second;
+            has_own_port = false;
+        } else if (instruction == "ENV" || instruction == "ARG") {
+            set_build_variables(words, variables);
+        } else if (instruction == "VOLUME") {
+            add_declared_volumes(line, words, variables, out);
+        } else if (instruction == "EXPOSE" && !has_own_port) {
+            const std::int64_t port = first_tcp_port(words, variables);
+            has_own_port = port > 0;
+            out.port = has_own_port ? port : out.port;
+        }
+    }
+    return out;
+}
+
+}  // namespace nl::cli
