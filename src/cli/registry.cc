@@ -123,6 +123,7 @@ Registry make_registry() {
     NL_COMMANDS(add_volume_commands);
     NL_COMMANDS(add_volume_snapshot_commands);
     NL_COMMANDS(add_volume_write_commands);
+    NL_COMMANDS(add_volume_move_commands);
 
     // batch_queue/: after job/, to whose `job status` it adds a form
     NL_COMMANDS(add_batch_queue_commands);

@@ -2,6 +2,7 @@
 #include "cli/backup/backup.h"
 
 #include "cli/runs/job_result.h"
+#include "cli/volume/volume_move.h"
 #include "expr/cron.h"
 #include "model/volume_backup.h"
 
@@ -214,27 +215,51 @@ Result<std::string> create_restore_volume(Context& context, Api& api) {
     const auto existing = api.get({"volume", "backup", context.argument(0)}, backup_query(context));
     if (existing || existing.error().code != ErrorCode::NotFound) {
         return failure(
-            "{}", existing ? "it exists already: leave out -create" : existing.error().message
+            "{}",
+            existing ? "it exists already: leave out -create, or name another node with -node"
+                     : existing.error().message
         );
     }
     if (const std::string typed = context.text("node"); !typed.empty()) {
-        NL_TRY(const Value nodes, api.get({"nodes"}));
-        const auto node = std::ranges::find_if(Doc(nodes).list(), [&](const Value& one) {
-            return Doc(one)["Name"].text() == typed || Doc(one)["ID"].text().starts_with(typed);
-        });
-        if (node == Doc(nodes).list().end()) {
-            return failure("there is no node \"{}\"", typed);
-        }
-        volume["NodeID"] = Doc(*node)["ID"].text();
+        NL_TRY(const Value node, find_volume_node(api, typed));
+        volume["NodeID"] = Doc(node)["ID"].text();
     }
     volume["Constraints"] = std::move(constraints);
     NL_TRY(
         const Value answer,
-        api.put({"volume", "host", "create"}, {}, Value::Map{{"Volume", std::move(volume)}})
+        api.put(
+            {"volume", "host", "create"},
+            {},
+            Value::Map{{"Volume", std::move(volume)}, {"ForRestore", true}}
+        )
     );
     const std::string id = Doc(answer)["Volume"]["ID"].text();
     context.line("Created host volume {} with ID {}", context.argument(0), id);
+    if (const std::string warnings = Doc(answer)["Warnings"].text(); !warnings.empty()) {
+        context.ui().warn(warnings);
+    }
     return id;
+}
+
+void tell_schedule_after_restore(const Context& context, Api& api, const std::string& name) {
+    const auto response = api.get({"volume", "backup", name}, backup_query(context));
+    if (!response) {
+        return;
+    }
+    const Doc status(*response);
+    if (status["Schedule"].text().empty()) {
+        context.line(
+            "\"{}\" has no backup schedule; `volume backup -schedule` sets one",
+            status["Name"].text()
+        );
+    } else {
+        context.line(
+            "\"{}\" is backed up on the schedule \"{}\"; the next backup is at {}",
+            status["Name"].text(),
+            status["Schedule"].text(),
+            context.time(status["NextBackupTime"])
+        );
+    }
 }
 
 Result<int> run_volume_restore(Context& context, Api& api) {
@@ -255,7 +280,18 @@ Result<int> run_volume_restore(Context& context, Api& api) {
             started.error().code == ErrorCode::NotFound ? "\n-create makes a new host volume" : ""
         );
     }
-    return follow_backup_job(context, api, *started);
+    NL_TRY(const int code, follow_backup_job(context, api, *started));
+    if (code == 0) {
+        tell_schedule_after_restore(context, api, name);
+    } else if (context.on("create")) {
+        context.error(
+            "No job uses the new volume until a restore succeeds. Try again without -create, or "
+            "delete it: {} volume delete -type host {}",
+            context.program(),
+            name
+        );
+    }
+    return code;
 }
 
 std::vector<FlagSpec> backup_volume_flags() {

@@ -102,7 +102,8 @@ private:
                 return failure("it waited in vain for the job \"{}\" to end", permit_.waits_for);
             }
             if (std::exchange(told, permit_.waits_for) != permit_.waits_for) {
-                context_.error("Waiting for the job \"{}\" to end", told);
+                // On the stream of the result, so that the two are shown in order.
+                context_.line("Waiting for the job \"{}\" to end", told);
             }
             context_.env().sleep(kBackupAskAgain);
         }
@@ -326,7 +327,8 @@ private:
         };
         NL_TRY_VOID(replace_volume_content(folder, chosen.root, fill));
         context_.line(
-            "Restored backup {} of {} into \"{}\"",
+            "Restored backup {} of {} into \"{}\". It does not have what was written after that "
+            "time.",
             chosen.backup.id,
             context_.time(WallTime{chosen.backup.time}),
             order.name

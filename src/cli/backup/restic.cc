@@ -180,8 +180,10 @@ Result<ResticSnapshot> choose_snapshot(
 ) {
     std::vector<const ResticSnapshot*> fitting;
     std::set<std::string> nodes;
+    std::set<std::string> all_series;
     for (const ResticSnapshot& one : all) {
         nodes.insert(one.backup.node);
+        all_series.insert(one.backup.series);
         if (id.empty() ? one.backup.series == series
                        : one.backup.id.starts_with(id.substr(0, kSnapshotIdChars))) {
             fitting.push_back(&one);
@@ -201,7 +203,8 @@ Result<ResticSnapshot> choose_snapshot(
     if (all.empty()) {
         return fail(ErrorCode::NotFound, "the store holds no backup of this volume");
     }
-    if (nodes.size() > 1) {
+    // A volume that was moved has one series on several nodes.
+    if (nodes.size() > 1 && all_series.size() > 1) {
         return fail(
             ErrorCode::InvalidArgument,
             "there are backups of several nodes ({}): choose one with -backup, from those that "

@@ -27,7 +27,8 @@ std::vector<std::string> expired_snapshots(
 );
 
 /// The one whose id begins with `id`. Without an id the newest of the series, or, if that has none,
-/// the newest of all as long as they come from one node. Errors: NotFound, InvalidArgument.
+/// the newest of all as long as they come from one node or one series. Errors: NotFound,
+/// InvalidArgument.
 Result<ResticSnapshot> choose_snapshot(
     const std::vector<ResticSnapshot>& all, const std::string& id, const std::string& series
 );

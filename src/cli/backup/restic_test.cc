@@ -42,6 +42,11 @@ TEST(BackupSnapshots, ARestoreTakesItsOwnNewestAndNeverGuessesBetweenNodes) {
     all.back().backup.node = "n2";
     EXPECT_FALSE(choose_snapshot(all, "", "new"));
     EXPECT_EQ(choose_snapshot(all, "", "one").value().backup.id, "bbbb0002");
+    // One volume that was moved from node to node.
+    for (ResticSnapshot& one : all) {
+        one.backup.series = "one";
+    }
+    EXPECT_EQ(choose_snapshot(all, "", "new").value().backup.id, "bbbb0003");
 }
 
 TEST(BackupFolder, ARestoreThatFailsLeavesWhatWasThere) {

@@ -2,6 +2,7 @@
 
 #include "cli/context.h"
 #include "cli/requests/lookup.h"
+#include "cli/volume/volume_move.h"
 
 #include <map>
 #include <utility>
@@ -210,6 +211,7 @@ Result<int> run_node_change_drain(Context& context) {
             return 0;
         }
         context.line("{}: Monitoring node \"{}\": Ctrl-C to detach monitoring", now(), id);
+        warn_of_pinned_jobs(context, *api, node);
         return DrainMonitor(context, *api, id).follow();
     }
     const bool enable = context.on("enable");
@@ -225,6 +227,9 @@ Result<int> run_node_change_drain(Context& context) {
         if (code) {
             return *code;
         }
+    }
+    if (enable) {
+        warn_of_pinned_jobs(context, *api, node);
     }
     Value::Map meta = drain_meta(context, node);
     NL_TRY_VOID_OR(

@@ -81,6 +81,12 @@ void show_volume_details(const Context& context, Doc one, bool host) {
         add("Capacity", size("CapacityBytes"));
         add("State", one["State"].text());
         add("Host Path", one["HostPath"].text());
+        if (!one["MoveNodeID"].text().empty()) {
+            add("Moving To", one["MoveNodeID"].text());
+        }
+        if (!one["StaleNodeID"].text().empty()) {
+            add("Obsolete Copy On", one["StaleNodeID"].text());
+        }
     } else {
         add("External ID", one["ExternalID"].text());
         add("Plugin ID", one["PluginID"].text());
@@ -232,6 +238,7 @@ Result<std::string> whole_id(
     Context& context, const std::string& path, const char* type, const char* nouns
 ) {
     constexpr std::size_t kIdChars = 36;
+    constexpr std::size_t kPrefixCharsMin = 4;
     const std::string typed = context.argument(0);
     NL_TRY(const auto api, context.api());
     if (typed.size() >= kIdChars) {
@@ -244,10 +251,23 @@ Result<std::string> whole_id(
         nouns
     );
     std::vector<std::string> found;
+    std::vector<std::string> named;
     for (const Value& item : Doc(answer).list()) {
-        if (const std::string id = Doc(item)["ID"].text(); id.starts_with(typed)) {
+        const std::string id = Doc(item)["ID"].text();
+        if (Doc(item)["Name"].text() == typed) {
+            named.push_back(id);
+        } else if (id.starts_with(typed)) {
             found.push_back(id);
         }
+    }
+    // A name such as "db" may also be the beginning of another volume's ID.
+    if (!named.empty()) {
+        return failure("\"{}\" is a name. Give the ID instead:\n{}", typed, join(named, "\n"));
+    }
+    if (found.size() == 1 && typed.size() < kPrefixCharsMin) {
+        return failure(
+            "Give at least {} characters of the ID; \"{}\" matches {}", kPrefixCharsMin, typed, found.front()
+        );
     }
     if (found.size() == 1) {
         return found.front();
@@ -258,7 +278,8 @@ Result<std::string> whole_id(
     return failure("Prefix \"{}\" matched multiple {}:\n{}", typed, nouns, join(found, "\n"));
 }
 
-/// The CSI volume that the first argument names, or the only one whose id begins so.
+/// The CSI volume that the first argument names. Users choose these IDs, so a prefix is not enough:
+/// "data-1" may be gone and "data-10" be another volume.
 Result<std::string> csi_id(Context& context, Api& api) {
     const std::string typed = context.argument(0);
     NL_TRY(const Value answer, api.get({"volumes"}, {{"type", "csi"}, {"prefix", typed}}));
@@ -266,13 +287,15 @@ Result<std::string> csi_id(Context& context, Api& api) {
     for (const Doc item : Doc(answer).list()) {
         found.push_back(item["ID"].text());
     }
-    if (std::ranges::count(found, typed) > 0 || found.size() == 1) {
-        return found.size() == 1 ? found.front() : typed;
+    if (std::ranges::count(found, typed) > 0) {
+        return typed;
     }
     if (found.empty()) {
         return failure("no volumes with prefix or ID \"{}\" found", typed);
     }
-    return failure("Prefix \"{}\" matched multiple volumes:\n{}", typed, join(found, "\n"));
+    return failure(
+        "there is no volume \"{}\". If you mean one of these, give its whole ID:\n{}", typed, join(found, "\n")
+    );
 }
 
 Result<int> delete_volume(Context& context, Api& api) {
@@ -280,17 +303,7 @@ Result<int> delete_volume(Context& context, Api& api) {
     if (kind_of(context) == "host") {
         NL_TRY(id, whole_id(context, api_path({"volumes"}), "host", "volumes"));
     } else {
-        NL_TRY_OR(
-            const std::string whole,
-            csi_id(context, api),
-            "Could not find existing CSI volume to delete"
-        );
-        // People choose these ids: "db" may be the beginning of another volume's.
-        if (whole != id) {
-            return failure(
-                "There is no volume \"{}\". To delete \"{}\", give its whole ID", id, whole
-            );
-        }
+        NL_TRY_OR(id, csi_id(context, api), "Could not find existing CSI volume to delete");
     }
     const Query query = context.query({{"force", "force"}});
     const std::string path = kind_of(context) == "host" ? api_path({"volume", "host", id})

@@ -104,6 +104,8 @@ TYPED = [
 ELSEWHERE = {
     "agent -config": "tests/e2e/manual_pages.py",
     "job dispatch -wait": "docs/volumes.md",
+    "volume move NAME NODE": "tests/e2e/volumes/test_host_volumes.py",
+    "volume move -cancel NAME": "tests/e2e/volumes/test_host_volumes.py",
     "operator notify test [RECEIVER]": "docs/notifications.md",
     "scaling policy status POLICY": "docs/autoscaling.md",
     "operator audit verify PATH": "docs/audit.md",

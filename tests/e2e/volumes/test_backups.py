@@ -125,7 +125,7 @@ def test_a_database_under_load_comes_back_from_a_folder(tmp_path):
         (volume / "app.db-wal").write_bytes(b"lost")
         (volume / "stray").write_text("not in the backup")
         os.chown(volume, 0, 0)
-        assert "Restored backup" in shell(agent, of_the_page("job stop db"))
+        assert "Waiting for the job" not in shell(agent, of_the_page("job stop db")).split("Restored backup")[1]
         assert not (volume / "stray").exists()
         assert (volume.stat().st_uid, stat.S_IMODE(volume.stat().st_mode), (volume / "app.db").stat().st_uid) == (NOBODY, 0o750, NOBODY)
         assert until("the database to write again", lambda: committed(agent)) > rows
