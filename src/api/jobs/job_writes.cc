@@ -177,6 +177,15 @@ void take_submission(
 
 Outcome register_once(
     const Request& request, const PathValues& path, const Context& context, int decisions
+);
+
+/// `volume_warning` says why a volume of the job could not be created; empty at first.
+Outcome register_with_volumes(
+    const Request& request,
+    const PathValues& path,
+    const Context& context,
+    int decisions,
+    const std::string& volume_warning
 ) {
     // What is left of a tag's path that names no version; no job's path ends so.
     if (!path.values.empty() && path[0].ends_with("/tag")) {
@@ -227,12 +236,19 @@ Outcome register_once(
     }
     keep_stored_form(job, old.get(), context);
     NL_TRY(const auto& admitted, admit_job(job, old.get(), body.policy_override, context));
-    if (has_missing_volumes(job, context)) {
-        return create_missing_volume(job, context, [request, path, decisions](const Context& now) {
-            return register_once(request, path, now, decisions);
-        });
+    if (volume_warning.empty() && has_missing_volumes(job, context)) {
+        return create_missing_volume(
+            job,
+            context,
+            [request, path, decisions](const Context& now, const std::string& warning) {
+                return register_with_volumes(request, path, now, decisions, warning);
+            }
+        );
     }
     std::vector<std::string> more = created_volume_warnings(job, old.get(), context);
+    if (!volume_warning.empty()) {
+        more.push_back(volume_warning);
+    }
     job.submit_time = context.wall.unix_ns;
     job.nomad_token_id = submitter(context);
     Uuid eval_id;
@@ -267,6 +283,12 @@ Outcome register_once(
         register_answer(command.job->namespace_, command.job->id, eval_id, std::move(warnings)),
         std::move(refused)
     );
+}
+
+Outcome register_once(
+    const Request& request, const PathValues& path, const Context& context, int decisions
+) {
+    return register_with_volumes(request, path, context, decisions, "");
 }
 
 Outcome register_job(const Request& request, const PathValues& path, const Context& context) {

@@ -248,8 +248,9 @@ Outcome create_group_volume(
     const model::TaskGroup& group,
     const std::string& name,
     const Context& context,
-    NextVolumeStep next
+    const AfterVolumeCreation& resume
 ) {
+    NextVolumeStep next = [resume](const Context& c) { return resume(c, ""); };
     NL_TRY_VOID(check_no_orphan(name, context));
     NL_TRY(const std::vector<std::string> allowed, nodes_with_group_data(job, group, context));
     model::HostVolume volume = new_job_volume(job, group, name);
@@ -264,7 +265,7 @@ Outcome create_group_volume(
     return run_placement_trials(
         context,
         trials_for_new_volume(job, group, name, allowed, context),
-        [volume, group_name = group.name, next = std::move(next)](
+        [volume, group_name = group.name, resume, next = std::move(next)](
             const Context& c, const std::vector<Result<Uuid>>& nodes
         ) -> Outcome {
             const auto found =
@@ -273,14 +274,15 @@ Outcome create_group_volume(
                 return next(c);
             }
             if (found == nodes.end()) {
-                return fail(
-                    ErrorCode::InvalidArgument,
-                    "volume \"{}\" cannot be created, because no node can run group \"{}\": {}",
+                const std::string warning = fmt::format(
+                    "Volume \"{}\" was not created, because no node can run group \"{}\": {}. Run the "
+                    "job again when one can.",
                     volume.name,
                     group_name,
                     nodes.empty() ? "there is no node without a volume of this name"
                                   : nodes.back().error().message
                 );
+                return resume(c, warning);
             }
             model::HostVolume placed = volume;
             placed.node_id = (*found)->str();
@@ -353,15 +355,15 @@ bool has_missing_volumes(const model::Job& job, const Context& context) {
     });
 }
 
-Outcome create_missing_volume(const model::Job& job, const Context& context, NextVolumeStep next) {
+Outcome create_missing_volume(const model::Job& job, const Context& context, const AfterVolumeCreation& next) {
     for (const model::TaskGroup& group : job.task_groups) {
         for (const auto& [label, request] : group.volumes) {
             if (is_missing_volume(job, request, context)) {
-                return create_group_volume(job, group, request.source, context, std::move(next));
+                return create_group_volume(job, group, request.source, context, next);
             }
         }
     }
-    return next(context);
+    return next(context, "");
 }
 
 void assume_missing_volumes(model::Job& job, const Context& context) {

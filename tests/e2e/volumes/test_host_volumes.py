@@ -208,6 +208,8 @@ def test_creation_avoids_a_drained_node_and_deletion_takes_no_name(cluster):
     server = cluster.servers[0]
     create(server, "first", "client2")
     server.cli("node", "drain", "-enable", "-yes", node_id(server, "client1"))
+    nowhere = server.cli("job", "run", "-detach", "-", input=JOB.replace("update {", 'datacenters = ["nowhere"]\nupdate {'))
+    assert 'Volume "data" was not created, because no node can run group "db"' in nowhere.stdout + nowhere.stderr
     prefix = volume(server, "first")["ID"][:4]
     create(server, prefix)
     assert volume(server, prefix)["NodeID"] == node_id(server, "client2")
