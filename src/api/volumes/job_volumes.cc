@@ -275,7 +275,8 @@ Outcome create_group_volume(
             }
             if (found == nodes.end()) {
                 const std::string warning = fmt::format(
-                    "Volume \"{}\" was not created, because no node can run group \"{}\": {}. Run the "
+                    "Volume \"{}\" was not created, because no node can run group \"{}\": {}. Run "
+                    "the "
                     "job again when one can.",
                     volume.name,
                     group_name,
@@ -355,7 +356,9 @@ bool has_missing_volumes(const model::Job& job, const Context& context) {
     });
 }
 
-Outcome create_missing_volume(const model::Job& job, const Context& context, const AfterVolumeCreation& next) {
+Outcome create_missing_volume(
+    const model::Job& job, const Context& context, const AfterVolumeCreation& next
+) {
     for (const model::TaskGroup& group : job.task_groups) {
         for (const auto& [label, request] : group.volumes) {
             if (is_missing_volume(job, request, context)) {

@@ -23,12 +23,14 @@ bool is_volume_of_job(
 
 bool has_missing_volumes(const model::Job& job, const Context& context);
 
-/// Handles the registration again. `warning` is empty unless no node can run the volume's group; the
-/// job is then to be registered without the volume, like any job that has to wait for a node.
+/// Handles the registration again. `warning` is empty unless no node can run the volume's group;
+/// the job is then to be registered without the volume, like any job that has to wait for a node.
 using AfterVolumeCreation = std::function<Outcome(const Context&, const std::string& warning)>;
 
 /// Creates one of the missing volumes.
-Outcome create_missing_volume(const model::Job& job, const Context& context, const AfterVolumeCreation& next);
+Outcome create_missing_volume(
+    const model::Job& job, const Context& context, const AfterVolumeCreation& next
+);
 
 /// Removes the requests for missing volumes, for a dry run.
 void assume_missing_volumes(model::Job& job, const Context& context);

@@ -5,6 +5,7 @@
 #include "model/host_volume.h"
 #include "sched/assign/devices.h"
 #include "sched/feasible/candidates.h"
+#include "sched/feasible/docker_volume_nodes.h"
 #include "sched/feasible/operators.h"
 #include "state/queries/csi.h"
 
@@ -116,6 +117,13 @@ Feasibility::Feasibility(
     RegexCache& regexes
 )
     : job_(job), group_(group), snapshot_(snapshot), regexes_(regexes) {
+    if (const auto nodes = docker_volume_nodes(snapshot, job, group)) {
+        Rule& rule = unique_.emplace_back();
+        rule.constraint.l_target = "${node.unique.id}";
+        rule.constraint.operand = "set_contains_any";
+        rule.constraint.r_target = fmt::format("{}", fmt::join(*nodes, ","));
+        rule.text = "the job's data is not in this node's Docker volume";
+    }
     add(job.constraints, nullptr);
     add(group.constraints, &group);
     for (const model::Task& task : group.tasks) {

@@ -48,7 +48,7 @@ BLOG = """services:
 volumes:
   pgdata:
 """
-COUNTER = "echo started >> /data/log; cat /data/log; trap 'exit 0' TERM; sleep 1000 & wait"
+COUNTER = "echo started >> /data/log; echo ready; trap 'exit 0' TERM; sleep 1000 & wait"
 NOTES = f"""services:
   db:
     image: {IMAGE}
@@ -118,11 +118,14 @@ def running(server, job, after=None):
 
 def waits(server, job):
     server.api().wait("the job to wait", f"/v1/job/{job}/evaluations", lambda evals: any(one["Status"] == "blocked" for one in evals))
-    assert not [a for a in server.api().get(f"/v1/job/{job}/allocations") if a["DesiredStatus"] == "run"]
+    version = server.api().get(f"/v1/job/{job}")["Version"]
+    assert not [a for a in server.api().get(f"/v1/job/{job}/allocations") if (a["DesiredStatus"], a["JobVersion"]) == ("run", version)]
 
 
-def output(server, alloc, task):
-    return until("the task's output", lambda: server.api().logs(alloc["ID"], task))
+def data_log(server, alloc, task):
+    """What /data/log holds once the task has added its line."""
+    until("the task's output", lambda: server.api().logs(alloc["ID"], task))
+    return server.cli("alloc", "exec", "-i=false", "-t=false", alloc["ID"], "cat", "/data/log").stdout
 
 
 class Orders:
@@ -234,9 +237,9 @@ CMD ["sh", "-c", "{COUNTER}"]
         assert "main keeps data in the volume app_data" in deploy(server, app, "-port", "0", **builder).stderr
         said = deploy(server, write(app, {"Dockerfile": dockerfile + "VOLUME /later\n"}), **builder).stderr
         assert "Dockerfile has VOLUME /later, but app.nomad.hcl mounts nothing there" in said and "VOLUME /data" not in said
-        assert output(server, running(server, "app"), "main") == "from the image\nstarted\nstarted\n"
+        assert data_log(server, running(server, "app"), "main") == "from the image\nstarted\nstarted\n"
         deploy(server, app, "-preview=try", "-no-build")
-        assert output(server, running(server, "app-try"), "main") == "from the image\nstarted\n"
+        assert data_log(server, running(server, "app-try"), "main") == "from the image\nstarted\n"
 
 
 def test_a_project_of_an_earlier_release_keeps_its_data(tmp_path):
@@ -251,7 +254,7 @@ def test_a_project_of_an_earlier_release_keeps_its_data(tmp_path):
         alloc = running(server, "notes")
         home, home_id = alloc["NodeName"], alloc["NodeID"]
         (other,) = (name for name in world.agents if name != home)
-        assert output(server, alloc, "db") == "started\n"
+        assert data_log(server, alloc, "db") == "started\n"
         # The other node has a stale volume of the same name.
         world.engines[other].call("POST", "/volumes/create", '{"Name": "notes_data"}')
         for agent in (server, *world.agents.values()):
@@ -267,17 +270,17 @@ def test_a_project_of_an_earlier_release_keeps_its_data(tmp_path):
         deploy(server, notes, "-detach")
         server.cli("node", "eligibility", "-enable", home_id)
         alloc = running(server, "notes", after=alloc)
-        assert (alloc["NodeName"], output(server, alloc, "db")) == (home, "started\n" * 2)
+        assert (alloc["NodeName"], data_log(server, alloc, "db")) == (home, "started\n" * 2)
 
         # A regenerated one takes the data over, and can move.
         (notes / "notes.nomad.hcl").unlink()
         assert f"uses the data of Docker's volume of that name on node \"{home}\"" in deploy(server, notes).stderr
         alloc = running(server, "notes", after=alloc)
-        assert (alloc["NodeName"], output(server, alloc, "db")) == (home, "started\n" * 3)
+        assert (alloc["NodeName"], data_log(server, alloc, "db")) == (home, "started\n" * 3)
         assert "in use" in world.engines[home].call("DELETE", "/volumes/notes_data")["message"]
         assert "The old files remain in" in server.cli("volume", "move", "notes_data", other).stderr
         alloc = running(server, "notes", after=alloc)
-        assert (alloc["NodeName"], output(server, alloc, "db")) == (other, "started\n" * 4)
+        assert (alloc["NodeName"], data_log(server, alloc, "db")) == (other, "started\n" * 4)
 
         # Both Docker volumes are out of date now.
         server.cli("job", "run", "-detach", "-", input=OLD_NOTES)
