@@ -51,6 +51,7 @@ public:
         : in_(in),
           job_(std::move(job)),
           allocs_(existing_allocs(in.snapshot, in.eval.namespace_, in.eval.job_id, in.now)),
+          history_(read_history(in.snapshot, job_.get())),
           assembly_(in, job_, rng) {
         if (job_ != nullptr && !job_->stop) {
             placer_.emplace(in_, *job_, rng);
@@ -73,7 +74,10 @@ public:
         const model::Deployment* latest =
             in_.snapshot.latest_deployment(in_.eval.namespace_, in_.eval.job_id);
         look_at_deployment(latest);
-        for (const ExistingAlloc& alloc : allocs_) {
+        if (placer_) {
+            choose_versions();
+        }
+        for (ExistingAlloc& alloc : allocs_) {
             look_at(alloc);
         }
         if (placer_) {
@@ -115,14 +119,44 @@ private:
                 end_deployment(*latest, Status::Cancelled, "Cancelled due to newer version of job");
             }
             waits_for_turn_ = in_turn_;
+            if (history_.inherits_failure && !in_turn_) {
+                changes_.new_deployment = inherited_failure(*job_, *latest);
+                deployment_ = latest;
+            }
         } else if (!model::is_in_place(latest->status) && latest->status != Status::Cancelled) {
             deployment_ = latest;
             waits_for_turn_ = latest->status == Status::Pending;
         }
     }
 
-    bool updates_in_steps(const model::TaskGroup& group) const {
-        return job_->type == "system" && group.update && group.update->max_parallel > 0;
+    void choose_versions() {
+        for (const ExistingAlloc& alloc : allocs_) {
+            by_group_[alloc.group].push_back(&alloc);
+        }
+        for (const model::TaskGroup& group : job_->task_groups) {
+            const auto& allocs = by_group_[group.name];
+            const bool has_outdated =
+                group.update && group.update->canary > 0 &&
+                std::ranges::any_of(allocs, [&](const ExistingAlloc* alloc) {
+                    return alloc->desired == AllocDesiredStatus::Run &&
+                           !model::is_terminal(alloc->client) && !alloc->canary &&
+                           !is_current(*alloc) && needs_replacement(*alloc->job, *job_, group.name);
+                });
+            const GroupVersions::Rollout rollout{
+                .deployment = deployment_, .has_outdated = has_outdated
+            };
+            versions_.try_emplace(group.name, *job_, group, history_, allocs, rollout);
+        }
+    }
+
+    /// Whether an older version of the group may run on the node.
+    bool fits(const model::Job& version, const model::TaskGroup& group, const model::Node& node) {
+        Feasibility rules(version, *find_group(version, group.name), in_.snapshot, regexes_);
+        return rules.check_class(node) == nullptr && rules.check_node(node) == nullptr;
+    }
+
+    bool is_in_deployment(const ExistingAlloc& alloc) const {
+        return deployment_ != nullptr && alloc.deployment_id == deployment_->id;
     }
 
     const model::DeploymentState* deployment_state(const model::TaskGroup& group) const {
@@ -144,14 +178,14 @@ private:
         const model::TaskGroup& group, std::int64_t updates, std::int64_t placed, bool canaries
     ) {
         const auto in_place = static_cast<std::int64_t>(in_place_[group.name].size());
-        if (deployment_ != nullptr || updates + placed + in_place == 0) {
+        if (deployment_ != nullptr || updates + placed + (canaries ? 0 : in_place) == 0) {
             return;
         }
         const bool ran_before = std::ranges::any_of(allocs_, [&](const ExistingAlloc& alloc) {
             return alloc.group == group.name && alloc.job->version == job_->version &&
                    alloc.job->create_index == job_->create_index;
         });
-        if (updates == 0 && ran_before) {
+        if (updates == 0 && ran_before && !canaries) {
             return;  // A node more is no new version.
         }
         if (!changes_.new_deployment) {
@@ -176,10 +210,7 @@ private:
             return;
         }
         for (const auto& [name, state] : deployment_->task_groups) {
-            // With nothing older left, a promotion that lost canaries make impossible is not waited
-            // for.
-            if (state.desired_canaries > 0 && !state.promoted &&
-                live_canaries(name) >= state.desired_canaries) {
+            if (state.desired_canaries > 0 && !state.promoted) {
                 return;
             }
         }
@@ -225,12 +256,27 @@ private:
         }
     }
 
-    std::int64_t live_canaries(std::string_view group) const {
-        return std::ranges::count_if(allocs_, [&](const ExistingAlloc& alloc) {
-            return alloc.group == group && alloc.canary && deployment_ != nullptr &&
-                   alloc.deployment_id == deployment_->id &&
-                   alloc.desired == AllocDesiredStatus::Run && !model::is_terminal(alloc.client);
+    /// A promotion needs all of its canaries. If too few nodes are left for them, the deployment
+    /// makes way for one whose canaries are a share of the remaining nodes.
+    void restart_if_nodes_are_gone(const model::TaskGroup& group, std::int64_t candidates) {
+        const model::DeploymentState* state = deployment_state(group);
+        if (state == nullptr || deployment_->status != model::DeploymentStatus::Running ||
+            in_turn_ || held_[group.name].empty() || !changes_.deployment_updates.empty()) {
+            return;
+        }
+        candidates += std::ranges::count_if(by_group_[group.name], [&](const ExistingAlloc* alloc) {
+            return alloc->desired == AllocDesiredStatus::Run &&
+                   ((alloc->canary && is_in_deployment(*alloc)) ||
+                    alloc->node == NodeCondition::Disconnected);
         });
+        if (candidates < state->desired_canaries) {
+            end_deployment(
+                *deployment_,
+                model::DeploymentStatus::Cancelled,
+                "Cancelled because too few nodes are left for its canaries"
+            );
+            assembly_.follow_up({in_.now, "rolling-update", {}});
+        }
     }
 
     // --- allocations
@@ -255,7 +301,7 @@ private:
         return (!rules.goes_on || run_goes_on_) && (!rules.newest || is_newest_);
     }
 
-    void stop(const ExistingAlloc& alloc, std::string_view why, bool lost) {
+    void stop(ExistingAlloc& alloc, std::string_view why, bool lost) {
         StopRequest request{.alloc = &alloc, .description = why};
         if (lost) {
             request.client_status = AllocClientStatus::Lost;
@@ -264,11 +310,13 @@ private:
         if (placer_) {
             placer_->release(alloc);
         }
+        // The rest of the pass must not count it, for example as a canary.
+        alloc.desired = AllocDesiredStatus::Stop;
         ++changes_.groups[std::string(alloc.group)].counts.stop;
     }
 
     /// Decides about what is there; what stays holds its place on its node.
-    void look_at(const ExistingAlloc& alloc) {
+    void look_at(ExistingAlloc& alloc) {
         const model::TaskGroup* group = placer_ ? find_group(*job_, alloc.group) : nullptr;
         const bool finished = model::is_terminal(alloc.client);
         if (alloc.desired != AllocDesiredStatus::Run) {
@@ -283,11 +331,24 @@ private:
             }
             return;
         }
+        const GroupVersions& versions = versions_.at(group->name);
+        // A canary took the place of the approved version, which returns when the deployment fails.
+        if (alloc.canary && versions.has_failed() && versions.has_fallback() &&
+            !versions.keeps_data() && placer_->position_of(alloc.node_id)) {
+            if (!finished) {
+                stop(alloc, kStoppedByUpdate, false);
+            }
+            return;
+        }
         if (finished) {
             // A sysbatch task that ran under this version has run, whatever became of it; a system
             // task that failed for good waits for a change of the job.
             const bool done = job_->type == "sysbatch" || alloc.client == AllocClientStatus::Failed;
-            if (is_current(alloc) && done && alloc.client != AllocClientStatus::Lost) {
+            const bool is_baseline_attempt = versions.is_held() && !alloc.canary &&
+                                             alloc.create_index > job_->job_modify_index;
+            if ((is_current(alloc) || is_baseline_attempt) && done &&
+                alloc.client != AllocClientStatus::Lost &&
+                (job_->type == "sysbatch" || alloc.next_allocation.is_nil())) {
                 held_[std::string(alloc.group)].insert(alloc.node_id);
             }
             return;
@@ -317,12 +378,20 @@ private:
             return;
         }
         keep_or_update(alloc, *group);
+        if (alloc.desired != AllocDesiredStatus::Run) {
+            // The job no longer wants this node, so it does not count as unavailable.
+            held_[std::string(alloc.group)].erase(alloc.node_id);
+        }
     }
 
     /// Of the one allocation that holds its node's place.
-    void keep_or_update(const ExistingAlloc& alloc, const model::TaskGroup& group) {
+    void keep_or_update(ExistingAlloc& alloc, const model::TaskGroup& group) {
         auto& changes = changes_.groups[group.name];
-        if (is_current(alloc)) {
+        const GroupVersions& versions = versions_.at(group.name);
+        // Updating another deployment's canary in place would make it an ordinary instance.
+        const bool is_stale_canary =
+            versions.needs_canaries() && alloc.canary && !is_in_deployment(alloc);
+        if (is_current(alloc) && !is_stale_canary) {
             if (!placer_->allows_in_place(alloc, group)) {
                 stop(alloc, kStoppedTainted, false);
                 return;
@@ -330,12 +399,21 @@ private:
             ++changes.counts.ignore;
             return;
         }
-        if (!placer_->position_of(alloc.node_id)) {
+        const auto position = placer_->position_of(alloc.node_id);
+        if (!position) {
             // Its node takes nothing new: the old one runs on, and no deployment waits for it.
             ++changes.counts.ignore;
         } else if (!placer_->allows_in_place(alloc, group)) {
-            stop(alloc, kStoppedTainted, false);
-        } else if (find_group(*alloc.job, group.name) != nullptr &&
+            // The constraints of a held version do not apply yet.
+            if (versions.is_held() && !alloc.canary &&
+                fits(*alloc.job, group, placer_->candidate(*position))) {
+                ++changes.counts.ignore;
+            } else {
+                stop(alloc, kStoppedTainted, false);
+            }
+        } else if (versions.has_failed()) {
+            ++changes.counts.ignore;
+        } else if (!is_stale_canary && find_group(*alloc.job, group.name) != nullptr &&
                    !needs_replacement(*alloc.job, *job_, group.name)) {
             in_place_[std::string(alloc.group)].push_back(&alloc);
             ++changes.counts.in_place_update;
@@ -362,7 +440,7 @@ private:
                 alloc.job->version != job_->version) {
                 continue;
             }
-            const bool ours = deployment_ != nullptr && alloc.deployment_id == deployment_->id;
+            const bool ours = is_in_deployment(alloc);
             if (ours && !alloc.healthy.value_or(true)) {
                 return 0;
             }
@@ -379,9 +457,13 @@ private:
     std::vector<std::uint32_t> uncovered_nodes(const model::TaskGroup& group) {
         std::vector<std::uint32_t> out;
         const std::set<Uuid>& held = held_[group.name];
+        const GroupVersions& versions = versions_.at(group.name);
+        const model::Job* baseline = versions.is_held() ? versions.baseline() : nullptr;
         for (std::uint32_t i = 0; i < placer_->candidate_count(); ++i) {
             const model::Node& node = placer_->candidate(i);
-            if (!held.contains(node.id) && placer_->refusal(i, group) == nullptr &&
+            if (!held.contains(node.id) &&
+                (placer_->refusal(i, group) == nullptr ||
+                 (baseline != nullptr && fits(*baseline, group, node))) &&
                 may_begin(group, node)) {
                 out.push_back(i);
             }
@@ -409,14 +491,15 @@ private:
         }
         auto& changes = changes_.groups[group.name];
         changes.group = &group;
-        const bool in_steps = updates_in_steps(group);
+        const bool in_steps = updates_in_steps(*job_, group);
         const model::DeploymentState* state = deployment_state(group);
         auto& updates = updates_[group.name];
         // What is not well is replaced first: that takes nothing away.
         std::ranges::stable_partition(updates, [](const auto* a) { return !is_well(*a); });
+        const bool canaries = versions_.at(group.name).needs_canaries();
+        // New canaries replace those of earlier versions, so that canaries do not accumulate.
+        std::ranges::stable_partition(updates, [&](const auto* a) { return canaries && a->canary; });
         const std::vector<std::uint32_t> uncovered = uncovered_nodes(group);
-        const bool canaries = in_steps && group.update->canary > 0 && !updates.empty() &&
-                              !(state != nullptr && state->promoted);
         const auto nodes =
             state != nullptr
                 ? state->desired_total
@@ -450,6 +533,12 @@ private:
             place(group, *alloc, canaries);
         }
         goes_on_ |= !updates.empty();
+        if (canaries) {
+            const std::int64_t vacant = std::ranges::count_if(uncovered, [&](std::uint32_t i) {
+                return placer_->refusal(i, group) == nullptr;
+            });
+            restart_if_nodes_are_gone(group, std::ssize(updates) + vacant);
+        }
         if (postponed > 0 && !in_steps) {
             const auto stagger = group.update ? group.update->stagger : Duration{};
             assembly_.follow_up({in_.now + stagger, "rolling-update", {}});
@@ -460,8 +549,8 @@ private:
         update_in_place(group);
     }
 
-    /// One on each of the nodes; returns how many found room. Canaries among them are taken from
-    /// `limit`.
+    /// One on each of the nodes; returns how many found room on nodes that the current version
+    /// may use. Canaries among them are taken from `limit`.
     std::int64_t place_new(
         const model::TaskGroup& group,
         const std::vector<std::uint32_t>& positions,
@@ -470,16 +559,23 @@ private:
     ) {
         std::int64_t count = 0;
         for (const std::uint32_t i : positions) {
+            const model::Node& node = placer_->candidate(i);
+            const bool fits_current = placer_->refusal(i, group) == nullptr;
             // A node without one is the best to try a new version on.
-            const bool trial = canaries && limit > 0;
+            const bool trial = canaries && limit > 0 && fits_current;
+            const ExistingAlloc* before = previous(group.name, node.id);
+            const model::Job* version =
+                trial ? job_.get() : versions_.at(group.name).version_for(0, before);
+            if (version == job_.get() ? !fits_current : !fits(*version, group, node)) {
+                // A canary can be placed here later, even though the baseline cannot.
+                count += fits_current ? 1 : 0;
+                continue;
+            }
             const PlaceRequest request{
-                .group = group.name,
-                .canary = trial,
-                .job = job_.get(),
-                .previous = previous(group.name, placer_->candidate(i).id)
+                .group = group.name, .canary = trial, .job = version, .previous = before
             };
             if (auto placed = placer_->place_on(i, request)) {
-                ++count;
+                count += fits_current ? 1 : 0;
                 limit -= trial ? 1U : 0U;
                 assembly_.place(request, std::move(*placed));
             } else {
@@ -491,7 +587,10 @@ private:
 
     void place(const model::TaskGroup& group, const ExistingAlloc& alloc, bool canary) {
         PlaceRequest request{
-            .group = group.name, .canary = canary, .job = job_.get(), .previous = &alloc
+            .group = group.name,
+            .canary = canary,
+            .job = canary ? job_.get() : versions_.at(group.name).version_for(0, &alloc),
+            .previous = &alloc
         };
         request.stop_previous = StopRequest{.alloc = &alloc, .description = kStoppedForUpdate};
         const auto position = placer_->position_of(alloc.node_id);
@@ -521,6 +620,10 @@ private:
     const Input& in_;
     std::shared_ptr<const model::Job> job_;
     std::vector<ExistingAlloc> allocs_;
+    JobHistory history_;
+    std::map<std::string_view, std::vector<const ExistingAlloc*>> by_group_;
+    std::map<std::string_view, GroupVersions> versions_;
+    RegexCache regexes_;
     Assembly assembly_;
     std::optional<Placer> placer_;
     Changes changes_;

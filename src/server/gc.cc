@@ -50,18 +50,42 @@ bool is_dead(const std::shared_ptr<const model::Job>& job) {
 }
 
 /// Nothing will be decided from the allocation any more.
-bool is_spent(const state::AllocView& alloc, const std::shared_ptr<const model::Job>& job) {
+bool is_spent(
+    const state::Snapshot& snapshot,
+    const state::AllocView& alloc,
+    const std::shared_ptr<const model::Job>& job
+) {
     if (!alloc.client_terminal()) {
         return false;
     }
     if (is_dead(job)) {
         return true;
     }
-    // What a batch job has done must be remembered while it lives; a failed service allocation
-    // holds its place until it is replaced.
-    return !is_batch(job->type) &&
-           (alloc.server_terminal() || !alloc.details().next_allocation.is_nil() ||
-            (model::runs_to_end(alloc.job(), alloc.group()) && alloc.job().version < job->version));
+    if (is_batch(job->type)) {
+        // The work of the current version must be remembered, or it would run again. An older
+        // version matters only while its workflow run is in progress.
+        const model::Run* run = snapshot.run_of_version(alloc.job());
+        return (alloc.job().version < job->version ||
+                alloc.job().create_index != job->create_index) &&
+               (run == nullptr || run->state != model::RunState::Running);
+    }
+    // A failed service allocation holds its place until it is replaced.
+    return alloc.server_terminal() || !alloc.details().next_allocation.is_nil() ||
+           (model::runs_to_end(alloc.job(), alloc.group()) && alloc.job().version < job->version);
+}
+
+/// A deployment is the only record that its version failed or was promoted
+/// (sched/reconcile/versions.h). That matters until this version or a newer one is stable, and the
+/// number of stored versions bounds how many deployments are kept for it.
+bool records_approval(const state::Snapshot& snapshot, const model::Deployment& d) {
+    bool is_stored = false;
+    for (const state::JobVersionRow& row : snapshot.job_versions(d.namespace_, d.job_id)) {
+        if (row.job->stable && row.job->version >= d.job_version) {
+            return false;
+        }
+        is_stored |= row.job->version == d.job_version;
+    }
+    return is_stored;
 }
 
 /// Who names a version (`job tag apply`) means to come back to it.
@@ -298,7 +322,7 @@ private:
             bool all = true;
             std::vector<Uuid> spent;
             for (const state::AllocView alloc : snapshot_.allocs_of_eval(eval.id)) {
-                if (is_spent(alloc, job) && !retention_.keeps(alloc) &&
+                if (is_spent(snapshot_, alloc, job) && !retention_.keeps(alloc) &&
                     !is_in_verdict(alloc.deployment_id()) &&
                     (at_once || is_old(alloc.modify_time(), wall_, age))) {
                     spent.push_back(alloc.id());
@@ -382,7 +406,7 @@ private:
             for (const state::AllocView alloc : snapshot_.allocs_of_deployment(d.id)) {
                 live |= !alloc.terminal();
             }
-            if (!live) {
+            if (!live && !records_approval(snapshot_, d)) {
                 deployments.deployments.push_back(d.id);
             }
         }

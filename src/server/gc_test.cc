@@ -150,6 +150,30 @@ TEST(Gc, AJobWithANamedVersionStays) {
     EXPECT_TRUE(cluster.snapshot().evals().empty());
 }
 
+TEST(Gc, OlderVersionsOfALiveBatchJobAreCollected) {
+    Cluster cluster;
+    begin(cluster);
+    model::Job job = make_job("report", "batch", 1);
+    for (const char* version : {"0", "1", "2"}) {
+        job.task_groups[0].tasks[0].env["VERSION"] = version;
+        cluster.run_job(job);
+    }
+    // One of the last version's two allocations finishes, and the other keeps the job alive.
+    testing::FakeNode& node = cluster.nodes().begin()->second;
+    node.ends_with.reset();
+    job.task_groups[0].count = 2;
+    cluster.run_job(job);
+    cluster.end_alloc(node, cluster.live("report").at(0), model::AllocClientStatus::Complete);
+    cluster.advance(hours(26));
+    std::multiset<std::uint64_t> versions;
+    const auto snapshot = cluster.snapshot();
+    for (const state::AllocView alloc : snapshot.allocs()) {
+        versions.insert(alloc.job().version);
+    }
+    EXPECT_EQ(versions, (std::multiset<std::uint64_t>{3, 3}));
+    EXPECT_EQ(snapshot.evals().count(), 1U);
+}
+
 TEST(Gc, EntriesAreBoundedAndTheRestFollows) {
     LeaderOptions options;
     options.gc.max_per_command = 10;

@@ -24,6 +24,33 @@ bool cancel_run(Context& context, const std::string& id, const Query& query) {
     return true;
 }
 
+/// Fails the deployment of an update that is in progress. Returns false if there is none.
+Result<bool> cancel_update(Context& context, const std::string& id) {
+    NL_TRY(Api* const api, context.api());
+    const auto found = api->get({"job", id, "deployment"});
+    if (!found && found.error().code == ErrorCode::NotFound) {
+        return false;
+    }
+    // Stopping the job because this request failed could take down the version that serves.
+    if (!found) {
+        return failure("Error retrieving the deployment of job \"{}\": {}", id, found.error().message);
+    }
+    const Doc deployment(*found);
+    const std::string status = deployment["Status"].text();
+    if ((status != "running" && status != "paused" && status != "pending") ||
+        deployment["JobVersion"].integer() == 0) {
+        return false;
+    }
+    const std::string deployment_id = deployment["ID"].text();
+    const Value::Map request{{"DeploymentID", Value(deployment_id)}};
+    const auto failed = api->put({"deployment", "fail", deployment_id}, {}, Value(request));
+    if (!failed) {
+        return failure("Error cancelling the update: {}", failed.error().message);
+    }
+    context.line("The update is cancelled; the job keeps running. To stop it, use `job stop`");
+    return true;
+}
+
 Result<int> run_job_cancel(Context& context) {
     const std::string id = context.argument(0);
     const bool for_batch_queue = context.flags().given("addr") || Uuid::parse(id).has_value();
@@ -34,7 +61,11 @@ Result<int> run_job_cancel(Context& context) {
             return context.usage_error(stop.error().message);
         }
         if (!context.flags().given("version")) {
-            return cancel_run(*stop, id, {}) ? 0 : stop->run();
+            if (cancel_run(*stop, id, {})) {
+                return 0;
+            }
+            NL_TRY(const bool was_updating, cancel_update(*stop, id));
+            return was_updating ? 0 : stop->run();
         }
         const std::string version = fmt::format("{}", context.flags().integer("version"));
         if (!cancel_run(*stop, id, {{"version", version}})) {
@@ -60,8 +91,9 @@ void add_job_cancel_commands(Registry& registry) {
             "its\n"
             "run is cancelled: nothing more begins, what runs ends, and then steps that come "
             "after\n"
-            "\"*\" = \"completed\" clean up; the second time they end, too. Any other name is "
-            "stopped as\n"
+            "\"*\" = \"completed\" clean up; the second time they end, too. An update in "
+            "progress\n"
+            "fails, and the version that serves keeps running. Any other name is stopped as\n"
             "`job stop` does."
         )
         .example("job cancel 0bd24a3c-8f4c-4d9a-b1d5-2f6f4c3b9a10")

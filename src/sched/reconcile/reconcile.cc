@@ -5,6 +5,7 @@
 #include "sched/reconcile/reschedule.h"
 #include "sched/reconcile/update_kind.h"
 
+#include <algorithm>
 #include <map>
 #include <utility>
 
@@ -70,26 +71,42 @@ void Reconciler::stop_surplus(const Alloc& alloc, GroupChanges& changes) {
     ++changes.counts.stop;
 }
 
-Reconciler::GroupPass Reconciler::begin_group(const model::TaskGroup& group, const Allocs& all) {
+Reconciler::GroupPass Reconciler::begin_group(
+    const model::TaskGroup& group, const Allocs& all, bool waits
+) {
     GroupChanges& changes = out_.groups[group.name];
     changes.group = &group;
-    return {.group = group, .all = all, .changes = changes, .sorted = sort(group, all)};
+    Sorted sorted = sort(group, all);
+    const bool has_outdated =
+        group.update && group.update->canary > 0 &&
+        std::ranges::any_of(sorted.keep, [&](const Alloc* alloc) {
+            return !alloc->canary && update_kind(*alloc, group) == UpdateKind::Destructive;
+        });
+    return {
+        .group = group,
+        .all = all,
+        .changes = changes,
+        .sorted = std::move(sorted),
+        .versions = GroupVersions(
+            *in_.job,
+            group,
+            in_.history,
+            all,
+            {.deployment = deployment_, .waits = waits, .has_outdated = has_outdated}
+        )
+    };
 }
 
 PlaceRequest Reconciler::replacement(
-    const Alloc& alloc,
-    const model::TaskGroup& group,
-    bool canary_phase,
-    std::string_view description
+    const Alloc& alloc, const GroupPass& pass, std::string_view description
 ) const {
     PlaceRequest request{
-        .group = group.name, .name_index = alloc.name_index, .job = in_.job, .previous = &alloc
+        .group = pass.group.name,
+        .name_index = alloc.name_index,
+        .canary = alloc.canary,
+        .job = alloc.canary ? in_.job : pass.versions.version_for(alloc.name_index, &alloc),
+        .previous = &alloc
     };
-    // Unpromoted canaries must not let the new version spread by the back door.
-    if (canary_phase && !alloc.canary && find_group(*alloc.job, group.name) != nullptr) {
-        request.job = alloc.job;
-    }
-    request.canary = canary_phase && alloc.canary;
     request.stop_previous = StopRequest{.alloc = &alloc, .description = description};
     if (alloc.tracker != nullptr && same_version(alloc, *request.job)) {
         request.tracker = *alloc.tracker;
@@ -97,10 +114,9 @@ PlaceRequest Reconciler::replacement(
     return request;
 }
 
-PlaceRequest Reconciler::rescheduled(
-    const Alloc& alloc, const model::TaskGroup& group, bool canary_phase
-) const {
-    PlaceRequest request = replacement(alloc, group, canary_phase, kStoppedRescheduled);
+PlaceRequest Reconciler::rescheduled(const Alloc& alloc, const GroupPass& pass) const {
+    const model::TaskGroup& group = pass.group;
+    PlaceRequest request = replacement(alloc, pass, kStoppedRescheduled);
     request.stop_previous->rescheduled = true;
     request.is_reschedule = true;
     if (!same_version(alloc, *request.job)) {

@@ -13,6 +13,7 @@
 #include "model/job/job.h"
 #include "model/rebalance.h"
 #include "model/runs/run.h"
+#include "sched/reconcile/versions.h"
 
 #include <cstdint>
 #include <functional>
@@ -117,7 +118,7 @@ struct PlaceRequest {
     std::string_view group;
     std::uint32_t name_index{0};
     bool canary{false};
-    /// The version to place: the job's, or the replaced one's while canaries are unpromoted.
+    /// The version to place: the job's for a canary, otherwise GroupVersions::version_for.
     const model::Job* job{nullptr};
     const ExistingAlloc* previous{nullptr};
     /// Carried out only if the placement succeeds.
@@ -170,6 +171,7 @@ struct ReconcileInput {
     std::function<const model::RunStep*(const model::Job&, std::string_view)> step_of;
     /// This version is deployed in turn with other regions (state/queries/region_jobs.h).
     bool in_turn{false};
+    JobHistory history{};
 };
 
 Changes reconcile(const ReconcileInput& input);

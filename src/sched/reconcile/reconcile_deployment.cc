@@ -25,6 +25,10 @@ void Reconciler::close_old_deployments() {
             update_deployment(DeploymentStatus::Cancelled, "Cancelled due to newer version of job");
         }
         waits_for_turn_ = in_.in_turn;
+        if (in_.history.inherits_failure && !in_.in_turn) {
+            out_.new_deployment = inherited_failure(*in_.job, *d);
+            deployment_ = d;
+        }
         return;
     }
     waits_for_turn_ = d->status == DeploymentStatus::Pending;
@@ -47,8 +51,7 @@ void Reconciler::finish_deployment() {
             continue;
         }
         const auto needed = std::max(state.desired_total, state.desired_canaries);
-        const bool promoted =
-            state.desired_canaries == 0 || state.promoted || nothing_to_try_.contains(name);
+        const bool promoted = state.desired_canaries == 0 || state.promoted;
         if (state.healthy_allocs < needed || !promoted) {
             return;
         }
@@ -91,12 +94,10 @@ std::size_t Reconciler::spare_ones(bool (*counts)(const Alloc&), const GroupPass
     return static_cast<std::size_t>(std::max<std::int64_t>(serving - needed, 0));
 }
 
-Reconciler::Allocs Reconciler::take_canaries(
-    const model::TaskGroup& group,
-    const model::DeploymentState* state,
-    Sorted& sorted,
-    GroupChanges& changes
-) {
+Reconciler::Allocs Reconciler::take_canaries(GroupPass& pass) {
+    const model::DeploymentState* state = pass.state;
+    Sorted& sorted = pass.sorted;
+    GroupChanges& changes = pass.changes;
     Allocs current;
     const bool promoted = deployment_ != nullptr && state != nullptr && state->promoted;
     if (promoted) {
@@ -118,7 +119,7 @@ Reconciler::Allocs Reconciler::take_canaries(
     };
     std::erase_if(sorted.reschedule, [&](const Alloc* alloc) {
         if (is_ours(*alloc) && !over) {
-            place(changes, rescheduled(*alloc, group, true));
+            place(changes, rescheduled(*alloc, pass));
             ++changes.counts.reschedule_now;
             ++changes.counts.place;
             current.push_back(alloc);
@@ -176,48 +177,27 @@ void Reconciler::stop_replaced_by_canaries(Sorted& sorted, GroupChanges& changes
     });
 }
 
-Reconciler::Allocs Reconciler::older_ones(
-    const Allocs& destructive, const std::vector<PlaceRequest>& placed
-) const {
-    Allocs older = destructive;
-    for (const PlaceRequest& request : placed) {
-        if (request.previous != nullptr && request.job != in_.job &&
-            !same_version(*request.previous, *in_.job)) {
-            older.push_back(request.previous);
-        }
-    }
-    return older;
-}
-
-void Reconciler::place_canaries(
-    const model::TaskGroup& group,
-    const Allocs& older,
-    const Allocs& existing,
-    GroupChanges& changes
-) {
+void Reconciler::place_canaries(GroupPass& pass) {
+    const model::TaskGroup& group = pass.group;
     std::set<std::uint32_t> taken;
-    for (const Alloc* canary : existing) {
+    for (const Alloc* canary : pass.canaries) {
         taken.insert(canary->name_index);
     }
-    auto missing = group.update->canary - static_cast<std::int64_t>(existing.size());
-    std::uint32_t beyond = static_cast<std::uint32_t>(group.count);
-    for (std::size_t i = 0; missing > 0; --missing) {
-        while (i < older.size() && taken.contains(older[i]->name_index)) {
-            ++i;
+    // A canary takes the name of the allocation that its promotion will replace. Any further ones
+    // take the lowest free names.
+    auto outdated = pass.destructive.begin();
+    std::uint32_t lowest = 0;
+    for (auto missing = group.update->canary - std::ssize(pass.canaries); missing > 0;) {
+        const std::uint32_t index =
+            outdated != pass.destructive.end() ? (*outdated++)->name_index : lowest++;
+        if (taken.insert(index).second) {
+            place(
+                pass.changes,
+                {.group = group.name, .name_index = index, .canary = true, .job = in_.job}
+            );
+            ++pass.changes.counts.canary;
+            --missing;
         }
-        // More canaries than old allocations: they take names beyond the count.
-        std::uint32_t index = 0;
-        if (i < older.size()) {
-            index = older[i]->name_index;
-        } else {
-            while (taken.contains(beyond)) {
-                ++beyond;
-            }
-            index = beyond;
-        }
-        taken.insert(index);
-        place(changes, {.group = group.name, .name_index = index, .canary = true, .job = in_.job});
-        ++changes.counts.canary;
     }
 }
 
@@ -236,7 +216,7 @@ void Reconciler::open_deployment(
     });
     // What is lost or has failed is replaced by the new version too, so that a version nothing
     // runs of yet is deployed whatever there is to do.
-    const bool changes_spec = destructive + in_place > 0;
+    const bool changes_spec = destructive + in_place > 0 || wants_canaries;
     if (group.count == 0 || (ran_this_version && !changes_spec) || deployment_ != nullptr) {
         return;
     }

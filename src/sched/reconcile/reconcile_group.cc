@@ -25,12 +25,12 @@ bool Reconciler::compute_group(const model::TaskGroup& group, const Allocs& all)
                 return end_group(group, all);
         }
     }
-    GroupPass pass = begin_group(group, all);
+    GroupPass pass = begin_group(group, all, waits_for_turn_ && updates_in_steps(*in_.job, group));
     look_at_deployment(pass);
     keep_places(pass);
     find_updates(pass);
     replace_moved(pass);
-    start_beside(group, pass.sorted, pass.changes);
+    start_beside(pass);
     replace_failed(pass);
     replace_lost(pass);
     stand_in(pass);
@@ -41,23 +41,19 @@ bool Reconciler::compute_group(const model::TaskGroup& group, const Allocs& all)
 
 void Reconciler::look_at_deployment(GroupPass& pass) {
     const model::TaskGroup& group = pass.group;
-    pass.updates_in_steps =
-        group.update && group.update->max_parallel > 0 && !batch_ && in_.job->type == "service";
+    pass.updates_in_steps = updates_in_steps(*in_.job, group);
     if (deployment_ != nullptr) {
         const auto at = deployment_->task_groups.find(group.name);
         pass.state = at == deployment_->task_groups.end() ? nullptr : &at->second;
     }
-    pass.canaries = take_canaries(group, pass.state, pass.sorted, pass.changes);
-    pass.canary_phase =
-        pass.state != nullptr && pass.state->desired_canaries > 0 && !pass.state->promoted;
-    pass.keeps_older = pass.canary_phase || waits_for_turn_;
+    pass.canaries = take_canaries(pass);
 }
 
 void Reconciler::keep_places(GroupPass& pass) {
     Sorted& sorted = pass.sorted;
     // How many there are of a step may be known only since it began.
     const bool from_run = step_ != nullptr && pass.group.each.as_string() != nullptr;
-    const std::int64_t count = from_run ? step_->count : pass.group.count;
+    const std::int64_t count = from_run ? step_->count : pass.versions.count();
     pass.places.count = static_cast<std::size_t>(std::max<std::int64_t>(count, 0));
     pass.parallel = parallel_room(pass.group, sorted, pass.places.count);
     const std::vector<Pair> pairs = take_pairs(sorted, pass.changes);
@@ -81,6 +77,10 @@ void Reconciler::find_updates(GroupPass& pass) {
                 ++changes.counts.ignore;
                 break;
             case UpdateKind::InPlace:
+                if (pass.versions.has_failed()) {
+                    ++changes.counts.ignore;
+                    break;
+                }
                 changes.in_place.push_back(alloc);
                 ++changes.counts.in_place_update;
                 break;
@@ -112,8 +112,7 @@ void Reconciler::replace_moved(GroupPass& pass) {
             stop_surplus(*alloc, pass.changes);
             continue;
         }
-        PlaceRequest request =
-            replacement(*alloc, pass.group, pass.keeps_older, kStoppedByMigration);
+        PlaceRequest request = replacement(*alloc, pass, kStoppedByMigration);
         request.is_reschedule = alloc->may_reschedule;
         request.only_node = alloc->move_to;
         if (alloc->reschedule) {
@@ -138,7 +137,7 @@ void Reconciler::replace_failed(GroupPass& pass) {
             ++changes.counts.ignore;
         } else {
             --pass.parallel;
-            place(changes, rescheduled(*alloc, pass.group, pass.keeps_older));
+            place(changes, rescheduled(*alloc, pass));
             ++changes.counts.reschedule_now;
             ++changes.counts.place;
         }
@@ -151,7 +150,7 @@ void Reconciler::replace_lost(GroupPass& pass) {
         ++pass.changes.counts.stop;
         if (pass.parallel > 0 && pass.places.claim(alloc->name_index)) {
             --pass.parallel;
-            PlaceRequest request = replacement(*alloc, pass.group, pass.keeps_older, {});
+            PlaceRequest request = replacement(*alloc, pass, {});
             request.stop_previous.reset();
             place(pass.changes, std::move(request));
             ++pass.changes.counts.place;
@@ -162,7 +161,7 @@ void Reconciler::replace_lost(GroupPass& pass) {
 void Reconciler::stand_in(GroupPass& pass) {
     for (const Alloc* alloc : pass.sorted.replaced) {
         if (pass.places.claim(alloc->name_index)) {
-            PlaceRequest request = rescheduled(*alloc, pass.group, pass.keeps_older);
+            PlaceRequest request = rescheduled(*alloc, pass);
             request.stop_previous.reset();
             place(pass.changes, std::move(request));
             ++pass.changes.counts.place;
@@ -197,26 +196,21 @@ void Reconciler::roll_out(GroupPass& pass) {
     const auto already_replaced = static_cast<std::size_t>(std::ranges::count_if(
         changes.place, [&](const PlaceRequest& request) { return request.job == in_.job; }
     ));
-    const Allocs older = older_ones(pass.destructive, changes.place);
-    const bool wants_canaries = pass.updates_in_steps && group.update->canary > 0 &&
-                                !older.empty() && !(pass.state != nullptr && pass.state->promoted);
-    if (pass.canary_phase && older.empty() && pass.canaries.empty()) {
-        // Nodes were lost or drained until only the new version was left: there is nothing that
-        // a promotion could let go, nor a canary that could be promoted.
-        nothing_to_try_.insert(group.name);
-    }
-    const bool is_step = pass.updates_in_steps && !pass.destructive.empty();
+    const GroupVersions& versions = pass.versions;
+    const bool wants_canaries = versions.needs_canaries();
+    // Instances of the baseline are not steps of the update, so max_parallel does not limit them.
+    const bool is_step = pass.updates_in_steps && !pass.destructive.empty() && !versions.is_held();
     std::size_t limit =
         std::min(is_step ? step_limit(group, pass.sorted) : pass.places.count, pass.parallel);
-    const bool goes_on = !has_failed() && !is_paused();
-    if (goes_on) {
+    if (!is_paused() && (!versions.has_failed() || versions.has_fallback())) {
         limit = place_missing(pass, limit);
-        if (wants_canaries) {
-            place_canaries(group, older, pass.canaries, changes);
-        }
+    }
+    const bool goes_on = !has_failed() && !is_paused();
+    if (goes_on && wants_canaries) {
+        place_canaries(pass);
     }
     limit -= std::min(limit, already_replaced);
-    replace_outdated(pass, goes_on && !pass.canary_phase && !wants_canaries ? limit : 0);
+    replace_outdated(pass, goes_on && !versions.is_held() ? limit : 0);
     if (pass.updates_in_steps) {
         open_deployment(
             group, pass.all, pass.destructive.size(), changes.in_place.size(), wants_canaries
@@ -234,25 +228,15 @@ std::size_t Reconciler::place_missing(GroupPass& pass, std::size_t limit) {
         if (pass.places.claim(index)) {
             --limit;
             place(
-                changes, {.group = pass.group.name, .name_index = index, .job = job_for_new(pass)}
+                changes,
+                {.group = pass.group.name,
+                 .name_index = index,
+                 .job = pass.versions.version_for(index, nullptr)}
             );
             ++changes.counts.place;
         }
     }
     return limit;
-}
-
-const model::Job* Reconciler::job_for_new(const GroupPass& pass) const {
-    if (!pass.canary_phase) {
-        return in_.job;
-    }
-    for (const Alloc* alloc : pass.all) {
-        if (!alloc->canary && !same_version(*alloc, *in_.job) && !is_finished(*alloc) &&
-            find_group(*alloc->job, pass.group.name) != nullptr) {
-            return alloc->job;
-        }
-    }
-    return in_.job;
 }
 
 void Reconciler::replace_outdated(GroupPass& pass, std::size_t limit) {
@@ -273,7 +257,7 @@ void Reconciler::replace_outdated(GroupPass& pass, std::size_t limit) {
             surely_spare -= surely_serves(*alloc) ? 1U : 0U;
         }
         ++pass.changes.counts.destructive_update;
-        place(pass.changes, replacement(*alloc, pass.group, false, kStoppedForUpdate));
+        place(pass.changes, replacement(*alloc, pass, kStoppedForUpdate));
     }
 }
 

@@ -71,15 +71,17 @@ void Reconciler::keep_pairs(
     }
 }
 
-void Reconciler::start_beside(
-    const model::TaskGroup& group, const Sorted& sorted, GroupChanges& changes
-) {
-    for (const Alloc* alloc : sorted.keep) {
+void Reconciler::start_beside(GroupPass& pass) {
+    if (pass.versions.is_held()) {
+        return;
+    }
+    GroupChanges& changes = pass.changes;
+    for (const Alloc* alloc : pass.sorted.keep) {
         if (!alloc->start_first || alloc->client != AllocClientStatus::Running ||
             !same_version(*alloc, *in_.job)) {
             continue;
         }
-        PlaceRequest request = replacement(*alloc, group, false, {});
+        PlaceRequest request = replacement(*alloc, pass, {});
         request.stop_previous.reset();
         request.only_node = alloc->move_to;
         place(changes, std::move(request));

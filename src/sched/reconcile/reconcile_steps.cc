@@ -99,73 +99,65 @@ bool Reconciler::hold_work(const model::TaskGroup& group, const Allocs& all) {
     return true;
 }
 
-const model::Job* Reconciler::serving_version(const GroupPass& pass) {
-    const model::Job* serving = nullptr;
-    for (const Alloc* alloc : pass.all) {
-        if (is_instance(*alloc, pass.group) &&
-            (serving == nullptr || alloc->job->version > serving->version)) {
-            serving = alloc->job;
-        }
-    }
-    for (const auto* list : {&pass.sorted.reschedule, &pass.sorted.lost}) {
-        for (const Alloc* alloc : *list) {
-            if (serving == nullptr && find_group(*alloc->job, pass.group.name) != nullptr) {
-                serving = alloc->job;
-            }
-        }
-    }
-    return serving;
-}
-
-void Reconciler::keep_serving(GroupPass& pass, const model::Job* serving) {
+void Reconciler::keep_serving(GroupPass& pass) {
     const model::TaskGroup& group = pass.group;
     GroupChanges& changes = pass.changes;
     Sorted& sorted = pass.sorted;
     keep_best(pass, sorted.keep);
     keep_best(pass, sorted.unknown);
     changes.counts.ignore += static_cast<std::int64_t>(sorted.keep.size() + sorted.unknown.size());
-    const auto replace = [&](const Alloc& alloc, PlaceRequest request) {
-        request.job = find_group(*alloc.job, group.name) != nullptr ? alloc.job : serving;
+    const auto replace = [&](PlaceRequest request) {
         place(changes, std::move(request));
         ++changes.counts.place;
     };
     for (const Alloc* alloc : sorted.migrate) {
         if (pass.places.claim(alloc->name_index)) {
-            replace(*alloc, replacement(*alloc, group, true, kStoppedByMigration));
+            replace(replacement(*alloc, pass, kStoppedByMigration));
         } else {
             stop(*alloc, kStoppedByUpdate);
         }
     }
     for (const Alloc* alloc : sorted.reschedule) {
         if (pass.places.claim(alloc->name_index)) {
-            replace(*alloc, rescheduled(*alloc, group, true));
+            replace(rescheduled(*alloc, pass));
         }
     }
     for (const Alloc* alloc : sorted.lost) {
         mark_lost(*alloc);
         if (pass.places.claim(alloc->name_index)) {
-            PlaceRequest request = replacement(*alloc, group, true, {});
+            PlaceRequest request = replacement(*alloc, pass, {});
             request.stop_previous.reset();
-            replace(*alloc, std::move(request));
+            replace(std::move(request));
         }
     }
     stand_in(pass);
     for (std::uint32_t index = 0; pass.places.vacant() > 0; ++index) {
         if (pass.places.claim(index)) {
-            place(changes, {.group = group.name, .name_index = index, .job = serving});
-            ++changes.counts.place;
+            const model::Job* version = pass.versions.version_for(index, nullptr);
+            replace({.group = group.name, .name_index = index, .job = version});
         }
     }
 }
 
 bool Reconciler::hold_service(const model::TaskGroup& group, const Allocs& all) {
-    GroupPass pass = begin_group(group, all);
-    pass.keeps_older = true;
-    // The version that serves decides how many there are.
-    const model::Job* serving = serving_version(pass);
-    const std::int64_t wanted = serving == nullptr ? 0 : find_group(*serving, group.name)->count;
+    GroupPass pass = begin_group(group, all, true);
+    look_at_deployment(pass);
+    // The version that serves decides how many there are. A job that was stopped has none until
+    // its steps have run again.
+    const model::Job* serving = pass.versions.baseline();
+    const bool has_instances =
+        !pass.sorted.reschedule.empty() ||
+        std::ranges::any_of(all, [&](const Alloc* alloc) { return is_instance(*alloc, group); });
+    std::int64_t wanted = 0;
+    if (serving != nullptr &&
+        (has_instances || (serving != in_.job && !pass.versions.was_interrupted()))) {
+        wanted = find_group(*serving, group.name)->count;
+    } else if (has_instances) {
+        // Their version is no longer stored: they keep running, but none is added.
+        wanted = std::ssize(pass.sorted.keep) + std::ssize(pass.sorted.unknown);
+    }
     pass.places.count = static_cast<std::size_t>(std::max<std::int64_t>(wanted, 0));
-    keep_serving(pass, serving);
+    keep_serving(pass);
     // The update begins now, although nothing of it is placed yet: whoever follows the deployment
     // sees it wait for the steps before it, and fail with them.
     if (group.update && group.update->max_parallel > 0 && in_.job->type == "service" &&
@@ -174,12 +166,11 @@ bool Reconciler::hold_service(const model::TaskGroup& group, const Allocs& all) 
             static_cast<std::size_t>(std::ranges::count_if(all, [&](const Alloc* alloc) {
                 return is_instance(*alloc, group) && !same_version(*alloc, *in_.job);
             }));
-        open_deployment(group, all, outdated, 0, group.update->canary > 0 && outdated > 0);
+        open_deployment(group, all, outdated, 0, pass.versions.needs_canaries());
     }
     // One that is passed over holds up nobody.
     const bool is_passed_over = step_ != nullptr && step_->state == model::StepState::Skipped;
     if (is_passed_over) {
-        nothing_to_try_.insert(group.name);
         passed_over_.insert(group.name);
     }
     return is_passed_over;

@@ -76,6 +76,7 @@ private:
         const Allocs& all;
         GroupChanges& changes;
         Sorted sorted;
+        GroupVersions versions;
         Places places{};
         /// How many more may be placed beside those that run.
         std::size_t parallel{0};
@@ -83,11 +84,6 @@ private:
         const model::DeploymentState* state{nullptr};
         /// A deployment updates it a few at a time.
         bool updates_in_steps{false};
-        /// Its canaries wait for their promotion.
-        bool canary_phase{false};
-        /// What takes the place of a lost or moved one must not let the new version spread by the
-        /// back door.
-        bool keeps_older{false};
         Allocs canaries{};
         /// Keep their places until they are replaced by the new version; in the order of that.
         Allocs destructive{};
@@ -112,17 +108,13 @@ private:
     void mark_lost(const Alloc& alloc);
     /// Stops one that the job does not need any more, and counts it.
     void stop_surplus(const Alloc& alloc, GroupChanges& changes);
-    PlaceRequest replacement(
-        const Alloc& alloc,
-        const model::TaskGroup& group,
-        bool canary_phase,
-        std::string_view description
-    ) const;
-    PlaceRequest rescheduled(const Alloc& alloc, const model::TaskGroup& group, bool canary_phase)
+    PlaceRequest replacement(const Alloc& alloc, const GroupPass& pass, std::string_view description)
         const;
+    PlaceRequest rescheduled(const Alloc& alloc, const GroupPass& pass) const;
     static void place(GroupChanges& changes, PlaceRequest request);
     void follow_up(const Alloc& alloc, WallTime at, std::string_view triggered_by);
-    GroupPass begin_group(const model::TaskGroup& group, const Allocs& all);
+    /// `waits`: the current version of the group may not start yet.
+    GroupPass begin_group(const model::TaskGroup& group, const Allocs& all, bool waits);
 
     // reconcile_group.cc, in the order in which a group goes through them
     /// True if nothing is left to do for the group's deployment.
@@ -143,8 +135,6 @@ private:
     void roll_out(GroupPass& pass);
     /// Returns what is left of `limit`.
     std::size_t place_missing(GroupPass& pass, std::size_t limit);
-    /// While canaries are unpromoted, missing ones of the old version are made of that version.
-    const model::Job* job_for_new(const GroupPass& pass) const;
     /// `limit` counts only for a group that is updated in steps.
     void replace_outdated(GroupPass& pass, std::size_t limit);
     bool has_failed() const {
@@ -163,10 +153,8 @@ private:
     bool end_group(const model::TaskGroup& group, const Allocs& all);
     bool hold_work(const model::TaskGroup& group, const Allocs& all);
     bool hold_service(const model::TaskGroup& group, const Allocs& all);
-    /// The newest version that runs, else that of one that is to be replaced; may be null.
-    static const model::Job* serving_version(const GroupPass& pass);
-    /// Fills the places of a service that is held, each with the version that it had.
-    void keep_serving(GroupPass& pass, const model::Job* serving);
+    /// Fills the places of a service that is held with the version that serves.
+    void keep_serving(GroupPass& pass);
     /// How many more may be placed beside those that run, by the group's max_parallel.
     static std::size_t parallel_room(
         const model::TaskGroup& group, const Sorted& sorted, std::size_t count
@@ -235,7 +223,7 @@ private:
     /// The newer one stays beside the older one only.
     void keep_pairs(const std::vector<Pair>& pairs, const Sorted& sorted, GroupChanges& changes);
     /// Begins the moves of those that run on meanwhile.
-    void start_beside(const model::TaskGroup& group, const Sorted& sorted, GroupChanges& changes);
+    void start_beside(GroupPass& pass);
 
     // reconcile_deployment.cc
     void close_old_deployments();
@@ -248,23 +236,10 @@ private:
     static std::size_t spare_ones(bool (*counts)(const Alloc&), const GroupPass& pass);
     /// Removes from `sorted` what stands beside the group's count: live canaries of a running,
     /// unpromoted deployment, which are returned; and canaries nobody promoted, which are stopped.
-    Allocs take_canaries(
-        const model::TaskGroup& group,
-        const model::DeploymentState* state,
-        Sorted& sorted,
-        GroupChanges& changes
-    );
+    Allocs take_canaries(GroupPass& pass);
     /// A promoted canary takes the place of the older allocation of its name.
     void stop_replaced_by_canaries(Sorted& sorted, GroupChanges& changes);
-    /// What a promotion would replace: the older version's allocations, and those that this pass
-    /// puts, of their version, in the place of lost or moved ones.
-    Allocs older_ones(const Allocs& destructive, const std::vector<PlaceRequest>& placed) const;
-    void place_canaries(
-        const model::TaskGroup& group,
-        const Allocs& older,
-        const Allocs& existing,
-        GroupChanges& changes
-    );
+    void place_canaries(GroupPass& pass);
     void open_deployment(
         const model::TaskGroup& group,
         const Allocs& all,
@@ -285,8 +260,6 @@ private:
     bool waiting_{false};
     /// The version waits for other regions before anything of it begins.
     bool waits_for_turn_{false};
-    /// Groups that wait for a promotion in vain.
-    std::set<std::string> nothing_to_try_;
     /// Groups that the deployment does without.
     std::set<std::string> passed_over_;
 };

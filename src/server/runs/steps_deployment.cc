@@ -49,20 +49,35 @@ std::optional<state::commands::DeploymentStatusSet> Steps::fail_deployment(
         const auto i = static_cast<std::uint32_t>(&step - run.graph->steps().data());
         return !step.serves && run.walk.state(i) == StepState::Failed;
     });
-    const bool blocks = std::ranges::any_of(run.changed, [&](const auto& change) {
-        return (*run.graph)[change.first].serves &&
-               run.walk.state(change.first) == StepState::Unreached;
-    });
+    const auto service_became = [&](StepState state) {
+        return std::ranges::any_of(run.changed, [&](const auto& change) {
+            return (*run.graph)[change.first].serves && run.walk.state(change.first) == state;
+        });
+    };
+    const model::Run* row = snapshot.run(run.id);
+    const bool is_blocked =
+        failed != run.graph->steps().end() && service_became(StepState::Unreached);
+    const bool is_cancelled =
+        row != nullptr && row->cancelled > 0 && service_became(StepState::Stopped);
     const model::Deployment* d = snapshot.latest_deployment(run.job->namespace_, run.job->id);
-    if (failed == run.graph->steps().end() || !blocks || d == nullptr ||
-        !model::is_active(d->status) || d->job_version != run.job->version) {
+    if ((!is_blocked && !is_cancelled) || d == nullptr || !model::is_active(d->status) ||
+        d->job_version != run.job->version) {
         return std::nullopt;
     }
-    const bool reverts = std::ranges::any_of(d->task_groups, [](const auto& group) {
-        return group.second.auto_revert;
+    // A rollback runs the older version's steps again. A cancelled update needs that only if it
+    // has replaced instances that were serving.
+    const bool reverts = std::ranges::any_of(d->task_groups, [&](const auto& group) {
+        const model::DeploymentState& part = group.second;
+        const bool has_replaced =
+            part.placed_allocs > 0 && (part.desired_canaries == 0 || part.promoted);
+        return part.auto_revert && (is_blocked || has_replaced);
     });
     Rollback rollback = plan_rollback(
-        snapshot, *d, fmt::format("Failed due to step \"{}\"", failed->name), reverts
+        snapshot,
+        *d,
+        is_blocked ? fmt::format("Failed due to step \"{}\"", failed->name)
+                   : std::string("Failed because its run was cancelled"),
+        reverts
     );
     state::commands::DeploymentStatusSet command;
     command.update = {d->id, DeploymentStatus::Failed, std::move(rollback.description)};

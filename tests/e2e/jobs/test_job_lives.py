@@ -123,6 +123,18 @@ def test_a_canary_waits_for_its_promotion(agent):
     api.put(f"/v1/deployment/fail/{third['ID']}", {})
     assert api.get(f"/v1/deployment/{third['ID']}")["StatusDescription"] == "Deployment marked as failed"
     api.wait_allocs("canary", lambda a: sorted(x["JobVersion"] for x in running(a)) == [1, 1])
+
+    # Scaling the failed version adds an instance of the approved one, also after garbage collection.
+    api.put("/v1/system/gc", {})
+    api.put("/v1/job/canary/scale", {"Count": 3, "Target": {"Group": "web"}})
+    api.wait_allocs("canary", lambda a: sorted(x["JobVersion"] for x in running(a)) == [1, 1, 1])
+
+    # Cancelling an update stops its canary and leaves the job running.
+    register(api, script(job, "sleep 3597"))
+    api.wait_allocs("canary", lambda a: sorted(x["JobVersion"] for x in running(a)) == [1, 1, 1, 4])
+    assert "The update is cancelled" in agent.cli("job", "cancel", "canary").stdout
+    api.wait_allocs("canary", lambda a: sorted(x["JobVersion"] for x in running(a)) == [1, 1, 1])
+    assert api.get("/v1/job/canary")["Stop"] is False
     api.delete("/v1/job/canary?purge=true")
 
 
