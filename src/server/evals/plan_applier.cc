@@ -19,6 +19,9 @@ namespace {
 /// Evaluations for jobs that lose allocations get ids of their own, apart from the placements'.
 constexpr std::uint64_t kFirstPreemptionEval = std::uint64_t{1} << 40;
 
+/// Refusing a placement can take the room of another. A longer chain refuses the whole plan.
+constexpr int kRefusalRoundsMax = 4;
+
 bool takes_new_work(const model::Node& node) {
     return node.status == model::NodeStatus::Ready &&
            node.scheduling_eligibility == model::NodeEligibility::Eligible && !node.drain_strategy;
@@ -243,6 +246,24 @@ struct PlanApplier::Sorted {
             job == nullptr ? nullptr : sched::find_group(*job, group.task_group);
         asks.push_back(found == nullptr ? state::ResourceSum{} : state::sum_of(*found));
         secrets.push_back(found == nullptr ? 0 : sched::secrets_of(*found));
+    }
+
+    /// Takes back the stops and preemptions that depend on the `refused` placements (sorted
+    /// numbers). Returns true if there were any.
+    bool keep_displaced(const std::vector<std::uint32_t>& refused) {
+        std::set<Uuid> kept;
+        for (const model::Placement& placement : plan.placements) {
+            if (std::ranges::binary_search(refused, placement.number)) {
+                kept.insert(placement.previous_allocation);
+                const auto& victims = placement.preempted_allocations;
+                kept.insert(victims.begin(), victims.end());
+            }
+        }
+        std::size_t count = 0;
+        for (auto& [node, ids] : stops) {
+            count += std::erase_if(ids, [&](const Uuid& id) { return kept.contains(id); });
+        }
+        return count > 0;
     }
 
     /// Its own resources if they are named, else what its group asks for.
@@ -556,6 +577,12 @@ bool waits_for_regions(const state::Snapshot& snapshot, const model::Plan& plan,
     return job != nullptr && !job->stop;
 }
 
+/// A plan that waited while its deployment failed would spread the failed version.
+bool is_for_failed_deployment(const state::Snapshot& snapshot, const model::Plan& plan) {
+    const model::Deployment* deployment = snapshot.deployment(plan.deployment_id);
+    return deployment != nullptr && deployment->status == model::DeploymentStatus::Failed;
+}
+
 bool changes_nothing(const state::commands::AcceptedPlan& accepted) {
     return accepted.placements.empty() && accepted.stops.empty() && accepted.updates.empty() &&
            accepted.evals.empty() && !accepted.deployment && accepted.deployment_updates.empty();
@@ -603,6 +630,27 @@ PlanApplier::Refused PlanApplier::refused_of(
     out.all.insert(out.all.end(), out.limited.begin(), out.limited.end());
     std::ranges::sort(out.all);
     out.all.erase(std::ranges::unique(out.all).begin(), out.all.end());
+    if (out.all.empty() || sorted.stops.empty()) {
+        return out;
+    }
+    // An allocation keeps running if its replacement is refused. Other placements of the plan may
+    // have counted on its ports and resources.
+    Sorted rest = sorted;
+    for (int round = 1; rest.keep_displaced(out.all); ++round) {
+        const auto without_room = rejected(draft.snapshot, rest, pending, draft.unreachable);
+        std::vector<std::uint32_t> more;
+        for (const model::Placement& placement : sorted.plan.placements) {
+            if (!out.has(placement.number) &&
+                (round == kRefusalRoundsMax ||
+                 std::ranges::binary_search(without_room, placement.number))) {
+                more.push_back(placement.number);
+            }
+        }
+        for (auto* list : {&out.all, &out.limited}) {
+            list->insert(list->end(), more.begin(), more.end());
+            std::ranges::sort(*list);
+        }
+    }
     return out;
 }
 
@@ -632,7 +680,8 @@ void PlanApplier::take_plan(Draft& draft, const Queued& item, const Updates& upd
     const Refused refused = refused_of(draft, sorted, updates);
     PlanOutcome outcome;
     outcome.token = item.token;
-    outcome.complete = refused.all.empty();
+    const bool is_obsolete = is_for_failed_deployment(draft.snapshot, plan);
+    outcome.complete = refused.all.empty() && !is_obsolete;
     outcome.result.rejected_placements = refused.all;
     outcome.result.deployment_id = plan.deployment_id;
     if (!outcome.complete) {
@@ -647,14 +696,15 @@ void PlanApplier::take_plan(Draft& draft, const Queued& item, const Updates& upd
         return refused.has(placement.number);
     };
     state::commands::AcceptedPlan accepted =
-        state::commands::accept(plan, is_refused, outcome.complete);
+        is_obsolete ? state::commands::AcceptedPlan{}
+                    : state::commands::accept(plan, is_refused, outcome.complete);
     accepted.steps = item.steps;
     if (accepted.steps) {
         // The plan has their evaluation as it stands afterwards.
         accepted.steps->evals.clear();
     }
     keep_unreplaced(accepted, plan, refused.all);
-    if (std::ranges::any_of(updates, [&](const auto& update) {
+    if (!is_obsolete && std::ranges::any_of(updates, [&](const auto& update) {
             return !refused.has(update.first);
         })) {
         draft.disruptions->begin({plan.job->namespace_, plan.job->id});

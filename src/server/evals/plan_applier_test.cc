@@ -1,6 +1,7 @@
 #include "server/evals/plan_applier.h"
 
 #include "sched/testing/world.h"
+#include "state/commands/deployment.h"
 #include "state/commands/quota.h"
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
@@ -91,6 +92,48 @@ TEST(PlanApplier, ARefusalIsToldWhenWhatRefusedItIsInTheState) {
     EXPECT_FALSE(outcomes[1].complete);
     EXPECT_FALSE(outcomes[1].progress);
     EXPECT_EQ(outcomes[1].result.refresh_index, effects.index);
+}
+
+TEST(PlanApplier, AnAllocationWhoseReplacementIsRefusedKeepsItsPort) {
+    Contended c(8080);
+    c.world.commit(c.first);
+    const Uuid old = c.first.alloc_id(c.first.placements[0]);
+    // The replacement goes to a node that does not exist, and a second placement takes the port.
+    model::Plan plan = c.first;
+    plan.id_seed = node_id(7);
+    plan.placements.push_back(plan.placements[0]);
+    plan.placements[1].number = 1;
+    plan.placements[0].node_id = node_id(2);
+    plan.placements[0].previous_allocation = old;
+    plan.stops.push_back({.alloc_id = old, .stop = true});
+    PlanApplier applier({});
+    applier.submit(1, plan);
+    EXPECT_FALSE(applier.take_command(c.world.snapshot(), Ticket{1}));
+    const auto outcomes = applier.take_outcomes();
+    ASSERT_EQ(outcomes.size(), 1U);
+    EXPECT_EQ(outcomes[0].result.rejected_placements.size(), 2U);
+}
+
+TEST(PlanApplier, APlanIsRefusedIfItsDeploymentHasFailedMeanwhile) {
+    World world;
+    model::Job job = make_job("web", "service", 1);
+    job.task_groups[0].update = model::UpdateStrategy{.max_parallel = 1};
+    world.add_job(job);
+    world.commit(world.plan(world.evaluation("web", "service"), 1));
+    world.add_node(make_node(node_id(1), "n1", 2000, 8192));
+    const model::Plan plan = world.plan(world.evaluation("web", "service"), 2);
+    ASSERT_EQ(plan.placements.size(), 1U);
+    ASSERT_TRUE(world
+                    .apply(state::commands::DeploymentStatusSet{
+                        .update = {plan.deployment_id, model::DeploymentStatus::Failed, "failed"}
+                    })
+                    .result);
+    PlanApplier applier({});
+    applier.submit(1, plan);
+    EXPECT_FALSE(applier.take_command(world.snapshot(), Ticket{1}));
+    const auto outcomes = applier.take_outcomes();
+    ASSERT_EQ(outcomes.size(), 1U);
+    EXPECT_FALSE(outcomes[0].complete);
 }
 
 TEST(PlanApplier, WhatIsOnItsWayCountsUntilItIsInTheState) {
