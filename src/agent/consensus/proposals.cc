@@ -1,5 +1,7 @@
 #include "agent/consensus/proposals.h"
 
+#include "agent/consensus/restore_entries.h"
+#include "agent/consensus/skip_requests.h"
 #include "io/clock.h"
 #include "io/entropy.h"
 #include "telemetry/registry.h"
@@ -42,19 +44,15 @@ bool is_worth_another_try(ErrorCode code) {
 
 /// A committed entry that cannot be applied would stop every server at every start.
 Result<void> check_proposal(BytesView bytes) {
-    // These are not the store's. The applier decodes them itself and survives a damaged one.
-    constexpr std::string_view kRestorePrefix = "NLRESTORE";
-    constexpr std::uint32_t kFirstApplierCommand = 200;
-    constexpr std::uint32_t kLastApplierCommand = 201;
-    if (bytes.starts_with(kRestorePrefix)) {
+    // The applier decodes restores and skips itself, and survives a damaged one.
+    if (state_of_single_entry_restore(bytes)) {
         return {};
     }
     const auto command = decode<state::Command>(bytes);
     if (!command) {
         return fail(ErrorCode::InvalidArgument, "{}", command.error().message);
     }
-    const auto type = static_cast<std::uint32_t>(command->type);
-    if (type >= kFirstApplierCommand && type <= kLastApplierCommand) {
+    if (command->type == RestoreChunk::kType || command->type == SkipEntry::kType) {
         return {};
     }
     return state::Store::validate(*command);
