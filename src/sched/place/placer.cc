@@ -89,13 +89,12 @@ Placer::Placer(const Input& input, const model::Job& job, Rng& rng)
 }
 
 Placer::Group& Placer::group_of(std::string_view name) {
-    for (const auto& group : groups_) {
-        if (group->name == name) {
-            return *group;
-        }
+    if (const auto found = groups_by_name_.find(name); found != groups_by_name_.end()) {
+        return *found->second;
     }
     groups_.push_back(std::make_unique<Group>());
     groups_.back()->name = name;
+    groups_by_name_.emplace(groups_.back()->name, groups_.back().get());
     groups_.back()->collisions.assign(candidates_.size(), 0);
     return *groups_.back();
 }
@@ -133,10 +132,7 @@ void Placer::count(
             }
         }
     }
-    for (const auto& pass : passes_) {
-        if (&pass->counts != &group) {
-            continue;
-        }
+    for (Pass* pass : group.passes) {
         for (std::size_t a = 0; a < pass->spread_values.size(); ++a) {
             if (position) {
                 pass->spread->add(a, pass->spread->value(a, *position), sign);
@@ -154,21 +150,44 @@ void Placer::count(
 }
 
 void Placer::changed(std::uint32_t position) {
-    for (const auto& pass : passes_) {
-        if (!pass->refused.empty()) {
-            pass->refused.erase(position);
-        }
-        if (!pass->evictions.empty()) {
-            pass->evictions.erase(position);
-        }
-        if (pass->ranks_devices && pass->feasible[position] != 0) {
-            score_devices(*pass, position);
-        }
-        if (!pass->fits.empty() && pass->feasible[position] != 0) {
-            score_packing(*pass, position);
-        }
-        pass->ranker->node_changed(position);
+    changes_.push_back(position);
+    for (Pass* pass : active_passes_) {
+        rescore(*pass, position);
+        pass->changes_seen = changes_.size();
     }
+}
+
+void Placer::rescore(Pass& pass, std::uint32_t position) {
+    if (!pass.refused.empty()) {
+        pass.refused.erase(position);
+    }
+    if (!pass.evictions.empty()) {
+        pass.evictions.erase(position);
+    }
+    if (pass.ranks_devices && pass.feasible[position] != 0) {
+        score_devices(pass, position);
+    }
+    if (!pass.fits.empty() && pass.feasible[position] != 0) {
+        score_packing(pass, position);
+    }
+    pass.ranker->node_changed(position);
+}
+
+void Placer::activate(Pass& pass) {
+    if (!active_passes_.empty() && active_passes_.back() == &pass) {
+        return;
+    }
+    constexpr std::size_t kMaxActivePasses = 16;
+    std::erase(active_passes_, &pass);
+    if (active_passes_.size() == kMaxActivePasses) {
+        active_passes_.erase(active_passes_.begin());
+    }
+    active_passes_.push_back(&pass);
+    const auto first_missed = changes_.begin() + static_cast<std::ptrdiff_t>(pass.changes_seen);
+    for (const std::uint32_t position : std::set(first_missed, changes_.end())) {
+        rescore(pass, position);
+    }
+    pass.changes_seen = changes_.size();
 }
 
 void Placer::add_existing(std::span<const ExistingAlloc> allocs) {

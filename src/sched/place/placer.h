@@ -119,6 +119,8 @@ private:
         std::vector<std::uint32_t> collisions;
         /// Where its allocations came (1) and went (-1); for spreads that are looked at later.
         std::vector<std::pair<const model::Node*, std::int64_t>> moves;
+        /// One for each job version that has been placed.
+        std::vector<Pass*> passes;
     };
 
     Group& group_of(std::string_view name);
@@ -139,6 +141,9 @@ private:
         std::int64_t sign
     );
     void changed(std::uint32_t position);
+    void rescore(Pass& pass, std::uint32_t position);
+    /// Applies the changes that the pass has missed, and keeps it current for a while.
+    void activate(Pass& pass);
     void move(const ExistingAlloc& alloc, std::int64_t sign);
     /// Whether a sticky volume waits for an allocation of the group, and not on this node.
     bool volume_waits_elsewhere(const Pass& pass, std::uint32_t position) const;
@@ -204,6 +209,7 @@ private:
 
     Candidates candidates_;
     std::vector<std::unique_ptr<Group>> groups_;
+    std::map<std::string_view, Group*> groups_by_name_;
     /// By candidate, of all groups; empty unless a constraint asks.
     std::vector<std::uint32_t> job_allocs_;
     bool counts_job_allocs_{false};
@@ -221,6 +227,11 @@ private:
     std::set<std::uint32_t> touched_;
     /// By job version and group.
     std::vector<std::unique_ptr<Pass>> passes_;
+    /// The most recently used passes, oldest first. Only these are updated at each change: updating
+    /// all would take quadratic time in the number of groups.
+    std::vector<Pass*> active_passes_;
+    /// The candidates that have changed, in order.
+    std::vector<std::uint32_t> changes_;
     /// Over the job's namespace, if there is one.
     QuotaUse quota_;
     std::string quota_reached_;

@@ -38,15 +38,20 @@ void share_out(
 }  // namespace
 
 Placer::Pass& Placer::pass(const model::Job& job, std::string_view group) {
-    for (const auto& pass : passes_) {
-        if (pass->group.name == group && pass->job.version == job.version) {
+    Group& counts = group_of(group);
+    for (Pass* pass : counts.passes) {
+        if (pass->job.version == job.version) {
+            activate(*pass);
             return *pass;
         }
     }
     const model::TaskGroup* found = find_group(job, group);
     NL_ASSERT(found != nullptr);
-    passes_.push_back(make_pass(job, *found));
-    return *passes_.back();
+    Pass& made = *passes_.emplace_back(make_pass(job, *found));
+    made.changes_seen = changes_.size();
+    counts.passes.push_back(&made);
+    activate(made);
+    return made;
 }
 
 Spread Placer::make_spread(const model::Job& job, const model::TaskGroup& group, Pass& pass) {

@@ -76,6 +76,8 @@ struct Placer::Pass {
     /// What its first placement found; later ones leave less.
     std::optional<model::AllocMetric> at_first;
     bool over_quota{false};
+    /// How many of Placer::changes_ it has applied.
+    std::size_t changes_seen{0};
 };
 
 }  // namespace nl::sched
