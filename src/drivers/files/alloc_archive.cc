@@ -241,6 +241,10 @@ private:
             NL_TRY(const FileHandle directory, open_directory(name));
             NL_TRY_VOID(set_attributes(directory.get(), attributes, name));
         }
+        // The original may be garbage collected as soon as this allocation starts.
+        if (syncfs(root_.get()) != 0) {
+            return from_errno("the copied disk", errno);
+        }
         return {};
     }
 

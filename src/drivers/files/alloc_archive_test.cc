@@ -209,6 +209,18 @@ TEST(AllocArchive, HolesInFilesStayHoles) {
     EXPECT_EQ(begin, std::string("begin\0", 6));
 }
 
+TEST(AllocArchive, ATreeThatIsTooDeepFailsInsteadOfLosingFiles) {
+    const Folder from;
+    std::string name = "alloc/data/";
+    for (int i = 0; i < 130; ++i) {
+        name += "d/";
+    }
+    from.write(name + "file", "data");
+    const auto packed = write_disk_tar(from.path, [](const Bytes&) { return true; });
+    ASSERT_FALSE(packed);
+    EXPECT_EQ(packed.error().code, ErrorCode::TooLarge);
+}
+
 TEST(AllocArchive, EndsWhenNobodyTakesIt) {
     const Folder from;
     from.write("t/local/file", std::string(1 << 20, 'x'));

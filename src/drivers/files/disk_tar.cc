@@ -1,5 +1,7 @@
 #include "drivers/files/disk_tar.h"
 
+#include "drivers/files/task_paths.h"
+
 #include <archive.h>
 #include <archive_entry.h>
 #include <dirent.h>
@@ -8,6 +10,7 @@
 #include <unistd.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <map>
 #include <memory>
 #include <utility>
@@ -19,7 +22,7 @@ namespace {
 constexpr std::size_t kCopyBytes = 64 << 10;
 /// Pieces of a file with holes between them; one with more is sent whole.
 constexpr std::size_t kPiecesMax = 4096;
-/// Deeper trees are left out: they are nobody's data.
+/// Bounds the recursion and the open directories. A deeper tree fails the copy.
 constexpr int kDepthMax = 128;
 
 struct CloseFd {
@@ -31,10 +34,23 @@ struct CloseFd {
     }
 };
 
+/// Skips a file that a running task has removed or replaced. Any other error fails the copy, which
+/// would otherwise lack data without saying so.
+Result<void> skip_if_removed(const std::string& name) {
+    if (errno == ENOENT || errno == ELOOP) {
+        return {};
+    }
+    return from_errno(name, errno);
+}
+
 class DiskTar {
 public:
     explicit DiskTar(const std::function<bool(Bytes)>& give)
         : give_(give), archive_(archive_write_new(), archive_write_free) {}
+    /// Without end(), the archive must not get the trailer that would make it look complete.
+    ~DiskTar() { left_ = true; }
+    DiskTar(const DiskTar&) = delete;
+    DiskTar& operator=(const DiskTar&) = delete;
 
     Result<void> begin() {
         archive_write_set_format_pax_restricted(archive_.get());
@@ -56,7 +72,7 @@ public:
     Result<void> add(int parent, const std::string& name, const std::string& shown, int depth) {
         struct stat info{};
         if (::fstatat(parent, name.c_str(), &info, AT_SYMLINK_NOFOLLOW) != 0) {
-            return {};  // Gone meanwhile: tasks go on writing.
+            return skip_if_removed(shown);
         }
         const std::unique_ptr<archive_entry, void (*)(archive_entry*)> entry(
             archive_entry_new(), archive_entry_free
@@ -77,7 +93,7 @@ public:
             ::openat(parent, name.c_str(), O_RDONLY | O_NOFOLLOW | O_NONBLOCK | O_CLOEXEC)
         };
         if (file.fd < 0) {
-            return {};
+            return skip_if_removed(shown);
         }
         if (S_ISREG(info.st_mode) && info.st_nlink > 1) {
             const auto [first, is_new] = linked_.try_emplace({info.st_dev, info.st_ino}, shown);
@@ -110,12 +126,14 @@ public:
 private:
     Result<void> add_children(int directory, const std::string& shown, int depth) {
         if (depth >= kDepthMax) {
-            return {};
+            return fail(
+                ErrorCode::TooLarge, "the disk has directories more than {} levels deep", kDepthMax
+            );
         }
         std::vector<std::string> names;
         DIR* stream = ::fdopendir(::dup(directory));
         if (stream == nullptr) {
-            return {};
+            return from_errno(shown, errno);
         }
         // NOLINTNEXTLINE(concurrency-mt-unsafe): the stream is this call's own.
         while (const dirent* found = ::readdir(stream)) {
@@ -163,7 +181,10 @@ private:
         while (at < end) {
             const auto wanted = std::min(piece.size(), static_cast<std::size_t>(end - at));
             ssize_t count = ::pread(file, piece.data(), wanted, at);
-            if (count <= 0) {
+            if (count < 0) {
+                return from_errno("a file of the disk", errno);
+            }
+            if (count == 0) {
                 std::fill(piece.begin(), piece.end(), '\0');
                 count = static_cast<ssize_t>(wanted);
             }
