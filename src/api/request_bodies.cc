@@ -141,7 +141,7 @@ constexpr DescribedBody kDescribedBodies[] = {
     {"/v1/volume/backup/{name}/verify", kNoBody},
     {"/v1/volume/csi/{id}", "{Volumes:[]CSIVolume PolicyOverride:boolean}"},
     {"/v1/volume/csi/{id}/create", "{Volumes:[]CSIVolume PolicyOverride:boolean}"},
-    {"/v1/volume/host/create", "{Volume:HostVolume PolicyOverride:boolean}"},
+    {"/v1/volume/host/create", "{Volume:HostVolume PolicyOverride:boolean ForRestore:boolean}"},
     {"/v1/volume/host/register", "{Volume:HostVolume PolicyOverride:boolean}"},
     {"/v1/volume/restore/{name}", "?{From:string FromType:string BackupID:string Replace:boolean}"},
     {"/v1/volumes", "{Volumes:[]CSIVolume PolicyOverride:boolean}"},
