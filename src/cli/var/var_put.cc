@@ -1,4 +1,4 @@
-// `var put` and `var lock`: what writes a variable.
+// `var put`, `var set`, `var unset` and `var lock`: what writes a variable.
 #include "cli/context.h"
 #include "cli/hcl_input.h"
 #include "cli/output/page_link.h"
@@ -14,6 +14,7 @@
 #include <cctype>
 #include <cstring>
 #include <set>
+#include <utility>
 
 namespace nl::cli {
 
@@ -169,12 +170,30 @@ Result<int> conflict(std::uint64_t asked, const std::string& body) {
     }
     return failure(
         "\nCheck-and-Set conflict\n\n    Your provided check-index ({}) does not match the "
-        "server-side index ({}).\n    Read the variable again, or overwrite it with -force or with "
+        "server-side index ({}).\n    To change single items and keep the others, use `var set`.\n"
+        "    To replace all items, read the variable again, or overwrite it with -force or with "
         "-check-index={}.",
         asked,
         Doc(*current)["ModifyIndex"].integer(),
         Doc(*current)["ModifyIndex"].integer()
     );
+}
+
+/// Names the items of `before` that a write of `items` has deleted.
+void warn_of_dropped_items(const Context& context, const Value& before, const Value::Map& items) {
+    std::vector<std::string> dropped;
+    for (const auto& [name, value] : Doc(before)["Items"].map()) {
+        if (!items.contains(name)) {
+            dropped.push_back(write_json(Value(name), JsonStyle::Compact));
+        }
+    }
+    if (!dropped.empty()) {
+        context.ui().warn(fmt::format(
+            "Warning: -force replaced the whole variable and dropped these items: {}. `var set` "
+            "changes single items.",
+            join(dropped, ", ")
+        ));
+    }
 }
 
 Result<int> run_put(Context& context) {
@@ -216,6 +235,15 @@ Result<int> run_put(Context& context) {
     if (!api->settings().namespace_.empty()) {
         body.insert_or_assign("Namespace", api->settings().namespace_);
     }
+    Value before;
+    if (force) {
+        Query where;
+        if (body.contains("Namespace") && api->settings().namespace_.empty()) {
+            where.emplace_back("namespace", Doc(body.at("Namespace")).text());
+        }
+        // A token may be allowed to write a variable that it cannot read.
+        before = api->get(variable_path(path), where).value_or(Value());
+    }
     NL_TRY_OR(
         const auto reply,
         api->exchange(
@@ -236,6 +264,7 @@ Result<int> run_put(Context& context) {
         "Created variable \"{}\" with modify index {}", path, Doc(made)["ModifyIndex"].integer()
     );
     warn_of_keys(context, Doc(body.at("Items")).map());
+    warn_of_dropped_items(context, before, Doc(body.at("Items")).map());
     if (form == "none") {
         context.ui().line(done);
         show_page_link(
@@ -250,6 +279,112 @@ Result<int> run_put(Context& context) {
         context.ui().error(done);
     }
     return show_variable(context, *api, made, form);
+}
+
+// ---- single items
+
+/// Applies `change` to the variable's items with check-and-set, and starts over if another writer
+/// came first. A variable that does not exist has no items.
+Result<int> change_items(
+    Context& context, Api& api, const std::function<Result<void>(Value::Map&)>& change
+) {
+    constexpr Duration kRetryStep = milliseconds(20);
+    const std::string path = trimmed_path(context.argument(0));
+    if (path.empty() || path.contains('=')) {
+        return context.usage_error("The first argument must be the variable's path");
+    }
+    for (int attempt = 0; attempt < kMergeTries; ++attempt) {
+        context.env().sleep(kRetryStep * attempt);
+        const auto found = api.get(variable_path(path));
+        if (!found && found.error().code != ErrorCode::NotFound) {
+            return failure_of(found.error(), "Error retrieving variable");
+        }
+        const Value current = found.value_or(Value());
+        Value::Map items = Doc(current)["Items"].map();
+        NL_TRY_VOID(change(items));
+        // Writing the same items again would still wake every template that reads them.
+        if (items == Doc(current)["Items"].map()) {
+            context.line("Variable \"{}\" is unchanged", path);
+            return 0;
+        }
+        const auto written = api.put(
+            variable_path(path),
+            {{"cas", fmt::format("{}", Doc(current)["ModifyIndex"].integer())}},
+            Value::Map{{"Path", path}, {"Items", std::move(items)}}
+        );
+        if (written) {
+            context.line(
+                "{} variable \"{}\" with modify index {}",
+                found ? "Updated" : "Created",
+                path,
+                Doc(*written)["ModifyIndex"].integer()
+            );
+            return 0;
+        }
+        // The body of a conflict holds the variable's items, so it is never printed.
+        if (written.error().code != ErrorCode::Conflict) {
+            return failure_of(written.error(), "Error writing variable");
+        }
+    }
+    return failure(
+        "Variable \"{}\" was not changed: it is locked, or another writer came first {} times. Try "
+        "again later.",
+        path,
+        kMergeTries
+    );
+}
+
+Result<int> run_var_set(Context& context, Api& api) {
+    Value::Map wanted;
+    bool has_read_input = false;
+    for (std::size_t i = 1; i < context.arguments().size(); ++i) {
+        const std::string word = context.argument(i);
+        const std::size_t equals = word.find('=');
+        if (equals == std::string::npos || equals == 0) {
+            // The word may be a secret, so only its position is named.
+            return failure("Argument {} is not an item: items are written key=value", i + 1);
+        }
+        const std::string key = word.substr(0, equals);
+        const std::string given = word.substr(equals + 1);
+        if ((given == "-" || given == "@-") && std::exchange(has_read_input, true)) {
+            return failure("Only one value can be read from standard input");
+        }
+        NL_TRY_OR(std::string value, item_value(context, given), "Error reading item \"{}\"", key);
+        // An unset shell variable or a failed pipe must not erase a secret.
+        if (value.empty()) {
+            return failure("The value of \"{}\" is empty; `var unset` removes an item", key);
+        }
+        wanted.insert_or_assign(key, std::move(value));
+    }
+    warn_of_keys(context, wanted);
+    return change_items(context, api, [&](Value::Map& items) -> Result<void> {
+        for (const auto& [key, value] : wanted) {
+            items.insert_or_assign(key, value);
+        }
+        return {};
+    });
+}
+
+Result<int> run_var_unset(Context& context, Api& api) {
+    return change_items(context, api, [&](Value::Map& items) -> Result<void> {
+        if (items.empty()) {
+            return failure("Variable not found");
+        }
+        for (std::size_t i = 1; i < context.arguments().size(); ++i) {
+            const std::string key = context.argument(i);
+            if (items.erase(key) > 0) {
+                continue;
+            }
+            if (key.contains('=')) {
+                return failure("Argument {} is not a key: give keys without values", i + 1);
+            }
+            context.ui().warn(fmt::format("Variable does not contain \"{}\" item", key));
+        }
+        if (items.empty()) {
+            return failure("A variable needs at least one item; `var purge` deletes the variable");
+        }
+        return {};
+    });
 }
 
 // ---- locks
@@ -398,6 +533,21 @@ void add_var_put_commands(Registry& registry) {
         .text_flag("out", "go-template, hcl, json, none or table.")
         .text_flag("template", "A Go template, with -out go-template.")
         .flag(page_flag());
+
+    registry.add("var set", "Add or change items of a variable", run_var_set)
+        .usage("[options] <path> <key>=<value>...")
+        .arguments(2, kManyArguments, "at least two arguments: <path> and <key>=<value>")
+        .help(
+            "Sets the given items and keeps all others. The variable is created if it does not "
+            "exist.\nA value may be @file, or - for standard input. Values are never printed."
+        )
+        .example("var set nomad/jobs/web password=@secret.txt");
+
+    registry.add("var unset", "Remove items from a variable", run_var_unset)
+        .usage("[options] <path> <key>...")
+        .arguments(2, kManyArguments, "at least two arguments: <path> and <key>")
+        .help("Removes the given items and keeps all others. `var purge` deletes a whole variable.")
+        .example("var unset nomad/jobs/web old_password");
 
     registry.add("var lock", "Run a command while holding a variable's lock", run_lock)
         .usage("[options] <lock path> <command>...")
