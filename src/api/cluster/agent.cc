@@ -158,15 +158,25 @@ Outcome agent_self(const Request&, const PathValues&, const Context& context) {
     ));
 }
 
+/// Servers hear of each other only through a leader. One that has had none for longer than an
+/// election takes, or has never followed one, cannot vouch for any other server.
+bool has_lost_quorum(const ClusterView& cluster) {
+    constexpr Duration kElectionWithin = seconds(3);
+    return cluster.leader == ServerId{} &&
+           (cluster.last_contact == Duration{} || cluster.last_contact >= kElectionWithin);
+}
+
 Outcome members(const Request&, const PathValues&, const Context& context) {
     model::ServerMembersResponse out;
     out.server_name = context.agent->name;
     out.server_region = context.agent->region;
     out.server_dc = context.agent->datacenter;
+    const bool is_cut_off = has_lost_quorum(context.cluster);
     // Who answers stands first.
     for (const bool self : {true, false}) {
-        for (const Peer& peer : context.cluster.peers) {
+        for (Peer peer : context.cluster.peers) {
             if ((peer.id == context.cluster.self) == self) {
+                peer.alive = peer.alive && (self || !is_cut_off);
                 out.members.push_back(member_of(peer, context.cluster.peers.size()));
             }
         }

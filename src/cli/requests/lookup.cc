@@ -1,6 +1,7 @@
 #include "cli/requests/lookup.h"
 
 #include "base/check.h"
+#include "base/uuid.h"
 #include "base/uuid_prefix.h"
 #include "cli/output/tables.h"
 #include "cli/output/verdict_view.h"
@@ -74,6 +75,15 @@ std::string node_matches(const Context& context, const Value::List& nodes) {
          {"Eligibility", "SchedulingEligibility"},
          {"Status", "Status"}}
     );
+}
+
+/// Empty if the request fails: the lookup by ID that follows reports the error.
+Value::List nodes_named(Api& api, std::string_view name) {
+    const std::string filter = "Name == " + write_json(Value(std::string(name)), JsonStyle::Compact);
+    const Value answer = api.get({"nodes"}, {{"filter", filter}}).value_or(Value());
+    Value::List nodes = Doc(answer).list();
+    std::erase_if(nodes, [&](const Value& node) { return Doc(node)["Name"].text() != name; });
+    return nodes;
 }
 
 std::string matches_table(const Context& context, IdNoun noun, const Value::List& list) {
@@ -280,6 +290,21 @@ Result<Value::List> find_all_by_id(
 Result<Value> find_by_id(
     Context& context, Api& api, IdNoun noun, std::string_view typed, std::string_view trouble
 ) {
+    // A name such as "db" or "cafe" is also a valid ID prefix, and must not select another node.
+    if (noun == IdNoun::Node && !Uuid::parse(typed)) {
+        NL_TRY_VOID(context.check_one_form());
+        Value::List named = nodes_named(api, typed);
+        if (named.size() > 1) {
+            return failure(
+                "Name \"{}\" matched multiple nodes; use an ID\n\n{}",
+                typed,
+                node_matches(context, named)
+            );
+        }
+        if (named.size() == 1) {
+            return std::move(named.front());
+        }
+    }
     NL_TRY(auto matches, find_all_by_id(context, api, noun, typed, trouble));
     if (matches.size() > 1) {
         return failure(
