@@ -3,6 +3,7 @@
 #include "agent/managed_tls/managed_settings.h"
 #include "cli/install/first_config.h"
 #include "cli/install/invited.h"
+#include "cli/install/leave_cluster.h"
 #include "cli/install/program_files.h"
 #include "cli/install/purge.h"
 #include "cli/install/service_user.h"
@@ -223,8 +224,13 @@ Result<void> uninstall_from(const Machine& machine) {
     const Context& context = machine.context();
     const SystemService service(machine);
     const bool purges = context.on("purge");
-    NL_TRY_VOID(purges ? check_no_tasks(machine) : Result<void>());
-    NL_TRY_VOID(service.stop());
+    // A mistake in the configuration must not make uninstalling impossible.
+    const agent::Config config = find_config(machine).value_or(FoundConfig{}).whole;
+    if (purges) {
+        NL_TRY_VOID(check_no_tasks(machine));
+        NL_TRY_VOID(confirm_volume_deletion(machine, config));
+    }
+    NL_TRY_VOID(leave_cluster_and_stop(machine, service, config));
     if (purges) {
         NL_TRY_VOID(check_no_tasks(machine));
         NL_TRY_VOID(purge_data(machine));
@@ -300,13 +306,17 @@ void add_install_commands(Registry& registry) {
         .help(
             "Stops the agent and removes service and program. Configuration and data stay, and "
             "tasks run on:\n"
-            "drain the node first if they are to end."
+            "drain the node first if they are to end.\n\n"
+            "A server first leaves its cluster. The command fails if that would leave the other "
+            "servers\nwithout quorum."
         )
         .example("uninstall")
         .bool_flag(
             "purge",
             "Also delete /var/lib/nomad-lite, the configuration that install wrote, and the user."
         )
+        .bool_flag("yes", "With -purge, delete host volumes without asking.")
+        .bool_flag("force", "Uninstall a server even if it cannot leave its cluster.")
         .flags(machine_flags())
         .family(Family::Local);
 }

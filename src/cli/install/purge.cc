@@ -1,5 +1,7 @@
 #include "cli/install/purge.h"
 
+#include "agent/stopped_agent.h"
+#include "base/uuid.h"
 #include "cli/requests/local_agent.h"
 #include "io/files.h"
 
@@ -8,6 +10,7 @@
 #include <algorithm>
 #include <filesystem>
 #include <ranges>
+#include <set>
 #include <sstream>
 
 namespace nl::cli {
@@ -53,7 +56,78 @@ std::string places_of_process(const std::string& process) {
     return out;
 }
 
+/// "name (path)" of each host volume that is stored in the data directory.
+std::vector<std::string> volumes_in_data(const Machine& machine, const agent::Config& config) {
+    const std::string data = machine.at(kInstalledData);
+    const auto is_in_data = [&](const std::string& path) {
+        std::error_code missing;
+        const std::string real = std::filesystem::canonical(path, missing).string() + "/";
+        return !missing &&
+               real.starts_with(std::filesystem::canonical(data, missing).string() + "/") &&
+               !missing;
+    };
+    std::vector<std::string> out;
+    std::set<std::string> folders{data + "/host_volumes"};
+    if (config.client) {
+        folders.insert(config.client->host_volumes_dir.value_or(data + "/host_volumes"));
+        for (const auto& [name, volume] : config.client->host_volume) {
+            if (const std::string path = volume.path.value_or(""); is_in_data(path)) {
+                out.push_back(fmt::format("{} ({})", name, path));
+            }
+        }
+    }
+    const auto names = agent::stored_volume_names(data);
+    for (const std::string& folder : folders) {
+        for (const std::string& id :
+             io::list_directory(folder).value_or(std::vector<std::string>())) {
+            if (const std::string path = folder + "/" + id; is_in_data(path)) {
+                out.push_back(
+                    fmt::format("{} ({})", names && names->contains(id) ? names->at(id) : id, path)
+                );
+            }
+        }
+    }
+    return out;
+}
+
 }  // namespace
+
+bool is_agent_process(int pid) {
+    // A process that has exited keeps its name until it is reaped, but loses its command line.
+    return io::read_file(fmt::format("/proc/{}/comm", pid)).value_or("").starts_with("nomad") &&
+           !io::read_file(fmt::format("/proc/{}/cmdline", pid)).value_or("").empty();
+}
+
+std::optional<RunningAgent> running_agent(const std::string& data_dir) {
+    const Value told =
+        parse_json(io::read_file(data_dir + "/addresses.json").value_or("")).value_or(Value());
+    const int pid = static_cast<int>(Doc(told)["pid"].integer());
+    if (!is_agent_process(pid)) {
+        return std::nullopt;
+    }
+    return RunningAgent{.pid = pid, .http_address = Doc(told)["http"].text()};
+}
+
+Result<void> confirm_volume_deletion(const Machine& machine, const agent::Config& config) {
+    const Context& context = machine.context();
+    const std::vector<std::string> volumes = volumes_in_data(machine, config);
+    if (volumes.empty()) {
+        return {};
+    }
+    context.ui().warn(
+        "-purge deletes these host volumes and their data:\n  " + join(volumes, "\n  ")
+    );
+    if (context.on("yes")) {
+        return {};
+    }
+    if (!context.env().in_is_terminal) {
+        return failure("nothing is removed: back up the volumes, then add -yes to delete them");
+    }
+    if (context.declined("Delete them?", "Keeping the volumes")) {
+        return failure("nothing is removed");
+    }
+    return {};
+}
 
 Result<void> check_no_tasks(const Machine& machine) {
     auto allocations = io::list_directory(machine.at(kInstalledData) + "/alloc")
@@ -89,11 +163,8 @@ Result<void> purge_data(const Machine& machine) {
     if (error) {
         return {};
     }
-    const Value told =
-        parse_json(io::read_file(data + "/addresses.json").value_or("")).value_or(Value());
-    if (const std::int64_t pid = Doc(told)["pid"].integer();
-        io::read_file(fmt::format("/proc/{}/comm", pid)).value_or("").starts_with("nomad")) {
-        return failure("an agent still uses {} (process {}): stop it first", data, pid);
+    if (const auto agent = running_agent(data)) {
+        return failure("an agent still uses {} (process {}): stop it first", data, agent->pid);
     }
     // Deleting would go through them, into volumes and folders of the host.
     const std::vector<std::string> mounted = mount_points_below(data);

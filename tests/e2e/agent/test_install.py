@@ -9,7 +9,7 @@ import urllib.error
 import urllib.request
 
 import pytest
-from harness import BINARY, Cluster, until
+from harness import BINARY, Cluster, free_port, until
 from installed import ON_LOOPBACK, Machine
 
 # Such a process is told that its kernel is Linux 2.6.
@@ -82,6 +82,65 @@ def test_from_the_first_job_over_an_upgrade_to_nothing(cluster):
         subprocess.run(["mount", "--bind", volume, machine.files.parent / "mounted"], check=True)
     machine.cli("uninstall", "-purge")
     assert files_of(machine) == before and (volume / "kept").exists()
+
+
+def voters(machine):
+    servers = (machine.get("/v1/operator/raft/configuration") or {}).get("Servers", [])
+    return sorted(server["Node"].split(".")[0] for server in servers if server["Voter"])
+
+
+def test_uninstalling_servers_never_breaks_quorum(cluster):
+    def server(name):
+        """With an RPC port that survives a restart."""
+        return Machine(cluster, name, ON_LOOPBACK.replace("rpc = 0", f"rpc = {free_port()}"))
+
+    first = server("a").install("install", "-no-node")
+    until("a leader", lambda: voters(first))
+    first.cli("operator", "autopilot", "set-config", "-server-stabilization-time=1h", "-cleanup-dead-servers=false")
+    second, third = (server(name).install(*first.invite("-server"), "-no-node") for name in "bc")
+    until("three members", lambda: len(first.get("/v1/status/peers")) == 3)
+    assert "no other server is a voter yet" in first.refused("uninstall")
+    first.cli("operator", "autopilot", "set-config", "-server-stabilization-time=100ms")
+    until("three voters", lambda: voters(first) == ["a", "b", "c"])
+
+    third.kill()
+    assert "other servers are down (c.global)" in first.refused("uninstall", "-purge")
+    assert first.alive() and voters(first) == ["a", "b", "c"]
+    assert "Removed this server" in third.cli("uninstall", "-purge").stdout
+    assert voters(first) == ["a", "b"]
+
+    assert second.terminate() == 0 and first.terminate() == 0
+    assert "start its agent" in second.refused("uninstall", "-purge")
+    first.start()
+    second.start()
+    servers = until("a leader again", lambda: (first.get("/v1/operator/raft/configuration") or {}).get("Servers"))
+    leader, last = (first, second) if any(one["Leader"] and one["Node"] == "a.global" for one in servers) else (second, first)
+    assert "Transferred leadership" in leader.cli("uninstall").stdout
+    assert not leader.alive() and voters(last) == [last.name]
+    last.cli("var", "put", "still", "writable=yes")
+
+    last.cli("operator", "autopilot", "set-config", "-server-stabilization-time=100ms")
+    leader.install()
+    until("that the reinstalled server votes again", lambda: voters(last) == ["a", "b"])
+    leader.cli("uninstall", "-package")
+    assert not leader.alive() and voters(last) == [last.name]
+    assert last.terminate() == 0
+    last.cli("uninstall", "-purge")
+    leader.cli("uninstall", "-purge", "-force")
+    assert not leader.files.exists() and not last.files.exists()
+
+
+def test_purge_asks_before_it_deletes_volumes(cluster):
+    machine = Machine(cluster, "one").install()
+    until("the node", machine.ready_nodes)
+    machine.cli("volume", "create", "-", given='type = "host"\nname = "shop-db"\nplugin_id = "mkdir"\n')
+    (volume,) = (machine.files.parent / "host_volumes").iterdir()
+    assert f"shop-db ({volume})" in machine.refused("uninstall", "-purge")
+    assert machine.terminate() == 0
+    said = machine.refused("uninstall", "-purge", given="y\n")
+    assert f"shop-db ({volume})" in said and "-yes" in said and volume.exists()
+    machine.cli("uninstall", "-purge", "-yes")
+    assert not volume.exists()
 
 
 def test_what_is_there_stays(cluster):
