@@ -1,7 +1,7 @@
 #pragma once
 // A Raft command: the envelope every log entry holds. The body is the binary form of one of the
 // structs in state/commands/; time and seed are the leader's, so that applying asks no clock and no
-// chance of its own. Numbers are stored for ever.
+// chance of its own. Numbers are stored for ever. 200 to 209 are reserved for agent/consensus.
 
 #include "base/codec.h"
 #include "base/time.h"

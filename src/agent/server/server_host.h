@@ -79,7 +79,7 @@ private:
     EventHistory events_;
     /// Shared by all that only a leader does.
     io::EventLoop leader_loop_{{.name = "leader"}};
-    /// Snapshots to pack, dry runs of jobs: what takes long and has no place elsewhere.
+    /// Slow work that has no thread of its own: snapshot downloads and dry runs of jobs.
     io::EventLoop chores_{{.name = "chores"}};
     Consensus consensus_;
     Contexts contexts_;
