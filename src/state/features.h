@@ -16,7 +16,8 @@
 //        commands from 130 on (command.h) and the fields that these add to older ones; steps of
 //        workflows that begin with the plan that places them (commands/plan_results.h)
 //     6  claims and encrypted secrets of CSI volumes (commands/csi.h)
-//     7  restores in chunks; host volumes that jobs create, claim by default and move; job versions in
+//     7  restores in chunks; host volumes that jobs create, claim by default and move; job versions
+//     in
 //        use are not pruned; distinct run IDs in one command; a bootstrap token can be replaced
 
 #include "state/snapshot.h"
