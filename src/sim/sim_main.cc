@@ -54,6 +54,7 @@ constexpr std::array kLives{
     NamedLife{"regions", nl::sim::run_regions},
     NamedLife{"volumes", nl::sim::run_volumes},
     NamedLife{"names", nl::sim::run_names},
+    NamedLife{"guarantees", nl::sim::run_guarantees},
 };
 
 int usage() {

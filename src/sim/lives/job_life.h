@@ -13,6 +13,19 @@
 
 namespace nl::sim {
 
+/// Bugs that run_guarantees can bring back, to show that its checks find them.
+enum class PlantedBug {
+    None,
+    /// An update starts beside the first version if the one between them never started.
+    TwoQuickUpdates,
+    /// A job that is started again does not wait for its stopping allocations.
+    StopThenRun,
+    /// Garbage collection removes the record that a version failed.
+    FailedVersionAfterGc,
+    /// The instances that an update adds run the unpromoted version.
+    CanaryAndMoreCopies,
+};
+
 struct LifeFaults {
     bool leader_loss{false};
     bool lost_commands{false};
@@ -22,6 +35,7 @@ struct LifeFaults {
     bool full_disks{false};
     /// The states before a violation are told with it.
     bool trace{false};
+    PlantedBug planted{PlantedBug::None};
 };
 
 struct LifeOutcome {
@@ -131,6 +145,12 @@ LifeOutcome run_scaling(std::uint64_t seed, const LifeFaults& faults);
 /// allocation by more than a call that hangs. At the end a database whose node dies runs elsewhere
 /// within seconds of the deadline, and when all jobs have stopped nothing is claimed or mounted.
 LifeOutcome run_volumes(std::uint64_t seed, const LifeFaults& faults);
+
+/// Whole nodes under jobs with a single-writer host volume, sticky disks, static ports and canaries,
+/// through updates, promotions, failed deployments, reverts, scaling, stop and start, drains, new
+/// nodes, preemption and garbage collection. Checks the guarantees of guarantee_checker.h after
+/// every log entry and at every process start. At the end, a good release of each job deploys.
+LifeOutcome run_guarantees(std::uint64_t seed, const LifeFaults& faults);
 
 /// Three regions whose leaders speak over links that are cut and lose messages, with a job that all
 /// of them run and one that runs in one at a time (`failover` with `stop_after`). No more than

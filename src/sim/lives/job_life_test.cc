@@ -65,6 +65,26 @@ TEST(JobLife, VolumesFollowTheirJobsWhileNodesAreLost) {
     ASSERT_EQ(all(run_volumes, kEverything, 150).violation, "");
 }
 
+TEST(JobLife, GuaranteesHoldThroughMixedOperations) {
+    const LifeOutcome out = all(run_guarantees, {}, 30);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 200U) << "data handed over";
+    EXPECT_GT(out.promoted, 5U);
+    EXPECT_GT(out.failed, 30U);
+    EXPECT_GT(out.reverted, 30U);
+    ASSERT_EQ(all(run_guarantees, kEverything, 60).violation, "");
+}
+TEST(JobLife, GuaranteeChecksFindPlantedBugs) {
+    for (const auto& [bug, finding] :
+         {std::pair{PlantedBug::TwoQuickUpdates, "two writers"},
+          std::pair{PlantedBug::StopThenRun, "two writers"},
+          std::pair{PlantedBug::FailedVersionAfterGc, "failed version spreads"},
+          std::pair{PlantedBug::CanaryAndMoreCopies, "unpromoted version spreads"}}) {
+        const std::string violation = all(run_guarantees, {.planted = bug}, 200).violation;
+        EXPECT_TRUE(violation.contains(finding)) << finding << " is not in:\n" << violation;
+    }
+}
+
 TEST(JobLife, GroupsAreDeployedTogether) {
     const LifeOutcome out = all(run_groups, {}, 100);
     ASSERT_EQ(out.violation, "");

@@ -157,7 +157,11 @@ void Machines::take(const server::LeaderEffects& effects) {
     };
     for (const server::NodeSend& send : effects.send) {
         if (Machine* machine = of(send.session); machine != nullptr && !machine->cut) {
-            feed(*machine, client::FromServer{send.frame});
+            protocol::ServerToNode frame = send.frame;
+            if (on_push && frame.allocs) {
+                on_push(*frame.allocs);
+            }
+            feed(*machine, client::FromServer{std::move(frame)});
         }
     }
     for (const server::NodeSendMore& send : effects.send_more) {
@@ -261,7 +265,7 @@ void Machines::carry_out(Machine& machine, client::Effects effects) {
         write(machine, std::move(record));
     }
     for (const env::FileCall& file : effects.files) {
-        env::FileDone done{file.ticket, {}, {}};
+        env::FileDone done{file.ticket, on_file ? on_file(machine, file) : Result<void>(), {}};
         const auto key = [](const auto& work) {
             return fmt::format("{}/{}/{}", work.alloc, work.task, work.path);
         };

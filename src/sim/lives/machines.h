@@ -2,7 +2,7 @@
 // Whole nodes in virtual time: the client's core as it is (client::Node) with its local state and
 // the processes that its supervisor holds, speaking with the leader of a server::testing::Cluster.
 // Agents fall and come back to their running tasks, machines lose their power with whatever was not
-// yet on disk, sessions are cut. Files and networks always succeed. Private to sim.
+// yet on disk, sessions are cut. Files and networks succeed by default. Private to sim.
 
 #include "client/node.h"
 #include "server/testing/cluster.h"
@@ -98,6 +98,10 @@ public:
     std::function<void(const Machine&)> on_power_cut;
     /// A running process is asked to end.
     std::function<void(Machine&, const client::TaskId&, const Process&)> on_stop;
+    /// Sees each file operation, and may fail it.
+    std::function<Result<void>(const Machine&, const env::FileCall&)> on_file;
+    /// May alter the allocations that a node receives.
+    std::function<void(protocol::AllocChanges&)> on_push;
     /// What an agent asks of CSI plugins.
     std::function<void(Machine&, client::CsiCall)> on_csi;
 

@@ -1,0 +1,221 @@
+#include "sim/lives/guarantee_checker.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+
+namespace nl::sim {
+namespace {
+
+/// A plan that was made before a deployment failed may still be committed after it.
+constexpr Duration kPlanInFlightMax = seconds(1);
+constexpr std::string_view kDataReplacedEvent = "Data Replaced";
+
+std::string short_id(const Uuid& id) {
+    return id.str().substr(0, 8);
+}
+
+}  // namespace
+
+std::string release_of(const model::Job& job) {
+    return job.task_groups[0].tasks[0].env.at("RELEASE");
+}
+
+void GuaranteeChecker::on_register(const model::Job& job) {
+    const auto current = cluster_.snapshot().job(job.namespace_, job.id);
+    if (current == nullptr || !current->stop) {
+        return;
+    }
+    Job& known = jobs_[job.id];
+    // Starting a stopped job tries a failed release again, and starts a changed one directly.
+    known.releases[release_of(job)].failed_at = Instant::max();
+    known.has_fallback &= release_of(job) == release_of(*current);
+}
+
+void GuaranteeChecker::record_job(const model::Job& job) {
+    Job& known = jobs_[job.id];
+    if (known.create_index != job.create_index) {
+        // The job was garbage-collected, so this is a new one. Only its volume remains.
+        Job fresh{.create_index = job.create_index};
+        if (!job.task_groups[0].volumes.empty()) {
+            fresh.last_write = std::move(known.last_write);
+        }
+        known = std::move(fresh);
+    }
+    // Scaling down gives up the data of the instances that it removes.
+    std::erase_if(known.last_write, [&](const auto& write) {
+        return write.first >= job.task_groups[0].count;
+    });
+}
+
+void GuaranteeChecker::record_deployment(
+    const state::Snapshot& snapshot, const model::Deployment& d
+) {
+    const auto version = snapshot.job_version(d.namespace_, d.job_id, d.job_version);
+    if (version == nullptr) {
+        return;
+    }
+    Job& job = jobs_[d.job_id];
+    Release& release = job.releases[release_of(*version)];
+    const model::DeploymentState& group = d.task_groups.begin()->second;
+    release.is_approved |= group.promoted || version->task_groups[0].update->canary == 0;
+    const auto [seen, is_new] = deployments_.try_emplace(d.id, d.status);
+    if (!is_new && std::exchange(seen->second, d.status) == d.status) {
+        return;
+    }
+    if (d.status == model::DeploymentStatus::Failed) {
+        release.failed_at = std::min(release.failed_at, cluster_.now);
+    } else if (d.status == model::DeploymentStatus::Successful) {
+        if (job.has_fallback && !release.is_approved && !release.is_stable) {
+            report_(d.job_id, fmt::format("version {} succeeded unpromoted", d.job_version));
+        }
+        release.is_stable = true;
+        job.has_fallback = true;
+    }
+    if (is_new && group.desired_canaries > 0 &&
+        std::ranges::any_of(snapshot.job_versions(d.namespace_, d.job_id), [&](const auto& row) {
+            return row.job->stable && release_of(*row.job) == release_of(*version);
+        })) {
+        report_(d.job_id, fmt::format("the rollback {} waits for promotion", d.job_version));
+    }
+}
+
+void GuaranteeChecker::on_state(const state::Snapshot& snapshot) {
+    for (const state::JobRow& row : snapshot.jobs()) {
+        record_job(*row.job);
+    }
+    for (const model::Deployment& d : snapshot.deployments()) {
+        record_deployment(snapshot, d);
+    }
+    for (const state::AllocView view : snapshot.allocs()) {
+        const auto [known, is_new] = allocs_.try_emplace(view.id());
+        Alloc& alloc = known->second;
+        if (is_new) {
+            const model::TaskGroup& group = view.group();
+            alloc = {
+                .job = std::string(view.job_id()),
+                .index = view.name_index(),
+                .node = view.node_id(),
+                .has_volume = !group.volumes.empty(),
+                .has_sticky_disk = group.ephemeral_disk->sticky,
+                .migrates = group.ephemeral_disk->migrate,
+                .has_static_port = !group.networks.empty()
+            };
+            if (group.update && !view.canary() && !alloc.has_volume && !alloc.has_sticky_disk) {
+                check_version(view);
+            }
+        }
+        alloc.is_lost |= view.client_status() == model::AllocClientStatus::Lost;
+        if (owe_event_.contains(view.id())) {
+            check_data_event(view);
+        }
+    }
+}
+
+void GuaranteeChecker::check_version(const state::AllocView& alloc) {
+    Job& job = jobs_[alloc.job().id];
+    const Release& release = job.releases[release_of(alloc.job())];
+    if (!job.has_fallback || release.is_stable) {
+        return;
+    }
+    const bool has_failed = release.failed_at < cluster_.now - kPlanInFlightMax;
+    if (has_failed || !release.is_approved) {
+        report_(
+            alloc.job().id,
+            fmt::format(
+                "{} version spreads: {} runs version {} and is no canary",
+                has_failed ? "failed" : "unpromoted",
+                short_id(alloc.id()),
+                alloc.job().version
+            )
+        );
+    }
+}
+
+void GuaranteeChecker::check_data_event(const state::AllocView& alloc) {
+    for (const auto& [name, task] : alloc.task_states()) {
+        if (task.started_at.is_zero()) {
+            continue;
+        }
+        owe_event_.erase(alloc.id());
+        if (std::ranges::count(task.events, kDataReplacedEvent, &model::TaskEvent::type) == 0) {
+            report_(
+                alloc.job().id,
+                fmt::format("data silently replaced: {} has no event", short_id(alloc.id()))
+            );
+        }
+    }
+}
+
+void GuaranteeChecker::on_start(const client::TaskSpec& spec) {
+    Alloc& alloc = allocs_.at(spec.id.alloc);
+    check_one_writer(spec.id.alloc, alloc);
+    // A node that is cut off cannot know that its allocation was given up.
+    if (!std::exchange(alloc.has_started, true) && !alloc.is_lost &&
+        (alloc.has_volume || alloc.has_sticky_disk)) {
+        check_data(spec.id.alloc, alloc);
+    }
+}
+
+void GuaranteeChecker::check_one_writer(const Uuid& id, const Alloc& alloc) {
+    for (const auto& [node, machine] : machines_.all()) {
+        for (const auto& [task, process] : machine.processes) {
+            const Alloc& other = allocs_.at(task.alloc);
+            if (process.result || task.alloc == id || other.job != alloc.job) {
+                continue;
+            }
+            const bool is_here = node == alloc.node;
+            const bool shares_disk = alloc.has_sticky_disk && alloc.index == other.index &&
+                                     (is_here || (!alloc.is_lost && !other.is_lost));
+            if (shares_disk || (is_here && (alloc.has_volume || alloc.has_static_port))) {
+                report_(
+                    alloc.job,
+                    fmt::format(
+                        "two writers: {} starts while {} runs", short_id(id), short_id(task.alloc)
+                    )
+                );
+            }
+        }
+    }
+}
+
+void GuaranteeChecker::check_data(const Uuid& id, const Alloc& alloc) {
+    std::uint64_t& found = contents_[alloc.has_volume ? alloc.node : id];
+    std::uint64_t& newest = jobs_[alloc.job].last_write[alloc.index];
+    if (newest != 0 && found == newest) {
+        ++handovers;
+    } else if (newest != 0 && !nodes_fail && (alloc.has_volume || alloc.migrates)) {
+        report_(alloc.job, fmt::format("data lost: {} lacks it, yet no node failed", short_id(id)));
+    } else if (newest != 0) {
+        owe_event_.insert(id);
+    }
+    found = newest = ++writes_;
+}
+
+Result<void> GuaranteeChecker::on_file(const Machine& machine, const env::FileCall& call) {
+    if (const auto* make = std::get_if<env::MakeAllocDir>(&call.work)) {
+        contents_.try_emplace(make->alloc, 0);
+    } else if (const auto* remove = std::get_if<env::RemoveAllocDir>(&call.work)) {
+        contents_.erase(remove->alloc);
+    } else if (const auto* move = std::get_if<env::MoveAllocData>(&call.work)) {
+        if (!contents_.contains(move->from) || allocs_.at(move->from).node != machine.config.id) {
+            return fail(ErrorCode::NotFound, "no such allocation directory");
+        }
+        // Moving a directory that was already moved changes nothing.
+        if (const std::uint64_t write = std::exchange(contents_[move->from], 0); write != 0) {
+            contents_[move->to] = write;
+        }
+    } else if (const auto* fetch = std::get_if<env::FetchAllocData>(&call.work)) {
+        if (!contents_.contains(fetch->from)) {
+            return fail(ErrorCode::NotFound, "Unknown allocation");
+        }
+        const Machine& source = machines_.all().at(allocs_.at(fetch->from).node);
+        if (source.agent == nullptr || source.cut || machine.cut) {
+            return fail(ErrorCode::Unavailable, "the node is unreachable");
+        }
+        contents_[fetch->to] = contents_[fetch->from];
+    }
+    return {};
+}
+
+}  // namespace nl::sim
