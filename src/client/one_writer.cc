@@ -37,6 +37,12 @@ std::vector<std::int64_t> host_ports_of(const model::Allocation& alloc) {
     return out;
 }
 
+bool is_static_port(const model::TaskGroup& group, std::int64_t port) {
+    return std::ranges::any_of(group.networks, [&](const model::NetworkResource& network) {
+        return std::ranges::count(network.reserved_ports, port, &model::Port::value) > 0;
+    });
+}
+
 std::string source_for(const model::Allocation& alloc, const model::VolumeRequest& request) {
     return model::volume_source(request, static_cast<std::uint64_t>(alloc_index(alloc.name)));
 }
@@ -72,16 +78,22 @@ std::string contested_resource(
             }
         }
     }
-    if (!other.is_stopping) {
+    // After a power failure, the node may have forgotten that a predecessor was stopping. Two
+    // copies of a group have the same static port only if one has taken the other's place.
+    const bool may_be_predecessor =
+        other.is_admitted && are_of_one_job(alloc, other.alloc) && group.name == other.group.name &&
+        group.networks == other.group.networks && other.alloc.create_index < alloc.create_index;
+    if (!other.is_stopping && !may_be_predecessor) {
         return "";
     }
-    if (model::has_sticky_disk(group) && are_of_one_job(alloc, other.alloc) &&
+    if (other.is_stopping && model::has_sticky_disk(group) && are_of_one_job(alloc, other.alloc) &&
         alloc.name == other.alloc.name) {
         return "the sticky disk";
     }
     const std::vector<std::int64_t> taken = host_ports_of(other.alloc);
     for (const std::int64_t port : host_ports_of(alloc)) {
-        if (std::ranges::find(taken, port) != taken.end()) {
+        if (std::ranges::find(taken, port) != taken.end() &&
+            (other.is_stopping || is_static_port(group, port))) {
             return fmt::format("port {}", port);
         }
     }

@@ -4,6 +4,7 @@
 #include "client/alloc/step_values.h"
 #include "client/task/task_env.h"
 #include "client/task/task_events.h"
+#include "model/allocation/instance_data.h"
 #include "model/allocation/task_event_words.h"
 #include "model/csi_use.h"
 #include "model/job/change_modes.h"
@@ -656,6 +657,12 @@ bool AllocRunner::flush(RunnerContext& c) {
             writes.push_back(save_task(alloc_->id, runner->task().name, runner->record()));
             status_changed_ = true;
         }
+    }
+    // After a power failure, the node must still know that the allocation has started or ended.
+    // Otherwise its successor would not get its data, or it would start again beside the successor.
+    if (!writes.empty() && model::has_instance_data(*alloc_->job, *group_) &&
+        (has_started() || stopping_ || terminal())) {
+        writes.back().durability = env::Durability::Power;
     }
     for (StateWrite& write : writes) {
         c.out.state.push_back(std::move(write));
