@@ -157,7 +157,9 @@ void Reconciler::sort_finished(const model::TaskGroup& group, const Alloc& alloc
     }
     sorted.keep.push_back(&alloc);
     if (at) {
-        waiting_ = true;
+        // The deployment replaces an allocation of an older version, or has replaced it with a
+        // canary, so it must not wait for that allocation's reschedule delay.
+        waiting_ = waiting_ || same_version(alloc, *in_.job);
         look_again(alloc, *at, kReschedule);
     }
 }
