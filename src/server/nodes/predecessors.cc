@@ -130,12 +130,42 @@ bool has_changed_volume(
     return is_new_claim && (has_other_claim || has_moved || was_recreated);
 }
 
+/// Returns an allocation after `last` whose node became unreachable before it reported a start. It
+/// may have started all the same, and then has a newer copy of the sticky disk.
+std::optional<AllocView> lost_before_reporting(
+    const state::Snapshot& snapshot, const AllocView& own, const std::optional<AllocView>& last
+) {
+    const state::Instance instance = state::Instance::of(own);
+    for (const AllocView other : snapshot.allocs_of_job(own.namespace_(), own.job_id())) {
+        const bool is_lost = other.client_status() == AllocClientStatus::Lost ||
+                             other.client_status() == AllocClientStatus::Unknown;
+        if (is_lost && instance.includes(other) && other.id() != own.id() &&
+            other.job().create_index == own.job().create_index && !state::has_started(other) &&
+            model::has_sticky_disk(other.group()) &&
+            (!last || other.create_index() > last->create_index())) {
+            return other;
+        }
+    }
+    return std::nullopt;
+}
+
 void locate_data(
     const state::Snapshot& snapshot, const AllocView& own, protocol::AllocAnswer& answer
 ) {
     const auto last = state::started_before(snapshot, own);
     if (last && model::has_sticky_disk(own.group())) {
         locate_disk(snapshot, own, *last, answer);
+    }
+    if (model::has_sticky_disk(own.group()) && answer.replaced_data.empty()) {
+        if (const auto lost = lost_before_reporting(snapshot, own, last)) {
+            answer.replaced_data.push_back(fmt::format(
+                "Starting on data that may be out of date: allocation {} may have changed the "
+                "sticky "
+                "disk before its node \"{}\" became unreachable",
+                short_id(*lost),
+                lost->node_name()
+            ));
+        }
     }
     for (const auto& [label, request] : own.group().volumes) {
         const std::string source = model::volume_source(request, own.name_index());

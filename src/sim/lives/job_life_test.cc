@@ -74,6 +74,13 @@ TEST(JobLife, GuaranteesHoldThroughMixedOperations) {
     EXPECT_GT(out.reverted, 30U);
     ASSERT_EQ(all(run_guarantees, kEverything, 60).violation, "");
 }
+TEST(JobLife, GuaranteesHoldInRareHistories) {
+    // A promoted canary next to a failed allocation that waits to be rescheduled.
+    EXPECT_EQ(run_guarantees(870, kFullDisksToo).violation, "");
+    // A node is cut off after it started an allocation and before it reported that.
+    EXPECT_EQ(run_guarantees(1157, kFullDisksToo).violation, "");
+    EXPECT_EQ(run_guarantees(1163, kFullDisksToo).violation, "");
+}
 TEST(JobLife, GuaranteeChecksFindPlantedBugs) {
     for (const auto& [bug, finding] :
          {std::pair{PlantedBug::TwoQuickUpdates, "two writers"},
