@@ -21,6 +21,7 @@
 #include <optional>
 #include <string>
 #include <string_view>
+#include <tuple>
 
 namespace {
 
@@ -54,7 +55,7 @@ std::optional<Found> hunt(const Planted& planted, std::uint64_t seeds, Shared& s
     std::fflush(stdout);
     const pid_t child = ::fork();
     if (child == 0) {
-        static_cast<void>(std::freopen("/dev/null", "w", stderr));
+        std::ignore = std::freopen("/dev/null", "w", stderr);
         nl::planted::chosen = planted.bug;
         for (std::uint64_t seed = 1; seed <= seeds; ++seed) {
             shared.seed = seed;
