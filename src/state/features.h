@@ -16,9 +16,9 @@
 //        commands from 130 on (command.h) and the fields that these add to older ones; steps of
 //        workflows that begin with the plan that places them (commands/plan_results.h)
 //     6  claims and encrypted secrets of CSI volumes (commands/csi.h)
-//     7  restores in chunks; host volumes that jobs create, claim by default and move; job versions
-//     in
-//        use are not pruned; distinct run IDs in one command; a bootstrap token can be replaced
+//     7  snapshots are restored in chunks; jobs create host volumes and claim them by default, and
+//        volumes can move; job versions that are in use are not pruned; the runs that one command
+//        starts have distinct IDs; a bootstrap token can be replaced
 
 #include "state/snapshot.h"
 

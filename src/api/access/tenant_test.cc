@@ -1,5 +1,5 @@
 // What one tenant may neither learn of nor do to another, and what nobody is shown: the rows of
-// "Hostile tenants" in docs/testing.md that no older test covers.
+// "Hostile tenants" in docs/testing-coverage.md that no older test covers.
 #include "api/access/access.h"
 #include "api/testing/tenants.h"
 #include "state/commands/settings.h"
