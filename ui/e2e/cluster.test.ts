@@ -190,6 +190,19 @@ test('a version is released with care, compared with the one before, and taken b
     '/v1/job/web',
   );
   expect(TaskGroups[0]?.Tasks[0]?.Env.LINE).toBe('one');
+  // A rollback to a stable version needs no promotion, but the next new version does.
+  await until('the rollback to succeed', async () => {
+    const latest = await agent.call<{ JobVersion: number; Status: string }>('GET', '/v1/job/web/deployment');
+    return latest.JobVersion === 2 && latest.Status === 'successful';
+  });
+  await page.getByRole('link', { name: 'Edit', exact: true }).click();
+  await page.getByRole('textbox', { name: 'Job file' }).getByText('"one"').dblclick();
+  await page.keyboard.type('three');
+  await page.getByRole('button', { name: 'Plan' }).click();
+  await page.getByText('1 canary to start').waitFor();
+  await page.getByRole('button', { name: 'Run', exact: true }).click();
+  await waits.waitFor();
+  await page.getByRole('link', { name: 'Versions' }).click();
   await notice.waitFor();
   await page.getByRole('status').getByRole('link', { name: 'Open' }).click();
   await page.getByRole('button', { name: 'Promote' }).waitFor();
