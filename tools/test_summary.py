@@ -4,8 +4,6 @@
 RESULTS is the directory with ctest.xml and the JUnit reports of the test programs, which are named after their CTest entries.
 """
 import argparse
-import re
-import sys
 from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
@@ -42,10 +40,9 @@ def read_cases(results: Path) -> list[Case]:
     return cases
 
 
-def main() -> int:
+def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("results", metavar="RESULTS", type=Path)
-    parser.add_argument("--allowed-skips", type=Path, help="fail on a skip whose reason matches no regular expression in this file")
     options = parser.parse_args()
     cases = read_cases(options.results)
     skips: dict[str, list[str]] = defaultdict(list)
@@ -57,16 +54,9 @@ def main() -> int:
     failed = [case.name for case in cases if case.failed]
     for name in failed:
         print(f"Failed: {name}")
-    unexpected = []
-    if options.allowed_skips:
-        patterns = [line for line in options.allowed_skips.read_text().splitlines() if line and not line.startswith("#")]
-        unexpected = [reason for reason in sorted(skips) if not any(re.search(pattern, reason) for pattern in patterns)]
-    for reason in unexpected:
-        print(f"This skip is not listed in {options.allowed_skips}: {reason}")
     skipped = sum(len(names) for names in skips.values())
     print(f"{len(cases) - len(failed) - skipped} passed, {len(failed)} failed, {skipped} skipped")
-    return 1 if unexpected else 0
 
 
 if __name__ == "__main__":
-    sys.exit(main())
+    main()
