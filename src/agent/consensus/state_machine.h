@@ -45,7 +45,7 @@ public:
     /// Errors: FailedPrecondition, if it needs a newer version; Conflict, if it skips an entry that
     /// was applied here; any other code if it cannot be read.
     Result<Applied> apply(const server::Committed& entry);
-    /// Passes over the next entry. A SkipEntry for it must follow in the log.
+    /// Skips the next entry. A SkipEntry for it must follow in the log.
     Applied skip(const server::Committed& entry);
 
     /// False while a Raft snapshot would lose something: the chunks of a restore, or the fact that

@@ -299,7 +299,7 @@ Outcome stop_volume_users(const VolumeUsers& users, const Context& context) {
 
 // ---- copying
 
-/// One batch on its way from the source to the target.
+/// One batch in flight from the source to the target.
 class BatchTransfer : public std::enable_shared_from_this<BatchTransfer> {
 public:
     explicit BatchTransfer(model::HostVolume volume) : volume_(std::move(volume)) {}
