@@ -8,7 +8,12 @@ set(CMAKE_CXX_EXTENSIONS OFF)
 set(NL_SANITIZE "" CACHE STRING "Sanitizers, as -fsanitize= takes them; empty for none")
 option(NL_PURE_ONLY "Build only the modules that need no third-party runtime (the check tree)" OFF)
 option(NL_UNITY "Compile the files of a module in groups: half the time for everything, some more for one changed file" ON)
-option(NL_WERROR "Treat warnings as errors" ON)
+# CI builds with GCC 12. A warning that only a newer compiler gives must not stop a user's build.
+set(nl_ci_compiler OFF)
+if(CMAKE_CXX_COMPILER_VERSION VERSION_LESS 13)
+  set(nl_ci_compiler ON)
+endif()
+option(NL_WERROR "Treat warnings as errors" ${nl_ci_compiler})
 
 if(NOT CMAKE_BUILD_TYPE)
   set(CMAKE_BUILD_TYPE Release CACHE STRING "" FORCE)
