@@ -44,6 +44,7 @@ RestoredState restore(const env::BlobsLoaded& loaded) {
         restored.why_ended = std::move(alloc->why_ended);
         restored.rollout = std::move(alloc->rollout);
         restored.to_restart = std::move(alloc->to_restart);
+        restored.unhealthy_checks = std::move(alloc->unhealthy_checks);
         restored.alloc = std::make_shared<const model::Allocation>(std::move(alloc->alloc));
     }
     for (const env::BlobRecord& record : loaded.records) {

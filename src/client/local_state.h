@@ -35,6 +35,8 @@ struct AllocRecord {
     Box<model::AllocRollout> rollout;
     /// Tasks that took them and are to start again, with the attempt that had the old ones.
     Map<std::uint64_t> to_restart;
+    /// The IDs of the checks that are pending or failing.
+    std::vector<std::string> unhealthy_checks;
     NL_FIELDS(
         AllocRecord,
         (1, alloc),
@@ -42,7 +44,8 @@ struct AllocRecord {
         (3, began),
         (4, why_ended),
         (5, rollout),
-        (6, to_restart)
+        (6, to_restart),
+        (7, unhealthy_checks)
     )
 };
 
@@ -88,6 +91,7 @@ struct RestoredAlloc {
     std::string why_ended;
     Box<model::AllocRollout> rollout;
     Map<std::uint64_t> to_restart;
+    std::vector<std::string> unhealthy_checks;
     std::map<std::string, TaskRecord, std::less<>> tasks;
 };
 

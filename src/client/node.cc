@@ -16,6 +16,9 @@ namespace {
 constexpr std::int64_t kHeartbeatsPerTtl = 3;
 /// A session whose server answers no ping has ended within this time.
 constexpr Duration kSilenceNoticed = seconds(7);
+/// The first batch of services replaces all that the servers have, so it waits this long for tasks
+/// that outlived the previous agent.
+constexpr Duration kServiceResumeTimeout = seconds(30);
 
 model::AllocStatus finished_without_us(const Uuid& id, WallTime at) {
     model::AllocStatus status;
@@ -75,6 +78,7 @@ AllocRunner* Node::runner(const Uuid& id) {
 Effects Node::start(Now now) {
     now_ = now;
     last_heard_ = now.instant;
+    services_held_until_ = now.instant + kServiceResumeTimeout;
     disk_due_ = now.instant + options_.gc_interval;
     Effects out;
     for (const std::string& driver : options_.drivers) {
@@ -186,7 +190,13 @@ Effects Node::on(Event event, Now now) {
             frame.statuses = std::move(*batch);
             out.send.push_back(std::move(frame));
         }
-        if (auto batch = services_.take()) {
+        if (now.instant >= services_held_until_ ||
+            std::ranges::none_of(runners_, [](const auto& one) {
+                return one.second->is_resuming();
+            })) {
+            services_held_until_ = {};
+        }
+        if (auto batch = services_held_until_ == Instant{} ? services_.take() : std::nullopt) {
             protocol::NodeMore frame;
             frame.services = std::move(*batch);
             out.send_more.push_back(std::move(frame));

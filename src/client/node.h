@@ -250,6 +250,8 @@ private:
     /// Collected allocations whose last report is in the local state.
     std::set<Uuid> stored_reports_;
     ServiceBatcher services_;
+    /// No services are sent before this time; zero once all allocations have resumed.
+    Instant services_held_until_;
     Watches watches_;
     ServiceCatalogue catalogue_;
     /// Never null.

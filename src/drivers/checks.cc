@@ -194,7 +194,7 @@ Answer probe_grpc(const client::CheckSpec& spec) {
     return {false, 0, "nomad: grpc service is not serving"};
 }
 
-Answer probe_once(const client::CheckSpec& spec) {
+Answer probe_endpoint(const client::CheckSpec& spec) {
     if (spec.type == "http") {
         return probe_http(spec);
     }
@@ -205,6 +205,19 @@ Answer probe_once(const client::CheckSpec& spec) {
         return probe_grpc(spec);
     }
     return {false, 0, fmt::format("nomad: unsupported check type \"{}\"", spec.type)};
+}
+
+/// A firewall reload removes port mappings for a few seconds. The private network still reaches the
+/// instance then, so it stays healthy.
+Answer probe_once(client::CheckSpec spec) {
+    Answer answer = probe_endpoint(spec);
+    if (spec.private_address.empty() || answer.output != failure(CURLE_COULDNT_CONNECT).output) {
+        return answer;
+    }
+    spec.is_private = true;
+    spec.address = spec.private_address;
+    spec.port = spec.private_port;
+    return probe_endpoint(spec);
 }
 
 }  // namespace

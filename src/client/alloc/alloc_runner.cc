@@ -44,6 +44,10 @@ AllocRunner::AllocRunner(
             const auto at = restored->tasks.find(task.name);
             record = at == restored->tasks.end() ? nullptr : &at->second;
         }
+        if (record != nullptr && record->state.state == "running") {
+            surviving_attempts_[task.name] = record->attempt;
+            unhealthy_checks_ = restored->unhealthy_checks;
+        }
         tasks_.push_back(std::make_unique<TaskRunner>(alloc_, *group_, task, record));
     }
     uses_csi_ = model::mounts_csi_volumes(*group_) || model::runs_csi_plugin(*group_);
@@ -520,7 +524,29 @@ void AllocRunner::coordinate(RunnerContext& c) {
     watch_rollout(c);
 }
 
+void AllocRunner::resume_checks(const std::string& owner, std::vector<CheckSpec>& checks) const {
+    const bool has_survived = std::ranges::any_of(tasks_, [&](const auto& runner) {
+        const auto found = surviving_attempts_.find(runner->task().name);
+        return found != surviving_attempts_.end() && found->second == runner->attempt() &&
+               (owner.empty() ? role_of(runner->task()) == Role::Main : found->first == owner);
+    });
+    if (!has_survived) {
+        return;
+    }
+    for (CheckSpec& check : checks) {
+        check.initial_status =
+            std::ranges::count(unhealthy_checks_, check.id) == 0 ? "passing" : "";
+    }
+}
+
 void AllocRunner::sync_services(RunnerContext& c) {
+    if (c.settings.rebooted || stopping_) {
+        surviving_attempts_.clear();
+    }
+    // The addresses of the services are unknown until the network has been found again.
+    if (is_resuming() && (network_phase_ == Network::Wanted || network_phase_ == Network::Asked)) {
+        return;
+    }
     const auto offer = [&](const AllocServices::Owner& owner,
                            const model::Task& task,
                            const DriverNetwork& driver_network,
@@ -530,7 +556,7 @@ void AllocRunner::sync_services(RunnerContext& c) {
                                                        : alloc_->network_status
                                                            ? &*alloc_->network_status
                                                            : nullptr;
-            return service_instances(
+            ServiceInstances made = service_instances(
                 {*alloc_,
                  *group_,
                  c.node,
@@ -540,6 +566,8 @@ void AllocRunner::sync_services(RunnerContext& c) {
                  owner.services,
                  driver_network}
             );
+            resume_checks(owner.name, made.checks);
+            return made;
         };
         for (std::string& problem : services_.sync(c, alloc_->id, owner, make)) {
             if (TaskRunner* runner = find(task.name)) {
@@ -574,6 +602,13 @@ void AllocRunner::sync_services(RunnerContext& c) {
         );
     }
     services_.follow_checks(c, alloc_->id);
+    if (begun_ && !recovers()) {
+        surviving_attempts_.clear();
+        if (auto ids = services_.checks().unhealthy_ids(); ids != unhealthy_checks_) {
+            unhealthy_checks_ = std::move(ids);
+            record_changed_ = true;
+        }
+    }
 }
 
 Result<void> AllocRunner::restart(RunnerContext& c, const std::string& task, bool all) {
@@ -652,7 +687,8 @@ bool AllocRunner::flush(RunnerContext& c) {
              limits_.began(),
              why_ended_,
              rollout_.report(),
-             rollout_.to_restart}
+             rollout_.to_restart,
+             unhealthy_checks_}
         ));
     }
     for (const auto& runner : tasks_) {

@@ -104,6 +104,8 @@ public:
     model::AllocStatus status() const;
     /// A driver has not said yet whether it has found a task again.
     bool recovers() const;
+    /// Returns true until the tasks that outlived the previous agent have their services again.
+    bool is_resuming() const { return !surviving_attempts_.empty(); }
     /// The instances that run now, for statistics.
     std::vector<TaskId> running_tasks() const;
     void add_tasks(std::vector<TaskSummary>& to) const;
@@ -129,6 +131,8 @@ private:
     static Role role_of(const model::Task& task);
 
     void coordinate(RunnerContext& c);
+    /// Gives checks the status that they had under the previous agent, if their owner still runs.
+    void resume_checks(const std::string& owner, std::vector<CheckSpec>& checks) const;
     /// Begins tasks of the role whose turn has come: after others of the group and after services.
     void begin(RunnerContext& c, Role role);
     std::vector<ObservedTask> seen_tasks() const;
@@ -228,6 +232,10 @@ private:
     /// By task, while it waits.
     std::map<std::string, ServiceWait> service_waits_;
     std::map<std::string, std::uint64_t> attempts_seen_;
+    /// The attempts that were running under the previous agent, by task; see is_resuming().
+    std::map<std::string, std::uint64_t> surviving_attempts_;
+    /// As last written to the local state.
+    std::vector<std::string> unhealthy_checks_;
     std::optional<Ticket> measuring_ticket_;
     Instant measure_due_{Instant::max()};
     RunLimits limits_;

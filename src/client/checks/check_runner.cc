@@ -217,6 +217,16 @@ bool CheckRunner::passes(const std::string& service_id) const {
     });
 }
 
+std::vector<std::string> CheckRunner::unhealthy_ids() const {
+    std::vector<std::string> out;
+    for (const auto& [id, state] : checks_) {
+        if (state.status != "success") {
+            out.push_back(id);
+        }
+    }
+    return out;
+}
+
 std::vector<model::CheckQueryResult> CheckRunner::results(bool with_history) const {
     std::vector<model::CheckQueryResult> out;
     for (const auto& [id, state] : checks_) {

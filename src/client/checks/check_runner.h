@@ -63,6 +63,8 @@ public:
     std::string first_failing() const;
     /// Every check of that instance succeeds now.
     bool passes(const std::string& service_id) const;
+    /// Returns the IDs of the checks that are pending or failing.
+    std::vector<std::string> unhealthy_ids() const;
     std::vector<model::CheckQueryResult> results(bool with_history = false) const;
 
 private:

@@ -310,6 +310,11 @@ ServiceInstances service_instances(const ServiceInputs& in) {
                           )
                         : inside(in, instance.private_address, check_label);
             }
+            if (const auto direct = inside(in, instance.private_address, check_label);
+                direct && !spec.is_private && find_port(in, check_label)) {
+                spec.private_address = direct->address;
+                spec.private_port = direct->port;
+            }
             if (!target) {
                 out.problems.push_back(fmt::format(
                     "cannot create check \"{}\" of service \"{}\": {}",

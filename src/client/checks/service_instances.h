@@ -54,6 +54,9 @@ struct CheckSpec {
     std::int64_t failures_before_critical{};
     /// `address` is the allocation's own on the private network.
     bool is_private{};
+    /// The same port on the private network, if the check goes through a mapped host port.
+    std::string private_address;
+    std::int64_t private_port{};
 
     friend bool operator==(const CheckSpec&, const CheckSpec&) = default;
 };

@@ -128,6 +128,45 @@ TEST(Services, TheServersKnowWhichAreHealthy) {
     EXPECT_TRUE(w.services.begin()->second.unhealthy);
 }
 
+TEST(Services, KeepTheirHealthWhenTheAgentRestarts) {
+    for (const bool healthy : {true, false}) {
+        World w;
+        w.connect();
+        auto job = make_job("service", {make_task("main")}, restart_policy(0, seconds(1)));
+        model::TaskGroup& group = job->task_groups[0];
+        group.services.push_back(make_service("api"));
+        group.services[0].checks.push_back(make_check(0));
+        w.push(job);
+        w.probe_ends(healthy);
+        w.crash();
+        w.service_batches.clear();
+        w.held_recoveries.emplace();
+        w.boot();
+        w.connect();
+        EXPECT_TRUE(w.service_batches.empty()) << "the driver has not found the task yet";
+        w.feed(w.held_recoveries->at(0));
+        ASSERT_EQ(w.service_batches.size(), 1U);
+        EXPECT_EQ(w.service_batches[0].upsert.at(0).unhealthy, !healthy);
+        w.probe_ends(!healthy);
+        EXPECT_EQ(w.services.begin()->second.unhealthy, healthy);
+    }
+}
+
+TEST(Services, DoNotWaitForeverForADriver) {
+    World w;
+    w.connect();
+    model::Task task = make_task("main");
+    task.services.push_back(make_service("api"));
+    w.push(make_job("service", {task}, restart_policy(0, seconds(1))));
+    w.crash();
+    w.held_recoveries.emplace();
+    w.boot();
+    w.connect();
+    EXPECT_EQ(w.services.size(), 1U);
+    w.advance(seconds(40));
+    EXPECT_TRUE(w.services.empty());
+}
+
 TEST(Services, ANewSessionBeginsWithAllOfThem) {
     World w;
     w.connect();

@@ -4,6 +4,7 @@ import concurrent.futures
 import re
 import socket
 import tarfile
+import time
 import threading
 from pathlib import Path
 
@@ -226,6 +227,29 @@ def test_a_laptop_joins_from_behind_nat(site):
     site.server.cli("network", "peer", "delete", "laptop")
     until("the laptop to lose access", lambda: laptop.call(site.address("web"), timeout=1) == "silent")
     laptop.sh(f"wg-quick down {path}")
+
+
+@pytest.mark.parametrize(("event", "service", "port"), [("restart", CHECK, "p"), ("restart", 'allow = ["job:caller"]\n' + CHECK, "7000"), ("reload", CHECK, "p")],
+                         ids=["restart", "restart-closed", "reload"])
+def test_an_instance_is_untouched_by_an_agent_restart_or_a_firewall_reload(site, event, service, port):
+    name, host = f"{event}-{port}", site.hosts[1]
+    alloc = site.run(name, "b", service.replace("check {", "check {\nsuccess_before_passing = 2"), port=port)
+    site.caller.reaches(site.address(name), alloc)
+    before = site.server.api(f"/v1/service/{name}")
+    if event == "restart":
+        host.kill()
+        host.start()
+    since = time.time()
+
+    def has_been_checked():
+        if event == "reload":
+            host.sh("nft flush table ip nat")
+        responses.append(site.caller.call(site.address(name)))
+        return any(check["Timestamp"] > since + 2 for check in (site.server.api(f"/v1/client/allocation/{alloc.id}/checks") or {}).values())
+    responses = []
+    until("further checks", has_been_checked)
+    assert set(responses) == {alloc.id}
+    assert site.server.api(f"/v1/service/{name}") == before
 
 
 def test_traffic_continues_without_agents_and_host_rules(site):
