@@ -128,14 +128,16 @@ def time_certificate_changes(api: Api, port: int, pids: set[int]) -> None:
     for previous, count in itertools.pairwise([0, *args.certificates]):
         for number in range(previous, count):
             store_certificate(api, f"filler-{number}", filler)
-        # The first change also waits for the certificates above, so only the second is reported.
-        for name in (f"first-{count}", f"second-{count}"):
+        # The first change also waits for the certificates above, which the median ignores.
+        samples = []
+        for name in (f"added-{count}-{number}" for number in range(21)):
             pem = make_certificate(name)
             started, before = time.monotonic(), cpu_seconds(pids)
             store_certificate(api, name, pem)
             until("the certificate", functools.partial(responds, port, name, pem), 600)
-        print(json.dumps({"certificates": count, "change_ms": round(1000 * (time.monotonic() - started)),
-                          "change_cpu_ms": round(1000 * (cpu_seconds(pids) - before))}))
+            samples.append((time.monotonic() - started, cpu_seconds(pids) - before))
+        elapsed, cpu = map(statistics.median, zip(*samples, strict=True))
+        print(json.dumps({"certificates": count, "change_ms": round(1000 * elapsed), "change_cpu_ms": round(1000 * cpu, 1)}))
 
 
 def main() -> None:

@@ -103,7 +103,7 @@ Result<BalancerResponse> BalancerClient::update(BalancerState changes) {
         state_.table = changes.table;
     }
     if (changes.certificates) {
-        state_.certificates = changes.certificates;
+        apply_certificate_update(state_.certificates, *changes.certificates);
     }
     if (channel_) {
         if (auto response = call({.update = std::move(changes)})) {

@@ -129,11 +129,12 @@ private:
             io::proxy::Certificates& certificates = proxy_->certificates();
             const CertificateSet& set = *update.certificates;
             certificates.challenges().replace(set.thumbprint, set.digests);
-            for (const std::string& problem : certificates.replace(set.certificates)) {
+            for (const std::string& problem :
+                 certificates.replace(set.certificates, set.kept_before, set.kept_after)) {
                 warn(problem);
             }
-            response.certificates = certificates.in_use();
-            state_.certificates = std::move(update.certificates);
+            response.certificates = certificates.in_use(set.kept_before, set.certificates.size());
+            apply_certificate_update(state_.certificates, set);
         }
         if (update.table) {
             const auto table = decode_table(*update.table);

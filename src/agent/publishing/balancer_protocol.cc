@@ -1,5 +1,7 @@
 #include "agent/publishing/balancer_protocol.h"
 
+#include "base/check.h"
+
 #include <map>
 #include <utility>
 
@@ -53,6 +55,18 @@ std::shared_ptr<const routing::Table> decode_table(const EncodedTable& table) {
         }
     }
     return std::make_shared<const routing::Table>(std::move(entries));
+}
+
+void apply_certificate_update(
+    std::optional<CertificateSet>& current, const CertificateSet& update
+) {
+    CertificateSet& set = current ? *current : current.emplace();
+    auto& all = set.certificates;
+    NL_ASSERT(update.kept_before + update.kept_after <= all.size());
+    const auto gap = all.erase(all.begin() + update.kept_before, all.end() - update.kept_after);
+    all.insert(gap, update.certificates.begin(), update.certificates.end());
+    set.thumbprint = update.thumbprint;
+    set.digests = update.digests;
 }
 
 std::vector<EncodedMetric> encode_metrics(const api::Metrics& metrics) {

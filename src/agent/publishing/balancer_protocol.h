@@ -48,8 +48,20 @@ struct CertificateSet {
     /// The responses to ACME challenges (io/proxy/challenges.h).
     std::string thumbprint{};
     StringMap digests{};
-    NL_FIELDS(CertificateSet, (1, certificates), (2, thumbprint), (3, digests))
+    /// In an update, this many of the current certificates stay before and after `certificates`.
+    std::uint32_t kept_before{};
+    std::uint32_t kept_after{};
+    NL_FIELDS(
+        CertificateSet,
+        (1, certificates),
+        (2, thumbprint),
+        (3, digests),
+        (4, kept_before),
+        (5, kept_after)
+    )
 };
+
+void apply_certificate_update(std::optional<CertificateSet>& current, const CertificateSet& update);
 
 /// Everything that is needed to serve requests. In an update, an absent part is unchanged.
 struct BalancerState {
@@ -94,7 +106,7 @@ struct BalancerResponse {
     /// After the setup: the bound addresses, and the state taken over from the previous process.
     std::vector<std::string> addresses{};
     BalancerState inherited{};
-    /// The usable certificates. Set only if certificates were loaded.
+    /// The usable ones of the certificates that this request loaded.
     std::vector<io::proxy::Certificates::Use> certificates{};
     std::vector<EncodedMetric> metrics{};
     std::vector<std::string> warnings{};

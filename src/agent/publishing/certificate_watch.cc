@@ -1,6 +1,5 @@
 #include "agent/publishing/certificate_watch.h"
 
-#include "acme/variables.h"
 #include "agent/http/buffered_response.h"
 #include "base/value_access.h"
 #include "io/clock.h"
@@ -25,6 +24,11 @@ constexpr std::chrono::milliseconds kWatchStopPollInterval{100};
 /// The response timeout in addition to the query's wait time.
 constexpr Duration kVariableResponseTimeout = seconds(30);
 
+std::string response_header(const api::Response& response, std::string_view name) {
+    const auto found = std::ranges::find(response.headers, name, &api::NameValue::name);
+    return found == response.headers.end() ? "" : found->value;
+}
+
 }  // namespace
 
 CertificateWatch::CertificateWatch(
@@ -37,18 +41,20 @@ CertificateWatch::CertificateWatch(
       token_file_(settings.token_file),
       ask_(std::move(ask)),
       install_(std::move(install)),
-      in_use_(std::move(inherited)) {
-    for (const io::proxy::CertificateText& one : in_use_.certificates) {
-        if (one.source.starts_with(kFromVariable)) {
-            from_variables_[one.source.substr(kFromVariable.size())].items = {
-                {"certificate", one.certificate}, {"key", one.key}
-            };
-        } else if (!only_challenges_) {
-            from_files_.push_back(one);
+      answers_in_use_{inherited.thumbprint, inherited.digests} {
+    for (io::proxy::CertificateText& one : inherited.certificates) {
+        const Text& text =
+            in_use_.emplace_back(std::make_shared<Text::element_type>(std::move(one)));
+        if (text->source.starts_with(kFromVariable)) {
+            from_variables_[text->source.substr(kFromVariable.size())].text = text;
+        } else {
+            files_in_use_.push_back(*text);
         }
     }
-    from_variables_[std::string(acme::kChallengeResponsesPath)].items =
-        acme::items_of(acme::Answers{in_use_.thumbprint, in_use_.digests});
+    if (!only_challenges_) {
+        from_files_ = files_in_use_;
+    }
+    from_variables_[std::string(acme::kChallengeResponsesPath)].answers = answers_in_use_;
     if (variables_.empty()) {
         from_variables_.clear();
     }
@@ -168,7 +174,7 @@ Result<api::Response> CertificateWatch::get(
     return response;
 }
 
-Result<StringMap> CertificateWatch::read_variable(const std::string& path) {
+Result<void> CertificateWatch::read_variable(const std::string& path, std::int64_t modify_index) {
     NL_TRY(const api::Response response, get("/v1/var/" + path, {}));
     NL_TRY(const Value variable, wire::parse_json(response.body));
     const Value::Map* map = variable.as_map();
@@ -181,100 +187,126 @@ Result<StringMap> CertificateWatch::read_variable(const std::string& path) {
     for (const auto& [name, value] : texts) {
         out.emplace(name, text_at(texts, {name}));
     }
-    return out;
+    Known& known = from_variables_[path] = {.modify_index = modify_index};
+    if (path == acme::kChallengeResponsesPath && acme::is_managed(out)) {
+        known.answers = acme::read_challenge_responses(out);
+    } else {
+        known.text = std::make_shared<Text::element_type>(io::proxy::CertificateText{
+            std::string(kFromVariable) + path, out["certificate"], out["key"]
+        });
+    }
+    return {};
 }
 
 Result<void> CertificateWatch::read_variables() {
     const std::string prefix =
         only_challenges_ ? std::string(acme::kChallengeResponsesPath) : variables_ + "/";
+    // Variables beyond the limit are not stored, so the checksum could never match.
+    const bool is_full = index_ == "0" || from_variables_.size() >= kVariablesMax;
     const Duration waits = only_challenges_ ? kChallengeQueryWait : kCertificatePollInterval;
     NL_TRY(
         const api::Response response,
-        get("/v1/vars", {{"prefix", prefix}, {"index", index_}, {"wait", to_string(waits)}}, waits)
+        get("/v1/vars",
+            {{"prefix", prefix},
+             {"index", index_},
+             {"modified_after", is_full ? "0" : index_},
+             {"wait", to_string(waits)}},
+            waits)
     );
     NL_TRY(const Value list, wire::parse_json(response.body));
-    std::map<std::string, Known> found;
-    Result<void> out;
+    std::map<std::string, std::int64_t> listed;
     const Value::List none;
     for (const Value& item : list.as_list() == nullptr ? none : *list.as_list()) {
-        const Value::Map* stub = item.as_map();
-        if (stub == nullptr || found.size() == kVariablesMax) {
-            continue;
+        if (const Value::Map* stub = item.as_map();
+            stub != nullptr && listed.size() < kVariablesMax) {
+            listed.emplace(text_at(*stub, {"Path"}), int_at(*stub, {"ModifyIndex"}));
         }
-        const std::string path = text_at(*stub, {"Path"});
-        const std::int64_t index = int_at(*stub, {"ModifyIndex"});
+    }
+    // Older servers ignore `modified_after`, and send no checksum.
+    const std::string checksum = is_full ? "" : response_header(response, "X-Nomad-Index-Sum");
+    if (checksum.empty()) {
+        std::erase_if(from_variables_, [&](const auto& one) {
+            return !listed.contains(one.first);
+        });
+    }
+    Result<void> out;
+    for (const auto& [path, index] : listed) {
         const auto before = from_variables_.find(path);
         if (before != from_variables_.end() && before->second.modify_index == index) {
-            found.insert(found.end(), from_variables_.extract(before));
             continue;
         }
-        auto text = read_variable(path);
-        if (!text && text.error().code == ErrorCode::NotFound) {
-            continue;
-        }
-        if (text) {
-            found.emplace(path, Known{index, std::move(*text)});
-            continue;
-        }
-        if (before != from_variables_.end()) {
-            found.insert(*before);
-        }
-        if (out) {
-            out = fail(text.error().code, "{}: {}", path, text.error().message);
+        const auto read = read_variable(path, index);
+        if (!read && read.error().code == ErrorCode::NotFound) {
+            from_variables_.erase(path);
+        } else if (!read && out) {
+            out = fail(read.error().code, "{}: {}", path, read.error().message);
         }
     }
-    from_variables_ = std::move(found);
-    if (!out) {
-        return out;
+    std::uint64_t sum = 0;
+    for (const auto& [path, known] : from_variables_) {
+        sum += static_cast<std::uint64_t>(known.modify_index);
     }
-    // Advance the index last, so that failed reads are retried.
-    for (const api::NameValue& header : response.headers) {
-        if (header.name == "X-Nomad-Index") {
-            index_ = header.value;
-        }
-    }
-    return {};
+    // A failed read, a deletion, a restore or a changed policy requires the whole list.
+    const bool is_current = out && (checksum.empty() || checksum == std::to_string(sum));
+    index_ = is_current ? response_header(response, "X-Nomad-Index") : "0";
+    return out;
 }
 
 void CertificateWatch::use() {
-    std::vector<io::proxy::CertificateText> all = from_files_;
+    std::vector<Text> all;
+    all.reserve(from_files_.size() + from_variables_.size());
+    for (const auto& one : from_files_) {
+        all.push_back(std::make_shared<Text::element_type>(one));
+    }
     acme::Answers answers;
-    for (auto& [path, known] : from_variables_) {
-        if (path == acme::kChallengeResponsesPath && acme::is_managed(known.items)) {
-            answers = acme::read_challenge_responses(known.items);
+    for (const auto& [path, known] : from_variables_) {
+        if (!known.text) {
+            answers = known.answers;
         } else if (!only_challenges_) {
-            all.push_back(
-                {std::string(kFromVariable) + path, known.items["certificate"], known.items["key"]}
-            );
+            all.push_back(known.text);
         }
     }
-    CertificateSet set{std::move(all), answers.thumbprint, answers.digests};
-    if (set == in_use_) {
-        return;
+    CertificateSet update{.thumbprint = answers.thumbprint, .digests = answers.digests};
+    const bool has_other_files = std::exchange(files_in_use_, from_files_) != from_files_;
+    if (!has_other_files) {
+        const auto same = [](const Text& a, const Text& b) { return a == b || *a == *b; };
+        const auto before = std::ranges::mismatch(all, in_use_, same).in1 - all.begin();
+        const auto after =
+            std::mismatch(
+                all.rbegin(), all.rend() - before, in_use_.rbegin(), in_use_.rend() - before, same
+            )
+                .first -
+            all.rbegin();
+        update.kept_before = static_cast<std::uint32_t>(before);
+        update.kept_after = static_cast<std::uint32_t>(after);
     }
-    std::vector<io::proxy::CertificateText> old_files;
-    std::ranges::copy_if(in_use_.certificates, std::back_inserter(old_files), [](const auto& one) {
-        return !one.source.starts_with(kFromVariable);
-    });
-    const bool has_other_files = old_files != from_files_;
-    use_certificates(std::move(set));
+    for (std::size_t i = update.kept_before; i < all.size() - update.kept_after; ++i) {
+        update.certificates.push_back(*all[i]);
+    }
+    if (!update.certificates.empty() || all.size() != in_use_.size() ||
+        answers.thumbprint != answers_in_use_.thumbprint ||
+        answers.digests != answers_in_use_.digests) {
+        use_certificates(update);
+    }
+    in_use_ = std::move(all);
+    answers_in_use_ = std::move(answers);
     if (has_other_files && files_changed_) {
         files_changed_();
     }
 }
 
-void CertificateWatch::use_certificates(CertificateSet set) {
+void CertificateWatch::use_certificates(const CertificateSet& update) {
     std::map<std::string_view, const io::proxy::CertificateText*> changed;
-    for (const auto& one : set.certificates) {
+    for (const auto& one : update.certificates) {
         changed.emplace(one.source, &one);
     }
-    for (const auto& one : in_use_.certificates) {
-        if (const auto found = changed.find(one.source);
-            found != changed.end() && *found->second == one) {
+    for (std::size_t i = update.kept_before; i < in_use_.size() - update.kept_after; ++i) {
+        if (const auto found = changed.find(in_use_[i]->source);
+            found != changed.end() && *found->second == *in_use_[i]) {
             changed.erase(found);
         }
     }
-    for (const auto& one : install_(set)) {
+    for (const auto& one : install_(update)) {
         if (changed.contains(one.source)) {
             io::log_info(
                 "publish",
@@ -285,7 +317,6 @@ void CertificateWatch::use_certificates(CertificateSet set) {
             );
         }
     }
-    in_use_ = std::move(set);
 }
 
 }  // namespace nl::agent

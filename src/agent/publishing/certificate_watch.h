@@ -4,6 +4,7 @@
 // are read the same way, and are all that a node without HTTPS reads. It uses one thread and the
 // ordinary API with the configured token.
 
+#include "acme/variables.h"
 #include "agent/config/features/publish_settings.h"
 #include "agent/http/api_pump.h"
 #include "agent/publishing/balancer_protocol.h"
@@ -29,7 +30,7 @@ public:
 
     using Ask = std::function<void(api::Request, std::shared_ptr<ResponseSink>)>;
     using Uses = std::vector<io::proxy::Certificates::Use>;
-    /// Replaces the load balancer's certificates, and returns the usable ones.
+    /// Updates the load balancer's certificates, and returns the usable ones of the update.
     using Install = std::function<Uses(const CertificateSet&)>;
 
     /// Creates the certificate watcher. The `inherited` certificates stay in use until their
@@ -46,9 +47,12 @@ public:
     void start(std::function<void()> files_changed = {});
 
 private:
+    using Text = std::shared_ptr<const io::proxy::CertificateText>;
     struct Known {
         std::int64_t modify_index{};
-        StringMap items;
+        /// Null for the variable that holds the challenge responses.
+        Text text;
+        acme::Answers answers;
     };
 
     void run();
@@ -59,9 +63,9 @@ private:
     Result<api::Response> get(
         const std::string& path, std::vector<api::NameValue> query, Duration waits = {}
     );
-    Result<StringMap> read_variable(const std::string& path);
+    Result<void> read_variable(const std::string& path, std::int64_t modify_index);
     void use();
-    void use_certificates(CertificateSet set);
+    void use_certificates(const CertificateSet& update);
     void complain(const std::string& problem);
     void wait(Duration time);
 
@@ -75,7 +79,9 @@ private:
     Install install_;
     std::vector<io::proxy::CertificateText> from_files_;
     std::map<std::string, Known> from_variables_;
-    CertificateSet in_use_;
+    std::vector<Text> in_use_;
+    std::vector<io::proxy::CertificateText> files_in_use_;
+    acme::Answers answers_in_use_;
     std::string index_{"0"};
     /// The errors of this round and the last, so that each is logged only once.
     std::set<std::string> problems_;

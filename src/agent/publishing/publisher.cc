@@ -111,11 +111,15 @@ void Publisher::check_balancer() {
 
 CertificateWatch::Uses Publisher::install_certificates(const CertificateSet& set) {
     auto response = balancer_.update({.certificates = set});
-    const std::lock_guard lock(mutex_);
-    if (response) {
-        certificates_in_use_ = std::move(response->certificates);
+    if (!response) {
+        return {};
     }
-    return certificates_in_use_;
+    // attributes() needs only the files, and a change of those replaces all certificates.
+    if (set.kept_before == 0 && set.kept_after == 0) {
+        const std::lock_guard lock(mutex_);
+        certificates_in_use_ = response->certificates;
+    }
+    return std::move(response->certificates);
 }
 
 StringMap Publisher::attributes() const {

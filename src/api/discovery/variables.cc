@@ -15,6 +15,7 @@
 #include "wire/json.h"
 
 #include <algorithm>
+#include <charconv>
 
 namespace nl::api {
 namespace {
@@ -107,7 +108,8 @@ Result<StringMap> decrypted(const state::VariableRow& row, const Context& c) {
 
 // ---- reading
 
-Result<Look> list_variables(const Context& c, const Query& query) {
+Result<Look> variables_after(const Context& c, const Query& query, std::uint64_t after) {
+    std::uint64_t index_sum = 0;
     std::vector<const state::VariableRow*> rows;
     const bool all = query.ns == kAllNamespaces;
     for (const auto& row :
@@ -116,7 +118,10 @@ Result<Look> list_variables(const Context& c, const Query& query) {
             visible(
                 c, query.ns, {policy::ObjectKind::Variable, row.meta.namespace_, row.meta.path}
             )) {
-            rows.push_back(&row);
+            index_sum += row.meta.modify_index.value;
+            if (after == 0 || row.meta.modify_index.value > after) {
+                rows.push_back(&row);
+            }
         }
     }
     NL_TRY(
@@ -138,7 +143,28 @@ Result<Look> list_variables(const Context& c, const Query& query) {
     );
     look.index = waitable_index(c, TableId::Variables);
     look.keys = {watch_list(TableId::Variables, query.ns)};
+    if (after > 0) {
+        look.response.headers.push_back({"X-Nomad-Index-Sum", std::to_string(index_sum)});
+    }
     return look;
+}
+
+Outcome list_variables(const Request& request, const PathValues&, const Context& context) {
+    const std::string_view text = request.param("modified_after").value_or("0");
+    std::uint64_t after = 0;
+    const auto [end, error] = std::from_chars(text.begin(), text.end(), after);
+    if (error != std::errc() || end != text.end()) {
+        return coded_response(
+            400, "modified_after must be an index, such as the value of X-Nomad-Index"
+        );
+    }
+    return read(
+        request,
+        context,
+        [ns = namespace_of(request), after](const Context& c, const ReadOptions& options) {
+            return variables_after(c, {.ns = ns, .id = "", .options = options}, after);
+        }
+    );
 }
 
 Result<Look> get_variable(const Context& c, const Query& query) {
@@ -446,9 +472,9 @@ Outcome remove_variable(const Request& request, const PathValues& path, const Co
 }
 
 constexpr Route kVariablesRoutes[] = {
-    {{kGet, "/v1/vars", Where::Server, "seen", ""},
+    {{kGet, "/v1/vars", Where::Server, "seen", "modified_after"},
      "List variables.",
-     reads<list_variables>,
+     list_variables,
      {.answer = "[]VariableMetadata", .timer = "variables.list"}},
     {{kGet, "/v1/var/{path*}", Where::Server, "var:read", ""},
      "Read a variable.",
@@ -466,7 +492,9 @@ constexpr Route kVariablesRoutes[] = {
      "Delete a variable.",
      remove_variable,
      {.index_when_denied = true}},
-    {{kAny, "/v1/var/", Where::Local, "any", ""}, "Reject a request without a variable path.", no_path},
+    {{kAny, "/v1/var/", Where::Local, "any", ""},
+     "Reject a request without a variable path.",
+     no_path},
 };
 
 }  // namespace

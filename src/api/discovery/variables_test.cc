@@ -53,6 +53,18 @@ TEST(Variables, AreWrittenReadListedAndDeleted) {
     EXPECT_EQ(rig.ask("DELETE", "/v1/var/app/db").status, 204);
 }
 
+TEST(Variables, AreListedAfterAnIndex) {
+    Keyed rig;
+    const std::int64_t first = index_in(rig.put("app/a"));
+    const std::int64_t second = index_in(rig.put("app/b"));
+    rig.put("other");
+    const Response list =
+        rig.ask("GET", fmt::format("/v1/vars?prefix=app&modified_after={}", first));
+    EXPECT_TRUE(list.body.contains("app/b") && !list.body.contains("app/a")) << list.body;
+    EXPECT_EQ(header_of(list, "X-Nomad-Index-Sum"), std::to_string(first + second));
+    EXPECT_EQ(rig.ask("GET", "/v1/vars?modified_after=-1").status, 400);
+}
+
 TEST(Variables, NothingReadableIsProposedOrStored) {
     Keyed rig;
     Outcome outcome = rig.handle(ClusterRig::request(

@@ -10,6 +10,7 @@
 
 #include <algorithm>
 #include <map>
+#include <span>
 #include <tuple>
 #include <utility>
 
@@ -19,31 +20,46 @@ struct Certificates::Set {
     struct One {
         std::shared_ptr<SSL_CTX> context;
         Use use;
-        std::shared_ptr<const CertificateText> text;
+        CertificateText text;
     };
-    std::vector<One> all;
-    /// Lowercase names, which may start with a wildcard.
-    std::multimap<std::string, std::size_t, std::less<>> names;
+    using Loaded = std::shared_ptr<const One>;
+    /// An unusable certificate is null, so that positions match the caller's list.
+    std::vector<Loaded> all;
+    /// Lowercase names, which may start with a wildcard, each with a source that has it.
+    std::map<std::pair<std::string_view, std::string_view>, Loaded> names;
 
-    void add(One one) {
-        for (const std::string& name : one.use.names) {
-            names.emplace(name, all.size());
+    static Result<Loaded> load(const CertificateText& text);
+
+    void replace(
+        std::size_t first, std::span<const Loaded> removed, std::span<const Loaded> added
+    ) {
+        for (const Loaded& one : removed) {
+            for (std::size_t i = 0; one && i < one->use.names.size(); ++i) {
+                names.erase({one->use.names[i], one->use.source});
+            }
         }
-        all.push_back(std::move(one));
+        for (const Loaded& one : added) {
+            for (std::size_t i = 0; one && i < one->use.names.size(); ++i) {
+                names.try_emplace({one->use.names[i], one->use.source}, one);
+            }
+        }
+        const auto at = all.begin() + static_cast<std::ptrdiff_t>(first);
+        all.insert(all.erase(at, at + std::ssize(removed)), added.begin(), added.end());
     }
 
     /// Returns null if no certificate matches.
-    const One* find(std::string_view host, WallTime now) const {
+    Loaded find(std::string_view host, WallTime now) const {
         std::string name = lower_case(host);
-        const One* best = nullptr;
+        Loaded best;
         std::tuple<bool, bool, std::int64_t> best_rank;
         const auto look = [&](bool is_exact) {
-            const auto [first, last] = names.equal_range(name);
-            for (auto at = first; at != last; ++at) {
-                const One& one = all[at->second];
+            for (auto at = names.lower_bound({name, ""});
+                 at != names.end() && at->first.first == name;
+                 ++at) {
+                const One& one = *at->second;
                 const std::tuple rank{is_valid(one, now), is_exact, one.use.not_after.unix_ns};
                 if (best == nullptr || rank > best_rank) {
-                    best = &one;
+                    best = at->second;
                     best_rank = rank;
                 }
             }
@@ -55,10 +71,17 @@ struct Certificates::Set {
         }
         return best;
     }
-    const One* default_certificate(WallTime now) const {
-        const auto valid =
-            std::ranges::find_if(all, [&](const One& one) { return is_valid(one, now); });
-        return valid != all.end() ? &*valid : all.empty() ? nullptr : &all.front();
+    Loaded default_certificate(WallTime now) const {
+        Loaded first;
+        for (const Loaded& one : all) {
+            if (one && is_valid(*one, now)) {
+                return one;
+            }
+            if (!first) {
+                first = one;
+            }
+        }
+        return first;
     }
     static bool is_valid(const One& one, WallTime now) {
         return one.use.not_before.unix_ns <= now.unix_ns &&
@@ -106,7 +129,11 @@ ContextHandle make_context() {
     // This saves a system call for the header of each record.
     SSL_CTX_set_read_ahead(out.get(), 1);
     // Forward secrecy and authenticated encryption only; TLS 1.3 has nothing else.
-    SSL_CTX_set_cipher_list(out.get(), "ECDHE+AESGCM:ECDHE+CHACHA20");
+    SSL_CTX_set_cipher_list(out.get(), "ECDHE+AESGCM+AES128:ECDHE+AESGCM:ECDHE+CHACHA20");
+    // AES-128 is first, as in browsers: it is faster, and as strong as the key exchange.
+    SSL_CTX_set_ciphersuites(
+        out.get(), "TLS_AES_128_GCM_SHA256:TLS_AES_256_GCM_SHA384:TLS_CHACHA20_POLY1305_SHA256"
+    );
     constexpr std::string_view kSessions = "nomad-lite proxy";
     SSL_CTX_set_session_id_context(
         out.get(),
@@ -119,7 +146,7 @@ ContextHandle make_context() {
 
 }  // namespace
 
-Certificates::Certificates() : first_(make_context()), set_(std::make_shared<const Set>()) {
+Certificates::Certificates() : first_(make_context()), set_(std::make_unique<Set>()) {
     // What SSL_CTX_set_tlsext_servername_callback expands to, without its old-style cast.
     SSL_CTX_callback_ctrl(
         first_.get(),
@@ -132,58 +159,57 @@ Certificates::Certificates() : first_(make_context()), set_(std::make_shared<con
 
 Certificates::~Certificates() = default;
 
-std::vector<std::string> Certificates::replace(const std::vector<CertificateText>& all) {
-    std::vector<std::string> problems;
-    auto set = std::make_shared<Set>();
-    // Parsing takes about a millisecond per certificate, so unchanged ones are reused.
-    const auto previous = current();
-    std::map<std::string_view, const Set::One*> loaded;
-    for (const Set::One& one : previous->all) {
-        loaded.emplace(one.use.source, &one);
+Result<Certificates::Set::Loaded> Certificates::Set::load(const CertificateText& text) {
+    NL_TRY(const auto info, read_certificate(text.certificate));
+    One one{make_context(), {text.source, info.dns_names, info.not_before, info.not_after}, text};
+    if (!peer::use_identity(one.context.get(), text.certificate, text.key)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "its private key is not unencrypted PEM, or belongs to another certificate"
+        );
     }
-    for (const CertificateText& text : all) {
-        if (const auto found = loaded.find(text.source);
-            found != loaded.end() && *found->second->text == text) {
-            set->add(*found->second);
-            continue;
-        }
-        const auto info = read_certificate(text.certificate);
-        if (!info) {
-            problems.push_back(fmt::format(
-                "ignoring the certificate from {}: {}", text.source, info.error().message
-            ));
-            continue;
-        }
-        Set::One one{
-            make_context(),
-            {text.source, info->dns_names, info->not_before, info->not_after},
-            std::make_shared<const CertificateText>(text)
-        };
-        if (!peer::use_identity(one.context.get(), text.certificate, text.key)) {
-            problems.push_back(fmt::format(
-                "ignoring the certificate from {}: its private key is not unencrypted PEM, or "
-                "belongs to another certificate",
-                text.source
-            ));
-            continue;
-        }
-        std::vector<std::string>& names = one.use.names;
-        if (names.empty() && !info->common_name.empty()) {
-            names.push_back(info->common_name);
-        }
-        for (std::string& name : names) {
-            name = lower_case(name);
-        }
-        set->add(std::move(one));
+    if (one.use.names.empty() && !info.common_name.empty()) {
+        one.use.names.push_back(info.common_name);
     }
-    const std::lock_guard lock(mutex_);
-    set_ = std::move(set);
-    return problems;
+    for (std::string& name : one.use.names) {
+        name = lower_case(name);
+    }
+    return std::make_shared<const One>(std::move(one));
 }
 
-std::shared_ptr<const Certificates::Set> Certificates::current() const {
+std::vector<std::string> Certificates::replace(
+    const std::vector<CertificateText>& texts, std::size_t kept_before, std::size_t kept_after
+) {
+    // Only this method writes, so it can read without the lock.
+    NL_ASSERT(kept_before + kept_after <= set_->all.size());
+    const std::vector<Set::Loaded> removed(
+        set_->all.begin() + static_cast<std::ptrdiff_t>(kept_before),
+        set_->all.end() - static_cast<std::ptrdiff_t>(kept_after)
+    );
+    // Parsing takes about a millisecond per certificate, so unchanged ones are reused.
+    std::map<std::string_view, Set::Loaded> reusable;
+    for (const Set::Loaded& one : removed) {
+        if (one) {
+            reusable.emplace(one->use.source, one);
+        }
+    }
+    std::vector<std::string> problems;
+    std::vector<Set::Loaded> added;
+    for (const CertificateText& text : texts) {
+        const auto found = reusable.find(text.source);
+        const auto loaded = found != reusable.end() && found->second->text == text
+                                ? found->second
+                                : Set::load(text);
+        if (!loaded) {
+            problems.push_back(fmt::format(
+                "ignoring the certificate from {}: {}", text.source, loaded.error().message
+            ));
+        }
+        added.push_back(loaded.value_or(nullptr));
+    }
     const std::lock_guard lock(mutex_);
-    return set_;
+    set_->replace(kept_before, removed, added);
+    return problems;
 }
 
 peer::SslHandle Certificates::for_connection() {
@@ -199,10 +225,12 @@ int Certificates::choose(SSL* ssl, int* alert, void* self) {
     if (certificates->challenges_.handle_challenge_handshake(ssl)) {
         return SSL_TLSEXT_ERR_OK;
     }
-    const auto set = certificates->current();
     const char* name = SSL_get_servername(ssl, TLSEXT_NAMETYPE_host_name);
     const WallTime now = wall_now();
-    const Set::One* found = name != nullptr ? set->find(name, now) : set->default_certificate(now);
+    std::unique_lock lock(certificates->mutex_);
+    const Set& set = *certificates->set_;
+    const Set::Loaded found = name != nullptr ? set.find(name, now) : set.default_certificate(now);
+    lock.unlock();
     // Another site's certificate would only make the client warn of an attack.
     if (found == nullptr || SSL_set_SSL_CTX(ssl, found->context.get()) == nullptr) {
         *alert = SSL_AD_UNRECOGNIZED_NAME;
@@ -212,13 +240,17 @@ int Certificates::choose(SSL* ssl, int* alert, void* self) {
 }
 
 bool Certificates::has_name(std::string_view host) const {
-    return current()->find(host, wall_now()) != nullptr;
+    const std::lock_guard lock(mutex_);
+    return set_->find(host, wall_now()) != nullptr;
 }
 
-std::vector<Certificates::Use> Certificates::in_use() const {
+std::vector<Certificates::Use> Certificates::in_use(std::size_t first, std::size_t count) const {
+    const std::lock_guard lock(mutex_);
     std::vector<Use> out;
-    for (const Set::One& one : current()->all) {
-        out.push_back(one.use);
+    for (std::size_t i = first; i < set_->all.size() && i - first < count; ++i) {
+        if (const Set::Loaded& one = set_->all[i]) {
+            out.push_back(one->use);
+        }
     }
     return out;
 }

@@ -9,6 +9,7 @@
 #include "io/peer/tls_identity.h"
 #include "io/proxy/challenges.h"
 
+#include <cstdint>
 #include <memory>
 #include <mutex>
 #include <string>
@@ -45,12 +46,18 @@ public:
     // All methods are thread-safe.
     /// Replaces all certificates, and returns a message for each unusable one. For each name, the
     /// valid certificate that expires last is preferred. Clients without SNI get the first valid
-    /// one.
-    std::vector<std::string> replace(const std::vector<CertificateText>& all);
+    /// one. The first `kept_before` and the last `kept_after` certificates stay, usable or not.
+    /// Calls of this method must not overlap.
+    std::vector<std::string> replace(
+        const std::vector<CertificateText>& texts,
+        std::size_t kept_before = 0,
+        std::size_t kept_after = 0
+    );
     /// Creates the TLS session for a new connection.
     peer::SslHandle for_connection();
     bool has_name(std::string_view host) const;
-    std::vector<Use> in_use() const;
+    /// Returns the usable certificates among `count` from position `first`.
+    std::vector<Use> in_use(std::size_t first = 0, std::size_t count = SIZE_MAX) const;
     Challenges& challenges() { return challenges_; }
 
 private:
@@ -58,14 +65,13 @@ private:
     using Context = std::unique_ptr<SSL_CTX, peer::SslFree>;
 
     static int choose(SSL* ssl, int* alert, void* self);
-    std::shared_ptr<const Set> current() const;
 
     /// The initial context of every connection. It has no certificate but owns the session keys, so
     /// sessions survive certificate changes.
     Context first_;
     Challenges challenges_;
     mutable std::mutex mutex_;
-    std::shared_ptr<const Set> set_;
+    std::unique_ptr<Set> set_;
 };
 
 }  // namespace nl::io::proxy

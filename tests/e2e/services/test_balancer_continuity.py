@@ -1,14 +1,18 @@
 """Visitors do not notice deployments, failed checks or restarts of the agent."""
 import contextlib
 import os
+import random
 import signal
+import socket
+import ssl
+import subprocess
 import threading
 import time
 from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from balancer_support import Balancer
-from harness import Cluster, until
+from harness import DEADLINE, Cluster, until
 
 
 @pytest.fixture
@@ -109,3 +113,37 @@ def test_the_process_is_restarted_and_exits_with_an_idle_agent(site):
     until("the job to stop", lambda: site.running("web") == 0)
     site.agent.terminate()
     assert not site.processes()
+
+
+def served_certificates(site, names):
+    context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
+    context.check_hostname, context.verify_mode = False, ssl.CERT_NONE
+    served = {}
+    for name in names:
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", site.https), DEADLINE) as raw, context.wrap_socket(raw, server_hostname=name) as link:
+            served[name] = ssl.DER_cert_to_PEM_cert(link.getpeercert(binary_form=True))
+    return served
+
+
+def test_certificates_follow_their_variables_across_restarts(site):
+    dice, names, stored = random.Random(1), [f"{letter}.test" for letter in "abcxyz"], {}
+    for step in range(30):
+        for name in dice.sample(names, dice.randint(1, 2)):
+            action, path = dice.choice(["put", "put", "put", "damage", "delete"]), f"certificates/{name[0]}"
+            stored.pop(name, None)
+            if action == "delete":
+                site.agent.cli("var", "purge", path)
+                continue
+            command = f"openssl req -x509 -newkey ed25519 -nodes -keyout - -subj /CN={name}"
+            pem = subprocess.run(command.split(), check=True, capture_output=True, text=True).stdout
+            if action == "put":
+                stored[name] = pem[pem.index("-----BEGIN CERT"):]
+            site.agent.api().put(f"/v1/var/{path}", {"Items": {"certificate": stored.get(name, "damaged"), "key": pem}})
+        if step == 10:
+            os.kill(site.processes().pop(), signal.SIGKILL)
+        if step == 20:
+            site.agent.kill()
+            site.agent.start()
+            site.agent.api().wait_leader()
+        until(f"the certificates of step {step}", lambda: served_certificates(site, names) == stored)
+    assert site.agent.log().count("restarted the load balancer") <= 1
