@@ -269,6 +269,12 @@ private:
     }
 
     void use_framework_settings(const StackPlan& plan) {
+        // PORT receives the same number, so this is harmless if the program does read it.
+        if (const std::int64_t fixed = fixed_port_in_source(tree_, plan);
+            fixed > 0 && !options_.port && out_.port == kDefaultContainerPort) {
+            out_.port = fixed;
+            out_.port_source = "the port in the source code";
+        }
         out_.is_single_page = plan.is_single_page;
         out_.health = plan.health;
         out_.memory_mb = plan.memory_mb;
@@ -317,11 +323,9 @@ private:
         );
         if (!source.empty()) {
             return failure(
-                "found {}, but cannot detect how to start this application: {}{}{}",
+                "found {}, but cannot detect how to start this application: add a Dockerfile, or "
+                "specify -command \"...\"{}{}",
                 source,
-                source.ends_with(".go") && !tree_.has("go.mod")
-                    ? "run go mod init NAME, or add a Dockerfile"
-                    : "add a Dockerfile, or specify -command \"...\"",
                 index.empty() ? "" : "; to publish the files as they are, use -static DIRECTORY",
                 compose_file_in(tree_).empty() ? "" : "; to run only the compose file, use -compose"
             );

@@ -79,6 +79,21 @@ void check_layouts(const std::vector<ProjectLayout>& layouts) {
 }
 
 // clang-format off
+TEST(DeployDetection, FixedPorts) {
+    const auto node = [](const char* source) { return StringMap{{"package.json", R"({"scripts": {"start": "node index.js"}})"}, {"index.js", source}}; };
+    check_layouts({
+        {node("// app.listen(4000)\napp.listen(3000);\n"), {"= 3000 # the port in the source"}},
+        {node("Bun.serve({\n  port: 5005,\n})\n"), {"= 5005 #"}},
+        {node("app.listen(3000);\n"), {"= 9000 #"}, {.port = 9000}},
+        {node("app.listen(3000);\nadmin.listen(3001);\n"), {"= 8080 #"}},
+        {node("connect({port: 5432});\napp.listen(process.env.PORT);\n"), {"= 8080 #"}},
+        {node("app.listen(99999);\n"), {"= 8080 #"}},
+        {{{"main.go", "func main() {\n  log.Fatal(http.ListenAndServe(\":8090\", nil))\n}\n"}}, {"= 8090 #"}},
+        {{{"Cargo.toml", "[package]\nname = \"a\"\n"}, {"src/main.rs", "TcpListener::bind(\"0.0.0.0:3000\")\n"}}, {"= 3000 #"}},
+        {{{"requirements.txt", "bottle\n"}, {"app.py", "run(host='0.0.0.0', port=5000)\n"}}, {"= 5000 #"}},
+    });
+}
+
 TEST(DeployDetection, Python) {
     const StringMap django{
         {"requirements.txt", "Django==5.1\npsycopg2\n"}, {"runtime.txt", "python-3.10.2\n"},
@@ -143,7 +158,12 @@ TEST(DeployDetection, OtherLanguages) {
         {{{"Cargo.toml", "[package]\nauthors = []\nname = \"my-shop\"\n"}, {"Cargo.lock", ""}, {"src/main.rs", ""}, {"rust-toolchain.toml", "channel = \"1.80.1\"\n"}},
          {"rust:1.80.1", "--locked", "exec my-shop"}},
         {{{"Cargo.toml", "[workspace]\nmembers = [\n \"lib\",\n \"apps/*\"]\n"}, {"apps/a/Cargo.toml", "[package]\nname = \"shop\"\n"}, {"apps/a/src/main.rs", ""}}, {"exec shop"}},
-        {{{"main.go", go}}, {"error: found main.go", "go mod init"}},
+        {{{"main.go", go}}, {"(go mod init app", "There is no go.mod", "exec app"}},
+        {{{"lib.go", "package lib\n"}}, {"error: found lib.go"}},
+        {{{"pom.xml", "<packaging>war</packaging>\njavax.servlet\n"}}, {"tomcat:9.0-jre21", "catalina.sh run"}},
+        {{{"pom.xml", "<packaging>war</packaging>\nspring-boot\n"}}, {"java -jar", "!tomcat"}},
+        {{{"build.gradle", "plugins {\n  id 'war'\n}\njakarta.servlet\n"}, {"src/A.java", ""}}, {"tomcat:10.1-jre21"}},
+        {{{"app/build.gradle.kts", "plugins {\n  // A comment.\n  application\n}\n"}}, {"installDist", "*/build/install", "exec ./start-app"}},
         {{{"htdocs/index.php", ""}}, {"Root /app/htdocs'"}},
         {{{"pom.xml", "<java.version>17</java.version>\n"}, {"docker-compose.yml", "services:\n  db:\n    image: mysql\n"}}, {"temurin:17-jre", "docker-compose.yml is ignored"}},
         {{{"build.gradle", "sourceCompatibility = '1.8'\n"}, {"src/A.java", ""}}, {"gradle:jdk8", " build/libs/"}},

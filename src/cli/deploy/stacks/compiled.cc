@@ -77,17 +77,33 @@ std::set<std::string> workspace_members(const SourceTree& tree) {
     return out;
 }
 
+bool uses_gradle_plugin(const std::string& build_file, std::string_view name) {
+    return expr::contains_match(
+        build_file,
+        fmt::format(
+            R"((\bid|apply plugin:)[ (]*["']{0}["']|plugins\s*\{{([^}}]*\n)?\s*{0}\s*($|\}}))", name
+        )
+    );
+}
+
 }  // namespace
 
 DetectedStack detect_go(const SourceTree& tree, const std::string& command) {
-    if (!tree.has("go.mod")) {
+    const bool has_module = tree.has("go.mod");
+    // Without go.mod, a Go file next to another language's manifest is only a tool.
+    if (!has_module && (!is_go_program(tree, "") ||
+                        !tree.first_of({"package.json", "Cargo.toml", "pom.xml"}).empty())) {
         return std::nullopt;
     }
     std::vector<std::string> names;
     std::vector<std::string> packages;
     if (is_go_program(tree, "")) {
         names.push_back(
-            tree.find("go.mod", R"re(^module\s+"?(?:|\S*?/)([\w.~-]+)(?:/v\d+)?"?\s*(?://.*)?$)re")
+            !has_module
+                ? "app"
+                : tree.find(
+                      "go.mod", R"re(^module\s+"?(?:|\S*?/)([\w.~-]+)(?:/v\d+)?"?\s*(?://.*)?$)re"
+                  )
         );
         packages.emplace_back(".");
     }
@@ -136,6 +152,15 @@ DetectedStack detect_go(const SourceTree& tree, const std::string& command) {
                                   ""
                               )}
     };
+    if (!has_module) {
+        plan.values["install"] = dependency_steps(
+            tree, {}, "[ -f go.mod ] || (go mod init app && go mod tidy)", true, ""
+        );
+        plan.notes.emplace_back(
+            "There is no go.mod, so each build uses the newest dependencies. To pin them, run: go "
+            "mod init app && go mod tidy"
+        );
+    }
     return plan;
 }
 
@@ -191,14 +216,27 @@ DetectedStack detect_rust(const SourceTree& tree, const std::string& command) {
 }
 
 DetectedStack detect_java(const SourceTree& tree, const std::string& command) {
-    const std::string file = tree.first_of({"pom.xml", "build.gradle.kts", "build.gradle"});
+    const std::string file = tree.first_of(
+        {"pom.xml", "build.gradle.kts", "build.gradle", "app/build.gradle.kts", "app/build.gradle"}
+    );
     if (file.empty()) {
         return std::nullopt;
     }
     const std::string text = tree.text(file);
+    // Spring Boot, Quarkus and Shadow make an archive that runs by itself.
+    const bool needs_launcher =
+        !expr::contains_match(text, R"(spring(framework)?[.-]boot|io\.quarkus|\.shadow)");
+    const bool is_war = needs_launcher && command.empty() &&
+                        (text.contains("<packaging>war<") || uses_gradle_plugin(text, "war"));
+    const bool has_script = needs_launcher && uses_gradle_plugin(text, "application");
     StackPlan plan{
-        .base = "java",
-        .command = first_nonempty({command, "java -jar app.jar"}),
+        .base = is_war ? "tomcat" : "java",
+        .command = first_nonempty(
+            {command,
+             is_war       ? "catalina.sh run"
+             : has_script ? "./start-app"
+                          : "java -jar app.jar"}
+        ),
         .memory_mb = 768,
         .ignored = "target\nbuild\n.gradle\n"
     };
@@ -238,14 +276,23 @@ DetectedStack detect_java(const SourceTree& tree, const std::string& command) {
             {"install", "COPY . ."},
             {"build",
              fmt::format(
-                 "{} --no-daemon assemble",
+                 "{} --no-daemon assemble{}",
                  has_wrapper ? "java -cp gradle/wrapper/gradle-wrapper.jar "
                                "org.gradle.wrapper.GradleWrapperMain"
-                             : "gradle"
+                             : "gradle",
+                 has_script
+                     ? fmt::format(
+                           R"sh( installDist && ln -sf "$(ls {}build/install/*/bin/* | head -n 1)" start-app)sh",
+                           has_modules ? "*/" : ""
+                       )
+                     : ""
              )}
         };
     }
     plan.values["version"] = version;
+    plan.values["tomcat"] =
+        text.contains("jakarta") && !text.contains("javax.servlet") && version != "8" ? "10.1"
+                                                                                      : "9.0";
     plan.values["archives"] = fmt::format(
         "{}{}/{}",
         has_modules ? "*/" : "",

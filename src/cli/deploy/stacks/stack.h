@@ -49,6 +49,8 @@ DetectedStack detect_java(const SourceTree& tree, const std::string& command);
 DetectedStack detect_site_generator(const SourceTree& tree, const std::string& command);
 /// Tries every detector, starting with the language that `command` names.
 DetectedStack detect_stack(const SourceTree& tree, const std::string& command);
+/// Returns the port that the application's entry point listens on; 0 unless it names exactly one.
+std::int64_t fixed_port_in_source(const SourceTree& tree, const StackPlan& plan);
 
 /// Plans that install the dependencies and the `extra` packages, but start nothing.
 StackPlan python_environment(const SourceTree& tree, const std::string& extra);
