@@ -105,9 +105,15 @@ EvalTimes::Times& EvalTimes::times_of(const model::Evaluation& eval, Instant now
     auto found = times_.find(series);
     if (found == times_.end()) {
         if (times_.size() >= kJobsMax) {
-            times_.erase(std::ranges::min_element(times_, {}, [](const auto& one) {
-                return one.second->used;
-            }));
+            // Finding the oldest series reads all of them, so several are evicted at once.
+            std::vector<Instant> uses;
+            uses.reserve(times_.size());
+            for (const auto& one : times_) {
+                uses.push_back(one.second->used);
+            }
+            const auto last = uses.begin() + kJobsMax / 16;
+            std::ranges::nth_element(uses, last);
+            std::erase_if(times_, [&](const auto& one) { return one.second->used <= *last; });
         }
         found = times_.emplace(series, std::make_unique<Times>()).first;
     }

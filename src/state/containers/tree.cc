@@ -37,6 +37,11 @@ int order(const Entry& entry, const Probe& probe) {
 
 /// The number of entries that come before the key (or are it, with after_equal).
 std::uint32_t partition(const TreeNode& node, const Probe& probe, bool after_equal) {
+    // Each step of a binary search would otherwise wait for its own cache miss.
+    constexpr std::size_t kEntriesPerCacheLine = 64 / sizeof(Entry);
+    for (std::size_t i = kEntriesPerCacheLine; i < kTreeFanout; i += kEntriesPerCacheLine) {
+        __builtin_prefetch(&node.entries[i]);
+    }
     std::uint32_t low = 0;
     std::uint32_t high = node.count;
     while (low < high) {
