@@ -19,7 +19,7 @@ import tarfile
 import urllib.request
 import warnings
 
-from harness import RAW_EXEC, Agent, ApiError, free_port, until
+from harness import DEADLINE, RAW_EXEC, Agent, ApiError, free_port, until
 
 NS = 1_000_000_000
 
@@ -446,7 +446,7 @@ class ImageRegistry:
     def request(self, method, url, data=None, kind="application/octet-stream"):
         if url.startswith("/"):
             url = f"http://{self.address}{url}"
-        return urllib.request.urlopen(urllib.request.Request(url, data=data, method=method, headers={"Content-Type": kind, **self.headers}), timeout=30)
+        return urllib.request.urlopen(urllib.request.Request(url, data=data, method=method, headers={"Content-Type": kind, **self.headers}), timeout=DEADLINE)
 
     def push(self, image, name, tag):
         for digest, data in image.blobs.items():

@@ -349,11 +349,13 @@ def stop_leftovers(folder):
     """Ends processes that still work in `folder`: tasks and supervisors outlive a killed agent on purpose, and replace each other."""
     def ended():
         left = processes_in(folder)
-        for process in left:
-            try:
-                os.kill(process, signal.SIGKILL)
-            except ProcessLookupError:
-                pass
+        # All are stopped first, or the last one would replace the first.
+        for number in (signal.SIGSTOP, signal.SIGKILL):
+            for process in left:
+                try:
+                    os.kill(process, number)
+                except ProcessLookupError:
+                    pass
         return not left
     until(f"the processes in {folder} to end", ended)
     unmount_leftovers(folder)

@@ -6,7 +6,7 @@ import subprocess
 import sys
 import urllib.request
 
-from harness import free_port, until
+from harness import DEADLINE, free_port, until
 
 PROGRAM = os.path.join(os.path.dirname(sys.executable), "weed")
 KEY, SECRET = "backup-key", "backup-secret"
@@ -70,12 +70,12 @@ class S3Server:
     def read(self, name):
         """Reads an object directly, bypassing the S3 API."""
         port = next(word.split("=")[1] for word in self.command if word.startswith("-filer.port="))
-        with urllib.request.urlopen(f"http://127.0.0.1:{port}/buckets/tests/{name}", timeout=60) as answer:
+        with urllib.request.urlopen(f"http://127.0.0.1:{port}/buckets/tests/{name}", timeout=DEADLINE) as answer:
             return answer.read()
 
     def shell(self, line):
         master = next(word.split("=")[1] for word in self.command if word.startswith("-master.port="))
         grpc = next(word.split("=")[1] for word in self.command if word.startswith("-master.port.grpc="))
-        done = subprocess.run([PROGRAM, "shell", f"-master=127.0.0.1:{master}.{grpc}"], input=line + "\n", capture_output=True, text=True, timeout=60,
+        done = subprocess.run([PROGRAM, "shell", f"-master=127.0.0.1:{master}.{grpc}"], input=line + "\n", capture_output=True, text=True, timeout=DEADLINE,
                               check=False, cwd=self.folder, env=dict(os.environ, HOME=self.folder))
         return done.stdout + done.stderr

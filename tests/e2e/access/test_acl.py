@@ -6,7 +6,7 @@ import re
 import urllib.error
 import urllib.request
 
-from harness import Agent, Api, ApiError, Cluster, free_port, until
+from harness import DEADLINE, Agent, Api, ApiError, Cluster, free_port, until
 
 ACL = "acl {\n  enabled = true\n}\n"
 SECRET = "correct-horse-battery-staple"
@@ -228,7 +228,7 @@ def job_in(ns, name, task, **group):
 
 def text_of(api, path):
     request = urllib.request.Request(f"http://{api.address}{path}", headers={"X-Nomad-Token": api.token})
-    with urllib.request.urlopen(request, timeout=30) as answer:
+    with urllib.request.urlopen(request, timeout=DEADLINE) as answer:
         return answer.read().decode()
 
 
@@ -282,7 +282,7 @@ def test_a_tenant_sees_and_does_nothing_in_the_namespace_of_another():
 
         # A stream ends when its reader loses the right to it, though something is left.
         request = urllib.request.Request(f"http://{address}/v1/event/stream?topic=Job&namespace=t1", headers={"X-Nomad-Token": tenant.token})
-        with urllib.request.urlopen(request, timeout=30) as stream:
+        with urllib.request.urlopen(request, timeout=DEADLINE) as stream:
             assert stream.readline() == b"{}\n"
             policy["Rules"] = 'namespace "t1" {\n  capabilities = ["list-jobs"]\n}'
             manager.put("/v1/acl/policy/t1", policy)

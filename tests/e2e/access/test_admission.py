@@ -5,7 +5,7 @@ import subprocess
 
 import pytest
 from access.test_acl import TokenApi, bootstrap
-from harness import BINARY, ROOT, Api, ApiError, Cluster
+from harness import BINARY, DEADLINE, ROOT, Api, ApiError, Cluster
 from manual_pages import block_of
 
 # Rejects marked jobs. A batch queue command is stored in its job's metadata.
@@ -72,9 +72,9 @@ def test_every_door_asks(tmp_path):
         assert ran.returncode == 1 and 'job.meta["seal"]' in ran.stderr and "broken" in ran.stderr
         # The batch queue, over its own gRPC and its dashboard's route.
         queue = ["job", "-a", "http://" + agent.addresses()["rpc"], "submit"]
-        sent = subprocess.run([BINARY, *queue, "echo forbidden"], capture_output=True, text=True, timeout=60, check=False)
+        sent = subprocess.run([BINARY, *queue, "echo forbidden"], capture_output=True, text=True, timeout=DEADLINE, check=False)
         assert sent.returncode != 0 and REFUSED in sent.stdout + sent.stderr
-        assert subprocess.run([BINARY, *queue, "echo fine"], capture_output=True, text=True, timeout=60, check=False).returncode == 0
+        assert subprocess.run([BINARY, *queue, "echo fine"], capture_output=True, text=True, timeout=DEADLINE, check=False).returncode == 0
         with pytest.raises(ApiError, match="Rule"):
             api.put("/api/jobs", {"command": "echo forbidden"})
         # A periodic launch that a policy rejects does not run, and the job reports the reason.

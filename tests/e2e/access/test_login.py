@@ -9,7 +9,7 @@ import tempfile
 
 import pytest
 from access.test_acl import ACL, TokenApi, bootstrap
-from harness import BINARY, ApiError, Cluster, free_port, until
+from harness import BINARY, DEADLINE, ApiError, Cluster, free_port, until
 from openbao import OpenBao
 
 NOMAD = os.environ.get("NOMAD_PROGRAM") or shutil.which("nomad") or ""
@@ -92,7 +92,7 @@ class World:
     def login(self, program, *arguments):
         environment = {k: v for k, v in os.environ.items() if k != "NOMAD_TOKEN"}
         environment |= {"NOMAD_ADDR": "http://" + self.agent.addresses()["http"], "PATH": self.bin + ":" + os.environ["PATH"]}
-        return subprocess.run([program, "login", *arguments], env=environment, capture_output=True, text=True, timeout=60, check=False)
+        return subprocess.run([program, "login", *arguments], env=environment, capture_output=True, text=True, timeout=DEADLINE, check=False)
 
 
 @pytest.fixture(scope="module", name="world")

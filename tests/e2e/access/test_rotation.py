@@ -10,7 +10,7 @@ import subprocess
 import time
 import urllib.request
 
-from harness import BINARY, Agent, Cluster, until
+from harness import BINARY, DEADLINE, Agent, Cluster, until
 
 STREAMS = 1_000
 SOME = 100  # of them with the token that is taken away
@@ -18,7 +18,7 @@ SOME = 100  # of them with the token that is taken away
 
 def certificates(folder, *kinds):
     for kind in kinds:
-        subprocess.run([BINARY, "tls", *kind.split()], cwd=folder, check=True, capture_output=True, timeout=30)
+        subprocess.run([BINARY, "tls", *kind.split()], cwd=folder, check=True, capture_output=True, timeout=DEADLINE)
 
 
 class Streams:
@@ -99,7 +99,7 @@ tls {{
             # Flags must precede arguments.
             at = next((i for i, w in enumerate(command) if w.startswith("-") or w.startswith("@")), len(command))
             line = [BINARY, *command[:at], *words, *command[at:]]
-            done = subprocess.run(line, env=dict(os.environ, NOMAD_TOKEN=token), capture_output=True, text=True, timeout=60, check=False)
+            done = subprocess.run(line, env=dict(os.environ, NOMAD_TOKEN=token), capture_output=True, text=True, timeout=DEADLINE, check=False)
             return done.stdout if done.returncode == 0 else ""
 
         token = json.loads(until("the bootstrap", lambda: cli("acl", "bootstrap", "-json")))["SecretID"]
@@ -177,7 +177,7 @@ async def scenario(server, port, context, folder, cli, token, other):
 
 def call(port, context, token, method, path, body):
     request = urllib.request.Request(f"https://127.0.0.1:{port}{path}", data=json.dumps(body).encode(), method=method, headers={"X-Nomad-Token": token})
-    with urllib.request.urlopen(request, timeout=60, context=context) as answer:
+    with urllib.request.urlopen(request, timeout=DEADLINE, context=context) as answer:
         answer.read()
 
 

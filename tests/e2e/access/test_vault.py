@@ -10,7 +10,7 @@ import urllib.error
 import urllib.request
 
 import pytest
-from harness import BINARY, ApiError, Cluster, free_port, until
+from harness import BINARY, DEADLINE, ApiError, Cluster, free_port, until
 
 BAO = os.path.join(os.path.dirname(sys.executable), "bao")
 ROOT = "root-pl4nted"  # part of every secret here: it may show up nowhere
@@ -88,7 +88,7 @@ vault {{
             agent.api().wait("a node that has Vault", "/v1/nodes", lambda nodes: nodes and agent.api().get(
                 f"/v1/node/{nodes[0]['ID']}")["Attributes"].get("vault.version"))
             jwks = f"-jwks-url=http://{agent.addresses()['http']}/.well-known/jwks.json"
-            done = subprocess.run([BINARY, "setup", "vault", "-y", jwks], env=bao.environment, capture_output=True, text=True, timeout=60, check=False)
+            done = subprocess.run([BINARY, "setup", "vault", "-y", jwks], env=bao.environment, capture_output=True, text=True, timeout=DEADLINE, check=False)
             assert done.returncode == 0, done.stdout + done.stderr
             assert done.stdout.count("[✔] Created") == 3
             yield agent, bao
@@ -273,7 +273,7 @@ def test_setup_vault_takes_back_what_it_made(world):
     environment = bao.environment | {"NOMAD_ADDR": "http://" + agent.addresses()["http"]}
 
     def run(*more):
-        return subprocess.run([BINARY, "setup", "vault", *more], env=environment, capture_output=True, text=True, timeout=60, check=False,
+        return subprocess.run([BINARY, "setup", "vault", *more], env=environment, capture_output=True, text=True, timeout=DEADLINE, check=False,
                               stdin=subprocess.DEVNULL)
 
     assert run("-destroy", "-y").stdout == "Nothing to delete.\n", "OpenBao began anew"

@@ -10,7 +10,7 @@ import threading
 import urllib.request
 
 import pytest
-from harness import BINARY, Agent, Cluster, until
+from harness import BINARY, DEADLINE, Agent, Cluster, until
 
 
 class ServiceManager:
@@ -136,7 +136,7 @@ class Callers:
     def call(self):
         while not self.ended.is_set():
             try:
-                with socket.create_connection(self.address, timeout=30) as plain, self.context.wrap_socket(plain) as s:
+                with socket.create_connection(self.address, timeout=DEADLINE) as plain, self.context.wrap_socket(plain) as s:
                     s.sendall(b"GET /v1/status/leader HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n")
                     assert s.recv(100).startswith(b"HTTP/1.1 200")
                 self.answered += 1
@@ -167,7 +167,7 @@ def test_certificates_that_end_soon_are_warned_of_and_replaced_under_load():
         context.check_hostname = False
 
         def get(path):
-            with urllib.request.urlopen(f"https://{host}:{port}{path}", context=context, timeout=30) as answer:
+            with urllib.request.urlopen(f"https://{host}:{port}{path}", context=context, timeout=DEADLINE) as answer:
                 return json.load(answer)
 
         def days_left():
@@ -176,7 +176,7 @@ def test_certificates_that_end_soon_are_warned_of_and_replaced_under_load():
         until("the log's line", lambda: "global-server-nomad.pem expires on" in agent.log())
         assert "expires on" in json.dumps(get("/v1/agent/self")["stats"]["warnings"])
         assert 9 < days_left() < 11
-        with socket.create_connection((host, int(port)), timeout=30) as plain, context.wrap_socket(plain) as kept:
+        with socket.create_connection((host, int(port)), timeout=DEADLINE) as plain, context.wrap_socket(plain) as kept:
             before = kept.getpeercert()["serialNumber"]
             callers = Callers((host, int(port)), context)
             for name in ("global-server-nomad.pem", "global-server-nomad-key.pem"):

@@ -8,7 +8,7 @@ import signal
 
 import pytest
 from driver_support import events, job, run, running, wait_ready
-from harness import CRASHES, ApiError, Cluster, until
+from harness import CRASHES, DEADLINE, ApiError, Cluster, until
 
 FAULT = "NOMAD_LITE_INJECT_FAULT"
 
@@ -27,7 +27,7 @@ def submit_and_crash_twice(agent, name):
     with contextlib.suppress(OSError, http.client.HTTPException):  # The crash can come before the response.
         run(agent, sleeper(name))
     for _ in range(2):
-        assert -agent.popen.wait(timeout=60) in CRASHES
+        assert -agent.popen.wait(timeout=DEADLINE) in CRASHES
         agent.start()
     wait_ready(agent)
 
@@ -117,7 +117,7 @@ def test_a_crash_writes_a_backtrace_and_the_next_start_mentions_it(monkeypatch):
     with Cluster() as cluster:
         agent = cluster.ready()
         agent.popen.send_signal(signal.SIGSEGV)
-        assert agent.popen.wait(timeout=60) == -signal.SIGSEGV
+        assert agent.popen.wait(timeout=DEADLINE) == -signal.SIGSEGV
         for text in (crash_log(agent), agent.log()):
             assert "nomad-lite crashed: SIGSEGV" in text
             assert len(re.findall(r"#\d+ nomad-lite\+0x", text)) >= 3
@@ -135,7 +135,7 @@ def test_job_files_and_filters_are_evaluated_outside_the_http_threads(monkeypatc
             agent = cluster.ready()
             with pytest.raises(OSError):
                 request(agent.api())
-            agent.popen.wait(timeout=60)
+            agent.popen.wait(timeout=DEADLINE)
             assert "on thread api-evaluator" in crash_log(agent)
             agent.start()
             wait_ready(agent)

@@ -11,7 +11,7 @@ import tempfile
 import time
 
 import pytest
-from harness import ROOT, BINARY, Api, ApiError, slowdown, stop_leftovers, until
+from harness import BINARY, DEADLINE, ROOT, Api, ApiError, slowdown, stop_leftovers, until
 
 START = os.path.join(ROOT, "examples", "cluster", "start")
 HTTP = (4646, 4656, 4666)
@@ -52,7 +52,7 @@ class Example:
                 os.kill(pid, signal.SIGKILL)
             except ProcessLookupError:
                 pass
-        self.popen.wait(timeout=30)
+        self.popen.wait(timeout=DEADLINE)
 
 
 def running_allocs(job, count):
@@ -104,7 +104,7 @@ def test_the_example_survives_its_leader_and_then_everybody():
         example.ready()
         assert {j["ID"] for j in api.get("/v1/jobs")} >= jobs | {"after"}
         example.popen.send_signal(signal.SIGINT)
-        assert example.popen.wait(timeout=60) == 130
+        assert example.popen.wait(timeout=DEADLINE) == 130
         example = None
     finally:
         if example is not None:

@@ -8,7 +8,7 @@ import time
 from pathlib import Path
 
 import pytest
-from harness import ROOT, BINARY, NO_CLOUD, Api, ApiError, Cluster, processes_in, until
+from harness import BINARY, DEADLINE, NO_CLOUD, ROOT, Api, ApiError, Cluster, processes_in, until
 
 EXAMPLES = os.path.join(ROOT, "examples")
 
@@ -111,7 +111,7 @@ def test_follow_shows_lines_as_they_come(agent):
         assert [follower.stdout.readline() for _ in range(5)] == [f"line {i}\n" for i in range(1, 6)]
     finally:
         follower.send_signal(signal.SIGINT)
-        follower.wait(timeout=60)
+        follower.wait(timeout=DEADLINE)
         follower.stdout.close()
     api.delete("/v1/job/ticker")
 

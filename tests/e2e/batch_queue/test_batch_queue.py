@@ -15,7 +15,7 @@ import uuid
 
 import grpc
 import pytest
-from harness import E2E, BINARY, Api, ApiError, Process, free_port, stop_leftovers, until
+from harness import BINARY, DEADLINE, E2E, Api, ApiError, Process, free_port, stop_leftovers, until
 
 
 
@@ -67,7 +67,7 @@ class BatchQueueCluster:
     def cli(self, *arguments, node=1, check=True):
         group, rest = arguments[0], arguments[1:]
         done = subprocess.run([BINARY, group, "-a", f"http://127.0.0.1:{self.ports[node - 1]}", *rest],
-                              capture_output=True, text=True, timeout=60, check=False)
+                              capture_output=True, text=True, timeout=DEADLINE, check=False)
         if check and done.returncode != 0:
             raise AssertionError(f"{arguments} exited {done.returncode}: {done.stdout}{done.stderr}")
         return done
@@ -256,7 +256,7 @@ def test_thousands_of_jobs_in_one_grpc_call(pb):
             for at, command in wrong.items():
                 commands[at] = command
             results = stub.SubmitJobs(messages.SubmitJobsRequest(
-                jobs=[messages.SubmitJobRequest(command=c) for c in commands]), timeout=120).results
+                jobs=[messages.SubmitJobRequest(command=c) for c in commands]), timeout=2 * DEADLINE).results
             assert len(results) == 3000
             assert {i for i, r in enumerate(results) if r.error} == set(wrong)
             # Each refusal in the words one job alone gets.

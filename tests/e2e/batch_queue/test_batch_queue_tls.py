@@ -7,7 +7,7 @@ import subprocess
 import tempfile
 
 import pytest
-from harness import BINARY, Process, free_port, stop_leftovers, until
+from harness import BINARY, DEADLINE, Process, free_port, stop_leftovers, until
 
 
 def openssl(*arguments):
@@ -53,7 +53,7 @@ class TlsCluster:
         group, rest = arguments[0], arguments[1:]
         flags = ["--ca-cert", self.authority[1], "--cert", self.cert, "--key", self.key] if flags is None else flags
         return subprocess.run([BINARY, group, "-a", f"{scheme}://127.0.0.1:{self.ports[node - 1]}", *flags, *rest], capture_output=True,
-                              text=True, timeout=60, check=False)
+                              text=True, timeout=DEADLINE, check=False)
 
     def close(self):
         for process in self.processes:
@@ -114,12 +114,12 @@ def test_a_missing_certificate_stops_the_start_unless_insecure_is_allowed():
         port = free_port()
         arguments = ["server", "--port", str(port), "--tls", "--ca-cert", os.path.join(folder, "none.pem"), "--cert",
                      os.path.join(folder, "none.pem"), "--key", os.path.join(folder, "none.key")]
-        done = subprocess.run([BINARY, *arguments], capture_output=True, text=True, timeout=30, check=False)
+        done = subprocess.run([BINARY, *arguments], capture_output=True, text=True, timeout=DEADLINE, check=False)
         assert done.returncode != 0 and "none.pem" in done.stderr + done.stdout
         process = Process([*arguments, "--allow-insecure"], folder, "insecure")
         try:
             done = until("the server without TLS", lambda: (lambda d: d.returncode == 0 and d)(subprocess.run(
-                [BINARY, "cluster", "-a", f"http://127.0.0.1:{port}", "status"], capture_output=True, text=True, timeout=30, check=False)))
+                [BINARY, "cluster", "-a", f"http://127.0.0.1:{port}", "status"], capture_output=True, text=True, timeout=DEADLINE, check=False)))
             assert "127.0.0.1" in done.stdout
             assert "TLS" in process.log()
         finally:

@@ -13,7 +13,7 @@ from contextlib import ExitStack, suppress
 from types import SimpleNamespace
 
 import pytest
-from harness import BINARY, NO_CLOUD, RAW_EXEC, Process, until
+from harness import BINARY, DEADLINE, NO_CLOUD, RAW_EXEC, Process, until
 from long_wire import LongWire
 from netns import HTTP_PORT, RPC_PORT, SIM, Clients, History, NetCluster, enter, why_not
 
@@ -116,7 +116,7 @@ def write(agent, path, body=None, method="PUT"):
 
 def cli(agent, *words):
     environment = dict(os.environ, NOMAD_TOKEN=TOKEN)
-    return subprocess.run(["ip", "netns", "exec", agent.namespace, BINARY, *words], env=environment, capture_output=True, text=True, timeout=60, check=False)
+    return subprocess.run(["ip", "netns", "exec", agent.namespace, BINARY, *words], env=environment, capture_output=True, text=True, timeout=DEADLINE, check=False)
 
 
 def gauges(agent, name):
@@ -148,7 +148,7 @@ class Load:
         while not self.stop.is_set():
             number = str(next(self.numbers))
             try:
-                status = send("PUT", *self.request(number), timeout=30).status
+                status = send("PUT", *self.request(number), timeout=DEADLINE).status
             except (OSError, http.client.HTTPException):
                 status = 0
             if status == 200:

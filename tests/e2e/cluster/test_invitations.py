@@ -11,7 +11,7 @@ import time
 
 import netns
 import pytest
-from harness import Cluster, free_port, until
+from harness import DEADLINE, Cluster, free_port, until
 from installed import Machine
 
 RENEWED = "certificate renewed"
@@ -60,7 +60,7 @@ class Writers:
         trust = ssl.create_default_context(cafile=machine.files / "ca.pem")
         for number in itertools.count():
             path = f"load/{machine.name}/{number}"
-            link = http.client.HTTPSConnection("127.0.0.1", netns.HTTP_PORT, context=trust, timeout=60)
+            link = http.client.HTTPSConnection("127.0.0.1", netns.HTTP_PORT, context=trust, timeout=DEADLINE)
             try:
                 link.request("PUT", f"/v1/var/{path}", '{"Items":{"a":"b"}}', {"X-Nomad-Token": self.token})
                 answer = link.getresponse()

@@ -9,7 +9,7 @@ import subprocess
 import tarfile
 
 import pytest
-from harness import BINARY, ApiError, Cluster, until
+from harness import BINARY, DEADLINE, ApiError, Cluster, until
 from installed import Machine
 
 VARIABLES = 620  # Above 32 MiB; variables are encrypted, so they do not compress.
@@ -41,7 +41,7 @@ def wait_for_variables(servers, count):
 
 def start_upload(server, snapshot):
     """A chunked request, as Nomad's own client sends it."""
-    connection = http.client.HTTPConnection(server.addresses()["http"], timeout=60)
+    connection = http.client.HTTPConnection(server.addresses()["http"], timeout=DEADLINE)
     connection.putrequest("PUT", "/v1/operator/snapshot")
     connection.putheader("Transfer-Encoding", "chunked")
     connection.putheader("X-Nomad-Lite-Snapshot-Key", snapshot.with_suffix(".snap.key").read_text().strip())

@@ -9,7 +9,7 @@ import tempfile
 
 import pytest
 from drivers.test_driver_docker import IMAGE, RealEngine
-from harness import BINARY, Process, until
+from harness import BINARY, DEADLINE, Process, until
 from netns import SERF_PORT, NetCluster, why_not
 
 MISSING = why_not() or (None if shutil.which("nsenter") else "nsenter is not installed")
@@ -240,7 +240,7 @@ def test_without_protection_only_named_servers_join():
 
         def ask(machine, *words):
             return subprocess.run(["nsenter", f"--net={machine.namespace}", BINARY, *words], env=dict(os.environ, NOMAD_ADDR="http://127.0.0.1:4646"),
-                                  capture_output=True, text=True, timeout=60, check=False).stdout
+                                  capture_output=True, text=True, timeout=DEADLINE, check=False).stdout
         # The first server lists the second, and the third lists only the first. That is enough to bootstrap.
         first, second = add(1, 2, 2), add(2, 2, 1)
         until("both", lambda: ask(first, "server", "members").count("alive") == 2)

@@ -5,7 +5,7 @@ import threading
 import urllib.request
 
 import pytest
-from harness import BINARY, Agent, ApiError, Cluster, free_port, until
+from harness import BINARY, DEADLINE, Agent, ApiError, Cluster, free_port, until
 
 JOB = {"ID": "far", "Name": "far", "Type": "service", "Datacenters": ["*"], "Update": {"MaxParallel": 0}, "TaskGroups": [{"Name": "grp", "Count": 1, "Tasks": [{
     "Name": "main", "Driver": "raw_exec", "Resources": {"CPU": 20, "MemoryMB": 16},
@@ -109,7 +109,7 @@ def test_a_job_goes_to_the_region_in_its_file(regions, tmp_path):
     assert answers[0][0]["TaskGroups"][0]["Count"] == 2 and answers[0][1] > index
 
     # The event stream of the other region.
-    request = urllib.request.urlopen(f"http://{agent.addresses()['http']}/v1/event/stream?region=west&topic=Job", timeout=60)
+    request = urllib.request.urlopen(f"http://{agent.addresses()['http']}/v1/event/stream?region=west&topic=Job", timeout=DEADLINE)
     with request as stream:
         east.servers[1].cli("job", "stop", "-region", "west", "-detach", "far")
         for line in stream:
@@ -129,7 +129,7 @@ def test_monitor_of_the_other_region(regions):
     server = west.leader()
     agent = east.clients[0]
     url = f"http://{agent.addresses()['http']}/v1/agent/monitor?region=west&log_level=debug&server_id={server.name}.west"
-    with urllib.request.urlopen(url, timeout=60) as stream:
+    with urllib.request.urlopen(url, timeout=DEADLINE) as stream:
         server.api().get("/v1/regions")  # Each request is a line at that level.
         seen = b""
         while b'"Data"' not in seen:

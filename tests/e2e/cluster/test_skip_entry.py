@@ -5,7 +5,7 @@ import re
 import subprocess
 
 import pytest
-from harness import BINARY, ApiError, Cluster, until
+from harness import BINARY, DEADLINE, ApiError, Cluster, until
 
 FAULT = "NOMAD_LITE_INJECT_FAULT"
 ADVICE = re.compile(r"log entry (\d+) \(namespace upsert\) has crashed this server repeatedly.*run `nomad-lite (operator raft skip-entry [^`]+)`")
@@ -23,7 +23,7 @@ def cluster(monkeypatch):
 
 
 def offline(*words):
-    return subprocess.run([BINARY, *map(str, words)], capture_output=True, text=True, timeout=60, check=False)
+    return subprocess.run([BINARY, *map(str, words)], capture_output=True, text=True, timeout=DEADLINE, check=False)
 
 
 def write(cluster, namespace):

@@ -4,11 +4,11 @@ import socket
 import subprocess
 
 import pytest
-from harness import BINARY, Cluster, free_port
+from harness import BINARY, DEADLINE, Cluster, free_port
 
 
 def run(*arguments, **environment):
-    done = subprocess.run([BINARY, *arguments], capture_output=True, text=True, timeout=30, check=False,
+    done = subprocess.run([BINARY, *arguments], capture_output=True, text=True, timeout=DEADLINE, check=False,
                           env=dict(os.environ, **environment))
     return done.returncode, done.stdout + done.stderr
 

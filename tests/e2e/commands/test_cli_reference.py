@@ -6,7 +6,7 @@ import subprocess
 import tarfile
 
 import pytest
-from harness import ROOT, BINARY, Cluster, until
+from harness import BINARY, DEADLINE, ROOT, Cluster, until
 
 REFERENCE = os.path.join(ROOT, "..", "shared", "reference", "cli.md")
 # Flags that are not there, or are taken and not shown because they do nothing here.
@@ -120,7 +120,7 @@ def test_small_commands(tmp_path):
         environment = dict(os.environ, NOMAD_ADDR="http://" + agent.addresses()["http"], NOMAD_TOKEN=secret)
 
         def run(*words):
-            return subprocess.run([BINARY, *words], env=environment, capture_output=True, text=True, timeout=30, check=False)
+            return subprocess.run([BINARY, *words], env=environment, capture_output=True, text=True, timeout=DEADLINE, check=False)
         made = run("node", "intro", "create", "-ttl", "5m")
         assert made.returncode == 0 and made.stdout.count(".") >= 2, made.stderr
         refused = run("login", "-method", "ci", "-login-token", "x")

@@ -11,7 +11,7 @@ import socket
 import subprocess
 
 import pytest
-from harness import BINARY, RAW_EXEC, Cluster, until
+from harness import BINARY, DEADLINE, RAW_EXEC, Cluster, until
 
 NOBODY = "26470238-5CF2-438F-8772-DC67CFB0705C"
 
@@ -204,7 +204,7 @@ def closed_port():
 def run(address, words, **variables):
     environment = {k: v for k, v in os.environ.items() if not k.startswith("NOMAD_")} | {"NOMAD_ADDR": address} | variables
     nomad = os.path.join(os.path.dirname(BINARY), "nomad")
-    return subprocess.run([nomad, *shlex.split(words)], env=environment, capture_output=True, text=True, timeout=60, check=False, stdin=subprocess.DEVNULL)
+    return subprocess.run([nomad, *shlex.split(words)], env=environment, capture_output=True, text=True, timeout=DEADLINE, check=False, stdin=subprocess.DEVNULL)
 
 
 def misses(address, row, **variables):

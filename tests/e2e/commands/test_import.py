@@ -10,7 +10,7 @@ from http.server import BaseHTTPRequestHandler, ThreadingHTTPServer
 
 import pytest
 from access.test_acl import TokenApi, answered
-from harness import BINARY, Agent, Api, Cluster, Process, free_port, until
+from harness import BINARY, DEADLINE, Agent, Api, Cluster, Process, free_port, until
 from upgrades.test_released_data import different
 
 NOMAD = os.environ.get("NL_NOMAD")
@@ -110,7 +110,7 @@ def copy(source, target, *flags, token=None):
     environment = {k: v for k, v in os.environ.items() if not k.startswith("NOMAD_")}
     environment |= {"NOMAD_ADDR": f"http://{target.address}", "NOMAD_TOKEN": token or target.token, "NOMAD_FROM_TOKEN": source.token}
     done = subprocess.run([BINARY, "operator", "import", f"-from=http://{source.address}", *flags], env=environment,
-                          capture_output=True, text=True, timeout=60, check=False)
+                          capture_output=True, text=True, timeout=DEADLINE, check=False)
     rows = [line.split(None, 2) for line in done.stdout.splitlines()[1:] if line and not line.startswith("Nothing")]
     return done.returncode, {f"{kind} {name}": what for kind, name, what in rows}, done.stderr
 

@@ -10,7 +10,7 @@ import time
 
 import pytest
 
-from harness import BINARY, ApiError, Cluster, until
+from harness import BINARY, DEADLINE, ApiError, Cluster, until
 
 
 def names(api):
@@ -165,7 +165,7 @@ def test_who_waits_for_a_change_hears_of_a_restore():
         seen = {path: max(1, api.call("GET", path)[1]) for path in ("/v1/namespaces", "/v1/namespace/one", "/v1/jobs")}
         waiting = {}
         for path, index in seen.items():
-            waiting[path] = http.client.HTTPConnection(agent.addresses()["http"], timeout=60)
+            waiting[path] = http.client.HTTPConnection(agent.addresses()["http"], timeout=DEADLINE)
             waiting[path].request("GET", f"{path}?index={index}&wait=50s")
         # None of them is answered while nothing changes.
         api.get("/v1/nodes")

@@ -12,7 +12,7 @@ import pytest
 from consul.test_consul_register import Health, done, passing, start
 from consul_client import Consul
 from dns_client import ask
-from harness import Cluster, until
+from harness import DEADLINE, Cluster, until
 
 TERRAFORM = os.environ.get("NL_TERRAFORM")
 
@@ -99,7 +99,7 @@ def test_terraform_stores_and_locks_its_state(node, tmp_path):
 
     def terraform(*arguments, status=0):
         result = subprocess.run([TERRAFORM, *arguments], cwd=tmp_path, env={"HOME": str(tmp_path), "CHECKPOINT_DISABLE": "1"},
-                                capture_output=True, text=True, timeout=120, check=False)
+                                capture_output=True, text=True, timeout=2 * DEADLINE, check=False)
         assert result.returncode == status, result.stderr
         return result.stdout + result.stderr
     terraform("init")

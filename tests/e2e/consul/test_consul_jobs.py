@@ -5,7 +5,7 @@ import urllib.request
 
 import pytest
 from dns_client import ask
-from harness import Cluster, free_port, until
+from harness import DEADLINE, Cluster, free_port, until
 
 SECOND = 10**9
 SLEEP = {"command": "/bin/sleep", "args": ["600"]}
@@ -30,7 +30,7 @@ class User:
     def call(self, path, body=None):
         request = urllib.request.Request(f"http://{self.agent.addresses()['http']}{path}", None if body is None else json.dumps(body).encode(),
                                          {"X-Nomad-Token": self.token}, method="GET" if body is None else "PUT")
-        with urllib.request.urlopen(request, timeout=30) as answer:
+        with urllib.request.urlopen(request, timeout=DEADLINE) as answer:
             return answer.read().decode()
 
     def put_key(self, key, value):

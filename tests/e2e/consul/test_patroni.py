@@ -13,7 +13,7 @@ import tempfile
 
 import netns
 import pytest
-from harness import until
+from harness import DEADLINE, until
 
 PATRONI = os.environ.get("NL_PATRONI")
 pytestmark = pytest.mark.skipif(not PATRONI, reason="runs on request: set NL_PATRONI")
@@ -47,7 +47,7 @@ class Member:
     def sql(self, statement):
         """The rows of the result, or None if the statement failed."""
         done = subprocess.run([f"{self.programs}/psql", "-XqAt", "-h", self.folder, "-U", "postgres", "-c", statement],
-                              capture_output=True, text=True, timeout=60, check=False)
+                              capture_output=True, text=True, timeout=DEADLINE, check=False)
         return done.stdout.split() if done.returncode == 0 else None
 
     def cut_off(self):

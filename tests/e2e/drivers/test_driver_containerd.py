@@ -11,7 +11,7 @@ import tempfile
 import pytest
 from driver_support import (Image, ImageRegistry, beside, contract, ends_while_the_agent_is_away, finished, job, kill_process, nothing_left, output,
                             purge, refusal, restart, run, running, start_agent, stop, wait_driver, wait_output)
-from harness import ROOT, Cluster, until
+from harness import DEADLINE, ROOT, Cluster, until
 
 IMAGE = "docker.io/nomad-lite-test/busybox:1"
 DRIVER = "containerd-driver"
@@ -45,7 +45,7 @@ class Containerd:
         until("containerd to answer", answers, 60)
 
     def ctr(self, *words, check=True):
-        done = subprocess.run(["ctr", "-a", self.socket, "-n", "nomad", *words], capture_output=True, text=True, check=False, timeout=60)
+        done = subprocess.run(["ctr", "-a", self.socket, "-n", "nomad", *words], capture_output=True, text=True, check=False, timeout=DEADLINE)
         assert done.returncode == 0 or not check, (words, done.stderr)
         return done
 

@@ -6,7 +6,7 @@ import shutil
 import subprocess
 
 import pytest
-from harness import E2E, Cluster
+from harness import DEADLINE, E2E, Cluster
 from region_set import one_agent_regions
 
 GO = shutil.which("go") or "/usr/local/go/bin/go"
@@ -16,7 +16,7 @@ SECTIONS = ["jobs", "plan", "batch", "allocations", "checks", "exec", "nodes", "
 
 def go_version():
     try:
-        text = subprocess.run([GO, "env", "GOVERSION"], capture_output=True, text=True, timeout=60, check=True).stdout
+        text = subprocess.run([GO, "env", "GOVERSION"], capture_output=True, text=True, timeout=DEADLINE, check=True).stdout
     except (OSError, subprocess.CalledProcessError):
         return (0, 0)
     found = re.match(r"go(\d+)\.(\d+)", text)

@@ -5,7 +5,7 @@ import re
 import urllib.request
 
 import pytest
-from harness import Cluster, until
+from harness import DEADLINE, Cluster, until
 
 UI = """ui {
   label {
@@ -41,7 +41,7 @@ def test_output_of_all_tasks_in_one_answer(agent):
     api.put("/v1/jobs", job("talk", "echo out $NOMAD_ALLOC_INDEX; echo err $NOMAD_ALLOC_INDEX >&2; exec sleep 600", count=2))
     api.wait_allocs("talk", lambda allocs: len(running(allocs)) == 2)
     seen = set()
-    with urllib.request.urlopen(f"http://{api.address}/v1/job/talk/logs?follow=true", timeout=30) as answer:
+    with urllib.request.urlopen(f"http://{api.address}/v1/job/talk/logs?follow=true", timeout=DEADLINE) as answer:
         for line in answer:
             frame = json.loads(line)
             if frame.get("Data"):
@@ -106,7 +106,7 @@ def test_the_ui_block_reaches_the_api_and_commands(agent):
     shown = agent.api().get("/v1/agent/self")["config"]["UI"]
     assert shown["Label"]["Text"] == "STAGING" and shown["Consul"]["BaseUIURL"] == "https://consul.example.com/ui"
     assert shown["ShowCLIHints"] is False
-    with urllib.request.urlopen(f"http://{agent.api().address}/ui/", timeout=30) as page:
+    with urllib.request.urlopen(f"http://{agent.api().address}/ui/", timeout=DEADLINE) as page:
         assert "STAGING" in page.read().decode()
     assert "Web UI" not in agent.cli("job", "status", "talk").stderr
     assert re.search(r"/ui/jobs/talk", agent.cli("ui", "-show-url", "talk").stdout)

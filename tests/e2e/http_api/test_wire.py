@@ -5,7 +5,7 @@ import subprocess
 import sys
 
 import pytest
-from harness import ROOT, Cluster, until
+from harness import DEADLINE, ROOT, Cluster, until
 from access.test_acl import answered
 
 WIRE = os.path.join(ROOT, "..", "shared", "wire")
@@ -46,7 +46,7 @@ def test_recorded_scenario(tmp_path):
         print(done.stdout, done.stderr)
         assert done.returncode == 0, done.stderr
         compared = subprocess.run([sys.executable, os.path.join(WIRE, "compare.py"), os.path.join(WIRE, "nomad-2.0.6.json"), str(ours), "-v"],
-                                  capture_output=True, text=True, timeout=60, check=True)
+                                  capture_output=True, text=True, timeout=DEADLINE, check=True)
         print(compared.stdout)
     theirs, own = empties(os.path.join(WIRE, "nomad-2.0.6.json")), empties(ours)
     other = {path: (theirs[path], kinds) for path, kinds in own.items() if path in theirs and not kinds & theirs[path]}

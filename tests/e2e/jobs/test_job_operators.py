@@ -6,7 +6,7 @@ import subprocess
 from pathlib import Path
 
 import pytest
-from harness import ROOT, BINARY, ApiError, Cluster, until
+from harness import BINARY, DEADLINE, ROOT, ApiError, Cluster, until
 from jobs.test_job_lives import EXAMPLES, SECOND, deployment, example, register, running, script
 
 
@@ -261,11 +261,11 @@ def test_one_collection_takes_all_there_is(agent):
     for n in range(5000):
         job = dict(one, ID=f"old-{n:04}", Name=f"old-{n:04}")
         jobs.append({"Job": job})
-    results = api.call("PUT", "/v1/jobs/batch", {"Jobs": jobs}, timeout=120)[0]["Results"]
+    results = api.call("PUT", "/v1/jobs/batch", {"Jobs": jobs}, timeout=2 * DEADLINE)[0]["Results"]
     assert not [r for r in results if r["Error"]]
     until("all to be dead", lambda: all(j["Status"] == "dead" for j in api.get("/v1/jobs?prefix=old-")), deadline=90)
     done = subprocess.run([BINARY, "system", "gc"], env=dict(os.environ, NOMAD_ADDR="http://" + agent.addresses()["http"]),
-                          capture_output=True, text=True, timeout=120, check=False)
+                          capture_output=True, text=True, timeout=2 * DEADLINE, check=False)
     assert (done.returncode, done.stdout, done.stderr) == (0, "", "")
     # The answer comes when it is done: more than one entry of 4,096 ids.
     assert api.get("/v1/jobs?prefix=old-") == []

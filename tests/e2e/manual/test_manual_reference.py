@@ -7,7 +7,7 @@ import subprocess
 import sys
 import textwrap
 
-from harness import BINARY, ROOT
+from harness import BINARY, DEADLINE, ROOT
 from manual.test_manual import read
 
 # Top-level blocks whose keys are not job fields.
@@ -15,7 +15,7 @@ BESIDE_THE_JOB = ("variable", "locals")
 
 
 def job_help(*words):
-    return subprocess.run([BINARY, "job", "help", *words], capture_output=True, text=True, timeout=60, check=False)
+    return subprocess.run([BINARY, "job", "help", *words], capture_output=True, text=True, timeout=DEADLINE, check=False)
 
 
 @functools.cache
@@ -31,7 +31,7 @@ def keys_of(section):
 
 
 def test_the_generated_pages_are_up_to_date():
-    done = subprocess.run([sys.executable, f"{ROOT}/tools/manual", "--check", BINARY], capture_output=True, text=True, timeout=120, check=False)
+    done = subprocess.run([sys.executable, f"{ROOT}/tools/manual", "--check", BINARY], capture_output=True, text=True, timeout=2 * DEADLINE, check=False)
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -87,7 +87,7 @@ def test_every_example_is_a_valid_job():
         around = OWN_PLACE.get(name) or AROUND[re.search(r"Allowed in: \[(\w+)", text)[1]]
         # No agent listens at this address, so the command validates locally.
         done = subprocess.run([BINARY, "job", "validate", "-address", "unix:///nonexistent", "-"],
-                              input=around % example, capture_output=True, text=True, timeout=60, check=False)
+                              input=around % example, capture_output=True, text=True, timeout=DEADLINE, check=False)
         if done.returncode != 0:
             wrong[name] = done.stdout + done.stderr
     assert wrong == {}

@@ -182,7 +182,7 @@ def test_command_line_on_a_terminal(agent, alloc):
         read_terminal(master, b"sum=42")
         # The escape leaves without a word to the program.
         os.write(master, b"\r~.")
-        assert process.wait(timeout=30) == 0
+        assert process.wait(timeout=DEADLINE) == 0
     finally:
         process.kill()
         process.wait()

@@ -7,7 +7,7 @@ import urllib.error
 import urllib.request
 
 import pytest
-from harness import BINARY, Cluster, free_port, until
+from harness import BINARY, DEADLINE, Cluster, free_port, until
 from observability.test_traces import CALLER, HELLO, TRACE
 
 CONFIG = """service:
@@ -89,7 +89,7 @@ def test_a_job_from_the_command_line_to_its_first_output():
                 f.write(HELLO)
             environment = dict(os.environ, NOMAD_ADDR="http://" + follower.addresses()["http"], TRACEPARENT=f"00-{TRACE}-{CALLER}-01",
                                OTEL_EXPORTER_OTLP_ENDPOINT=f"http://127.0.0.1:{jaeger.takes}")
-            subprocess.run([BINARY, "job", "run", path], env=environment, capture_output=True, timeout=60, check=True)
+            subprocess.run([BINARY, "job", "run", path], env=environment, capture_output=True, timeout=DEADLINE, check=True)
 
             def spans():
                 found = jaeger.get(f"/api/traces/{TRACE}")
@@ -102,6 +102,6 @@ def test_a_job_from_the_command_line_to_its_first_output():
             known = {span["spanID"] for span in trace["spans"]} | {CALLER}
             assert all(reference["spanID"] in known for span in trace["spans"] for reference in span["references"])
             if look := os.environ.get("NL_JAEGER_LOOK"):
-                subprocess.run([look, f"http://127.0.0.1:{jaeger.query}/trace/{TRACE}"], check=True, timeout=120)
+                subprocess.run([look, f"http://127.0.0.1:{jaeger.query}/trace/{TRACE}"], check=True, timeout=2 * DEADLINE)
         finally:
             jaeger.stop()

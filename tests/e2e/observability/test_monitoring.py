@@ -12,7 +12,7 @@ import urllib.request
 
 import pytest
 from agent.test_agent_start import tls
-from harness import ROOT, Cluster, free_port, until
+from harness import DEADLINE, ROOT, Cluster, free_port, until
 from observability.test_log_forwarding import Web, forwards
 
 MONITORING = os.path.join(ROOT, "packaging", "monitoring")
@@ -296,7 +296,7 @@ def traces(port, more=""):
 
 def put_traced(address, body, traceparent):
     request = urllib.request.Request(f"http://{address}/v1/jobs", data=json.dumps(body).encode(), method="PUT", headers={"traceparent": traceparent})
-    with urllib.request.urlopen(request, timeout=60) as answer:
+    with urllib.request.urlopen(request, timeout=DEADLINE) as answer:
         return json.load(answer)
 
 

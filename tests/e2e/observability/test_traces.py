@@ -5,7 +5,7 @@ import subprocess
 from concurrent import futures
 
 import grpc
-from harness import BINARY, Cluster, until
+from harness import BINARY, DEADLINE, Cluster, until
 from observability.test_monitoring import attributes, job, of, put_traced
 
 TRACE, CALLER = "4bf92f3577b34da6a3ce929d0e0e4736", "00f067aa0ba902b7"
@@ -106,7 +106,7 @@ def test_from_the_command_line_to_the_first_output():
         environment = dict(
             os.environ, NOMAD_ADDR="http://" + agent.addresses()["http"], TRACEPARENT=f"00-{TRACE}-{CALLER}-01",
             OTEL_EXPORTER_OTLP_ENDPOINT=f"http://127.0.0.1:{collector.port}", OTEL_EXPORTER_OTLP_PROTOCOL="grpc")
-        done = subprocess.run([BINARY, "job", "run", "-detach", path], env=environment, capture_output=True, text=True, timeout=60, check=False)
+        done = subprocess.run([BINARY, "job", "run", "-detach", path], env=environment, capture_output=True, text=True, timeout=DEADLINE, check=False)
         assert done.returncode == 0, done.stderr
         (command,) = collector.named("nomad-lite job run")
         assert command["parent"] == CALLER and command["service"] == "nomad-lite"
@@ -120,7 +120,7 @@ def test_from_the_command_line_to_the_first_output():
         # A command without a collector still propagates its caller's trace context.
         del environment["OTEL_EXPORTER_OTLP_ENDPOINT"]
         environment["TRACEPARENT"] = f"00-{TRACE}-{1:016x}-01"
-        subprocess.run([BINARY, "job", "run", "-detach", path], env=environment, capture_output=True, timeout=60, check=True)
+        subprocess.run([BINARY, "job", "run", "-detach", path], env=environment, capture_output=True, timeout=DEADLINE, check=True)
         until("the second request", lambda: [span for span in collector.named("PUT /v1/jobs") if span["parent"] == f"{1:016x}"])
 
 
@@ -133,7 +133,7 @@ def test_steps_of_a_workflow():
         with open(path, "w", encoding="utf-8") as f:
             f.write(FLOW)
         environment = dict(os.environ, NOMAD_ADDR="http://" + agent.addresses()["http"], TRACEPARENT=f"00-{TRACE}-{CALLER}-01")
-        subprocess.run([BINARY, "job", "run", "-detach", path], env=environment, capture_output=True, timeout=60, check=True)
+        subprocess.run([BINARY, "job", "run", "-detach", path], env=environment, capture_output=True, timeout=DEADLINE, check=True)
         (run,) = until("the run", lambda: collector.named("workflow run"))
         assert run["attributes"]["nomad.run.state"] == "failed" and run["attributes"]["nomad.job_id"] == "flow"
         states = {}

@@ -10,7 +10,7 @@ import grpc
 import http2_frames as h2
 import pytest
 from balancer_support import Balancer, publish
-from harness import Cluster, until
+from harness import DEADLINE, Cluster, until
 
 OPTIONS = {
     "edited": 'compress = true\nhsts = "1h"\nheaders = { "X-Frame-Options" = "DENY", Server = "" }\nredirect_from = ["old.example.org"]',
@@ -65,7 +65,7 @@ def test_unusual_responses(site):
 
 def test_http2_limits(site):
     def reply_to(frames, kind):
-        with socket.create_connection(("127.0.0.1", site.http), timeout=30) as raw, raw.makefile("rb") as file:
+        with socket.create_connection(("127.0.0.1", site.http), timeout=DEADLINE) as raw, raw.makefile("rb") as file:
             raw.sendall(h2.PREFACE + h2.frame(h2.SETTINGS) + b"".join(frames))
             stream, payload = h2.next_frame(file, kind)
             return stream, payload[-1]
@@ -97,13 +97,13 @@ def test_grpc(site):
         with channel:
             call = channel.unary_unary("/Test/Echo")
             for size in (1, 3_000_000, 2):
-                reply, status = call.with_call(b"x" * size, timeout=30)
+                reply, status = call.with_call(b"x" * size, timeout=DEADLINE)
                 assert (len(reply), dict(status.trailing_metadata())) == (size, {"size": str(size)})
-            failed = call.future(b"", timeout=30)
+            failed = call.future(b"", timeout=DEADLINE)
             assert (failed.code(), failed.details()) == (grpc.StatusCode.NOT_FOUND, "nothing to echo")
-            assert [one.result() for one in [call.future(b"%d" % n, timeout=30) for n in range(20)]] == [b"%d" % n for n in range(20)]
+            assert [one.result() for one in [call.future(b"%d" % n, timeout=DEADLINE) for n in range(20)]] == [b"%d" % n for n in range(20)]
             outgoing = queue.Queue()
-            chat = channel.stream_stream("/Test/Chat")(iter(outgoing.get, None), timeout=30)
+            chat = channel.stream_stream("/Test/Chat")(iter(outgoing.get, None), timeout=DEADLINE)
             for word in (b"one", b"two"):
                 outgoing.put(word)
                 assert next(chat) == word.upper()

@@ -13,7 +13,7 @@ from pathlib import Path
 
 import pytest
 from acme_authority import Pebble, own_addresses
-from harness import ApiError, Cluster, free_port, until
+from harness import DEADLINE, ApiError, Cluster, free_port, until
 
 MAC_KEY = "c2VjcmV0LXNlY3JldC1zZWNyZXQtc2VjcmV0LXNlY3JldA"
 CHALLENGES = "/.well-known/acme-challenge/"
@@ -84,8 +84,8 @@ class Site:
             raise AssertionError(f"{error}: {seen}") from None
 
     def connect(self, name, trust, number=0):
-        connection = http.client.HTTPConnection(name, self.https, timeout=60)
-        connection.sock = trust.wrap_socket(socket.create_connection((self.addresses[number], self.https), timeout=60), server_hostname=name)
+        connection = http.client.HTTPConnection(name, self.https, timeout=DEADLINE)
+        connection.sock = trust.wrap_socket(socket.create_connection((self.addresses[number], self.https), timeout=DEADLINE), server_hostname=name)
         return connection
 
     def served(self, name, trust, other_than=None):
@@ -101,7 +101,7 @@ class Site:
         return until(f"a certificate for {name} on all nodes", look)
 
     def ask(self, name, path, number=0):
-        connection = http.client.HTTPConnection(self.addresses[number], self.http, timeout=60)
+        connection = http.client.HTTPConnection(self.addresses[number], self.http, timeout=DEADLINE)
         connection.request("GET", path, headers={"Host": name})
         answer = connection.getresponse()
         return answer.status, answer.getheader("Content-Type"), answer.read().decode()

@@ -4,7 +4,7 @@ import socket
 from pathlib import Path
 
 import netns
-from harness import BINARY, stop_leftovers, until
+from harness import BINARY, DEADLINE, stop_leftovers, until
 from private_network import Site, long_test, say, within
 
 
@@ -29,7 +29,7 @@ def test_an_existing_cluster_enables_and_disables_it():
         caller.reaches(site.address("old"), old)
         caller.reaches(site.address("new"), new)
         for kind, size in ((socket.SOCK_STREAM, 10_000_000), (socket.SOCK_DGRAM, 4000)):
-            with caller.connect(site.address("new"), kind=kind, timeout=60) as link:
+            with caller.connect(site.address("new"), kind=kind, timeout=DEADLINE) as link:
                 assert len(say(link, "x" * size)[2]) == size
 
         for job in ("caller", "new"):
@@ -106,7 +106,7 @@ def test_links_recover_and_a_lost_node_is_removed():
             until("the new key", lambda: a.router.sh(f"wg show {a.tunnel} peers") != old_peers)
             caller.reaches(address, web)
 
-        with caller.connect(address, timeout=60) as link:
+        with caller.connect(address, timeout=DEADLINE) as link:
             b.sh("ip address flush dev eth0; ip address add 10.9.0.12/24 dev eth0")
             with within(30):
                 caller.reaches(address, web)

@@ -7,7 +7,7 @@ import subprocess
 import threading
 
 import pytest
-from harness import ApiError, Cluster, free_port, until
+from harness import DEADLINE, ApiError, Cluster, free_port, until
 
 S = 1_000_000_000
 # Responds with its version and the request. Like many programs, it exits immediately when signaled.
@@ -67,7 +67,7 @@ class Published:
         self.api.wait_allocs("web", runs)
 
     def ask(self, path="/", host="www.example.org", connection=None, method="GET", body=None):
-        connection = connection or http.client.HTTPConnection("127.0.0.1", self.http, timeout=30)
+        connection = connection or http.client.HTTPConnection("127.0.0.1", self.http, timeout=DEADLINE)
         connection.request(method, path, body=body, headers={"Host": host})
         answer = connection.getresponse()
         return answer.status, answer.read().decode(), answer
@@ -97,7 +97,7 @@ class Load:
             thread.join()
 
     def run(self, kind):
-        kept = http.client.HTTPConnection("127.0.0.1", self.published.http, timeout=30)
+        kept = http.client.HTTPConnection("127.0.0.1", self.published.http, timeout=DEADLINE)
         while not self.over.is_set():
             try:
                 status, text, _ = self.published.ask("/", connection=None if kind == "new" else kept, method="POST" if kind == "post" else "GET",
@@ -140,7 +140,7 @@ def test_names_paths_and_ports(published):
     assert status == 200 and text.split("\n")[1] == "/cart?x=1"
     assert "X-Forwarded-For: 127.0.0.1" in text and "X-Forwarded-Prefix: /shop" in text
     assert published.ask("/other", "shop.example.org")[:2] == (404, "no service is published at shop.example.org/other\n")
-    with socket.create_connection(("127.0.0.1", published.tcp), timeout=30) as raw:
+    with socket.create_connection(("127.0.0.1", published.tcp), timeout=DEADLINE) as raw:
         raw.sendall(b"GET /raw HTTP/1.0\r\n\r\n")
         assert b"/raw" in raw.makefile("rb").read()
     assert "shop.example.org/shop to service" in published.agent.log()
@@ -168,7 +168,7 @@ def test_certificates_are_variables(published, tmp_path):
         context.load_verify_locations(certificate)
 
     def connect(name="www.example.org"):
-        raw = socket.create_connection(("127.0.0.1", published.https), timeout=30)
+        raw = socket.create_connection(("127.0.0.1", published.https), timeout=DEADLINE)
         try:
             return context.wrap_socket(raw, server_hostname=name)
         except ssl.SSLError:
@@ -267,7 +267,7 @@ def test_streams_sessions_and_long_bodies(published):
                 connection.sendall(b"HTTP/1.1 200 OK\r\nContent-Length: %d\r\n\r\n" % size + b"x" * size)
 
     Backend(published, "protocols", serve)
-    connection = http.client.HTTPConnection("127.0.0.1", published.http, timeout=30)
+    connection = http.client.HTTPConnection("127.0.0.1", published.http, timeout=DEADLINE)
     host = "protocols.example.org"
     assert published.ask("/", host, connection, "PUT", b"y" * size)[1] == str(size)
     assert len(published.ask("/", host, connection)[1]) == size
@@ -277,7 +277,7 @@ def test_streams_sessions_and_long_bodies(published):
     may_end.set()
     assert answer.read() == b"last"
 
-    with socket.create_connection(("127.0.0.1", published.http), timeout=30) as raw:
+    with socket.create_connection(("127.0.0.1", published.http), timeout=DEADLINE) as raw:
         raw.sendall(f"GET /ws HTTP/1.1\r\nHost: {host}\r\nConnection: Upgrade\r\nUpgrade: websocket\r\n\r\n".encode())
         file = raw.makefile("rb")
         assert head_of(file)[0] == "HTTP/1.1 101 Switching Protocols"
@@ -291,7 +291,7 @@ def test_streams_sessions_and_long_bodies(published):
 def test_ambiguous_requests_are_refused(published):
     for fields in ("Content-Length: 3\r\nContent-Length: 4", "Content-Length: 3\r\nTransfer-Encoding: chunked", "Transfer-Encoding: gzip, chunked",
                    "Host: other.example.org", "Content-Length : 3", "X: " + "a" * 40_000):
-        with socket.create_connection(("127.0.0.1", published.http), timeout=30) as raw:
+        with socket.create_connection(("127.0.0.1", published.http), timeout=DEADLINE) as raw:
             raw.sendall(f"POST / HTTP/1.1\r\nHost: www.example.org\r\n{fields}\r\n\r\n".encode())
             status = raw.makefile("rb").read().split(b" ")[1]
             assert status == (b"431" if fields.startswith("X") else b"400"), fields

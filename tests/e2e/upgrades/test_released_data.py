@@ -11,7 +11,7 @@ import tarfile
 
 import pytest
 from access.test_acl import TokenApi
-from harness import E2E, Agent, Cluster, Process, free_port, until
+from harness import DEADLINE, E2E, Agent, Cluster, Process, free_port, until
 from releases import FOLDER, TOKEN, client_config, read_everything, server_config
 
 RELEASES = os.path.join(E2E, "..", "releases")
@@ -102,7 +102,7 @@ def test_the_batch_queue(release):
 
     def listed():
         done = subprocess.run([queue.arguments[0], "job", "list", "-a", f"http://127.0.0.1:{port}", "-o", "json"],
-                              capture_output=True, text=True, timeout=30, check=False)
+                              capture_output=True, text=True, timeout=DEADLINE, check=False)
         # The list comes from the server's own state, which is empty until it has replayed its log.
         return done.returncode == 0 and (queued := json.loads(done.stdout))["jobs"] and queued
     now = until("the queue", listed)

@@ -128,7 +128,7 @@ def test_what_a_task_wrote_is_for_those_who_may_read_logs(tmp_path):
 
         def ask(token, path, body=None):
             request = urllib.request.Request(f"http://{agent.api().address}{path}", headers={"X-Nomad-Token": token}, data=body and json.dumps(body).encode())
-            with urllib.request.urlopen(request, timeout=60) as answer:
+            with urllib.request.urlopen(request, timeout=DEADLINE) as answer:
                 return answer.read().decode()
 
         def token_with(*capabilities):

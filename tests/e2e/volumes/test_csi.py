@@ -23,7 +23,7 @@ from csi_support import (
     wait_status,
     wait_unmounted,
 )
-from harness import NO_CLOUD, ROOT, Api, ApiError, Cluster, Process, free_port, until
+from harness import DEADLINE, NO_CLOUD, ROOT, Api, ApiError, Cluster, Process, free_port, until
 
 pytestmark = needs_root
 ONCE = {"RestartPolicy": {"Attempts": 0, "Mode": "fail"}, "ReschedulePolicy": {"Attempts": 0, "Unlimited": False}}
@@ -366,7 +366,7 @@ def test_rights():
         def ask(token, method, path, body=None):
             request = urllib.request.Request(f"http://{agent.addresses()['http']}{path}", json.dumps(body).encode(), {"X-Nomad-Token": token}, method=method)
             try:
-                with urllib.request.urlopen(request, timeout=60) as answer:
+                with urllib.request.urlopen(request, timeout=DEADLINE) as answer:
                     return answer.status, answer.read().decode()
             except urllib.error.HTTPError as error:
                 return error.code, error.read().decode()

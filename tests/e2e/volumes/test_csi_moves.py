@@ -8,7 +8,7 @@ import threading
 
 import pytest
 from csi_support import NS, Storage, create, needs_root, user, volume_path, wait_free, wait_plugin, wait_problem, wait_status, wait_unmounted
-from harness import Cluster, free_port, stop_leftovers, until
+from harness import DEADLINE, Cluster, free_port, stop_leftovers, until
 
 pytestmark = needs_root
 SOON_DOWN = 'min_heartbeat_ttl = "2s"\n  heartbeat_grace = "5s"\n  failover_heartbeat_ttl = "15s"'
@@ -59,7 +59,7 @@ def started(servers=1):
 def write_numbers(port, acknowledged, done):
     number = 0
     while not done.wait(0.05):
-        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=30) as connection:
+        with contextlib.suppress(OSError), socket.create_connection(("127.0.0.1", port), timeout=DEADLINE) as connection:
             answers = connection.makefile()
             while not done.is_set():
                 number += 1

@@ -6,7 +6,7 @@ import subprocess
 import urllib.request
 
 import pytest
-from harness import ApiError, Cluster, until
+from harness import DEADLINE, ApiError, Cluster, until
 from s3_server import KEY, SECRET, S3Server
 
 ONCE = "restart {\n attempts = 0\n }\n reschedule {\n attempts = 0\n unlimited = false\n }"
@@ -213,7 +213,7 @@ def test_an_upload_goes_on_after_the_agent_was_killed(agent, tmp_path):
         agent.api().wait_allocs("big", lambda allocs: allocs[0]["ClientStatus"] == "complete")
         assert runs.read_text() == "run\n"
         content = b"0123456789abcde\n" * (209715200 // 16)
-        with urllib.request.urlopen(f"http://{agent.addresses()['http']}/v1/job/big/output/make/alloc/big", timeout=60) as answer:
+        with urllib.request.urlopen(f"http://{agent.addresses()['http']}/v1/job/big/output/make/alloc/big", timeout=DEADLINE) as answer:
             assert hashlib.sha256(answer.read()).digest() == hashlib.sha256(content).digest()
         summary = agent.api().get("/v1/job/big/output/make/summary.json")
         assert {one["Name"]: one["SHA256"] for one in summary["Files"]} == {"alloc/big": hashlib.sha256(content).hexdigest()}

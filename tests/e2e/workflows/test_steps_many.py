@@ -5,7 +5,7 @@ import tempfile
 import time
 import urllib.request
 
-from harness import Cluster, slowdown
+from harness import DEADLINE, Cluster, slowdown
 
 # The last step brings the total to 10,000 allocations.
 COPIES = 99 * 101
@@ -16,7 +16,7 @@ READ_WITHIN = 0.2
 def read_run(api):
     """Returns the run's state and the response time."""
     began = time.monotonic()
-    with urllib.request.urlopen(f"http://{api.address}/v1/job/many/run", timeout=60) as answer:
+    with urllib.request.urlopen(f"http://{api.address}/v1/job/many/run", timeout=DEADLINE) as answer:
         text = answer.read()
     took = time.monotonic() - began
     return json.loads(text), took
