@@ -86,6 +86,9 @@ find_package(fmt REQUIRED)
 find_package(GTest REQUIRED)
 include(GoogleTest)
 
+# What ./test builds without a mode: everything except the simulator and the benchmarks.
+add_custom_target(quick_suite)
+
 add_subdirectory(src)
 if(NOT NL_PURE_ONLY)
   foreach(dir tests tests/fuzz bench ui)
@@ -93,6 +96,7 @@ if(NOT NL_PURE_ONLY)
       add_subdirectory(${dir})
     endif()
   endforeach()
+  add_dependencies(quick_suite nomad-lite fuzz)
   include(NlInstall)
   include(NlStatic)
 endif()
