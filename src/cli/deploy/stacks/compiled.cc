@@ -228,7 +228,8 @@ DetectedStack detect_java(const SourceTree& tree, const std::string& command) {
         !expr::contains_match(text, R"(spring(framework)?[.-]boot|io\.quarkus|\.shadow)");
     const bool is_war = needs_launcher && command.empty() &&
                         (text.contains("<packaging>war<") || uses_gradle_plugin(text, "war"));
-    const bool has_script = needs_launcher && uses_gradle_plugin(text, "application");
+    const bool has_script =
+        needs_launcher && text.contains("mainClass") && uses_gradle_plugin(text, "application");
     StackPlan plan{
         .base = is_war ? "tomcat" : "java",
         .command = first_nonempty(
