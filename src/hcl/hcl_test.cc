@@ -227,7 +227,7 @@ TEST(Hcl, JsonFormReadsBlocksAndTemplates) {
 
 std::string laid_out(std::string_view text) {
     Diagnostics diagnostics;
-    return format(text, 0, diagnostics);
+    return hcl::format(text, 0, diagnostics);
 }
 
 // What Nomad's own `fmt` makes of the same texts.

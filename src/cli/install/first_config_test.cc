@@ -35,7 +35,9 @@ struct InstallConfig : ::testing::Test {
     }
 
     io::TempDir root;
-    Environment environment{.variable = [](const std::string&) { return std::nullopt; }};
+    Environment environment{
+        .out = [](std::string_view) {}, .variable = [](const std::string&) { return std::nullopt; }
+    };
     Registry registry;
     Command command;
     Context context{environment, registry, command, command_line(), "nomad-lite"};

@@ -162,9 +162,10 @@ TEST(Services, DoNotWaitForeverForADriver) {
     w.held_recoveries.emplace();
     w.boot();
     w.connect();
-    EXPECT_EQ(w.services.size(), 1U);
+    w.service_batches.clear();
     w.advance(seconds(40));
-    EXPECT_TRUE(w.services.empty());
+    ASSERT_EQ(w.service_batches.size(), 1U);
+    EXPECT_TRUE(w.service_batches[0].full && w.service_batches[0].upsert.empty());
 }
 
 TEST(Services, ANewSessionBeginsWithAllOfThem) {
