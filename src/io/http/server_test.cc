@@ -728,7 +728,7 @@ TEST_F(TlsTest, SaysWhichSettingIsWrong) {
         );
         ASSERT_EQ(std::system(line.c_str()), 0);
     };
-    sign("expired", "-days -1");
+    sign("expired", "-days 0");
     const auto served = [this](const std::string& certificate, bool verify_client) {
         ServerOptions options;
         options.tls = TlsOptions{
