@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 from harness import BINARY, DEADLINE, NO_CLOUD, ROOT, Api, ApiError, Cluster, processes_in, until
+from marks import needs_exec
 
 EXAMPLES = os.path.join(ROOT, "examples")
 
@@ -32,6 +33,7 @@ def test_hello_runs_and_its_output_comes_back(agent):
     assert state["Events"][-1]["ExitCode"] == 0
 
 
+@needs_exec
 def test_batch_of_five_each_with_its_index(agent):
     agent.cli("job", "run", "-detach", os.path.join(EXAMPLES, "batch.nomad.hcl"))
     api = agent.api()

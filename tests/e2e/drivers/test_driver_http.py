@@ -6,6 +6,7 @@ import pytest
 from driver_support import events, finished, job, output, purge, refusal, restart, run, start_agent, stop, wait_driver
 from harness import ROOT, Cluster, until
 from http_stand_in import StandIn
+from marks import needs_exec
 
 EXAMPLES = os.path.join(ROOT, "examples")
 ALLOWED = 'plugin "http" {\n  config {\n    egress_allow = ["127.0.0.0/8"]\n    response_max_mb = 1\n  }\n}\n'
@@ -169,6 +170,7 @@ def test_the_status_is_a_value_of_the_step(agent, tmp_path):
         assert done.returncode == 0, done.stdout + done.stderr
 
 
+@needs_exec
 def test_examples(agent):
     with StandIn((200, {}, b"hello\n", 0)) as server:
         agent.cli("job", "run", "-var", f"url={server.url}", f"{EXAMPLES}/drivers/http.nomad.hcl")

@@ -7,6 +7,7 @@ import urllib.request
 
 import pytest
 from harness import ROOT, Cluster
+from marks import needs_exec
 
 EXAMPLE = os.path.join(ROOT, "examples", "changed-files.nomad.hcl")
 
@@ -64,6 +65,7 @@ def wait_rollout(api, what, wanted):
     return api.wait(what, "/v1/job/greeter/allocations", lambda allocs: wanted([a.get("Rollout") or {} for a in live(allocs)]) and allocs, 120)
 
 
+@needs_exec
 def test_one_after_the_other_and_no_further_than_the_first_that_fails(agent):
     api = agent.api()
     write(api, "hello")
@@ -105,6 +107,7 @@ def test_one_after_the_other_and_no_further_than_the_first_that_fails(agent):
     assert pages(api) == ["hello"] * 3
 
 
+@needs_exec
 def test_one_that_crashes_keeps_the_others_waiting(agent):
     api = agent.api()
     write(api, "hello")

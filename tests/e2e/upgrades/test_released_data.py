@@ -53,6 +53,7 @@ def release(request):
         yield cluster
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="the recorded node ran as root")
 def test_a_server_and_a_node(release):
     port = release.told["rpc"]
     release.servers.append(server := Agent(release, "server", server_config(port)))

@@ -15,6 +15,7 @@ import pytest
 from backup_support import TIMEOUT, backup_agent, bytes_below, shell, static_volumes, wait_status
 from harness import ROOT, ApiError, Cluster, until
 from manual_pages import steps
+from marks import needs_exec
 from s3_server import KEY, SECRET, S3Server
 
 PAGE = list(steps(Path(ROOT, "docs", "backups.md").read_text(encoding="utf-8")))
@@ -114,6 +115,7 @@ def assert_no_secret_is_shown(agent, secrets):
     assert [secret for secret in secrets if secret in shown] == []
 
 
+@needs_exec
 def test_a_database_under_load_comes_back_from_a_folder(tmp_path):
     with Cluster() as cluster:
         agent = backup_agent(cluster, shared=tmp_path / "shared")
@@ -138,6 +140,7 @@ def test_a_database_under_load_comes_back_from_a_folder(tmp_path):
         assert not any(b"CREATE TABLE" in file.read_bytes() for file in (tmp_path / "shared").rglob("*") if file.is_file())
 
 
+@needs_exec
 def test_a_database_comes_back_from_s3_in_another_cluster(tmp_path):
     with S3Server(str(tmp_path)) as s3:
         store = {"Kind": "s3", "Endpoint": s3.address, "Bucket": "tests", "Region": "us-east-1", "Prefix": "one", "AccessKeyID": KEY, "SecretAccessKey": SECRET}
@@ -202,6 +205,7 @@ def test_only_changes_are_sent_old_backups_go_and_damage_is_found(tmp_path, monk
         assert len(os.listdir(data)) == 101
 
 
+@needs_exec
 def test_a_scheduled_backup_that_fails_or_cannot_start_is_told(tmp_path):
     told = tmp_path / "told"
     notify = f'notify "ops" {{\n  type = "command"\n  jobs = ["backup.*"]\n  repeat = "1s"\n  command = ["/bin/sh", "-c", "echo \\"$NOTIFY_TEXT\\" >> {told}"]\n}}\n'
@@ -228,6 +232,7 @@ def test_a_scheduled_backup_that_fails_or_cannot_start_is_told(tmp_path):
         wait_status(agent, "db", "the status to tell", lambda status: "cannot start" in status["Problem"])
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="only root can give a volume to another user")
 def test_what_is_missing_or_wrong_is_named(tmp_path):
     with Cluster() as cluster:
         agent = backup_agent(cluster, db=tmp_path / "db")
@@ -256,6 +261,7 @@ def test_what_is_missing_or_wrong_is_named(tmp_path):
             agent.api().get("/v1/volume/backup-task/permit")
 
 
+@pytest.mark.skipif(os.geteuid() != 0, reason="a mount namespace requires root")
 def test_a_node_without_restic_says_so(tmp_path, monkeypatch):
     # For this agent only, restic is replaced by a file that is not executable.
     hiding = tmp_path / "nomad-lite"

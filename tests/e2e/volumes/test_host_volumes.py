@@ -10,6 +10,7 @@ from pathlib import Path
 import pytest
 from backup_support import TIMEOUT, shell, static_volumes
 from harness import ApiError, Cluster, until
+from marks import needs_exec
 
 NOBODY = 65534
 # Prints a number once it is in both volumes.
@@ -113,6 +114,7 @@ def restart(agent):
     agent.addresses()
 
 
+@needs_exec
 def test_a_move_takes_a_groups_volumes_their_files_and_their_schedule(cluster):
     server, source, target = start_job(cluster)
     old = Path(volume(server, "data")["HostPath"])
@@ -144,6 +146,7 @@ def test_a_move_takes_a_groups_volumes_their_files_and_their_schedule(cluster):
     assert f'is on node "{target.name}"' in server.cli("volume", "move", "data", target.name).stdout
 
 
+@needs_exec
 def test_an_interrupted_move_continues_or_is_cancelled(cluster):
     server, source, target = start_job(cluster)
     advance(server, "data", target, "copied")
@@ -170,6 +173,7 @@ def test_an_interrupted_move_continues_or_is_cancelled(cluster):
     assert os.listdir(Path(source.data_dir, "host_volumes")) == []
 
 
+@needs_exec
 def test_a_restored_volume_replaces_a_deleted_one_with_its_schedule(cluster):
     server, source, target = start_job(cluster)
     server.api().put("/v1/operator/store", {"Kind": "volume", "Volume": "shared"})
@@ -190,6 +194,7 @@ def test_a_restored_volume_replaces_a_deleted_one_with_its_schedule(cluster):
     assert f'node "{source.name}" has a volume "data" too' in create(server, "data", target.name)
 
 
+@needs_exec
 def test_a_volume_that_was_deleted_while_its_node_was_away_does_not_block_its_name(cluster):
     server, node = cluster.servers[0], cluster.clients[0]
     create(server, "data", node.name)
@@ -204,6 +209,7 @@ def test_a_volume_that_was_deleted_while_its_node_was_away_does_not_block_its_na
     assert os.listdir(volume(server, "data")["HostPath"]) == [] and Path(old["HostPath"], "file").read_text() == "kept"
 
 
+@needs_exec
 def test_creation_avoids_a_drained_node_and_deletion_takes_no_name(cluster):
     server = cluster.servers[0]
     create(server, "first", "client2")
@@ -218,6 +224,7 @@ def test_creation_avoids_a_drained_node_and_deletion_takes_no_name(cluster):
     assert len(server.api().get("/v1/volumes?type=host")) == 2
 
 
+@needs_exec
 def test_a_job_is_placed_when_its_claim_is_deleted(cluster):
     server, source, target = start_job(cluster)
     for name in ("data", "wal"):
@@ -229,6 +236,7 @@ def test_a_job_is_placed_when_its_claim_is_deleted(cluster):
     running_on(server, target.name)
 
 
+@needs_exec
 def test_submit_job_suffices_only_for_volumes_that_jobs_create():
     with Cluster() as cluster:
         agent = cluster.single("acl {\n  enabled = true\n}\n")

@@ -4,6 +4,7 @@ import os
 
 import pytest
 from harness import ROOT, Cluster, until
+from marks import needs_exec
 
 EXAMPLES = os.path.join(ROOT, "examples", "workflows")
 ONCE = "restart {\n attempts = 0\n }\n reschedule {\n attempts = 0\n }"
@@ -38,6 +39,7 @@ def output(agent, job, group):
     return [agent.api().logs(a["ID"], group).strip() for a in sorted(allocs, key=lambda a: a["Name"])]
 
 
+@needs_exec
 def test_examples(agent):
     """Each example behaves as its first line describes."""
     names = {os.path.basename(path).split(".")[0] for path in glob.glob(f"{EXAMPLES}/*.nomad.hcl")}
@@ -65,6 +67,7 @@ def test_examples(agent):
     agent.api().wait("the test", "/v1/runs?job=restore-test", lambda runs: runs and runs[0]["Status"] == "complete")
 
 
+@needs_exec
 def test_a_failure_and_running_it_again(agent, tmp_path):
     flag = tmp_path / "there"
     text = f"""job "flow" {{
@@ -110,6 +113,7 @@ def test_a_failure_and_running_it_again(agent, tmp_path):
     assert again.returncode == 0 and "Nothing has changed" in again.stdout
 
 
+@needs_exec
 def test_when_and_too_many_values(agent, tmp_path):
     done = run(agent, tmp_path, f"""job "choice" {{
   type     = "batch"
@@ -133,6 +137,7 @@ def test_when_and_too_many_values(agent, tmp_path):
     assert found["c"]["Why"] == 'values of step "c" are 17408 bytes, but the limit is 16384'
 
 
+@needs_exec
 def test_cancel_cleans_up(agent, tmp_path):
     path = tmp_path / "long.nomad.hcl"
     path.write_text("""job "long" {
