@@ -6,7 +6,7 @@ namespace nl::client {
 namespace {
 
 const HealthWatch::Rule kRule{"checks", seconds(10), minutes(5)};
-constexpr HealthWatch::Seen kWell{.tasks_run = true, .checks_pass = true, .listed = true};
+const HealthWatch::Seen kWell{.tasks_run = true, .checks_pass = true, .listed = true};
 
 Now at(Duration since) {
     return {Instant{} + since, WallTime{1'700'000'000'000'000'000} + since};

@@ -4,8 +4,8 @@ import concurrent.futures
 import re
 import socket
 import tarfile
-import time
 import threading
+import time
 from pathlib import Path
 
 import pytest
