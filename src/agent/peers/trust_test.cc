@@ -21,8 +21,8 @@ using ::testing::ElementsAre;
 using ::testing::HasSubstr;
 using ::testing::IsEmpty;
 
-constexpr PeerPolicy kNomad{.tls = true, .verify_names = true, .region = "global"};
-constexpr PeerPolicy kChainOnly{.tls = true, .verify_names = false, .region = "global"};
+const PeerPolicy kNomad{.tls = true, .verify_names = true, .region = "global"};
+const PeerPolicy kChainOnly{.tls = true, .verify_names = false, .region = "global"};
 
 TEST(PeerRoles, AClientsCertificateIsNeverAServers) {
     const std::vector<std::string> server{"server.global.nomad", "localhost", "127.0.0.1"};
