@@ -34,6 +34,10 @@ add_library(nl_proto STATIC ${sources})
 target_compile_options(nl_proto PRIVATE $<$<CONFIG:Release>:-O1> -fno-exceptions)
 target_include_directories(nl_proto SYSTEM PUBLIC ${generated})
 target_link_libraries(nl_proto PUBLIC protobuf::libprotobuf gRPC::grpc++)
+if(NL_SANITIZE STREQUAL thread)
+  add_library(tsan_grpc OBJECT ${CMAKE_SOURCE_DIR}/tests/tsan_grpc.cc)
+  target_link_libraries(nl_proto INTERFACE $<TARGET_OBJECTS:tsan_grpc>)
+endif()
 
 nl_module(io os EXCEPTIONS
   DEPS base crypto env hcl expr wire dns routing request acme
