@@ -420,9 +420,11 @@ void RegionExchange::turn_away(const std::string& address) {
 
 void RegionExchange::greet(Call call, const std::string& address) {
     call.sent = io::now();
-    const Bytes greets = encode(greeting(parts_.context()));
+    // Built first, because the callback takes `call`.
+    io::PeerClient::Request request =
+        parts_.request(address, call.region, encode(greeting(parts_.context())), kTimeout);
     parts_.peers.call_unary(
-        parts_.request(address, call.region, greets, kTimeout),
+        std::move(request),
         [this, c = std::move(call), address](Result<Bytes> response) mutable {
             const Instant heard = io::now();
             if (response && !c.asks_leader) {

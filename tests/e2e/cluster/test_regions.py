@@ -250,7 +250,7 @@ def test_certificates_name_their_region(tmp_path):
     def tls(*arguments):
         subprocess.run([BINARY, "tls", *arguments], cwd=tmp_path, check=True, capture_output=True)
     tls("ca", "create")
-    for region in ("red", "blue"):
+    for region in ("red", "blue", "green"):
         tls("cert", "create", "-server", "-region", region)
 
     def block(region, named=None):
@@ -263,4 +263,9 @@ def test_certificates_name_their_region(tmp_path):
         know_each_other(red, blue)
         assert red.servers[0].api().get("/v1/status/leader?region=blue") == blue.servers[0].addresses()["rpc"]
         assert blue.servers[0].api().get("/v1/status/leader?region=red") == red.servers[0].addresses()["rpc"]
+        # Red and green learn of each other only through the periodic exchange of server lists.
+        with Region("green", block("green")) as green:
+            green.begin(1)
+            green.servers[0].cli("server", "join", f"127.0.0.1:{blue.rpc_ports[0]}")
+            know_each_other(red, blue, green)
 
