@@ -15,6 +15,7 @@ from concurrent.futures import ThreadPoolExecutor
 from pathlib import Path
 
 import check_terms
+import unity_groups
 
 ROOT = Path(__file__).resolve().parent.parent
 SINCE = "369ca91"
@@ -23,9 +24,12 @@ BIN = Path(sys.executable).parent
 CPP = (".cc", ".h")
 # Clang does not know all of GCC's options, and .clang-tidy decides which warnings are errors.
 TIDY_FLAGS = ["-Qunused-arguments", "-Wno-unknown-warning-option", "-Wno-error"]
+# The build defines these paths for single files.
+TIDY_FLAGS += [f'-D{name}=""' for name in ("NL_SOURCE_DIR", "NL_HTTP_FILE", "NL_NVML_FILE")]
 # The first limit keeps clang-tidy within ten minutes on two cores.
 TIDY_CHANGED_FILES_MAX = 50
 TIDY_RECENT_FILES_MAX = 16
+TIDY_GROUP_LINES_MAX = 15000
 TEXT = (*CPP, ".def", ".py", ".ts", ".tsx", ".md", ".cmake")
 
 
@@ -101,14 +105,25 @@ def module_flags() -> dict[str, list[str]]:
     return flags
 
 
-def tidy(name: str, headers: str, flags: dict[str, list[str]]) -> bool:
-    """Findings in the headers that match the pattern `headers` count too."""
-    module = name.split("/")[1]
+def tidy_groups(sources: list[str]) -> list[list[str]]:
+    """Groups the files of each library and test program, because clang-tidy spends most of its time in the headers that they share."""
+    targets: dict[tuple[str, bool], list[unity_groups.Group]] = {}
+    for name in sorted(sources):
+        is_separate = not name.startswith("src/") or re.search(r"_(main|fuzz)\.cc$|/(programs?|static_link)/", name)
+        targets.setdefault((name if is_separate else name.split("/")[1], name.endswith("_test.cc")), []).append([unity_groups.read(name)])
+    return [[source.path for source in group] for files in targets.values() for group in unity_groups.joined(files, TIDY_GROUP_LINES_MAX)]
+
+
+def tidy(group: list[str], headers: list[str], flags: dict[str, list[str]]) -> bool:
+    """Checks `group` as one translation unit. Findings in `headers` count too."""
+    *earlier, last = group
+    module = last.split("/")[1]
     # Benchmarks, fuzzers and modules without a library use the flags of the top module, which cover all dependencies.
     arguments = flags.get(f"src/{module}/CMakeFiles/nl_{module}.dir") or flags["src/cli/CMakeFiles/nl_cli.dir"]
     return run(
-        f"clang-tidy {name}",
-        [BIN / "clang-tidy", "--quiet", f"--header-filter={headers}", name, "--", *arguments, *TIDY_FLAGS, f"-I{BUILD}", f"-I{ROOT}", "-fexceptions"],
+        f"clang-tidy {module}",
+        [BIN / "clang-tidy", "--quiet", f"--header-filter=({'|'.join(group + headers)})$", last, "--", *arguments, *TIDY_FLAGS,
+         f"-I{BUILD}", f"-I{ROOT}", "-fexceptions", *(f"--include={name}" for name in earlier)],
     )
 
 
@@ -135,9 +150,9 @@ def main() -> int:
         if not options.files and not options.tidy_all:
             sources = changed_sources(sources)
         flags = module_flags()
-        headers = "(" + "|".join(name for name in cpp if name.endswith(".h")) + ")$"
+        headers = [name for name in cpp if name.endswith(".h")]
         with ThreadPoolExecutor(os.cpu_count()) as pool:
-            good &= all(list(pool.map(lambda name: tidy(name, headers, flags), sources)))
+            good &= all(list(pool.map(lambda group: tidy(group, headers, flags), tidy_groups(sources))))
     print(f"lint: {len(cpp)} C++ and {len(python)} Python files that are new: {'clean' if good else 'see above'}")
     return 0 if good else 1
 

@@ -68,12 +68,12 @@ def read(path: str) -> Source:
     return Source(path, text.count("\n"), names, set(TYPE.findall(NO_CODE.sub("", text))) - names.keys())
 
 
-def joined(parts: list[Group]) -> list[Group]:
+def joined(parts: list[Group], lines_max: int = LINES_MAX) -> list[Group]:
     """Each part goes into the first group that has room for it."""
     groups: list[Group] = []
     for part in parts:
         for group in groups:
-            if sum(source.lines for source in group + part) <= LINES_MAX and all(a.goes_with(b) for a in group for b in part):
+            if sum(source.lines for source in group + part) <= lines_max and all(a.goes_with(b) for a in group for b in part):
                 group += part
                 break
         else:

@@ -99,7 +99,7 @@ bool Machine::reserve(std::size_t bytes) {
 }
 
 Datum Machine::text(std::string value) {
-    if (!reserve(value.size() + sizeof(value)) || !spend(value.size() / kBytesPerStep)) {
+    if (!reserve(value.size() + sizeof(std::string)) || !spend(value.size() / kBytesPerStep)) {
         return {};
     }
     return static_cast<const std::string*>(&texts_.emplace_back(std::move(value)));

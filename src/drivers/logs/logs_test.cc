@@ -89,7 +89,7 @@ public:
             if (room == 0) {
                 ++number_;
                 size_ = 0;
-                std::ofstream(prefix_ + "." + std::to_string(number_));
+                const std::ofstream empty(prefix_ + "." + std::to_string(number_));
                 if (number_ >= max_files_) {
                     supervisor::retire_log_file(
                         prefix_, number_ - max_files_, static_cast<std::int64_t>(max_bytes_)

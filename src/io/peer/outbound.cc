@@ -108,6 +108,7 @@ public:
             }
         }
         if (!call) {
+            // NOLINTNEXTLINE(bugprone-use-after-move): they were moved only if there is a call.
             return over_grpc_.call(std::move(request), std::move(handlers));
         }
         if (is_refused) {
