@@ -23,6 +23,7 @@ SLOWDOWN = float(os.environ.get("NL_SLOWDOWN", "1"))  # An instrumented program 
 DEADLINE = 60.0 * SLOWDOWN  # ends a wait that is in vain; a loaded machine takes its time
 CRASHES = (signal.SIGABRT, signal.SIGSEGV, signal.SIGBUS, signal.SIGFPE, signal.SIGILL)
 POLL = 0.02  # between looks at things that have no index: a file that appears, a process that ends
+POLL_MAX = 0.2  # A long wait backs off to this interval, which leaves the CPU to the programs under test.
 
 
 class ApiError(Exception):
@@ -35,6 +36,11 @@ class ApiError(Exception):
 def slowdown():
     """What a limit on time is multiplied by: the processes that want each core, 1 on an idle machine."""
     return SLOWDOWN * max(1.0, os.getloadavg()[0] / os.cpu_count())
+
+
+def _allowing_for_sanitizers(deadline):
+    """A test's own deadline is meant for the release build, so an instrumented program gets at least the default."""
+    return max(deadline, DEADLINE) if SLOWDOWN > 1 else deadline
 
 
 def _attempt(condition, *arguments):
@@ -50,14 +56,17 @@ def _attempt(condition, *arguments):
 
 def until(what, look, deadline=DEADLINE):
     """The first true answer of look(); for things without an index."""
+    deadline = _allowing_for_sanitizers(deadline)
     end = time.monotonic() + deadline
+    interval = POLL
     while True:
         answer, problem = _attempt(look)
         if answer:
             return answer
         if time.monotonic() > end:
             raise AssertionError(f"waited {deadline:.0f} s in vain for {what}") from problem
-        time.sleep(POLL)
+        time.sleep(interval)
+        interval = min(POLL_MAX, interval * 1.05)
 
 
 class Api:
@@ -89,6 +98,7 @@ class Api:
 
     def wait(self, what, path, wanted, deadline=DEADLINE):
         """Blocking reads of `path` until wanted(answer) is true."""
+        deadline = _allowing_for_sanitizers(deadline)
         end = time.monotonic() + deadline
         index = 0
         answer = problem = None
