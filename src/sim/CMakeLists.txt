@@ -1,4 +1,6 @@
 nl_module(sim test DEPS base env jobspec raft state sched storage fakes server client dns routing)
+# Starts early, or it would run alone at the end of the suite.
+set_tests_properties(unit/sim PROPERTIES COST 400)
 add_executable(sim sim_main.cc)
 nl_warnings(sim)
 target_link_libraries(sim PRIVATE nl_sim)

@@ -28,7 +28,8 @@ def go_program(folder, directory, package="."):
     if go_version() < (1, 26):
         pytest.skip("no Go 1.26 or newer is installed")
     binary = os.path.join(directory, "program")
-    built = subprocess.run([GO, "build", "-o", binary, package],
+    # These programs take much longer to optimize than to run.
+    built = subprocess.run([GO, "build", "-gcflags=all=-N -l -dwarf=false", "-ldflags=-w", "-o", binary, package],
                            cwd=os.path.join(E2E, folder), capture_output=True, text=True, timeout=GO_BUILD_SECONDS, check=False)
     assert built.returncode == 0, built.stderr
     return binary

@@ -62,6 +62,8 @@ def debian_source(directory):
     for name in TAKEN_BACK:
         with open(source / "debian" / "patches" / name, encoding="utf-8") as patch:
             subprocess.run(["patch", "-p1", "--reverse"], stdin=patch, cwd=source, capture_output=True, check=True)
+    # The other discovery plugins are half of the code to compile.
+    (source / "plugins" / "plugins.go").write_text('package plugins\n\nimport _ "github.com/prometheus/prometheus/discovery/nomad"\n')
     return source
 
 
