@@ -5,6 +5,7 @@
 #include <absl/synchronization/mutex.h>
 #include <dlfcn.h>
 #include <grpc/grpc.h>
+#include <grpcpp/support/server_callback.h>
 
 // Declared here because clang-tidy's package lacks <sanitizer/tsan_interface.h>.
 void tsan_acquire(void* address) asm("__tsan_acquire");
@@ -25,6 +26,24 @@ template <typename Function>
 char operations;
 /// Stands for the reference count with which a server waits for its calls.
 char calls;
+
+/// Runs a reactor's OnCancel, and annotates the release of the call's reference that follows it.
+class CancelProxy final : public grpc::internal::ServerReactor {
+public:
+    CancelProxy(ServerReactor* reactor, void* references)
+        : reactor_(reactor), references_(references) {}
+    bool InternalInlineable() override { return reactor_->InternalInlineable(); }
+    void OnDone() override {}
+    void OnCancel() override {
+        reactor_->OnCancel();
+        tsan_release(references_);
+        delete this;
+    }
+
+private:
+    ServerReactor* reactor_;
+    void* references_;
+};
 
 }  // namespace
 
@@ -64,6 +83,17 @@ void grpc_server_destroy(grpc_server* server) {
     static const auto destroy = original<decltype(grpc_server_destroy)>();
     destroy(server);
     tsan_acquire(&calls);
+}
+
+void grpc::internal::ServerCallbackCall::CallOnCancel(ServerReactor* reactor) {
+    static const auto cancel = original<void(ServerCallbackCall*, ServerReactor*)>();
+    cancel(this, new CancelProxy(reactor, &callbacks_outstanding_));
+}
+
+void grpc::internal::ServerCallbackCall::ScheduleOnDone(bool inline_ondone) {
+    static const auto schedule = original<void(ServerCallbackCall*, bool)>();
+    tsan_acquire(&callbacks_outstanding_);
+    schedule(this, inline_ondone);
 }
 
 void absl::Mutex::Lock() {
