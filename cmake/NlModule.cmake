@@ -82,6 +82,10 @@ function(nl_module name kind)
     target_include_directories(nl_${name} INTERFACE ${CMAKE_SOURCE_DIR}/src)
     target_link_libraries(nl_${name} INTERFACE ${M_DEPS} ${M_LIBS} fmt::fmt)
   endif()
+  # Pure modules start no threads, so their tests cannot race. The state store's tests do start threads, which read its snapshots.
+  if(NL_SANITIZE STREQUAL "thread" AND NOT kind STREQUAL "os" AND NOT name STREQUAL "state")
+    set(tests "")
+  endif()
   if(tests)
     add_executable(${name}_test ${tests})
     nl_warnings(${name}_test)
@@ -109,6 +113,10 @@ function(nl_module name kind)
     # One ctest entry a binary keeps start-up costs small; gtest's own output names each case.
     add_test(NAME unit/${name} COMMAND ${name}_test --gtest_brief=1 --gtest_output=xml:${CMAKE_BINARY_DIR}/results/unit/${name}.xml)
     # The simulator's tests compute for 100 s, and on a busy machine get a fifth of a core.
-    set_tests_properties(unit/${name} PROPERTIES LABELS unit PROCESSORS 2 TIMEOUT ${NL_UNIT_TIMEOUT})
+    set_tests_properties(unit/${name} PROPERTIES LABELS unit TIMEOUT ${NL_UNIT_TIMEOUT})
+    # With sanitizers, ./test already gives each test a whole core.
+    if(NOT NL_SANITIZE)
+      set_tests_properties(unit/${name} PROPERTIES PROCESSORS 2)
+    endif()
   endif()
 endfunction()

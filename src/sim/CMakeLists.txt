@@ -1,12 +1,21 @@
 nl_module(sim test DEPS base env jobspec raft state sched storage fakes server client dns routing)
-# Starts early, or it would run alone at the end of the suite.
-set_tests_properties(unit/sim PROPERTIES COST 400)
+if(TEST unit/sim)
+  # Starts early, or it would run alone at the end of the suite.
+  set_tests_properties(unit/sim PROPERTIES COST 400)
+endif()
 add_executable(sim sim_main.cc)
 nl_warnings(sim)
 target_link_libraries(sim PRIVATE nl_sim)
 set_target_properties(sim PROPERTIES RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 add_test(NAME sim/replicas COMMAND sim --seeds 400)
 set_tests_properties(sim/replicas PROPERTIES LABELS sim PROCESSORS 2 TIMEOUT 600)
+# The thousands of seeds of unit/sim take too long with instrumented code, so ./test --sanitizers runs this sample instead.
+if(NL_SANITIZE MATCHES address)
+  add_dependencies(quick_suite sim)
+  add_test(NAME unit/sim_replicas COMMAND sim --seeds 10)
+  add_test(NAME unit/sim_jobs COMMAND sim --life all --seeds 2)
+  set_tests_properties(unit/sim_replicas unit/sim_jobs PROPERTIES LABELS unit TIMEOUT ${NL_UNIT_TIMEOUT})
+endif()
 
 # The same sources once more with bugs that can be switched on (src/raft/planted.h); nothing of it is in any other target.
 file(GLOB planted_sources CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/raft/*.cc ${CMAKE_SOURCE_DIR}/src/storage/*.cc

@@ -62,7 +62,7 @@ int usage() {
         stderr,
         "usage: sim [--seeds N] [--seed FIRST] [--trace] [--life NAME [--faults F,...]]\n"
         "       sim --check FILE\n"
-        "faults: leader, commands, nodes, calendar, disks, none; lives:"
+        "faults: leader, commands, nodes, calendar, disks, none; lives: all"
     );
     for (const NamedLife& life : kLives) {
         fmt::print(stderr, " {}", life.name);
@@ -90,8 +90,9 @@ int lives(
         .full_disks = has("disks"),
         .trace = trace
     };
+    std::optional<int> status;
     for (const NamedLife& life : kLives) {
-        if (life.name != name) {
+        if (name != "all" && life.name != name) {
             continue;
         }
         std::string bad;
@@ -105,10 +106,10 @@ int lives(
                 }
             }
         }
-        fmt::print("{}: {} seeds from {}, {} bad{}\n", name, seeds, first, broken, bad);
-        return broken == 0 ? 0 : 1;
+        fmt::print("{}: {} seeds from {}, {} bad{}\n", life.name, seeds, first, broken, bad);
+        status = broken == 0 ? status.value_or(0) : 1;
     }
-    return usage();
+    return status ? *status : usage();
 }
 
 int check(const char* path) {
