@@ -1,6 +1,7 @@
 #include "base/time.h"
 
 #include "base/calendar.h"
+#include "base/saturate.h"
 
 #include <array>
 #include <cctype>
@@ -78,6 +79,11 @@ std::string to_string(Duration d) {
 }
 
 Result<Duration> parse_duration(std::string_view text) {
+    NL_TRY(const Duration parsed, parse_unclamped_duration(text));
+    return clamp_duration(parsed);
+}
+
+Result<Duration> parse_unclamped_duration(std::string_view text) {
     const auto invalid = [&] {
         return fail(ErrorCode::InvalidArgument, "time: invalid duration \"{}\"", text);
     };

@@ -1,5 +1,6 @@
 #include "drivers/config.h"
 
+#include "base/saturate.h"
 #include "base/strings.h"
 
 #include <algorithm>
@@ -132,7 +133,7 @@ Result<void> read_option(const Value& value, std::string& out, const OptionPlace
 
 Result<void> read_option(const Value& value, Duration& out, const OptionPlace& place) {
     if (const std::int64_t* ns = value.as_int()) {
-        out = nanoseconds(*ns);
+        out = clamp_duration(nanoseconds(*ns));
         return {};
     }
     const auto parsed = parse_duration(text_of(value).value_or(""));

@@ -1,5 +1,6 @@
 #include "server/variable_locks.h"
 
+#include "base/saturate.h"
 #include "model/consul_kv.h"
 #include "state/commands/settings.h"
 
@@ -84,7 +85,7 @@ void VariableLocks::put(const Name& name, const state::Snapshot& snapshot, Insta
     Held& held = held_[name];
     held.id = lock.id;
     held.ttl = session.empty() || is_delay ? lock.ttl : lock.ttl * kSessionTtlMultiplier;
-    held.delay = lock.lock_delay;
+    held.delay = clamp_duration(lock.lock_delay);
     if (!session.empty() && path.starts_with(kv::kPathPrefix)) {
         held.key_session = session;
         // The previous leader may have removed the session and not yet its keys.

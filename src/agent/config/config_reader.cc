@@ -4,6 +4,7 @@
 #include "agent/config/setting.h"
 #include "agent/config/value_options.h"
 #include "base/letters.h"
+#include "base/saturate.h"
 #include "base/strings.h"
 
 #include <algorithm>
@@ -73,7 +74,7 @@ OptNumber as_number(const Value& value) {
 
 OptTime as_time(const Value& value) {
     if (const std::int64_t* number = value.as_int()) {
-        return Duration{*number};
+        return clamp_duration(Duration{*number});
     }
     if (value.as_string() == nullptr) {
         return std::nullopt;

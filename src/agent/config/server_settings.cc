@@ -1,8 +1,9 @@
 #include "agent/config/server_settings.h"
 
 #include "agent/config/features/autoscaler_settings.h"
-#include "agent/config/value_options.h"
 #include "agent/config/features/image_settings.h"
+#include "agent/config/value_options.h"
+#include "base/saturate.h"
 
 #include <algorithm>
 #include <array>
@@ -60,7 +61,7 @@ server::LeaderOptions leader_options(const Config& config) {
     take(s.failover_heartbeat_ttl, out.heartbeats.failover_ttl);
     if (s.max_heartbeats_per_second) {
         out.heartbeats.max_per_second =
-            std::max<std::int64_t>(1, static_cast<std::int64_t>(*s.max_heartbeats_per_second));
+            std::max<std::int64_t>(1, saturate_to_int64(*s.max_heartbeats_per_second));
     }
     server::RejectionOptions& rejections = out.plans.rejections;
     rejections.enabled = flag_option(s.plan_rejection_tracker, "enabled", rejections.enabled);

@@ -6,6 +6,7 @@
 #include "api/handling/reading.h"
 #include "api/handling/writing.h"
 #include "api/status.h"
+#include "base/saturate.h"
 #include "base/uuid_prefix.h"
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
@@ -359,7 +360,7 @@ Outcome put_token(const Request& request, const PathValues& path, const Context&
         }
         token.create_time = context.wall;
         if (token.expiration_ttl > Duration{}) {
-            token.expiration_time = context.wall + token.expiration_ttl;
+            token.expiration_time = context.wall + clamp_duration(token.expiration_ttl);
         }
     }
     NL_TRY_VOID(resolve_roles(token, context.state));
@@ -501,7 +502,7 @@ Outcome make_token(model::ACLToken token, const Context& context) {
     token.accessor_id = new_id(context).str();
     token.secret_id = secret_id(context).str();
     token.create_time = context.wall;
-    token.expiration_time = context.wall + token.expiration_ttl;
+    token.expiration_time = context.wall + clamp_duration(token.expiration_ttl);
     token.hash = token_hash(token);
     const std::string accessor = token.accessor_id;
     return propose(

@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/letters.h"
 #include "base/nesting.h"
+#include "base/saturate.h"
 #include "wire/names.h"
 #include "wire/value_json.h"
 
@@ -164,7 +165,7 @@ std::optional<std::int64_t> number_in(const Value* value) {
         return *number;
     }
     if (const auto* number = value->as_double()) {
-        return static_cast<std::int64_t>(*number);
+        return saturate_to_int64(*number);
     }
     return {};
 }

@@ -8,6 +8,7 @@
 #include "api/handling/writing.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "base/saturate.h"
 #include "policy/identity.h"
 #include "protocol/node_calls.h"
 
@@ -39,7 +40,7 @@ Result<std::string> new_node_identity(
     claims.issuer = context.agent->oidc_issuer;
     claims.id = new_id(context).str();
     claims.issued_at = context.wall;
-    claims.expires_at = context.wall + life;
+    claims.expires_at = context.wall + clamp_duration(life);
     claims.subject = fmt::format("node:{}:{}:{}:default", region, node.node_pool, node.id);
     claims.extra["nomad_node_id"] = node.id.str();
     claims.extra["nomad_node_pool"] = node.node_pool;
@@ -82,7 +83,7 @@ Outcome ask_identity(const std::string& named, bool renew, const Context& contex
         call.request.set["renew"] = "true";
     }
     // When two thirds of its life are over.
-    call.request.offset = (context.wall + Duration{life.ns / 3 * 2}).unix_ns;
+    call.request.offset = (context.wall + Duration{clamp_duration(life).ns / 3 * 2}).unix_ns;
     return ask_node(
         std::move(call),
         [renew](const Context&, const NodeAnswered& answered) -> Outcome {

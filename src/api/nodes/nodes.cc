@@ -1,16 +1,17 @@
 // Routes of nodes.
 #include "api/handling/access.h"
-#include "api/handling/shown_alloc.h"
 #include "api/handling/body.h"
 #include "api/handling/listing.h"
 #include "api/handling/reading.h"
+#include "api/handling/shown_alloc.h"
+#include "api/handling/shown_node.h"
 #include "api/handling/sorted_list.h"
+#include "api/handling/visible_verdicts.h"
 #include "api/handling/writing.h"
 #include "api/nodes/node_usage.h"
-#include "api/handling/shown_node.h"
 #include "api/routes.h"
 #include "api/status.h"
-#include "api/handling/visible_verdicts.h"
+#include "base/saturate.h"
 #include "server/nodes/node_evals.h"
 #include "server/verdicts/verdicts.h"
 #include "state/commands/eval.h"
@@ -303,7 +304,7 @@ Outcome drain(const Request& request, const PathValues& path, const Context& con
     }
     if (body.drain_spec) {
         model::DrainStrategy strategy;
-        strategy.deadline = Duration{body.drain_spec->deadline};
+        strategy.deadline = clamp_duration(Duration{body.drain_spec->deadline});
         strategy.ignore_system_jobs = body.drain_spec->ignore_system_jobs;
         strategy.started_at =
             node->drain_strategy ? node->drain_strategy->started_at : context.wall;

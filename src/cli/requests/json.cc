@@ -1,5 +1,6 @@
 #include "cli/requests/json.h"
 
+#include "base/saturate.h"
 #include "wire/value_json.h"
 
 #include <fmt/format.h>
@@ -128,7 +129,7 @@ std::int64_t Doc::integer() const {
         return *integer;
     }
     if (const double* number = value_->as_double()) {
-        return static_cast<std::int64_t>(*number);
+        return saturate_to_int64(*number);
     }
     return 0;
 }

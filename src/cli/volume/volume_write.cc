@@ -353,6 +353,11 @@ Result<std::int64_t> read_volume_size(const std::string& text) {
     }
     const double factor =
         power == std::string_view::npos ? 1 : std::pow(base, static_cast<double>(power + 1));
+    if (!(value * factor < 0x1p63)) {
+        return fail(
+            ErrorCode::InvalidArgument, "invalid size \"{}\"; it must be less than 8 EiB", text
+        );
+    }
     return static_cast<std::int64_t>(value * factor);
 }
 

@@ -2,6 +2,7 @@
 // Follows Sprig's documentation, and Masterminds/semver for constraints.
 
 #include "base/letters.h"
+#include "base/saturate.h"
 #include "base/time.h"
 #include "expr/template/template_calls.h"
 #include "expr/template/template_functions.h"
@@ -261,9 +262,10 @@ Result<Dyn> url_join(Args& a) {
 
 Result<Dyn> duration_round(Args& a) {
     NL_TRY_VOID(expect(a, 1));
-    const std::int64_t given = a[0].as_string() != nullptr
-                                   ? parse_duration(*a[0].as_string()).value_or(Duration{}).ns
-                                   : to_int(a[0]);
+    const std::int64_t given =
+        a[0].as_string() != nullptr
+            ? parse_unclamped_duration(*a[0].as_string()).value_or(Duration{}).ns
+            : to_int(a[0]);
     constexpr std::int64_t kSecond = 1'000'000'000;
     constexpr std::int64_t kDay = 24 * 3600 * kSecond;
     constexpr std::array<std::pair<std::int64_t, const char*>, 7> kUnits{

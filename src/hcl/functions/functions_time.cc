@@ -1,4 +1,5 @@
 #include "base/calendar.h"
+#include "base/saturate.h"
 #include "hcl/internal/function_groups.h"
 
 #include <algorithm>
@@ -273,7 +274,7 @@ FunctionResult add_time(Arguments a, FunctionEnvironment&) {
     if (!stamp) {
         return wrong(fmt::format("not a valid RFC3339 timestamp: {}", stamp.error()));
     }
-    const auto duration = parse_duration(a[1].as_string());
+    const auto duration = parse_unclamped_duration(a[1].as_string());
     if (!duration) {
         return wrong(duration.error().message);
     }

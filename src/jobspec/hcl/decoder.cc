@@ -2,6 +2,7 @@
 
 #include "base/letters.h"
 #include "base/nesting.h"
+#include "base/saturate.h"
 #include "base/strings.h"
 
 #include <algorithm>
@@ -455,7 +456,7 @@ bool Decoder::assign(const BodyAttribute& from, Duration& to) {
         );
         return false;
     }
-    const auto duration = parse_duration(v->as_string());
+    const auto duration = parse_unclamped_duration(v->as_string());
     if (!duration) {
         return refuse(duration.error().message);
     }

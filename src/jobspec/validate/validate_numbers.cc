@@ -1,6 +1,7 @@
 // Rejects out-of-range numbers and durations in one generic pass, so that no field is missed.
 // Errors that have a Nomad message come from the checks of each block.
 
+#include "base/saturate.h"
 #include "jobspec/shape.h"
 #include "jobspec/validate/findings.h"
 
@@ -15,8 +16,6 @@ namespace {
 
 /// The upper limit for any count, size or user ID.
 constexpr std::int64_t kNumberMax = (std::int64_t{1} << 32U) - 1;
-/// Adding this to a current timestamp cannot overflow.
-constexpr Duration kDurationMax = hours(100 * 365 * 24);
 
 /// Timestamps set by the servers, which clients may send back with the job.
 constexpr std::array<std::string_view, 2> kMoments{"submit_time", "tagged_time"};
