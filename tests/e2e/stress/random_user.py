@@ -30,7 +30,7 @@ from typing import Any
 from urllib.parse import quote
 
 from random_jobs import GROUPS, JOBS, NOTHING, NUMBERS, SECOND, SPACES, TASKS, TEXTS, TIMES, Json, Maker
-from sandbox import INSIDE, NO_CLOUD, ROOT_TOKEN, Agent, Answer, Fault, call, compact_log, isolate, remove_cgroups, restore, until
+from sandbox import INSIDE, NO_CLOUD, ROOT_TOKEN, SLOWDOWN, Agent, Answer, Fault, call, compact_log, isolate, remove_cgroups, restore, until
 
 SERVER = """
 acl {
@@ -533,7 +533,8 @@ def main() -> int:
     work = Path(os.environ.get(INSIDE, args.work.absolute()))
     isolate(work, read_only=True)
     resource.setrlimit(resource.RLIMIT_CORE, (1 << 30, 1 << 30))
-    resource.setrlimit(resource.RLIMIT_DATA, (6 << 30, 6 << 30))
+    if SLOWDOWN == 1:  # A sanitizer reserves terabytes of address space.
+        resource.setrlimit(resource.RLIMIT_DATA, (6 << 30, 6 << 30))
     answers: Counter[str] = Counter()
     end, seed, faults, requests = time.monotonic() + args.seconds, args.seed, 0, 0
     while time.monotonic() < end and not (work / "stop").exists():

@@ -18,6 +18,7 @@ from typing import Any
 ROOT_TOKEN = "2b778dd9-f5f1-6f29-b4b4-9a5fa948757a"
 NO_CLOUD = '"fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean"'
 INSIDE = "NL_SANDBOX_FOLDER"
+SLOWDOWN = float(os.environ.get("NL_SLOWDOWN", "1"))  # An instrumented program is slower by this factor.
 
 # The log is compacted after 64 MiB, and a job's source may have 1 MB.
 BALLAST_BYTES = 900_000
@@ -43,6 +44,9 @@ def isolate(work: Path, read_only: bool = False) -> None:
         subprocess.run(["mount", "--bind", str(work), str(work)], check=True)
         subprocess.run(["mount", "-o", "remount,bind,ro", "/"], check=True)
         os.environ["TMPDIR"] = os.environ["HOME"] = str(work)
+        # A sanitizer cannot write its report file here. It writes to the agent's log and stops the agent, which counts as a fault.
+        for variable in ("ASAN_OPTIONS", "UBSAN_OPTIONS", "TSAN_OPTIONS"):
+            os.environ[variable] = os.environ.get(variable, "") + ":log_path=stderr:halt_on_error=1"
     os.chdir(work)
     child = os.fork()
     if child == 0:
@@ -76,7 +80,7 @@ class Answer:
 def call(port: int, method: str, path: str, body: Any = None, timeout: float = 30,
          headers: dict[str, str] | None = None) -> Answer:
     data = body if body is None or isinstance(body, bytes) else json.dumps(body).encode()
-    link = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout)
+    link = http.client.HTTPConnection("127.0.0.1", port, timeout=timeout * SLOWDOWN)
     try:
         link.request(method, path, data, {"X-Nomad-Token": ROOT_TOKEN, **(headers or {})})
         answer = link.getresponse()
@@ -90,7 +94,7 @@ def call(port: int, method: str, path: str, body: Any = None, timeout: float = 3
 
 
 def until(test: Callable[[], object], seconds: float) -> bool:
-    end = time.monotonic() + seconds
+    end = time.monotonic() + seconds * SLOWDOWN
     while not test():
         if time.monotonic() > end:
             return False
@@ -131,7 +135,7 @@ class Agent:
         if self.alive:
             self.process.send_signal(how)
         try:
-            return self.process.wait(timeout)
+            return self.process.wait(timeout * SLOWDOWN)
         except subprocess.TimeoutExpired:
             self.process.kill()
             self.process.wait()

@@ -9,12 +9,12 @@ import sys
 import tempfile
 
 import pytest
-from harness import BINARY
+from harness import BINARY, SLOWDOWN
 
 SECONDS = os.environ.get("NL_STRESS_SECONDS", "15")
 SEED = os.environ.get("NL_STRESS_SEED", "15076")
 # For starting the agents and for the checks after the last operation.
-OVERHEAD_SECONDS = 400
+OVERHEAD_SECONDS = 400 * SLOWDOWN
 NAMESPACES = ["unshare", "--net", "--mount", "--pid", "--kill-child", "--mount-proc"]
 
 
