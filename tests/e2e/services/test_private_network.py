@@ -157,6 +157,8 @@ def test_allow_closes_every_path_and_changes_in_place(site):
 
     with site.caller.connect(address) as removed, site.web.connect(address) as kept:
         assert site.run("sql", "c", 'allow = ["web"]\n' + CHECK).id == db.id
+        # If the change falls between a request and its response, only the next request is reset.
+        removed.settimeout(1)
         with within(5):
             until("the connection to end", lambda: say(removed) == ["refused"])
         assert say(kept)[0] == db.id
