@@ -9,6 +9,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <optional>
 #include <set>
 #include <utility>
 
@@ -141,6 +142,7 @@ Result<void> FileBlobStore::put(
     const std::string& key, BytesView data, env::Durability durability
 ) {
     const std::string record = make_record(key, data, false);
+    const std::lock_guard lock(mutex_);
     const Place place{size_, record.size()};
     NL_TRY_VOID(append(record, durability));
     Place& known = places_[key];
@@ -150,6 +152,7 @@ Result<void> FileBlobStore::put(
 }
 
 Result<void> FileBlobStore::erase(const std::string& key) {
+    const std::lock_guard lock(mutex_);
     const auto at = places_.find(key);
     if (at == places_.end()) {
         return {};
@@ -198,6 +201,7 @@ Result<void> FileBlobStore::maybe_compact() {
 }
 
 Result<env::BlobsLoaded> FileBlobStore::load() {
+    const std::lock_guard lock(mutex_);
     NL_TRY(const Bytes content, io::read_file(path()));
     std::map<std::string, std::string_view> alive;
     std::set<std::string> damaged;

@@ -2,13 +2,14 @@
 // env::BlobStore in one file that only grows: each put or erase is one record at its end, so that a
 // task's few changes cost a few microseconds instead of files made and removed. Written anew when
 // most of it is out of date. Process durability is one write, which survives kill -9; Power adds a
-// sync. A damaged record costs its key; what follows it is found again. Blocking, one thread.
+// sync. A damaged record costs its key; what follows it is found again. Blocking, thread-safe.
 // Format: docs/formats/client-state.md.
 
 #include "env/blob_store.h"
 
 #include <cstdint>
 #include <map>
+#include <mutex>
 #include <string>
 
 namespace nl::drivers {
@@ -37,6 +38,8 @@ private:
         std::uint64_t bytes{};
     };
     std::string directory_;
+    /// Guards the members below. The node's loop and the thread for host volumes both write.
+    std::mutex mutex_;
     int fd_;
     std::uint64_t size_ = 0;
     std::uint64_t live_ = 0;

@@ -8,6 +8,7 @@
 #include <filesystem>
 #include <fstream>
 #include <string>
+#include <thread>
 
 namespace nl::drivers {
 namespace {
@@ -45,6 +46,32 @@ protected:
 };
 
 constexpr auto kProcess = env::Durability::Process;
+
+// The node's loop and the thread for host volumes write to the same store.
+TEST_F(BlobStoreTest, ConcurrentWritersLoseNothingInACompaction) {
+    constexpr std::size_t kKeys = 1000;
+    {
+        auto store = open();
+        ASSERT_TRUE(store->load());
+        const auto write = [&](const std::string& prefix) {
+            for (std::size_t i = 0; i < kKeys; ++i) {
+                const std::string key = prefix + std::to_string(i);
+                ASSERT_TRUE(store->put(key, key, kProcess));
+                ASSERT_TRUE(store->put(prefix, std::string(4096, 'x'), kProcess));
+                ASSERT_TRUE(store->erase(prefix));
+            }
+        };
+        const std::jthread volumes(write, "volume/");
+        write("task/");
+    }
+    EXPECT_LT(content().size(), 2 * kKeys * 4096) << "the file was never compacted";
+    const auto all = open()->load();
+    EXPECT_EQ(all->damaged.size(), 0U);
+    EXPECT_EQ(all->records.size(), 2 * kKeys);
+    for (const auto& record : all->records) {
+        ASSERT_EQ(record.data, record.key);
+    }
+}
 
 TEST_F(BlobStoreTest, TheNewestOfEachKeyIsThereAgain) {
     {
