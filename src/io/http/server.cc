@@ -264,6 +264,10 @@ std::chrono::milliseconds sweep_interval(const Limits& limits) {
 }
 
 void sweep(const std::shared_ptr<HttpServer::Core>& core) {
+    const std::lock_guard lock(core->mutex);
+    if (!core->sweeping) {
+        return;
+    }
     core->sweep_timer.expires_after(sweep_interval(core->options.limits));
     core->sweep_timer.async_wait([weak = std::weak_ptr(core)](ErrorCodeAsio ec) {
         const auto self = weak.lock();
@@ -415,7 +419,11 @@ void HttpServer::stop(Duration grace) {
         std::this_thread::sleep_for(std::chrono::milliseconds(5));
     }
     close_all(Connection::Closing::Now);
-    internal::asio::post(core_->io, [core = core_.get()] { core->sweep_timer.cancel(); });
+    {
+        const std::lock_guard lock(core_->mutex);
+        core_->sweeping = false;
+        core_->sweep_timer.cancel();
+    }
     // With every socket and timer closed the loop runs out of work; a handler that hangs must not
     // hold the process for ever.
     constexpr std::int64_t kDrainNs = 5'000'000'000;

@@ -38,7 +38,9 @@ struct HttpServer::Core {
     std::vector<std::string> bound;
     std::vector<std::shared_ptr<internal::Listener>> listeners;
     std::vector<std::thread> threads;
+    /// Guarded by `mutex`, as is `sweeping`. The timer also keeps the threads running until stop().
     internal::asio::steady_timer sweep_timer;
+    bool sweeping = true;
 
     std::mutex mutex;
     /// Guarded by mutex.
