@@ -50,16 +50,17 @@ api::Sample Timer::sample(std::string name, StringMap labels, Instant now) {
     for (std::size_t i = 0; i < kBuckets; ++i) {
         counts[i] = counts_[i].load(std::memory_order_relaxed);
     }
-    const std::uint64_t count = count_.load(std::memory_order_relaxed);
+    const std::uint64_t max_ns = max_ns_.load(std::memory_order_relaxed);
+    // The minimum exceeds the maximum until the first add() has stored both.
+    const std::uint64_t min_ns = std::min(min_ns_.load(std::memory_order_relaxed), max_ns);
     api::Sample out{
         .name = std::move(name),
         .labels = std::move(labels),
-        .count = count,
+        .count = count_.load(std::memory_order_relaxed),
         .sum = static_cast<double>(sum_ns_.load(std::memory_order_relaxed)) / kNsPerMs,
         .sum_of_squares = squares_.load(std::memory_order_relaxed),
-        .min = count == 0 ? 0
-                          : static_cast<double>(min_ns_.load(std::memory_order_relaxed)) / kNsPerMs,
-        .max = static_cast<double>(max_ns_.load(std::memory_order_relaxed)) / kNsPerMs
+        .min = static_cast<double>(min_ns) / kNsPerMs,
+        .max = static_cast<double>(max_ns) / kNsPerMs
     };
     std::uint64_t recent = 0;
     for (std::size_t i = 0; i < kBuckets; ++i) {

@@ -9,10 +9,12 @@
 #include <gtest/gtest.h>
 
 #include <algorithm>
+#include <atomic>
 #include <cmath>
 #include <cstdio>
 #include <map>
 #include <memory>
+#include <thread>
 #include <vector>
 
 namespace nl::telemetry {
@@ -36,6 +38,23 @@ TEST(Timer, SumsAreExactAndQuantilesNear) {
     EXPECT_THAT(sample.quantiles[0].value, AllOf(Ge(50 * 0.87), Le(50 * 1.13)));
     EXPECT_THAT(sample.quantiles[1].value, AllOf(Ge(90 * 0.87), Le(90 * 1.13)));
     EXPECT_THAT(sample.quantiles[2].value, AllOf(Ge(99 * 0.87), Le(100)));
+}
+
+TEST(Timer, CanBeSampledWhileItsFirstDurationIsAdded) {
+    for (int round = 0; round < 100; ++round) {
+        std::vector<Timer> timers(2000);
+        std::atomic<Timer*> current = timers.data();
+        const std::jthread writer([&](const std::stop_token& stop) {
+            while (!stop.stop_requested()) {
+                current.load()->add(microseconds(1));
+            }
+        });
+        for (Timer& timer : timers) {
+            current = &timer;
+            const api::Sample sample = timer.sample("t", {}, Instant{});
+            ASSERT_LE(sample.min, sample.max);
+        }
+    }
 }
 
 TEST(Timer, QuantilesForgetWhatIsOld) {
