@@ -1,4 +1,4 @@
-nl_module(agent os BRIEF_OPTIMISING
+nl_module(agent os
   DEPS base crypto policy audit request protocol dns acme env model wire jobspec hcl raft storage state sched server client api io telemetry drivers
   LIBS nl_io_http)
 # The commit, for `version` and the API.
