@@ -24,12 +24,14 @@ namespace detail {
 Result<void> run_contained(std::string_view scope, void (*call)(void*), void* context);
 }  // namespace detail
 
-/// Calls `work` and returns its result. If an assertion fails or the standard library throws during
-/// the call, this returns an Internal error. `scope` is a metric label such as "request".
+/// Calls `work` and returns its result. If an assertion of this program or of the standard library
+/// fails, or that library throws, this returns an Internal error. `scope` is a metric label such as
+/// "request".
 ///
 /// `work` must not change anything that outlives a failed call, and must not take a lock. Modules
-/// that are built without exceptions do not run destructors while the stack unwinds, so a failure
-/// can leak their temporary memory.
+/// that are built without exceptions do not run destructors while the stack unwinds, and no module
+/// does after an assertion of the standard library. A failure can therefore leak temporary memory,
+/// so `work` should borrow state snapshots from its caller instead of copying them.
 template <class Work>
 Result<std::invoke_result_t<Work&>> contain(std::string_view scope, Work work) {
     using T = std::invoke_result_t<Work&>;

@@ -10,7 +10,7 @@ namespace {
 struct InjectedFault {
     std::string point;
     std::string text;
-    bool crashes{false};
+    std::string_view kind;
 };
 
 constinit InjectedFault* injected_fault = nullptr;
@@ -23,12 +23,12 @@ Result<void> inject_fault(std::string_view specification) {
     if (specification.empty()) {
         return {};
     }
-    for (const std::string_view kind : {":assert:", ":crash:"}) {
+    for (const std::string_view kind : {":assert:", ":bounds:", ":crash:"}) {
         if (const std::size_t at = specification.find(kind); at != std::string_view::npos) {
             fault = {
                 .point = std::string(specification.substr(0, at)),
                 .text = std::string(specification.substr(at + kind.size())),
-                .crashes = kind == ":crash:"
+                .kind = kind
             };
             injected_fault = &fault;
             return {};
@@ -36,7 +36,7 @@ Result<void> inject_fault(std::string_view specification) {
     }
     return fail(
         ErrorCode::InvalidArgument,
-        "invalid fault \"{}\": write POINT:assert:TEXT or POINT:crash:TEXT",
+        "invalid fault \"{}\": write POINT:KIND:TEXT, where KIND is assert, bounds or crash",
         specification
     );
 }
@@ -46,8 +46,12 @@ void fault_point(std::string_view point, std::string_view subject) {
     if (fault == nullptr || fault->point != point || !subject.contains(fault->text)) {
         return;
     }
-    if (fault->crashes) {
+    if (fault->kind == ":crash:") {
         __builtin_trap();
+    }
+    if (fault->kind == ":bounds:") {
+        static_cast<void>(subject[subject.size()]);
+        return;
     }
     assertion_failed("injected fault", __FILE__, __LINE__);
 }

@@ -8,9 +8,9 @@
 
 namespace nl {
 
-/// Enables one fault, written as "POINT:KIND:TEXT". KIND is "assert" (an assertion fails) or
-/// "crash" (the process gets a fatal signal). An empty string disables it. Call this before any
-/// thread starts. Errors: InvalidArgument.
+/// Enables one fault, written as "POINT:KIND:TEXT". KIND is "assert" (an assertion fails), "bounds"
+/// (an index is out of range) or "crash" (the process gets a fatal signal). An empty string
+/// disables it. Call this before any thread starts. Errors: InvalidArgument.
 Result<void> inject_fault(std::string_view specification);
 
 /// Raises the enabled fault if its POINT is `point` and `subject` contains its TEXT.

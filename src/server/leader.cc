@@ -160,8 +160,9 @@ struct Leader::Duties {
         NL_UNREACHABLE();
     }
 
-    void work(const StateApplied& event, Instant now, WallTime wall) {
-        snapshot = event.snapshot;
+    void work(StateApplied& event, Instant now, WallTime wall) {
+        // A contained failure may skip the event's destructor, and must not leak its snapshot.
+        snapshot = std::move(event.snapshot);
         for (const state::Effects& effects : *event.effects) {
             applier.applied(effects);
             steps.applied(effects, snapshot);
