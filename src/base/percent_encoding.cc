@@ -1,7 +1,5 @@
 #include "base/percent_encoding.h"
 
-#include <fmt/format.h>
-
 #include <algorithm>
 #include <charconv>
 
@@ -14,7 +12,11 @@ std::string escape_matching_bytes(std::string_view text, Predicate needs_escape)
     out.reserve(text.size());
     for (const char c : text) {
         if (needs_escape(c)) {
-            out += fmt::format("%{:02X}", static_cast<unsigned char>(c));
+            constexpr std::string_view kDigits = "0123456789ABCDEF";
+            const auto byte = static_cast<unsigned char>(c);
+            out += '%';
+            out += kDigits[byte / 16U];
+            out += kDigits[byte % 16U];
         } else {
             out += c;
         }

@@ -66,7 +66,8 @@ RunnerContext Node::context(Effects& out) {
         now_,
         servers_heard_,
         out,
-        csi_.get()
+        csi_.get(),
+        &template_steps_
     };
 }
 
@@ -184,6 +185,13 @@ Effects Node::on(Event event, Now now) {
     std::visit([&](auto& e) { handle(e, out); }, event);
     serve_deferred(out);
     advance_csi(out);
+    // Any event sends it, because a tick can wait behind a long queue of them.
+    if (session_ && now.instant >= heartbeat_due_) {
+        heartbeat_due_ = now.instant + heartbeat_ttl_ / kHeartbeatsPerTtl;
+        protocol::NodeToServer frame;
+        frame.heartbeat.ensure().sequence = ++heartbeat_sequence_;
+        out.send.push_back(std::move(frame));
+    }
     if (session_ && registered_) {
         if (auto batch = batcher_.take()) {
             protocol::NodeToServer frame;
@@ -723,11 +731,9 @@ void Node::handle(const DiskRoom& event, Effects& out) {
 }
 
 void Node::handle(const Tick&, Effects& out) {
-    if (session_ && now_.instant >= heartbeat_due_) {
-        heartbeat_due_ = now_.instant + heartbeat_ttl_ / kHeartbeatsPerTtl;
-        protocol::NodeToServer frame;
-        frame.heartbeat.ensure().sequence = ++heartbeat_sequence_;
-        out.send.push_back(std::move(frame));
+    // A due heartbeat leaves when this tick ends, so postponed templates wait for the next one.
+    if (!session_ || now_.instant < heartbeat_due_) {
+        template_steps_ = 0;
     }
     if (now_.instant >= disk_due_) {
         disk_due_ = now_.instant + options_.gc_interval;

@@ -277,6 +277,8 @@ private:
     std::uint64_t heartbeat_sequence_ = 0;
     Duration heartbeat_ttl_{seconds(10)};
     Instant heartbeat_due_{Instant::max()};
+    /// See kTemplateStepsPerTick.
+    std::size_t template_steps_ = 0;
     /// Finished allocations, oldest first.
     std::vector<Uuid> finished_;
 };

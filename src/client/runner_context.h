@@ -67,6 +67,9 @@ struct RunnerContext {
     Effects& out;
     /// The node's; only allocations with CSI plugins or volumes look at it.
     const CsiNode* csi{};
+    /// The steps that the node's templates have taken since the node last reset this counter. Only
+    /// allocations with templates use it.
+    std::size_t* template_steps{};
 };
 
 }  // namespace nl::client

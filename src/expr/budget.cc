@@ -31,11 +31,14 @@ bool require(bool within, Limit limit) {
 
 }  // namespace
 
-Execution::Execution() {
+Execution::Execution(std::size_t* steps) : steps_(steps) {
     usage = {.active = true};
 }
 
 Execution::~Execution() {
+    if (steps_ != nullptr) {
+        *steps_ += usage.work / kTemplateBytesPerStep;
+    }
     usage = {};
 }
 

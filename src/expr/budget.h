@@ -12,6 +12,9 @@ namespace nl::expr {
 inline constexpr std::size_t kMaxTemplateSteps = 20'000'000;
 /// Reading this many bytes of values costs one step.
 inline constexpr std::size_t kTemplateBytesPerStep = 128;
+/// Parsing, escaping or matching text is this many times slower than copying or comparing it. The
+/// factor keeps an execution that uses all of its steps to a few seconds.
+inline constexpr std::size_t kTextProcessingFactor = 8;
 inline constexpr std::size_t kMaxTemplateMemory = std::size_t{256} << 20U;
 /// The limit of the output, of one string, and of the arguments of one call.
 inline constexpr std::size_t kMaxTemplateOutput = std::size_t{64} << 20U;
@@ -25,10 +28,14 @@ namespace budget {
 /// Applies the limits to this thread while it lives.
 class Execution {
 public:
-    Execution();
+    /// When it ends, it adds the steps that were spent to `*steps`, unless that is null.
+    explicit Execution(std::size_t* steps);
     ~Execution();
     Execution(const Execution&) = delete;
     Execution& operator=(const Execution&) = delete;
+
+private:
+    std::size_t* steps_;
 };
 
 bool spend(std::size_t steps);

@@ -80,7 +80,14 @@ struct SharedList {
     ~SharedList() { release_nested(std::move(items)); }
 };
 
-bool measure(const Dyn& value, std::size_t depth, std::size_t& bytes) {  // NOLINT(misc-no-recursion)
+/// Adds the size of the value to `bytes`, and the number of values in it to `count`.
+bool measure(  // NOLINT(misc-no-recursion)
+    const Dyn& value,
+    std::size_t depth,
+    std::size_t& bytes,
+    std::size_t& count
+) {
+    ++count;
     bytes += kWalkedBytes;
     if (const std::string* text = value.as_string()) {
         bytes += text->size();
@@ -92,7 +99,7 @@ bool measure(const Dyn& value, std::size_t depth, std::size_t& bytes) {  // NOLI
     }
     if (const DynList* list = value.as_list()) {
         return std::ranges::all_of(*list, [&](const Dyn& item) {
-            return measure(item, depth + 1, bytes);
+            return measure(item, depth + 1, bytes, count);
         });
     }
     const DynObject* object = value.as_object();
@@ -100,10 +107,10 @@ bool measure(const Dyn& value, std::size_t depth, std::size_t& bytes) {  // NOLI
         return true;
     }
     bytes += object->shown ? object->shown->size() : 0;
-    return (!object->encoded || measure(*object->encoded, depth + 1, bytes)) &&
+    return (!object->encoded || measure(*object->encoded, depth + 1, bytes, count)) &&
            std::ranges::all_of(object->fields, [&](const auto& field) {
                bytes += field.first.size();
-               return measure(field.second, depth + 1, bytes);
+               return measure(field.second, depth + 1, bytes, count);
            });
 }
 
@@ -193,9 +200,14 @@ void DynObject::recount() {
     allocation.resize(bytes);
 }
 
-bool charge_walk(const Dyn& value, std::size_t& total_bytes) {
+bool charge_walk(const Dyn& value, std::size_t& total_bytes, std::size_t text_factor) {
     const std::size_t before = total_bytes;
-    return measure(value, 0, total_bytes) && budget::spend_bytes(total_bytes - before);
+    std::size_t count = 0;
+    if (!measure(value, 0, total_bytes, count)) {
+        return false;
+    }
+    const std::size_t structure = count * kWalkedBytes;
+    return budget::spend_bytes(structure + (total_bytes - before - structure) * text_factor);
 }
 
 bool reaches(const Dyn& value, const DynObject& object) {  // NOLINT(misc-no-recursion)

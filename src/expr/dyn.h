@@ -106,8 +106,9 @@ struct DynObject {
 void release_nested(DynList values);
 
 /// Charges the budget for walking the value, counting shared parts each time, and adds its size to
-/// `total_bytes`. Unless it returns false, the value is safe for any recursive function.
-bool charge_walk(const Dyn& value, std::size_t& total_bytes);
+/// `total_bytes`. Its text is charged `text_factor` times. Unless it returns false, the value is
+/// safe for any recursive function.
+bool charge_walk(const Dyn& value, std::size_t& total_bytes, std::size_t text_factor = 1);
 /// Whether `object` is the value or is inside it, so that storing the value there would make a
 /// cycle. The value must have passed charge_walk.
 bool reaches(const Dyn& value, const DynObject& object);

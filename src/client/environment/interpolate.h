@@ -19,6 +19,10 @@ enum class Unknown : unsigned char { Keep, Refuse };
 /// Replacement for the text between the braces; nullopt if it is unknown.
 using Lookup = std::function<std::optional<std::string>(std::string_view)>;
 
+/// Values can refer to other values many times, so a small job could otherwise fill the memory of a
+/// node. Linux starts no program whose environment and arguments are this large.
+inline constexpr std::size_t kInterpolatedBytesMax = std::size_t{8} << 20U;
+
 /// Errors (with Refuse): InvalidArgument, in the words of HCL's diagnostics.
 Result<std::string> interpolate(std::string_view text, const Lookup& lookup, Unknown unknown);
 /// Every string in a free-form value, keys left alone. Nesting is bounded by what the codec reads.

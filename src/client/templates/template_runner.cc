@@ -32,6 +32,10 @@ std::string file_key(const std::string& path) {
 /// How much of what is missing a task's events name.
 constexpr std::size_t kMissingShown = 3;
 
+bool may_execute(const RunnerContext& c) {
+    return *c.template_steps < kTemplateStepsPerTick;
+}
+
 /// What another region has cannot be asked for.
 Result<void> check_region(const RunnerContext& c, const std::string& region) {
     if (region.empty() || region == c.settings.region) {
@@ -236,17 +240,27 @@ void TemplateRunner::begin(RunnerContext& c, const StringMap& env, bool again) {
     begun_ = true;
     tell_missing_ = c.now.instant + kTellMissingAfter;
     make_functions(c.settings);
+    std::size_t substituted_bytes = 0;
+    const Lookup lookup = [&](std::string_view name) -> std::optional<std::string> {
+        if (substituted_bytes > kInterpolatedBytesMax) {
+            error_ = fmt::format(
+                "the variables in the paths of the templates expand to more than {} MiB",
+                kInterpolatedBytesMax >> 20U
+            );
+            return std::nullopt;
+        }
+        const auto at = task_env_.find(name);
+        auto value = at == task_env_.end() ? node_variable(c.node, c.settings.region, name)
+                                           : std::optional(at->second);
+        substituted_bytes += value ? value->size() : 0;
+        return value;
+    };
+    const auto expand = [&](const std::string& text) {
+        return interpolate(std::string_view(text), lookup, Unknown::Keep).value_or(text);
+    };
     for (std::size_t i = 0; i < items_.size() && error_.empty(); ++i) {
         Item& item = items_[i];
         item.due = c.now.instant;
-        const auto expand = [&](const std::string& text) {
-            const Lookup lookup = [&](std::string_view name) -> std::optional<std::string> {
-                const auto at = task_env_.find(name);
-                return at == task_env_.end() ? node_variable(c.node, c.settings.region, name)
-                                             : std::optional(at->second);
-            };
-            return interpolate(std::string_view(text), lookup, Unknown::Keep).value_or(text);
-        };
         item.destination = expand(item.spec.dest_path);
         if (!item.spec.embedded_tmpl.empty() || item.spec.source_path.empty()) {
             parse(c, item, item.spec.embedded_tmpl);
@@ -337,26 +351,38 @@ void TemplateRunner::read_file(RunnerContext& c, const std::string& path, Need& 
 }
 
 void TemplateRunner::render_due(RunnerContext& c) {
+    const bool has_turn = may_execute(c);
     for (Item& item : items_) {
         if (!error_.empty()) {
             return;
         }
-        if (item.parsed && item.dirty && !item.writing && item.due <= c.now.instant) {
+        if (!item.parsed || !item.dirty || item.writing || item.due > c.now.instant) {
+            continue;
+        }
+        item.postponed = !may_execute(c);
+        if (!item.postponed) {
             render(c, item);
+        } else if (has_turn) {
+            // The node serves the earliest deadline first, so other allocations go next.
+            item.due = c.now.instant;
         }
     }
 }
 
-void TemplateRunner::render(RunnerContext& c, Item& item) {
+Result<std::string> TemplateRunner::execute(RunnerContext& c, const Item& item) {
     context_ = &c;
     rendering_ = item.destination;
     world_.now = c.now.wall;
     ++world_.run;
     asked_.clear();
     missing_.clear();
+    return item.parsed->execute(expr::Dyn(), functions_, c.template_steps);
+}
+
+void TemplateRunner::render(RunnerContext& c, Item& item) {
     item.dirty = false;
     item.dirty_since.reset();
-    auto out = item.parsed->execute(expr::Dyn(), functions_);
+    auto out = execute(c, item);
     item.needs = asked_;
     if (!missing_.empty()) {
         // Whatever else it says: it does not know enough yet.
@@ -461,7 +487,7 @@ void TemplateRunner::put(RunnerContext& c, Item& item, std::string content, std:
             return;
         }
         env_contents_[item.destination] = content;
-        collect_env();
+        env_.reset();
     }
     if (same && item.rendered) {
         return;
@@ -513,16 +539,20 @@ void TemplateRunner::note_change(RunnerContext& c, Item& item) {
     change_due_ = change_due_ == Instant::max() ? due : std::max(change_due_, due);
 }
 
-void TemplateRunner::collect_env() {
-    env_.clear();
+const StringMap& TemplateRunner::env() const {
+    if (env_) {
+        return *env_;
+    }
+    env_.emplace();
     for (const Item& item : items_) {
         if (const auto at = env_contents_.find(item.destination); at != env_contents_.end()) {
             const auto variables = parse_env_file(at->second);
             for (const auto& [key, value] : variables ? *variables : StringMap{}) {
-                env_.insert_or_assign(key, value);
+                env_->insert_or_assign(key, value);
             }
         }
     }
+    return *env_;
 }
 
 void TemplateRunner::changed(RunnerContext& c, const std::string& key) {
@@ -674,7 +704,7 @@ bool TemplateRunner::on_files(RunnerContext& c, const env::FileDone& done) {
         item.writing = false;
         if (done.result) {
             env_contents_[item.destination] = done.data;
-            collect_env();
+            env_.reset();
         } else {
             item.lost = true;
         }
@@ -703,19 +733,14 @@ void TemplateRunner::tick(RunnerContext& c) {
     if (!begun_ || ended_) {
         return;
     }
-    if (c.now.instant >= tell_missing_) {
+    if (c.now.instant >= tell_missing_ && may_execute(c)) {
         tell_missing_ = Instant::max();
         std::set<std::string> all;
         for (Item& item : items_) {
-            if (item.rendered || item.writing || !item.parsed) {
+            if (item.rendered || item.writing || !item.parsed || !may_execute(c)) {
                 continue;
             }
-            context_ = &c;
-            rendering_ = item.destination;
-            ++world_.run;
-            asked_.clear();
-            missing_.clear();
-            static_cast<void>(item.parsed->execute(expr::Dyn(), functions_));
+            static_cast<void>(execute(c, item));
             all.insert(missing_.begin(), missing_.end());
         }
         std::string list;
@@ -752,7 +777,7 @@ Instant TemplateRunner::deadline() const {
         return Instant::max();
     }
     Instant at = vault_ ? std::min(poll_files_, vault_->deadline()) : poll_files_;
-    if (std::ranges::none_of(items_, [](const Item& item) { return item.writing; })) {
+    if (!is_updating()) {
         at = std::min(at, change_due_);
     }
     if (!ready()) {
@@ -778,10 +803,14 @@ void TemplateRunner::end(RunnerContext& c) {
     }
 }
 
+bool TemplateRunner::is_updating() const {
+    return std::ranges::any_of(items_, [](const Item& item) {
+        return item.writing || item.postponed;
+    });
+}
+
 bool TemplateRunner::ready() const {
-    return begun_ && std::ranges::all_of(items_, [](const Item& item) {
-               return item.rendered && !item.writing;
-           });
+    return begun_ && !is_updating() && std::ranges::all_of(items_, &Item::rendered);
 }
 
 std::map<std::string, std::uint64_t> TemplateRunner::checks() const {
@@ -801,7 +830,7 @@ std::optional<TemplateRunner::Change> TemplateRunner::take_change(Instant now) {
         return std::nullopt;
     }
     // Not before the file is there.
-    if (std::ranges::any_of(items_, [](const Item& item) { return item.writing; })) {
+    if (is_updating()) {
         return std::nullopt;
     }
     change_due_ = Instant::max();

@@ -25,6 +25,9 @@ inline constexpr std::uint64_t kMaxTemplateFileBytes = 8U << 20;
 inline constexpr Duration kTemplateFilePoll = seconds(5);
 /// After this long without something a task's events say what is missing.
 inline constexpr Duration kTellMissingAfter = seconds(3);
+/// Templates run on the node's loop. Once they have taken this many steps, the remaining ones are
+/// postponed to the next tick, so that the node keeps sending heartbeats and handling events.
+inline constexpr std::size_t kTemplateStepsPerTick = 1'000'000;
 
 class TemplateRunner {
 public:
@@ -66,7 +69,7 @@ public:
     /// "" unless it can never be ready.
     const std::string& error() const { return error_; }
     /// Variables from templates with env = true.
-    const StringMap& env() const { return env_; }
+    const StringMap& env() const;
     std::map<std::string, std::uint64_t> checks() const;
 
     struct Script {
@@ -108,6 +111,8 @@ private:
         std::optional<std::uint64_t> before;
         bool rendered{};
         bool writing{};
+        /// It is due, but waits because of kTemplateStepsPerTick.
+        bool postponed{};
         std::set<std::string> needs;
         /// Changed content that waits for the allocation's turn.
         std::optional<Held> held;
@@ -131,7 +136,10 @@ private:
 
     void parse(RunnerContext& c, Item& item, const std::string& text);
     void render_due(RunnerContext& c);
+    Result<std::string> execute(RunnerContext& c, const Item& item);
     void render(RunnerContext& c, Item& item);
+    /// Whether a file is about to change.
+    bool is_updating() const;
     void write(RunnerContext& c, Item& item, std::string content);
     void put(RunnerContext& c, Item& item, std::string content, std::uint64_t check);
     /// Whether the task goes on with the file that it has when this one changes.
@@ -154,12 +162,12 @@ private:
     void ask_vault_by_templates();
     /// After anything that may have moved what is asked of Vault.
     void follow_vault(RunnerContext& c);
-    void collect_env();
 
     std::shared_ptr<const model::Allocation> alloc_;
     std::string task_;
     StringMap task_env_;
-    StringMap env_;
+    /// The parsed `env_contents_`, made on demand because a task may have many such templates.
+    mutable std::optional<StringMap> env_;
     std::vector<Item> items_;
     std::map<std::string, Need> needs_;
     std::map<std::uint64_t, std::string> by_watch_;

@@ -43,8 +43,11 @@ public:
     static Result<Template> parse(
         std::string_view text, const TemplateFunctions& functions, TemplateOptions options = {}
     );
-    /// Errors: InvalidArgument, with line and the part that failed.
-    Result<std::string> execute(const Dyn& data, const TemplateFunctions& functions) const;
+    /// Adds the steps that it takes to `*steps`, unless that is null. Errors: InvalidArgument, with
+    /// line and the part that failed.
+    Result<std::string> execute(
+        const Dyn& data, const TemplateFunctions& functions, std::size_t* steps = nullptr
+    ) const;
 
 private:
     using Definitions = std::map<std::string, std::shared_ptr<const TemplateNode>, std::less<>>;

@@ -625,12 +625,16 @@ std::string go_sprintf(std::string_view format, const std::vector<Dyn>& argument
             ++used;
         } else {
             // An index can name the same argument any number of times.
-            if (std::size_t bytes = 0; reordered && !charge_walk(arguments[used], bytes)) {
+            // The caller has paid for copying each one once, but not for quoting or encoding it.
+            const bool copies = (verb == 's' || verb == 'v') && !flags.sharp;
+            if (std::size_t bytes = 0;
+                (reordered || !copies) &&
+                !charge_walk(arguments[used], bytes, copies ? 1 : kTextProcessingFactor)) {
                 break;
             }
             out += one(verb, arguments[used++], flags);
         }
-        if (!budget::allows_text(out.size())) {
+        if (!budget::spend(1) || !budget::allows_text(out.size())) {
             break;
         }
     }

@@ -54,7 +54,7 @@ Result<std::unique_ptr<RE2>> compile(const std::string& pattern, const std::stri
             ErrorCode::InvalidArgument, "error parsing regexp: {}: `{}`", out->error(), pattern
         );
     }
-    if (!budget::spend(cost_of(*out).first_scan(text.size()))) {
+    if (!budget::spend(cost_of(*out).first_scan(text.size() * kTextProcessingFactor))) {
         return fail(ErrorCode::InvalidArgument, "{}", budget::failure());
     }
     return out;

@@ -7,6 +7,7 @@
 
 #include <algorithm>
 #include <cmath>
+#include <set>
 
 namespace nl::expr {
 namespace {
@@ -48,12 +49,23 @@ Unwalked unwalked_arguments(std::string_view function) {
     return found == kFunctions.end() ? Unwalked::None : found->second;
 }
 
-bool charge_arguments(const std::vector<Dyn>& arguments, Unwalked unwalked) {
+/// These functions are fast, and loops use them to build long strings and to search long lists.
+bool only_copies_or_compares(std::string_view function) {
+    static const std::set<std::string_view> kFunctions{
+        "contains", "eq", "in", "ne", "print", "printf", "println", "sprig_cat", "sprig_has"
+    };
+    return kFunctions.contains(function);
+}
+
+bool charge_arguments(
+    std::string_view function, const std::vector<Dyn>& arguments, Unwalked unwalked
+) {
+    const std::size_t text_factor = only_copies_or_compares(function) ? 1 : kTextProcessingFactor;
     std::size_t total_bytes = 0;
     for (std::size_t i = 0; i < arguments.size(); ++i) {
         const bool skipped = unwalked == Unwalked::All || (unwalked == Unwalked::First && i == 0) ||
                              (unwalked == Unwalked::Values && i % 2 == 1);
-        if (!skipped && !charge_walk(arguments[i], total_bytes)) {
+        if (!skipped && !charge_walk(arguments[i], total_bytes, text_factor)) {
             return false;
         }
     }
@@ -117,7 +129,7 @@ private:
         std::vector<Dyn>& given,
         Unwalked unwalked
     ) {
-        if (!charge_arguments(given, unwalked)) {
+        if (!charge_arguments(name, given, unwalked)) {
             return over_budget(at);
         }
         Result<Dyn> result = function(given);
@@ -548,8 +560,10 @@ private:
 
 }  // namespace
 
-Result<std::string> Template::execute(const Dyn& data, const TemplateFunctions& functions) const {
-    const budget::Execution limits;
+Result<std::string> Template::execute(
+    const Dyn& data, const TemplateFunctions& functions, std::size_t* steps
+) const {
+    const budget::Execution limits(steps);
     return Executor(options_, *definitions_, functions).run(data);
 }
 

@@ -185,7 +185,9 @@ bool member(const Dyn& item, const Dyn& of) {
     if (const DynObject* map = of.as_object()) {
         return map->fields.contains(str(item));
     }
-    return of.as_string() != nullptr && strings::find(*of.as_string(), str(item)) != std::string::npos;
+    const std::string* text = of.as_string();
+    return text != nullptr && budget::spend_bytes(text->size() * kTextProcessingFactor) &&
+           strings::find(*text, str(item)) != std::string::npos;
 }
 
 /// contains… of a list of wanted items (first) and a list.

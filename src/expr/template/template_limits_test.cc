@@ -88,6 +88,27 @@ TEST(TemplateLimits, WorkInFunctionsCounts) {
     );
 }
 
+std::size_t steps_of(const std::string& call) {
+    const TemplateFunctions functions = pure_template_functions();
+    const auto parsed =
+        Template::parse("{{$s := sprig_repeat 64000 `a`}}{{$_ := " + call + "}}", functions);
+    std::size_t steps = 0;
+    EXPECT_TRUE(parsed.value().execute({}, functions, &steps)) << call;
+    return steps;
+}
+
+TEST(TemplateLimits, ProcessingTextCostsMoreThanCopyingIt) {
+    constexpr std::size_t kCopy = 64'000 / kTemplateBytesPerStep;
+    const std::size_t setup = steps_of("1");
+    for (const char* call : {"print $s", "printf `%s-%v` $s 1", "eq $s `b`"}) {
+        EXPECT_LT(steps_of(call) - setup, 2 * kCopy) << call;
+    }
+    for (const char* call :
+         {"urlquery $s", "toJSON (sprig_list $s)", "printf `%q` $s", "contains `b` $s"}) {
+        EXPECT_GE(steps_of(call) - setup, kTextProcessingFactor * kCopy) << call;
+    }
+}
+
 TEST(TemplateLimits, LargeTemplatesRender) {
     std::string variables;
     for (int i = 0; i < 50'000; ++i) {
@@ -103,6 +124,10 @@ TEST(TemplateLimits, LargeTemplatesRender) {
     EXPECT_EQ(
         rendered("{{$l := sprig_list}}{{range 5000}}{{$l = sprig_append $l .}}{{end}}{{len $l}}"),
         "5000"
+    );
+    EXPECT_EQ(
+        rendered("{{$s := ``}}{{range 5000}}{{$s = printf `%s%50d` $s .}}{{end}}{{len $s}}"),
+        "250000"
     );
 }
 

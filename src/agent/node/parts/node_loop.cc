@@ -4,6 +4,7 @@
 #include "io/entropy.h"
 #include "io/log.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace nl::agent {
@@ -57,7 +58,8 @@ void NodeLoop::arm() {
         loop_.cancel(timer_);
     }
     armed_ = due;
-    timer_ = loop_.run_at(due, [this] {
+    // An overdue timer would run before the queued events, again and again while work is postponed.
+    timer_ = loop_.run_at(std::max(due, at), [this] {
         armed_ = Instant{};
         handle(client::Tick{});
     });
