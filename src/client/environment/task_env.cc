@@ -271,7 +271,7 @@ TaskEnv::TaskEnv(const TaskEnvInputs& in)
     }
     // The task's own block sees the variables above; its values do not see each other (and
     // `env["X"]` stays as it is written).
-    const Lookup lookup = [this](std::string_view name) { return look_up(name, false); };
+    const Lookup lookup = [this](std::string_view name) { return substitute(name, false); };
     StringMap own;
     for (const auto& [key, value] : env) {
         if (key.starts_with(kMeta) && value.find("${") != std::string::npos) {
@@ -337,9 +337,18 @@ std::optional<std::string> TaskEnv::look_up(std::string_view name, bool with_env
     return node_variable(*node_, region_, name);
 }
 
+std::optional<std::string> TaskEnv::substitute(std::string_view name, bool with_env_index) const {
+    if (substituted_bytes_ > kInterpolatedBytesMax) {
+        return std::nullopt;
+    }
+    auto value = look_up(name, with_env_index);
+    substituted_bytes_ += value ? value->size() : 0;
+    return value;
+}
+
 std::string TaskEnv::expand(std::string_view text) const {
     return interpolate(
-               text, [this](std::string_view name) { return look_up(name, true); }, Unknown::Keep
+               text, [this](std::string_view name) { return substitute(name, true); }, Unknown::Keep
     )
         .value_or(std::string(text));
 }
@@ -353,9 +362,18 @@ void TaskEnv::expand_in(model::DNSConfig& dns) const {
 }
 
 Result<Value> TaskEnv::expand_config(const Value& config) const {
-    return interpolate(
-        config, [this](std::string_view name) { return look_up(name, true); }, Unknown::Refuse
+    auto expanded = interpolate(
+        config, [this](std::string_view name) { return substitute(name, true); }, Unknown::Refuse
     );
+    if (substituted_bytes_ > kInterpolatedBytesMax) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "the variables in the task's meta, env and config expand to more than {} MiB; pass "
+            "large values in a file",
+            kInterpolatedBytesMax >> 20U
+        );
+    }
+    return expanded;
 }
 
 }  // namespace nl::client

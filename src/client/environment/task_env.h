@@ -58,12 +58,15 @@ public:
     /// For env blocks, services, artifacts: what is unknown stays as it is written.
     std::string expand(std::string_view text) const;
     void expand_in(model::DNSConfig& dns) const;
-    /// For a driver's configuration. Errors: InvalidArgument for a variable that nobody knows.
+    /// For a driver's configuration. Errors: InvalidArgument for an unknown variable, or if this
+    /// object has substituted more than kInterpolatedBytesMax in total.
     Result<Value> expand_config(const Value& config) const;
 
 private:
     std::optional<std::string> variable(std::string_view name) const;
     std::optional<std::string> look_up(std::string_view name, bool with_env_index) const;
+    /// Like look_up, but every name is unknown once kInterpolatedBytesMax is exceeded.
+    std::optional<std::string> substitute(std::string_view name, bool with_env_index) const;
 
     StringMap variables_;
     StringMap secrets_;
@@ -74,6 +77,7 @@ private:
     const model::Node* node_;
     const StringMap* host_;
     std::string region_;
+    mutable std::size_t substituted_bytes_{0};
 };
 
 /// The group of an allocation's job; null if the job lacks it.

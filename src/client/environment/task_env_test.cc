@@ -55,6 +55,26 @@ struct Fixture {
     };
 };
 
+TEST(TaskEnv, VariablesThatMultiplyEachOtherFailTheTask) {
+    std::string references;
+    for (int i = 0; i < 1000; ++i) {
+        references += "${NOMAD_META_m}";
+    }
+    Fixture f;
+    f.task.meta = {{"m", "a value"}};
+    f.task.env = {{"E", references}};
+    EXPECT_EQ(f.env().variables().at("E").size(), 7000U);
+    EXPECT_TRUE(f.env().expand_config(Value(references)));
+
+    // Without a limit, E would have 15 GB.
+    f.task.meta = {{"m", references}};
+    const TaskEnv env = f.env();
+    EXPECT_LT(env.variables().at("E").size(), 2 * kInterpolatedBytesMax);
+    const auto config = env.expand_config(Value("plain"));
+    ASSERT_FALSE(config);
+    EXPECT_THAT(config.error().message, ::testing::HasSubstr("more than 8 MiB"));
+}
+
 TEST(TaskEnv, HoldsEveryVariableOfTheSpecification) {
     Fixture f;
     const TaskEnv env = f.env();
