@@ -61,9 +61,10 @@ std::vector<std::string_view> items(std::string_view list) {
 enum class SetMatch { All, Any };
 
 bool set_contains(std::string_view have, std::string_view want, SetMatch match) {
-    const auto held = items(have);
+    auto held = items(have);
+    std::ranges::sort(held);
     const auto is_held = [&](std::string_view item) {
-        return std::ranges::find(held, item) != held.end();
+        return std::ranges::binary_search(held, item);
     };
     const auto wanted = items(want);
     return match == SetMatch::All ? std::ranges::all_of(wanted, is_held)
