@@ -358,12 +358,6 @@ bool Cron::weekday_matches(const CivilTime& day, int weekday, int length) const 
 }
 
 bool Cron::day_matches(const CivilTime& day, int weekday) const {
-    const auto year = day.year - kFirstCronYear;
-    if (year < 0 || year >= static_cast<std::int64_t>(years_.size()) ||
-        !years_.test(static_cast<std::size_t>(year)) ||
-        !months_.test(static_cast<std::size_t>(day.month))) {
-        return false;
-    }
     const int length = calendar::days_in_month(day.year, day.month);
     const bool by_day = day_of_month_matches(day, weekday, length);
     const bool by_weekday = weekday_matches(day, weekday, length);
@@ -378,6 +372,14 @@ std::optional<std::int64_t> Cron::next_on_clock(std::int64_t after) const {
     const std::int64_t first_day = from / kDay;
     for (std::int64_t day = first_day; day <= first_day + kCronHorizonYears * 366; ++day) {
         const CivilTime civil = calendar::from_seconds(day * kDay);
+        const auto year = civil.year - kFirstCronYear;
+        if (year < 0 || year >= static_cast<std::int64_t>(years_.size()) ||
+            !years_.test(static_cast<std::size_t>(year)) ||
+            !months_.test(static_cast<std::size_t>(civil.month))) {
+            // The leader runs this search, and some expressions match rarely or never.
+            day += calendar::days_in_month(civil.year, civil.month) - civil.day;
+            continue;
+        }
         if (!day_matches(civil, calendar::weekday(civil))) {
             continue;
         }

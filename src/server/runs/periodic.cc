@@ -146,14 +146,15 @@ std::vector<WallTime> Launches::between(WallTime after, WallTime until, std::siz
     for (const Duration span : kSpans) {
         found.clear();
         const WallTime from = std::max(after, until - span);
-        WallTime at = from;
-        while (const auto one = next(at)) {
-            if (*one > until) {
-                break;
+        // One expression at a time, or a rare one would be searched for each launch of the others.
+        for (const expr::Cron& cron : crons_) {
+            for (auto at = cron.next(from, zone_.get()); at && *at <= until;
+                 at = cron.next(*at, zone_.get())) {
+                found.push_back(*at);
             }
-            at = *one;
-            found.push_back(at);
         }
+        std::ranges::sort(found);
+        found.erase(std::unique(found.begin(), found.end()), found.end());
         if (found.size() >= max || from == after) {
             break;
         }

@@ -63,6 +63,17 @@ std::size_t runs(Cluster& cluster, const std::string& job) {
 
 using Times = std::vector<std::int64_t>;
 
+TEST(Launches, MergesSeveralExpressionsInOrderWithoutRepeats) {
+    const auto found = Launches::of(
+        {.specs = {"*/3 * * * * * *", "0 0 31 2 *", "*/2 * * * * * *"}, .time_zone = "UTC"}, nullptr
+    );
+    ASSERT_TRUE(found);
+    const std::vector expected{
+        kStart + seconds(3), kStart + seconds(4), kStart + seconds(6), kStart + seconds(8)
+    };
+    EXPECT_EQ(found->between(kStart, kStart + seconds(8), 4), expected);
+}
+
 TEST(PeriodicDuty, LaunchesAtItsTimes) {
     Cluster cluster;
     begin(cluster);
