@@ -21,6 +21,8 @@ using model::TaskGroup;
 
 constexpr std::int64_t kDefaultPriority = 50;
 constexpr Duration kDefaultKillTimeout = seconds(5);
+/// Far more than the 63 characters that a service's name may have in the end.
+constexpr std::size_t kSpelledOutBytesMax = 1024;
 
 /// "${JOB}-api" with the names a service may be built of.
 void spell_out(std::string& name, const Job& job, const TaskGroup& group, std::string_view task) {
@@ -32,7 +34,9 @@ void spell_out(std::string& name, const Job& job, const TaskGroup& group, std::s
     };
     for (const auto& [reference, value] : known) {
         std::size_t at = 0;
-        while ((at = name.find(reference, at)) != std::string::npos) {
+        // The values may contain references too, which would multiply the length in each round.
+        while (name.size() <= kSpelledOutBytesMax &&
+               (at = name.find(reference, at)) != std::string::npos) {
             name.replace(at, reference.size(), value);
             at += value.size();
         }

@@ -4,24 +4,34 @@
 #include <utility>
 
 namespace nl::agent {
+namespace {
+
+/// A job of this size is decoded and validated within milliseconds.
+constexpr std::size_t kQuickJobBytesMax = std::size_t{256} << 10U;
+
+}  // namespace
 
 bool runs_evaluator(
     const api::Request& request, const std::function<bool()>& has_admission_policies
 ) {
-    if (request.param("filter")) {
+    const std::string_view path = request.path;
+    if (request.param("filter") || (path.starts_with("/v1/job/") && path.ends_with("/explain"))) {
         return true;
     }
     if (request.method != "PUT" && request.method != "POST") {
         return false;
     }
-    const std::string_view path = request.path;
     if (path == "/v1/jobs/parse" || path.starts_with("/v1/acl/policy/") ||
         path.starts_with("/v1/sentinel/")) {
         return true;
     }
-    return (path.starts_with("/v1/job") || path.starts_with("/v1/volume") ||
-            path.starts_with("/v1/validate/")) &&
-           has_admission_policies();
+    if (!path.starts_with("/v1/job") && !path.starts_with("/v1/volume") &&
+        !path.starts_with("/v1/validate/")) {
+        return false;
+    }
+    // Validation compiles regular expressions, and a backfill searches cron expressions.
+    return request.body.size() > kQuickJobBytesMax || request.body.contains("regexp") ||
+           path.ends_with("/backfill") || has_admission_policies();
 }
 
 void EvaluatorPool::start() {

@@ -13,8 +13,8 @@
 
 namespace nl::agent {
 
-/// Returns true if handling `request` runs an evaluator. `has_admission_policies` is called only
-/// for requests that such policies check.
+/// Returns true if handling `request` runs an evaluator, or processes a job that may be as slow.
+/// `has_admission_policies` is called only for requests that such policies check.
 bool runs_evaluator(
     const api::Request& request, const std::function<bool()>& has_admission_policies
 );

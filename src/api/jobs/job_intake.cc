@@ -15,6 +15,7 @@
 #include "jobspec/driver_options.h"
 #include "jobspec/publish_options.h"
 #include "jobspec/region_copy.h"
+#include "jobspec/size_limits.h"
 #include "jobspec/validate/ignored.h"
 #include "jobspec/validate/validate.h"
 #include "model/runs/external_dependency.h"
@@ -220,6 +221,9 @@ std::expected<Intake, Response> take_job(
         }
         spec->namespace_ =
             first_of({text_param(request, "namespace"), body.namespace_, own, "default"});
+    }
+    if (const auto size = jobspec::check_size_limits(*spec); !size) {
+        return std::unexpected(error_response(size.error()));
     }
     const ServerLimits& limits = context.agent->limits;
     if (spec->priority.value_or(0) == 0) {

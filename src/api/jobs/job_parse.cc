@@ -8,6 +8,7 @@
 #include "api/status.h"
 #include "jobspec/canonicalize.h"
 #include "jobspec/jobspec.h"
+#include "jobspec/size_limits.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 
@@ -58,7 +59,8 @@ Response diagnosed(
         } else {
             add({intake.error().body}, "error");
         }
-        if (canonical) {
+        // take_job has reported a job that is too large.
+        if (canonical && jobspec::check_size_limits(parsed->job)) {
             choose_change_modes(parsed->job, context);
             jobspec::canonicalize(parsed->job);
         }
@@ -100,6 +102,7 @@ Outcome parse(const Request& request, const PathValues&, const Context& context)
         parsed->job.namespace_ = ns;
     }
     if (body.canonicalize) {
+        NL_TRY_VOID(jobspec::check_size_limits(parsed->job));
         jobspec::canonicalize(parsed->job);
     }
     return json_response(wire::write_json(jobspec::to_json_value(

@@ -18,6 +18,8 @@ namespace {
 
 /// Maximum number of launches per backfill.
 constexpr std::size_t kBackfillMax = 1000;
+/// Every launch is a copy of the job, and all of them must fit into one log entry.
+constexpr std::size_t kBackfillBytesMax = std::size_t{16} << 20U;
 
 /// Parses an RFC 3339 time, or a date such as "2026-03-01" in the job's time zone.
 Result<WallTime> parse_moment(std::string_view text, const expr::Zone* zone, bool ends) {
@@ -118,6 +120,8 @@ Outcome backfill(const Request& request, const PathValues& path, const Context& 
     state::commands::JobBatchRegister command;
     Value::List made;
     std::int64_t there = 0;
+    const std::size_t runs_max =
+        std::clamp<std::size_t>(kBackfillBytesMax / encode(*job).size(), 1, kBackfillMax);
     for (auto at = launches->next(span->from - nanoseconds(1)); at && *at <= span->to;
          at = launches->next(*at)) {
         model::Job child = server::periodic_child(*job, *at);
@@ -125,12 +129,10 @@ Outcome backfill(const Request& request, const PathValues& path, const Context& 
             ++there;
             continue;
         }
-        if (made.size() == kBackfillMax) {
+        if (made.size() == runs_max) {
             return text_response(
                 400,
-                fmt::format(
-                    "more than {} runs are missing: choose a shorter date range", kBackfillMax
-                )
+                fmt::format("more than {} runs are missing: choose a shorter date range", runs_max)
             );
         }
         child.submit_time = context.wall.unix_ns;

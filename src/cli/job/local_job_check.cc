@@ -4,6 +4,7 @@
 #include "io/time_zones.h"
 #include "jobspec/canonicalize.h"
 #include "jobspec/driver_options.h"
+#include "jobspec/size_limits.h"
 #include "jobspec/step_graph.h"
 #include "jobspec/validate/ignored.h"
 #include "jobspec/validate/validate.h"
@@ -22,6 +23,7 @@ Result<model::JobSpec> read_spec(const Value& job) {
     constexpr std::int64_t kUsualPriority = 50;
     NL_TRY(model::JobSpec spec, wire::from_value<model::JobSpec>(job));
     NL_TRY_VOID(wire::check_free_form(spec));
+    NL_TRY_VOID(jobspec::check_size_limits(spec));
     if (spec.region.value_or("").empty()) {
         spec.region = "global";
     }

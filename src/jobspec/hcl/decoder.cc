@@ -382,8 +382,7 @@ bool Decoder::assign(const BodyAttribute& from, nl::Value& to) {
         const std::size_t added =
             given.attributes().find(name)->second.weight() + list->size() * name.size();
         weight = weight * list->size() + all.size() * added;
-        context_.budget().spend_bytes(weight);
-        if (context_.budget().report_exhaustion(diagnostics_, from.value_range)) {
+        if (!charge(weight, from.value_range)) {
             return false;
         }
         nl::Value::List wider;

@@ -104,6 +104,13 @@ public:
     void note_empty(std::string_view field, bool is_map);
     const std::vector<GivenEmpty>& given_empty() const { return given_empty_; }
 
+    /// Charges the budget for values that are copied outside of an expression. If the budget is
+    /// exhausted, it reports an error and returns false.
+    bool charge(std::size_t bytes, const hcl::Range& range) {
+        context_.budget().spend_bytes(bytes);
+        return !context_.budget().report_exhaustion(diagnostics_, range);
+    }
+
     void error(std::string summary, std::string detail, const hcl::Range& range) {
         diagnostics_.error(std::move(summary), std::move(detail), range);
     }

@@ -92,6 +92,22 @@ TEST(JobLimits, AnExhaustedBudgetIsNeverSwallowed) {
     }
 }
 
+TEST(JobLimits, BlocksThatTasksInheritAreCharged) {
+    const std::string text = "locals {\n" + long_text("x", 22) + "}\n";
+    const std::string tasks = numbered("task \"t{0}\" {{\nimage = \"i\"\n}}\n", 1000);
+    const auto job = [&](const std::string& in_job, const std::string& in_group) {
+        return text + "job \"j\" {\n" + in_job + "group \"g\" {\n" + in_group + tasks + "}\n}\n";
+    };
+    const std::string vault = "vault {\nrole = local.s\n}\n";
+    const std::string secret = "secret \"s\" {\nprovider = \"nomad\"\npath = local.s\n}\n";
+    const std::string ports = "network {\n" + numbered("port \"p{0}\" {{}}\n", 6000) + "}\n";
+    for (const std::string& source :
+         {job(vault, ""), job("", vault), job(secret, ""), job("", ports)}) {
+        EXPECT_THAT(outcome_of_file(source), HasSubstr("more than 5000000 steps"));
+    }
+    EXPECT_EQ(outcome_of_file(job("vault {\nrole = \"r\"\n}\n", "")), "no meta");
+}
+
 TEST(JobLimits, DynamicBlocksAndMatricesAreCharged) {
     const std::string text = "locals {\n" + long_text("x", 23) + "}\n";
     EXPECT_THAT(

@@ -135,7 +135,7 @@ void read_job(
         );
     }
     for (model::TaskGroupSpec& group : groups) {
-        push_down(target.sugar, group);
+        push_down(target.sugar, group, decoder, block.header_range);
     }
     if (own.empty()) {
         // Tasks of the job itself move the groups; what is in them is not followed there.

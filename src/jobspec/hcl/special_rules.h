@@ -40,7 +40,9 @@ struct JobTarget {
 };
 
 /// Copies the secrets to every task, and the vault block to tasks that lack one.
-void push_down(const Sugar& sugar, model::TaskGroupSpec& group);
+void push_down(
+    const Sugar& sugar, model::TaskGroupSpec& group, Decoder& d, const hcl::Range& range
+);
 
 /// An argument that is a member of a struct without a field list.
 template <class Owner, auto Member>

@@ -86,19 +86,21 @@ void write_out(WrittenTask& from, Decoder& d) {
 }
 
 /// A task that uses the `image` shorthand publishes all of its group's ports.
-void publish_ports(TaskGroupSpec& group) {
+void publish_ports(TaskGroupSpec& group, Decoder& d, const hcl::Range& range) {
     Value::List labels;
+    std::size_t bytes = 0;
     for (const auto& network : group.networks) {
         for (const auto* ports : {&network.reserved_ports, &network.dynamic_ports}) {
             for (const auto& port : *ports) {
                 labels.emplace_back(port.label);
+                bytes += hcl::kNodeWeight + port.label.size();
             }
         }
     }
     for (TaskSpec& task : group.tasks) {
         if (const auto at = task.config.find(kShortImage); at != task.config.end()) {
             task.config.erase(at);
-            if (!labels.empty() && !task.config.contains("ports")) {
+            if (!labels.empty() && !task.config.contains("ports") && d.charge(bytes, range)) {
                 task.config.insert_or_assign("ports", labels);
             }
         }
@@ -160,7 +162,7 @@ void read_job_level_task(const BlockRule& rule, void* owner, const BodyBlock& b,
     group.name = b.labels.at(0);
     read_task(rule, b, groups.size() - 1, group, d);
     d.note_step(true, b.header_range);
-    publish_ports(group);
+    publish_ports(group, d, b.header_range);
 }
 
 void read_group(const BlockRule& rule, void* owner, const BodyBlock& b, Decoder& d) {
@@ -171,8 +173,8 @@ void read_group(const BlockRule& rule, void* owner, const BodyBlock& b, Decoder&
     d.read(*rule.inside, &group, b.body);
     d.note_step(false, b.header_range);
     order_tasks(group, job.type.value_or("service"), d);
-    publish_ports(group.noun);
-    push_down(group.sugar, group.noun);
+    publish_ports(group.noun, d, b.header_range);
+    push_down(group.sugar, group.noun, d, b.header_range);
     job.task_groups.push_back(std::move(group.noun));
 }
 
@@ -260,7 +262,17 @@ void add_job_sugar(Rules& rules, RuleBook& book) {
     add_shared_blocks(rules, task, part_of<JobTarget, &JobTarget::sugar>);
 }
 
-void push_down(const Sugar& sugar, TaskGroupSpec& group) {
+void push_down(const Sugar& sugar, TaskGroupSpec& group, Decoder& d, const hcl::Range& range) {
+    if (group.tasks.empty() || !d.charge(0, range)) {
+        return;
+    }
+    std::size_t bytes = sugar.vault ? encode(*sugar.vault).size() : 0;
+    for (const model::Secret& secret : sugar.secrets) {
+        bytes += sizeof(secret) + encode(secret).size();
+    }
+    if (!d.charge(bytes * group.tasks.size(), range)) {
+        return;
+    }
     for (TaskSpec& task : group.tasks) {
         if (sugar.vault && !task.vault) {
             task.vault = sugar.vault;

@@ -13,6 +13,15 @@ from harness import CRASHES, DEADLINE, ApiError, Cluster, until
 FAULT = "NOMAD_LITE_INJECT_FAULT"
 
 
+@pytest.fixture(params=["assert", "bounds"])
+def check(request, monkeypatch):
+    """The kind of check that fails: one of the program's, or one of the standard library's."""
+    if request.param == "bounds":
+        # No destructors run after a failed check of the standard library, so a leak is expected.
+        monkeypatch.setenv("ASAN_OPTIONS", "detect_leaks=0", prepend=":")
+    return request.param
+
+
 def sleeper(name):
     return job(name, "raw_exec", {"command": "/bin/sleep", "args": ["600"]})
 
@@ -37,8 +46,8 @@ def crash_log(agent):
         return f.read()
 
 
-def test_a_failed_assertion_in_a_handler_fails_that_request(monkeypatch):
-    monkeypatch.setenv(FAULT, "request:assert:poison")
+def test_a_failed_assertion_in_a_handler_fails_that_request(monkeypatch, check):
+    monkeypatch.setenv(FAULT, f"request:{check}:poison")
     with Cluster() as cluster:
         servers = cluster.start_servers(3)
         leader = cluster.leader()
@@ -51,8 +60,8 @@ def test_a_failed_assertion_in_a_handler_fails_that_request(monkeypatch):
         wait_for_metric(leader, "request")
 
 
-def test_a_failed_assertion_in_the_scheduler_fails_that_evaluation(monkeypatch):
-    monkeypatch.setenv(FAULT, "evaluation:assert:poison")
+def test_a_failed_assertion_in_the_scheduler_fails_that_evaluation(monkeypatch, check):
+    monkeypatch.setenv(FAULT, f"evaluation:{check}:poison")
     with Cluster() as cluster:
         agent = cluster.ready()
         run(agent, sleeper("poison"))
@@ -62,8 +71,8 @@ def test_a_failed_assertion_in_the_scheduler_fails_that_evaluation(monkeypatch):
         wait_for_metric(agent, "evaluation")
 
 
-def test_a_failed_assertion_on_the_leader_restarts_its_subsystems(monkeypatch):
-    monkeypatch.setenv(FAULT, "leader:assert:poison")
+def test_a_failed_assertion_on_the_leader_restarts_its_subsystems(monkeypatch, check):
+    monkeypatch.setenv(FAULT, f"leader:{check}:poison")
     with Cluster() as cluster:
         agent = cluster.ready()
         before = running(agent, run(agent, sleeper("other")))
@@ -72,8 +81,8 @@ def test_a_failed_assertion_on_the_leader_restarts_its_subsystems(monkeypatch):
         assert [(a["ID"], a["ClientStatus"]) for a in agent.api().get("/v1/job/other/allocations")] == [(before["ID"], "running")]
 
 
-def test_a_failed_assertion_in_a_health_status_affects_only_that_job(monkeypatch):
-    monkeypatch.setenv(FAULT, "status:assert:poison")
+def test_a_failed_assertion_in_a_health_status_affects_only_that_job(monkeypatch, check):
+    monkeypatch.setenv(FAULT, f"status:{check}:poison")
     with Cluster() as cluster:
         agent = cluster.ready()
         for name in ("poison", "other"):
@@ -129,6 +138,8 @@ def test_a_crash_writes_a_backtrace_and_the_next_start_mentions_it(monkeypatch):
 
 def test_job_files_and_filters_are_evaluated_outside_the_http_threads(monkeypatch):
     for fault, request in (("/v1/jobs/parse", lambda api: api.put("/v1/jobs/parse", {"JobHCL": ""})),
+                           ("/v1/validate/job", lambda api: api.put("/v1/validate/job", {"Job": {"Constraints": [{"Operand": "regexp"}]}})),
+                           ("/v1/job/large/plan", lambda api: api.put("/v1/job/large/plan", {"Job": {"Meta": {"m": "a" * 300_000}}})),
                            ("/v1/quotas", lambda api: api.get("/v1/quotas?filter=Name%3D%3Dx"))):
         monkeypatch.setenv(FAULT, f"request:crash:{fault}")
         with Cluster() as cluster:
@@ -139,6 +150,21 @@ def test_job_files_and_filters_are_evaluated_outside_the_http_threads(monkeypatc
             assert "on thread api-evaluator" in crash_log(agent)
             agent.start()
             wait_ready(agent)
+
+
+def test_expensive_templates_do_not_take_the_node_down():
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        other = running(agent, run(agent, sleeper("other")))
+        # Each template stays within the limits, but together they compute for minutes.
+        text = "{{$s := sprig_repeat 20000 `a`}}{{range 1500}}{{$_ := toUpper $s}}{{end}}"
+        templates = [{"EmbeddedTmpl": text, "DestPath": f"local/{number}"} for number in range(1000)]
+        run(agent, job("slow", "raw_exec", {"command": "/bin/true"}, Templates=templates))
+        agent.api().wait_allocs("slow", lambda allocs: allocs)
+        running(agent, run(agent, sleeper("later")))
+        agent.api().delete("/v1/job/slow")
+        agent.api().wait_allocs("slow", lambda allocs: allocs[0]["ClientStatus"] == "complete")
+        assert [(a["ID"], a["ClientStatus"]) for a in agent.api().get("/v1/job/other/allocations")] == [(other["ID"], "running")]
 
 
 def test_many_job_files_are_parsed_at_once():
