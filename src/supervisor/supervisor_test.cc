@@ -488,8 +488,9 @@ TEST_F(SupervisorTest, KilledSupervisorLosesNoTaskNoLineAndNoExitCode) {
 }
 
 TEST_F(SupervisorTest, KilledGuardianIsReplacedAndNothingIsLost) {
+    // The first line is unconditional, because "go" can exist before the shell has started.
     ASSERT_TRUE(
-        spawn(shell("a", "while [ ! -e go ]; do echo line; sleep 0.01; done; echo end; exit 9"))
+        spawn(shell("a", "while echo line; [ ! -e go ]; do sleep 0.01; done; echo end; exit 9"))
             .has_value()
     );
     greet();
