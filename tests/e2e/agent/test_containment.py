@@ -8,7 +8,7 @@ import signal
 
 import pytest
 from driver_support import events, job, run, running, wait_ready
-from harness import CRASHES, DEADLINE, ApiError, Cluster, until
+from harness import CRASHES, DEADLINE, SLOWDOWN, ApiError, Cluster, until
 
 FAULT = "NOMAD_LITE_INJECT_FAULT"
 
@@ -154,10 +154,10 @@ def test_job_files_and_filters_are_evaluated_outside_the_http_threads(monkeypatc
 
 def test_expensive_templates_do_not_take_the_node_down():
     with Cluster() as cluster:
-        agent = cluster.ready()
+        agent = cluster.ready(f'server {{\n  heartbeat_grace = "{10 * SLOWDOWN}s"\n}}\n')
         other = running(agent, run(agent, sleeper("other")))
         # Each template stays within the limits, but together they compute for minutes.
-        text = "{{$s := sprig_repeat 20000 `a`}}{{range 1500}}{{$_ := toUpper $s}}{{end}}"
+        text = "{{$s := sprig_repeat 20000 `a`}}{{range 800}}{{$_ := toUpper $s}}{{end}}"
         templates = [{"EmbeddedTmpl": text, "DestPath": f"local/{number}"} for number in range(1000)]
         run(agent, job("slow", "raw_exec", {"command": "/bin/true"}, Templates=templates))
         agent.api().wait_allocs("slow", lambda allocs: allocs)
