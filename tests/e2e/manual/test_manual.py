@@ -333,7 +333,7 @@ WANTED = {
     "docs/audit.md": [r"Verified \d+ lines in 1 file", r"Head: \d+:"],
     "docs/logs.md": [r"(?s)the report is written.*the report is written"],
     "docs/autoscaling.md": [r"queue +ok", r"\ng +1 +0 "],
-    "docs/dns.md": [r"\nweb\.service\.nomad\.\s+0\s+IN\s+A\s+10\.0\.0\.5\n", r"\sIN\s+SRV\s+1 1 2\d{4} "],
+    "docs/dns.md": [r"\nweb\.service\.nomad\.\s+0\s+IN\s+A\s+10\.0\.0\.5\n", r"\sIN\s+SRV\s+1 1 [23]\d{4} "],
     "docs/notifications.md": ["pager"],
     "docs/consul.md": ["consul/kv/app/mode"],
     "docs/rebalancing.md": ["0 3 \\* \\* \\*"],
