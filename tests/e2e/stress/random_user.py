@@ -481,8 +481,17 @@ class Round:
                     for a in [self.server, *self.nodes] if a.alive and a.process for t in Path(f"/proc/{a.process.pid}/task").iterdir()}
         def index() -> int:
             return int(self.api("GET", "agent/self").json()["stats"]["raft"]["applied_index"])
-        written, restless = 0, ["?"]
-        for _ in range(4):
+        def completed() -> set[str]:
+            return {a["ID"] for a in self.api("GET", "allocations?namespace=*").json() or [] if a["ClientStatus"] == "complete"}
+        written, restless, done = 0, ["?"], completed()
+        for attempt in range(8):
+            if attempt == 4:
+                # A backlog of periodic or dispatched runs that keep completing is work, so the cluster is not idle yet.
+                if completed() <= done:
+                    break
+                for job in self.api("GET", "jobs?namespace=*").json() or []:
+                    if job["Periodic"] or job["ParentID"]:
+                        self.api("DELETE", self.at_job(row=job)[1])
             try:
                 first, before = index(), busy()
                 time.sleep(3)
