@@ -1,5 +1,5 @@
 nl_module(agent os
-  DEPS base crypto policy audit request protocol dns acme env model wire jobspec hcl raft storage state sched server client api io telemetry drivers
+  DEPS base crypto policy audit request protocol dns acme env model wire jobspec hcl raft storage state sched server client api io balancer telemetry drivers
   LIBS nl_io_http)
 # The commit, for `version` and the API.
 include(NlRevision)

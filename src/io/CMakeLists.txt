@@ -7,8 +7,6 @@ find_package(ZLIB REQUIRED)
 find_package(CURL REQUIRED)
 find_package(Protobuf REQUIRED)
 find_package(gRPC CONFIG REQUIRED)
-find_library(NL_NGHTTP2 nghttp2 REQUIRED)
-find_library(NL_CRYPT crypt REQUIRED)
 find_program(NL_GRPC_CPP_PLUGIN grpc_cpp_plugin REQUIRED)
 
 # Valid input can trip the debug assertions of Beast's parser, which Boost disables only with NDEBUG. An example is a chunked body that arrives
@@ -41,7 +39,7 @@ endif()
 
 nl_module(io os EXCEPTIONS
   DEPS base crypto env hcl expr wire dns routing request acme
-  LIBS nl_proto spdlog::spdlog RocksDB::rocksdb-shared OpenSSL::SSL OpenSSL::Crypto CURL::libcurl ZLIB::ZLIB ${NL_NGHTTP2} ${NL_CRYPT} absl::time Threads::Threads
+  LIBS nl_proto spdlog::spdlog RocksDB::rocksdb-shared OpenSSL::SSL OpenSSL::Crypto CURL::libcurl ZLIB::ZLIB absl::time Threads::Threads
   EXCLUDE "/src/io/http/" "/src/io/static_link/")
 # Static programs link their own copy of this file (NlStatic.cmake), so it must be a separate member of the archive.
 set_source_files_properties(spawn.cc PROPERTIES SKIP_UNITY_BUILD_INCLUSION ON)

@@ -1,13 +1,13 @@
 // Fuzz targets for the bytes that arrive on sockets.
 
+#include "balancer/forwarding.h"
+#include "balancer/message.h"
 #include "base/check.h"
 #include "dns/zone.h"
 #include "io/http/byte_range.h"
 #include "io/http/server.h"
 #include "io/http/websocket_frames.h"
 #include "io/peer/frames.h"
-#include "io/proxy/forwarding.h"
-#include "io/proxy/message.h"
 #include "io/session/session_frames.h"
 #include "policy/external_jwt.h"
 #include "policy/identity.h"
@@ -64,32 +64,32 @@ void http_server(std::string_view input) {
 }
 
 void http_proxy(std::string_view input) {
-    using Reader = io::proxy::MessageReader;
+    using Reader = balancer::MessageReader;
     const bool is_response = input.starts_with("HTTP/");
     const auto side = is_response ? Reader::Side::Responses : Reader::Side::Requests;
     Reader reader(side, kFuzzMessageBytesMax);
     reader.begin();
     std::string normalized(input);
-    if (io::proxy::normalize_response_head(normalized, kFuzzMessageBytesMax)) {
+    if (balancer::normalize_response_head(normalized, kFuzzMessageBytesMax)) {
         input = normalized;
     }
     const auto used = reader.read_head(input);
     if (!used || !reader.has_head()) {
         return;
     }
-    const io::proxy::Head& head = reader.head();
+    const balancer::Head& head = reader.head();
     std::string forwarded;
     if (is_response) {
-        io::proxy::write_response(head, {.body = head.body, .keep_alive = true}, forwarded);
-    } else if (const auto destination = io::proxy::destination_of(head)) {
-        io::proxy::write_request(head, *destination, {.address = "192.0.2.1"}, "", forwarded);
+        balancer::write_response(head, {.body = head.body, .keep_alive = true}, forwarded);
+    } else if (const auto destination = balancer::destination_of(head)) {
+        balancer::write_request(head, *destination, {.address = "192.0.2.1"}, "", forwarded);
         // If the upstream found another end of the body, a client could smuggle a request.
         Reader upstream(side, 8 * kFuzzMessageBytesMax);
         upstream.begin();
         NL_ASSERT(upstream.read_head(forwarded) == forwarded.size());
         NL_ASSERT(upstream.head().body == head.body && upstream.head().length == head.length);
     }
-    if (head.body != io::proxy::BodyKind::Chunked) {
+    if (head.body != balancer::BodyKind::Chunked) {
         return;
     }
     // One byte at a time, so that the parser has to resume at every position.

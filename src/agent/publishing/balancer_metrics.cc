@@ -10,7 +10,7 @@
 
 namespace nl::agent {
 
-class BalancerMetrics::ServiceMeter final : public io::proxy::Meter {
+class BalancerMetrics::ServiceMeter final : public balancer::Meter {
 public:
     void answered(int status, Duration took) override {
         const int at = status >= kFirst && status < kFirst + kCount ? status - kFirst : 0;
@@ -44,7 +44,7 @@ private:
     telemetry::Timer timer_;
 };
 
-std::shared_ptr<io::proxy::Meter> BalancerMetrics::meter_of(const routing::Owner& owner) {
+std::shared_ptr<balancer::Meter> BalancerMetrics::meter_of(const routing::Owner& owner) {
     std::shared_ptr<ServiceMeter>& found = meters_[owner];
     if (!found) {
         found = std::make_shared<ServiceMeter>();
@@ -60,9 +60,9 @@ void BalancerMetrics::keep_only(const routing::Table& table) {
     std::erase_if(meters_, [&](const auto& one) { return !published.contains(one.first); });
 }
 
-api::Metrics BalancerMetrics::collect(io::proxy::Proxy& proxy) const {
+api::Metrics BalancerMetrics::collect(balancer::Proxy& proxy) const {
     api::Metrics metrics;
-    const io::proxy::ProxyStats stats = proxy.stats();
+    const balancer::ProxyStats stats = proxy.stats();
     metrics.gauges.push_back(
         {"nomad.client.publish.connections", {}, static_cast<double>(stats.connections_open)}
     );

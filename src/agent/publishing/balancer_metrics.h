@@ -2,7 +2,7 @@
 // Collects the load balancer's metrics. The meters are thread-safe; the rest is for one thread.
 
 #include "api/metrics.h"
-#include "io/proxy/proxy.h"
+#include "balancer/proxy.h"
 
 #include <map>
 #include <memory>
@@ -11,10 +11,10 @@ namespace nl::agent {
 
 class BalancerMetrics {
 public:
-    std::shared_ptr<io::proxy::Meter> meter_of(const routing::Owner& owner);
+    std::shared_ptr<balancer::Meter> meter_of(const routing::Owner& owner);
     /// Forgets the services that are no longer published.
     void keep_only(const routing::Table& table);
-    api::Metrics collect(io::proxy::Proxy& proxy) const;
+    api::Metrics collect(balancer::Proxy& proxy) const;
 
 private:
     class ServiceMeter;

@@ -95,7 +95,7 @@ private:
 
     Result<void> start(const BalancerSetup& setup, BalancerResponse& response) {
         NL_TRY(PublishSettings settings, publish_settings(setup.settings));
-        io::proxy::ProxyOptions& options = settings.proxy;
+        balancer::ProxyOptions& options = settings.proxy;
         options.bind_timeout = setup.bind_timeout;
         options.meter_of = std::bind_front(&BalancerMetrics::meter_of, &metrics_);
         options.log_access = std::bind_front(&AccessLog::append, &access_log_);
@@ -114,7 +114,7 @@ private:
             predecessor.listeners.clear();
             predecessor.retire();
         }
-        NL_TRY(proxy_, io::proxy::Proxy::start(std::move(options)));
+        NL_TRY(proxy_, balancer::Proxy::start(std::move(options)));
         response.addresses = proxy_->addresses();
         response.inherited = predecessor.state;
         apply(std::move(predecessor.state), response);
@@ -126,7 +126,7 @@ private:
     /// Certificates go first, because the first table makes the proxy accept connections.
     void apply(BalancerState update, BalancerResponse& response) {
         if (update.certificates) {
-            io::proxy::Certificates& certificates = proxy_->certificates();
+            balancer::Certificates& certificates = proxy_->certificates();
             const CertificateSet& set = *update.certificates;
             certificates.challenges().replace(set.thumbprint, set.digests);
             for (const std::string& problem :
@@ -163,7 +163,7 @@ private:
     BalancerMetrics metrics_;
     AccessLog access_log_{"."};
     /// Declared last, because its threads use the other members.
-    std::unique_ptr<io::proxy::Proxy> proxy_;
+    std::unique_ptr<balancer::Proxy> proxy_;
 };
 
 void detach_from_agent() {

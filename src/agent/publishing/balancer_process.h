@@ -1,5 +1,5 @@
 #pragma once
-// The process that runs a node's load balancer (io/proxy). It outlives the agent, so that published
+// The process that runs a node's load balancer (balancer). It outlives the agent, so that published
 // sites stay available during a restart. Each agent starts its own process, which takes over from
 // the previous one (balancer_handover.h), and controls it through a socket on standard input.
 

@@ -3,8 +3,8 @@
 // same binary, but BalancerState also passes from one release to the next.
 
 #include "api/metrics.h"
+#include "balancer/certificates.h"
 #include "base/codec.h"
-#include "io/proxy/certificates.h"
 #include "routing/table.h"
 
 #include <optional>
@@ -44,8 +44,8 @@ EncodedTable encode_table(const routing::Table& table);
 std::shared_ptr<const routing::Table> decode_table(const EncodedTable& table);
 
 struct CertificateSet {
-    std::vector<io::proxy::CertificateText> certificates{};
-    /// The responses to ACME challenges (io/proxy/challenges.h).
+    std::vector<balancer::CertificateText> certificates{};
+    /// The responses to ACME challenges (balancer/challenges.h).
     std::string thumbprint{};
     StringMap digests{};
     /// In an update, this many of the current certificates stay before and after `certificates`.
@@ -107,7 +107,7 @@ struct BalancerResponse {
     std::vector<std::string> addresses{};
     BalancerState inherited{};
     /// The usable ones of the certificates that this request loaded.
-    std::vector<io::proxy::Certificates::Use> certificates{};
+    std::vector<balancer::Certificates::Use> certificates{};
     std::vector<EncodedMetric> metrics{};
     std::vector<std::string> warnings{};
     NL_FIELDS(

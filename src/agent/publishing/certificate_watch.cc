@@ -42,7 +42,7 @@ CertificateWatch::CertificateWatch(
       ask_(std::move(ask)),
       install_(std::move(install)),
       answers_in_use_{inherited.thumbprint, inherited.digests} {
-    for (io::proxy::CertificateText& one : inherited.certificates) {
+    for (balancer::CertificateText& one : inherited.certificates) {
         const Text& text =
             in_use_.emplace_back(std::make_shared<Text::element_type>(std::move(one)));
         if (text->source.starts_with(kFromVariable)) {
@@ -114,7 +114,7 @@ void CertificateWatch::read_files() {
     if (only_challenges_) {
         return;
     }
-    std::vector<io::proxy::CertificateText> found;
+    std::vector<balancer::CertificateText> found;
     for (const CertificateFile& one : files_) {
         auto certificate = io::read_file(one.cert_file);
         auto key = io::read_file(one.key_file);
@@ -191,7 +191,7 @@ Result<void> CertificateWatch::read_variable(const std::string& path, std::int64
     if (path == acme::kChallengeResponsesPath && acme::is_managed(out)) {
         known.answers = acme::read_challenge_responses(out);
     } else {
-        known.text = std::make_shared<Text::element_type>(io::proxy::CertificateText{
+        known.text = std::make_shared<Text::element_type>(balancer::CertificateText{
             std::string(kFromVariable) + path, out["certificate"], out["key"]
         });
     }
@@ -296,7 +296,7 @@ void CertificateWatch::use() {
 }
 
 void CertificateWatch::use_certificates(const CertificateSet& update) {
-    std::map<std::string_view, const io::proxy::CertificateText*> changed;
+    std::map<std::string_view, const balancer::CertificateText*> changed;
     for (const auto& one : update.certificates) {
         changed.emplace(one.source, &one);
     }

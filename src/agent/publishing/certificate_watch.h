@@ -29,7 +29,7 @@ public:
     static constexpr std::string_view kFromVariable = "variable ";
 
     using Ask = std::function<void(api::Request, std::shared_ptr<ResponseSink>)>;
-    using Uses = std::vector<io::proxy::Certificates::Use>;
+    using Uses = std::vector<balancer::Certificates::Use>;
     /// Updates the load balancer's certificates, and returns the usable ones of the update.
     using Install = std::function<Uses(const CertificateSet&)>;
 
@@ -47,7 +47,7 @@ public:
     void start(std::function<void()> files_changed = {});
 
 private:
-    using Text = std::shared_ptr<const io::proxy::CertificateText>;
+    using Text = std::shared_ptr<const balancer::CertificateText>;
     struct Known {
         std::int64_t modify_index{};
         /// Null for the variable that holds the challenge responses.
@@ -77,10 +77,10 @@ private:
     Ask ask_;
     std::function<void()> files_changed_;
     Install install_;
-    std::vector<io::proxy::CertificateText> from_files_;
+    std::vector<balancer::CertificateText> from_files_;
     std::map<std::string, Known> from_variables_;
     std::vector<Text> in_use_;
-    std::vector<io::proxy::CertificateText> files_in_use_;
+    std::vector<balancer::CertificateText> files_in_use_;
     acme::Answers answers_in_use_;
     std::string index_{"0"};
     /// The errors of this round and the last, so that each is logged only once.

@@ -42,7 +42,7 @@ TEST(CertificateWatch, OneThatMayNotBeReadKeepsNoOtherAway) {
     PublishSettings settings;
     settings.variables = "certificates";
     settings.variables_namespace = "default";
-    io::proxy::Certificates certificates;
+    balancer::Certificates certificates;
     {
         CertificateWatch watch(
             settings,

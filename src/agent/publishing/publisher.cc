@@ -123,7 +123,7 @@ CertificateWatch::Uses Publisher::install_certificates(const CertificateSet& set
 }
 
 StringMap Publisher::attributes() const {
-    const io::proxy::ProxyOptions& options = settings_.proxy;
+    const balancer::ProxyOptions& options = settings_.proxy;
     // The bound addresses are in the same order as the options.
     auto address = addresses_.begin();
     StringMap out;

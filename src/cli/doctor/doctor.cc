@@ -21,7 +21,7 @@ namespace {
 constexpr Duration kCertificateWarningPeriod = hours(30 * 24);
 
 Result<drivers::MachineCheckOptions> machine_check_options(const agent::Config& config) {
-    const std::string data_dir = config.data_dir.value_or(kInstalledData);
+    const std::string data_dir = config.data_dir.value_or(install::kInstalledData);
     NL_TRY(
         auto out,
         agent::node_check_options(config.client ? *config.client : agent::ClientConfig{}, data_dir)
@@ -113,7 +113,7 @@ void check_certificate_files(const agent::Config& config, WallTime now, DoctorRe
 }
 
 Result<void> diagnose(Context& context, DoctorReport& report) {
-    const std::string root = context.env().variable(kRootVariable).value_or("");
+    const std::string root = context.env().variable(install::kRootVariable).value_or("");
     const bool has_flag = context.flags().given("config");
     const std::string path = has_flag ? context.text("config") : root + "/etc/nomad.d";
     const bool is_configured = has_flag || io::exists(path);

@@ -1,19 +1,17 @@
 // `install` and `uninstall` set up and remove the agent as a system service. Package scripts run
 // the same commands with -package.
 #include "agent/config/features/managed_settings.h"
+#include "cli/completion.h"
 #include "cli/doctor/doctor.h"
-#include "cli/install/accept_invitation.h"
-#include "cli/install/first_config.h"
 #include "cli/install/leave_cluster.h"
-#include "cli/install/program_files.h"
-#include "cli/install/purge.h"
+#include "cli/install/machine_flags.h"
 #include "cli/install/restore.h"
-#include "cli/install/service_user.h"
-#include "cli/install/system_service.h"
-#include "cli/requests/local_agent.h"
-#include "drivers/network/bridge_links.h"
-#include "drivers/network/firewall.h"
-#include "drivers/overlay/router.h"
+#include "install/accept_invitation.h"
+#include "install/first_config.h"
+#include "install/program_files.h"
+#include "install/purge.h"
+#include "install/service_user.h"
+#include "install/system_service.h"
 #include "io/files.h"
 #include "supervisor/launch.h"
 
@@ -25,19 +23,28 @@ constexpr Duration kAgentReadyTimeout = seconds(60);
 constexpr Duration kAgentReadyPoll = milliseconds(100);
 
 /// Writes the configuration if none exists. Returns true if the machine is new to its cluster.
-Result<bool> configure_agent(const Machine& machine, const FoundConfig& found, bool has_flags) {
-    const Context& context = machine.context();
-    FirstConfig wanted;
+Result<bool> configure_agent(
+    const Context& context,
+    const install::Machine& machine,
+    const install::FoundConfig& found,
+    bool has_flags
+) {
+    install::FirstConfig wanted;
     wanted.node = !context.on("no-node");
     wanted.advertise = context.text("advertise");
     if (context.flags().given("certificate-ttl")) {
         wanted.certificate_ttl = context.flags().duration("certificate-ttl");
     }
     if (context.flags().given("restore")) {
-        return download_backup(machine, found, wanted);
+        return download_backup(context, machine, found, wanted);
     }
     if (context.flags().given("join")) {
-        NL_TRY_VOID(accept_invitation(machine, found, wanted));
+        const install::JoinArguments arguments{
+            .address = context.text("join"),
+            .pin = context.text("pin"),
+            .token = context.text("token")
+        };
+        NL_TRY_VOID(install::accept_invitation(machine, arguments, found, wanted));
         return true;
     }
     // An existing service may supply the remaining settings as command-line flags.
@@ -48,50 +55,22 @@ Result<bool> configure_agent(const Machine& machine, const FoundConfig& found, b
                 "already exists"
             );
         }
-        context.line("Kept the configuration in {}", machine.at(kConfigDirectory));
+        context.line("Kept the configuration in {}", machine.at(install::kConfigDirectory));
         return false;
     }
-    NL_TRY(const std::string text, first_config_text(machine, wanted, found.others));
-    NL_TRY_VOID(machine.create_directory(kInstalledData, 0711));
-    NL_TRY_VOID(machine.create_directory(kInstalledClusterFiles));
-    NL_TRY_VOID(machine.put(kFirstConfig, text));
+    NL_TRY(const std::string text, install::first_config_text(machine, wanted, found.others));
+    NL_TRY_VOID(machine.create_directory(install::kInstalledData, 0711));
+    NL_TRY_VOID(machine.create_directory(install::kInstalledClusterFiles));
+    NL_TRY_VOID(machine.put(install::kFirstConfig, text));
     return true;
 }
 
-/// Sets file ownership and returns the user that the agent runs as; empty for root.
-Result<std::string> set_file_owners(
-    const Machine& machine, const agent::Config& config, bool is_new
-) {
-    const agent::ClusterFiles files{machine.at(kInstalledClusterFiles)};
-    if (!config.managed_tls || agent::cluster_files(config).directory != files.directory) {
-        return "";
-    }
-    make_service_user(machine);
-    if (is_new && is_server(config)) {
-        NL_TRY(const std::string caller, share_admin_token(machine));
-        machine.context().line(
-            "The administrator's token is in {}, readable by root{} and the group {}",
-            files.token(),
-            caller.empty() ? "" : ", " + caller,
-            kServiceUser
-        );
-    }
-    const bool was_users = service_user_owns_data(machine);
-    const bool is_users = !is_node(config) && (is_new || was_users);
-    if (!is_users && !was_users) {
-        return "";
-    }
-    NL_TRY(const bool given, change_data_owner(machine, is_users));
-    return is_users && given ? kServiceUser : "";
-}
-
-void warn_of_limits(const Machine& machine, const agent::Config& config) {
-    const Context& context = machine.context();
+void warn_of_limits(const Context& context, const agent::Config& config) {
     if (const auto checked = agent::check_config(config); !checked) {
         context.error(
             "The agent cannot start with this configuration: {}", checked.error().message
         );
-    } else if (!is_node(config)) {
+    } else if (!install::is_node(config)) {
         return;
     } else if (const auto fit = supervisor::check_kernel(); !fit) {
         context.error(
@@ -102,9 +81,8 @@ void warn_of_limits(const Machine& machine, const agent::Config& config) {
 }
 
 Result<void> start_agent(
-    const Machine& machine, const SystemService& service, const agent::Config& config
+    const Context& context, const install::SystemService& service, const agent::Config& config
 ) {
-    const Context& context = machine.context();
     const bool was_running = service.is_running();
     Result<void> started = service.restart();
     const WallTime end = context.env().now() + kAgentReadyTimeout;
@@ -128,9 +106,12 @@ Result<void> start_agent(
 
 /// Starts or restarts the agent if requested and possible, and prints any remaining manual steps.
 Result<void> bring_up(
-    const Machine& machine, const SystemService& service, const agent::Config& config, bool changed
+    const Context& context,
+    const install::Machine& machine,
+    const install::SystemService& service,
+    const agent::Config& config,
+    bool changed
 ) {
-    const Context& context = machine.context();
     const bool runs = service.is_running();
     // A package does not start the agent: the machine may be meant to join a cluster or to become
     // an image.
@@ -154,19 +135,18 @@ Result<void> bring_up(
             "No service manager is running. Start or restart the agent manually:\n"
             "    {} agent -config {}",
             machine.program(),
-            machine.at(kConfigDirectory)
+            machine.at(install::kConfigDirectory)
         );
     } else if (changed || !runs) {
-        return start_agent(machine, service, config);
+        return start_agent(context, service, config);
     } else {
         context.line("The agent is running and up to date");
     }
     return {};
 }
 
-void print_next_steps(const Machine& machine, const agent::Config& config) {
-    const Context& context = machine.context();
-    if (!is_server(config)) {
+void print_next_steps(const Context& context, const agent::Config& config) {
+    if (!install::is_server(config)) {
         context.line("\nThis machine is a node: `nomad-lite node status` on a server shows it.");
         return;
     }
@@ -179,21 +159,29 @@ void print_next_steps(const Machine& machine, const agent::Config& config) {
         "link)\n"
         "    nomad-lite cluster invite       prints the command that joins another machine\n"
         "Browsers show a warning until they trust the cluster's CA certificate, {}",
-        is_node(config) && supervisor::check_kernel() ? " and a node" : "",
+        install::is_node(config) && supervisor::check_kernel() ? " and a node" : "",
         agent::cluster_files(config).authority()
     );
 }
 
-Result<void> install_on(const Machine& machine) {
-    const Context& context = machine.context();
-    const SystemService service(machine);
+Result<std::string> man_page_text(const Context& context) {
+    std::string text;
+    Environment kept = context.env();
+    kept.out = [&text](std::string_view more) { text += more; };
+    NL_TRY(Context printing, context.routed("man-page", {}, &kept));
+    printing.run();
+    return text;
+}
+
+Result<void> install_on(const Context& context, const install::Machine& machine) {
+    const install::SystemService service(machine);
     const bool by_package = context.on("package");
-    const auto found = find_config(machine);
+    const auto found = install::find_config(machine);
     if (!found) {
         // Stop before changing anything, because a running agent would fail to restart.
         const std::string why = fmt::format(
             "the agent was left unchanged because its configuration in {} is invalid: {}",
-            machine.at(kConfigDirectory),
+            machine.at(install::kConfigDirectory),
             found.error().message
         );
         if (!by_package) {
@@ -202,25 +190,31 @@ Result<void> install_on(const Machine& machine) {
         context.error("nomad-lite: {}", why);
         return {};
     }
-    NL_TRY(const bool is_new, configure_agent(machine, *found, service.may_have_flags()));
-    NL_TRY(const FoundConfig now, find_config(machine));
+    NL_TRY(const bool is_new, configure_agent(context, machine, *found, service.may_have_flags()));
+    NL_TRY(const install::FoundConfig now, install::find_config(machine));
     const agent::Config& config = now.merged;
-    NL_TRY(const std::string user, set_file_owners(machine, config, is_new));
-    NL_TRY(const bool other_program, install_program(machine));
+    NL_TRY(const std::string user, install::set_file_owners(machine, config, is_new));
+    NL_TRY(std::string man_page, man_page_text(context));
+    const install::CommandHelp help{
+        .man_page = std::move(man_page),
+        .completion_script = [](const std::string& shell
+                             ) { return completion_script(shell, "nomad-lite"); },
+    };
+    NL_TRY(const bool other_program, install::install_program(machine, help));
     NL_TRY(const bool other_service, service.install(user));
-    warn_of_limits(machine, config);
+    warn_of_limits(context, config);
     if (machine.is_real()) {
         print_machine_problems(context, config);
     }
     const bool has_run = config.managed_tls && io::exists(agent::cluster_files(config).identity());
-    NL_TRY_VOID(
-        bring_up(machine, service, config, is_new || other_program || other_service || by_package)
-    );
+    NL_TRY_VOID(bring_up(
+        context, machine, service, config, is_new || other_program || other_service || by_package
+    ));
     if (context.flags().given("restore")) {
-        return complete_restore(machine, config);
+        return complete_restore(context, machine, config);
     }
     if (config.managed_tls && !by_package && (is_new || !has_run)) {
-        print_next_steps(machine, config);
+        print_next_steps(context, config);
     }
     return {};
 }
@@ -241,70 +235,66 @@ Result<int> run_install(Context& context) {
             "-restore and -key must be used together and without -join, and -backup requires them"
         );
     }
-    NL_TRY(const Machine machine, Machine::open(context));
-    NL_TRY_VOID_OR(install_on(machine), "Error installing");
+    NL_TRY(const install::Machine machine, open_machine(context));
+    NL_TRY_VOID_OR(install_on(context, machine), "Error installing");
     return 0;
 }
 
-/// Failures are ignored: what remains is harmless, and disappears at the next reboot.
-void remove_bridge_network(const std::string& bridge) {
-    static_cast<void>(drivers::remove_unused_bridge(bridge));
-    if (io::exists("/sys/class/net/" + bridge)) {
-        return;
+/// Lists the host volumes that a purge would delete, and prompts unless -yes is set.
+Result<void> confirm_volume_deletion(
+    const Context& context, const install::Machine& machine, const agent::Config& config
+) {
+    const std::vector<std::string> volumes = install::volumes_in_data(machine, config);
+    if (volumes.empty()) {
+        return {};
     }
-    // iptables does not delete a chain that has an administrator's rules or is still referenced.
-    for (const char* tool : {"iptables", "ip6tables"}) {
-        static_cast<void>(drivers::run_firewall_tool({tool, "-w", "-X", drivers::kAdminChain}));
+    context.ui().warn(
+        "-purge deletes these host volumes and their data:\n  " + join(volumes, "\n  ")
+    );
+    if (context.on("yes")) {
+        return {};
     }
-    if (io::exists("/run/firewalld")) {
-        static_cast<void>(drivers::run_firewall_tool(
-            {"firewall-cmd", "--zone=trusted", "--remove-interface=" + bridge}
-        ));
+    if (!context.env().in_is_terminal) {
+        return failure("nothing was removed: back up the host volumes, then add -yes to delete them"
+        );
     }
+    if (context.declined("Delete them?", "Keeping the volumes")) {
+        return failure("cancelled; nothing was removed");
+    }
+    return {};
 }
 
-Result<void> uninstall_from(const Machine& machine) {
-    const Context& context = machine.context();
-    const SystemService service(machine);
+Result<void> uninstall_from(const Context& context, const install::Machine& machine) {
+    const install::SystemService service(machine);
     const bool purges = context.on("purge");
     // An invalid configuration must not prevent uninstalling.
-    const agent::Config config = find_config(machine).value_or(FoundConfig{}).merged;
+    const agent::Config config =
+        install::find_config(machine).value_or(install::FoundConfig{}).merged;
     if (purges) {
-        NL_TRY_VOID(check_no_tasks(machine));
-        NL_TRY_VOID(confirm_volume_deletion(machine, config));
+        NL_TRY_VOID(install::check_no_tasks(machine));
+        NL_TRY_VOID(confirm_volume_deletion(context, machine, config));
     }
-    NL_TRY_VOID(leave_cluster_and_stop(machine, service, config));
+    NL_TRY_VOID(leave_cluster_and_stop(context, machine, service, config));
     if (purges) {
-        NL_TRY_VOID(check_no_tasks(machine));
-        if (machine.has(std::string(kInstalledData) + "/client/private-network")) {
-            NL_TRY_VOID(drivers::Router::remove());
-        }
-        NL_TRY_VOID(purge_data(machine));
-        NL_TRY_VOID(has_generated_config(machine) ? machine.remove(kFirstConfig) : Result<void>());
-        NL_TRY_VOID(machine.remove(kFirstConfig + std::string(".before")));
-        NL_TRY_VOID(machine.remove(kConfigDirectory));
-        remove_service_user(machine);
-        if (machine.is_real() && is_node(config)) {
-            remove_bridge_network(config.client->bridge_network_name.value_or("nomad"));
-        }
+        NL_TRY_VOID(install::purge(machine, config));
     }
     NL_TRY_VOID(service.uninstall());
-    NL_TRY_VOID(uninstall_program(machine));
+    NL_TRY_VOID(install::uninstall_program(machine));
     // A killed agent leaves its address file behind, and commands would keep trying to connect to
     // it.
     if (service.has_manager()) {
-        NL_TRY_VOID(machine.remove(agent::ClusterFiles{kInstalledClusterFiles}.address()));
+        NL_TRY_VOID(machine.remove(agent::ClusterFiles{install::kInstalledClusterFiles}.address()));
     }
-    if (machine.has(kConfigDirectory)) {
+    if (machine.has(install::kConfigDirectory)) {
         context.line(
             "Kept {}{}",
-            machine.at(kConfigDirectory),
+            machine.at(install::kConfigDirectory),
             purges
                 ? ", whose files `install` did not write, and any data that they refer to"
                 : " and the data; running tasks were not stopped. Run `install` to use them again"
         );
     }
-    if (machine.has(kPackagedUnit) && !context.on("package")) {
+    if (machine.has(install::kPackagedUnit) && !context.on("package")) {
         context.line(
             "The nomad-lite package is still installed: remove it with the package manager, or "
             "start its agent with `systemctl enable --now nomad-lite`"
@@ -314,8 +304,8 @@ Result<void> uninstall_from(const Machine& machine) {
 }
 
 Result<int> run_uninstall(Context& context) {
-    NL_TRY(const Machine machine, Machine::open(context));
-    NL_TRY_VOID_OR(uninstall_from(machine), "Error uninstalling");
+    NL_TRY(const install::Machine machine, open_machine(context));
+    NL_TRY_VOID_OR(uninstall_from(context, machine), "Error uninstalling");
     return 0;
 }
 

@@ -2,10 +2,9 @@
 
 #include "agent/stopped_agent.h"
 #include "cli/install/local_server.h"
-#include "cli/install/purge.h"
-#include "cli/install/service_user.h"
-#include "cli/requests/local_agent.h"
 #include "cli/requests/quorum.h"
+#include "install/agent_files.h"
+#include "install/service_user.h"
 
 #include <algorithm>
 
@@ -16,7 +15,8 @@ namespace {
 constexpr Duration kRemovalTimeout = seconds(8);
 
 struct LeavingServer {
-    const Machine& machine;
+    const Context& context;
+    const install::Machine& machine;
     const agent::Config& config;
     std::string data_dir;
     std::string id;
@@ -24,7 +24,7 @@ struct LeavingServer {
 
 /// Succeeds once the leader has committed a configuration without this server.
 Result<void> try_removal(const LeavingServer& self, Api& api) {
-    const Context& context = self.machine.context();
+    const Context& context = self.context;
     NL_TRY(const Value::List servers, servers_by_leader(api));
     const auto own = std::ranges::find(servers, self.id, [](const Value& server) {
         return Doc(server)["ID"].text();
@@ -47,14 +47,14 @@ Result<void> try_removal(const LeavingServer& self, Api& api) {
 /// Requests the removal from each address in turn. On failure, returns the most recent error from a
 /// server.
 Result<void> remove_through(const LeavingServer& self, const std::vector<std::string>& addresses) {
-    const Environment& env = self.machine.context().env();
+    const Environment& env = self.context.env();
     const WallTime end = env.now() + kRemovalTimeout;
     Result<void> outcome =
         failure("no other server is responding. Start the servers that are down");
     do {
         env.sleep(kContactWindow);
         for (const std::string& address : addresses) {
-            const auto api = connect_to_server(self.machine.context().env(), self.config, address);
+            const auto api = connect_to_server(self.context.env(), self.config, address);
             if (!api || !(*api)->get({"status", "leader"})) {
                 continue;
             }
@@ -70,8 +70,8 @@ Result<void> remove_through(const LeavingServer& self, const std::vector<std::st
 Result<void> remove_stopped_server(const LeavingServer& self) {
     const auto servers = agent::stored_servers(self.data_dir);
     // Opening the log creates files, which an agent that is not root must be able to write.
-    if (service_user_owns_data(self.machine)) {
-        NL_TRY_VOID(change_data_owner(self.machine, true));
+    if (install::service_user_owns_data(self.machine)) {
+        NL_TRY_VOID(install::change_data_owner(self.machine, true));
     }
     if (!servers) {
         return failure("cannot read this server's list of peers: {}", servers.error().message);
@@ -96,15 +96,15 @@ Result<void> remove_stopped_server(const LeavingServer& self) {
 }
 
 /// A removed server rejoins if it keeps running, so terminate it here if no service manager does.
-Result<void> stop_removed_agent(const LeavingServer& self, const SystemService& service) {
+Result<void> stop_removed_agent(const LeavingServer& self, const install::SystemService& service) {
     NL_TRY_VOID(service.stop());
-    return terminate_agent(self.machine.context(), self.data_dir);
+    return terminate_agent(self.context, self.data_dir);
 }
 
 /// Returns the number of servers known to the agent at `address`, including itself; 0 if the query
 /// fails.
 std::size_t count_known_servers(const LeavingServer& self, const std::string& address) {
-    const auto api = connect_to_server(self.machine.context().env(), self.config, address);
+    const auto api = connect_to_server(self.context.env(), self.config, address);
     const Value peers = api ? (*api)->get({"status", "peers"}).value_or(Value()) : Value();
     return Doc(peers).list().size();
 }
@@ -124,15 +124,19 @@ std::unexpected<Error> quorum_error(const Context& context, const Error& why) {
 }  // namespace
 
 Result<void> leave_cluster_and_stop(
-    const Machine& machine, const SystemService& service, const agent::Config& config
+    const Context& context,
+    const install::Machine& machine,
+    const install::SystemService& service,
+    const agent::Config& config
 ) {
-    const Context& context = machine.context();
-    const std::string data_dir = config.data_dir.value_or(machine.at(kInstalledData));
-    const LeavingServer self{machine, config, data_dir, read_first_line(data_dir + "/server/id")};
+    const std::string data_dir = config.data_dir.value_or(machine.at(install::kInstalledData));
+    const LeavingServer self{
+        context, machine, config, data_dir, install::read_first_line(data_dir + "/server/id")
+    };
     if (self.id.empty()) {
         return service.stop();
     }
-    const auto agent = running_agent(data_dir);
+    const auto agent = install::running_agent(data_dir);
     const std::size_t known = agent ? count_known_servers(self, agent->http_address) : 0;
     if (known == 1) {
         return service.stop();
@@ -168,7 +172,7 @@ Result<void> leave_cluster_and_stop(
         ));
         return service.stop();
     }
-    if (agent && service.has_manager() && !running_agent(data_dir)) {
+    if (agent && service.has_manager() && !install::running_agent(data_dir)) {
         NL_TRY_VOID(service.restart());
         context.line("Started the agent again");
     }

@@ -2,7 +2,8 @@
 // Stops the agent for `uninstall` while preserving the other servers' quorum.
 
 #include "agent/config/config.h"
-#include "cli/install/system_service.h"
+#include "cli/context.h"
+#include "install/system_service.h"
 
 namespace nl::cli {
 
@@ -10,7 +11,10 @@ namespace nl::cli {
 /// removal is unsafe or cannot be verified, returns an error with advice and leaves the agent
 /// running.
 Result<void> leave_cluster_and_stop(
-    const Machine& machine, const SystemService& service, const agent::Config& config
+    const Context& context,
+    const install::Machine& machine,
+    const install::SystemService& service,
+    const agent::Config& config
 );
 
 }  // namespace nl::cli

@@ -1,8 +1,7 @@
 #include "cli/install/local_server.h"
 
 #include "agent/config/features/managed_settings.h"
-#include "cli/install/purge.h"
-#include "io/files.h"
+#include "install/agent_files.h"
 
 #include <csignal>
 
@@ -13,11 +12,6 @@ constexpr Duration kAgentExitTimeout = seconds(60);
 constexpr Duration kAgentExitPoll = milliseconds(50);
 
 }  // namespace
-
-std::string read_first_line(const std::string& path) {
-    const std::string text = io::read_file(path).value_or("");
-    return text.substr(0, text.find('\n'));
-}
 
 Result<std::unique_ptr<Api>> connect_to_server(
     const Environment& env, const agent::Config& config, const std::string& address
@@ -30,7 +24,8 @@ Result<std::unique_ptr<Api>> connect_to_server(
         const agent::ClusterFiles files = agent::cluster_files(config);
         http.address = "https://" + address;
         http.ca_cert = files.authority();
-        settings.token = settings.token.empty() ? read_first_line(files.token()) : settings.token;
+        settings.token =
+            settings.token.empty() ? install::read_first_line(files.token()) : settings.token;
     } else if (config.tls && config.tls->http.value_or(false)) {
         http.address = "https://" + address;
         http.ca_cert = config.tls->ca_file.value_or("");
@@ -50,13 +45,13 @@ Result<std::unique_ptr<Api>> connect_to_server(
 }
 
 Result<void> terminate_agent(const Context& context, const std::string& data_dir) {
-    const auto agent = running_agent(data_dir);
+    const auto agent = install::running_agent(data_dir);
     if (!agent) {
         return {};
     }
     ::kill(agent->pid, SIGTERM);
     const WallTime end = context.env().now() + kAgentExitTimeout;
-    while (is_agent_process(agent->pid)) {
+    while (install::is_agent_process(agent->pid)) {
         if (context.env().now() >= end) {
             return failure(
                 "the agent (process {}) did not exit in time: stop it, and run this command again",

@@ -6,9 +6,6 @@
 
 namespace nl::cli {
 
-/// Returns "" if the file cannot be read.
-std::string read_first_line(const std::string& path);
-
 /// Connects to a server of this machine's cluster at "host:port". NOMAD_ADDR and NOMAD_REGION are
 /// ignored, because they may name another cluster.
 Result<std::unique_ptr<Api>> connect_to_server(

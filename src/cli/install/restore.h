@@ -2,15 +2,23 @@
 // `install -restore` brings a cluster back from its backup, in two steps around the agent's start.
 // Running the command again continues an interrupted restore.
 
-#include "cli/install/first_config.h"
+#include "cli/context.h"
+#include "install/first_config.h"
 
 namespace nl::cli {
 
 /// Downloads the backup and writes the configuration. Returns false if an earlier run has done so.
 /// Fails if the machine belongs to a cluster.
-Result<bool> download_backup(const Machine& machine, const FoundConfig& found, FirstConfig wanted);
+Result<bool> download_backup(
+    const Context& context,
+    const install::Machine& machine,
+    const install::FoundConfig& found,
+    install::FirstConfig wanted
+);
 
 /// Loads the state into the running agent, and replaces the old servers and their volumes.
-Result<void> complete_restore(const Machine& machine, const agent::Config& config);
+Result<void> complete_restore(
+    const Context& context, const install::Machine& machine, const agent::Config& config
+);
 
 }  // namespace nl::cli

@@ -6,9 +6,9 @@
 #include "cli/install/local_server.h"
 #include "cli/install/restore.h"
 #include "cli/operator/operator_store.h"
-#include "cli/requests/local_agent.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/retry.h"
+#include "install/agent_files.h"
 #include "io/files.h"
 #include "wire/json.h"
 
@@ -23,20 +23,22 @@ constexpr int kRestoreRestartsMax = 3;
 
 /// Returns an environment in which commands reach this machine's agent, and never the cluster that
 /// the user's variables or stored login name.
-Environment local_agent_environment(const Machine& machine, const agent::ClusterFiles& files) {
-    Environment env = machine.context().env();
+Environment local_agent_environment(
+    const Context& context, const install::Machine& machine, const agent::ClusterFiles& files
+) {
+    Environment env = context.env();
     env.variable = [files,
                     root = machine.at("")](const std::string& name) -> std::optional<std::string> {
         if (name == "NOMAD_ADDR") {
-            return read_first_line(files.address());
+            return install::read_first_line(files.address());
         }
         if (name == "NOMAD_TOKEN") {
-            return read_first_line(files.token());
+            return install::read_first_line(files.token());
         }
         if (name == "NOMAD_CACERT") {
             return files.authority();
         }
-        return name == kRootVariable ? std::optional(root) : std::nullopt;
+        return name == install::kRootVariable ? std::optional(root) : std::nullopt;
     };
     return env;
 }
@@ -44,7 +46,8 @@ Environment local_agent_environment(const Machine& machine, const agent::Cluster
 /// Waits until the agent has a valid token and has enabled its feature level.
 Result<void> wait_for_new_server(const Context& local, const agent::ClusterFiles& files) {
     return retry_for(local.env(), kRestoredAgentTimeout, [&]() -> Result<void> {
-        if (read_first_line(files.address()).empty() || read_first_line(files.token()).empty()) {
+        if (install::read_first_line(files.address()).empty() ||
+            install::read_first_line(files.token()).empty()) {
             return failure("the agent did not become ready: check its log");
         }
         NL_TRY(const auto api, local.open_api());
@@ -135,18 +138,19 @@ Result<void> print_steps_after_restore(
     return {};
 }
 
-Result<void> restore_through_api(const Machine& machine, const agent::Config& config) {
-    const Context& context = machine.context();
-    const std::string data = machine.at(kInstalledData);
+Result<void> restore_through_api(
+    const Context& context, const install::Machine& machine, const agent::Config& config
+) {
+    const std::string data = machine.at(install::kInstalledData);
     const std::string snapshot = data + agent::kRestoreSnapshotFile;
-    const agent::ClusterFiles files{machine.at(kInstalledClusterFiles)};
+    const agent::ClusterFiles files{machine.at(install::kInstalledClusterFiles)};
     NL_TRY(const Bytes json, io::read_file(data + agent::kRestoreManifestFile));
     NL_TRY(const auto manifest, wire::from_json<agent::BackupManifest>(json));
     Value store = Value::Map{{"Kind", "volume"}, {"Volume", manifest.store_volume}};
     if (manifest.store_volume.empty()) {
         NL_TRY(store, read_store(context, context.text("restore")));
     }
-    const Environment env = local_agent_environment(machine, files);
+    const Environment env = local_agent_environment(context, machine, files);
     NL_TRY(Context local, context.routed("operator snapshot restore", {snapshot}, &env));
     NL_TRY_VOID(wait_for_new_server(local, files));
     NL_TRY(const auto api, local.open_api());
@@ -164,7 +168,10 @@ Result<void> restore_through_api(const Machine& machine, const agent::Config& co
         NL_TRY_VOID(io::remove_file(snapshot + ".key"));
         NL_TRY_VOID(io::sync_directory(data + "/server"));
     }
-    NL_TRY(const std::string own_id, is_node(config) ? own_node_id(*api) : Result<std::string>());
+    NL_TRY(
+        const std::string own_id,
+        install::is_node(config) ? own_node_id(*api) : Result<std::string>()
+    );
     const auto choice =
         context.text("backup").empty() ? BackupChoice::Newest : BackupChoice::Recorded;
     NL_TRY_VOID(restore_server_volumes(local, *api, manifest, own_id, choice));
@@ -175,12 +182,12 @@ Result<void> restore_through_api(const Machine& machine, const agent::Config& co
 
 }  // namespace
 
-Result<void> complete_restore(const Machine& machine, const agent::Config& config) {
-    const agent::ClusterFiles files{machine.at(kInstalledClusterFiles)};
+Result<void> complete_restore(
+    const Context& context, const install::Machine& machine, const agent::Config& config
+) {
+    const agent::ClusterFiles files{machine.at(install::kInstalledClusterFiles)};
     if (!io::exists(files.address())) {
-        machine.context().line(
-            "\nThe restore is not complete: start the agent, and run this command again."
-        );
+        context.line("\nThe restore is not complete: start the agent, and run this command again.");
         return {};
     }
     // The agent deletes this file when it stops, and writes it when it starts.
@@ -191,11 +198,11 @@ Result<void> complete_restore(const Machine& machine, const agent::Config& confi
     Result<void> done;
     for (int restarts = 0; restarts <= kRestoreRestartsMax; ++restarts) {
         const auto started = agent_start_time();
-        done = restore_through_api(machine, config);
+        done = restore_through_api(context, machine, config);
         if (done || agent_start_time() == started) {
             break;
         }
-        machine.context().line("The agent has restarted; continuing");
+        context.line("The agent has restarted; continuing");
     }
     if (!done) {
         return failure(

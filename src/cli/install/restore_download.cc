@@ -6,7 +6,6 @@
 #include "base/strings.h"
 #include "cli/install/restore.h"
 #include "cli/operator/operator_store.h"
-#include "cli/requests/local_agent.h"
 #include "cli/text_file.h"
 #include "io/files.h"
 #include "wire/json.h"
@@ -89,13 +88,14 @@ Result<void> download_object(
 /// Puts the layers that the cluster's image storage lacks back there, where every server finds
 /// them.
 Result<void> restore_layers(
-    const Machine& machine,
+    const Context& context,
+    const install::Machine& machine,
     drivers::OutputStore& store,
     agent::BackupArchive& archive,
     const agent::BackupManifest& manifest
 ) {
     const std::string prefix = agent::layer_prefix(manifest.region);
-    const std::string spool = machine.at(kInstalledData) + "/restore.layer";
+    const std::string spool = machine.at(install::kInstalledData) + "/restore.layer";
     NL_TRY(const auto present, store.list(prefix));
     for (const std::string& layer : manifest.layers) {
         if (std::ranges::count(present, prefix + layer, &io::S3Object::name) > 0) {
@@ -106,7 +106,7 @@ Result<void> restore_layers(
         if (!downloaded && (downloaded.error().code == ErrorCode::Corruption ||
                             downloaded.error().code == ErrorCode::NotFound)) {
             // An image can be built again, so it must not prevent the recovery of the data.
-            machine.context().ui().warn(
+            context.ui().warn(
                 "An image was not restored, so deploy it again: " + downloaded.error().message
             );
             continue;
@@ -120,7 +120,9 @@ Result<void> restore_layers(
 
 /// Returns the configuration that makes `directory` the store, unless another file defines it.
 std::string store_volume_config(
-    const FoundConfig& found, const agent::BackupManifest& manifest, const std::string& directory
+    const install::FoundConfig& found,
+    const agent::BackupManifest& manifest,
+    const std::string& directory
 ) {
     if (directory.empty() ||
         (found.others.client && found.others.client->host_volume.contains(manifest.store_volume))) {
@@ -136,10 +138,14 @@ std::string store_volume_config(
 
 }  // namespace
 
-Result<bool> download_backup(const Machine& machine, const FoundConfig& found, FirstConfig wanted) {
-    const Context& context = machine.context();
-    const std::string data = machine.at(kInstalledData);
-    const agent::ClusterFiles files{machine.at(kInstalledClusterFiles)};
+Result<bool> download_backup(
+    const Context& context,
+    const install::Machine& machine,
+    const install::FoundConfig& found,
+    install::FirstConfig wanted
+) {
+    const std::string data = machine.at(install::kInstalledData);
+    const agent::ClusterFiles files{machine.at(install::kInstalledClusterFiles)};
     const bool is_unfinished = io::exists(data + agent::kRestoreManifestFile);
     const bool has_run = io::exists(data + "/server/id") || io::exists(data + "/client");
     if (is_unfinished && has_run) {
@@ -157,7 +163,7 @@ Result<bool> download_backup(const Machine& machine, const FoundConfig& found, F
         return failure(
             "{} contains a custom configuration, which a restore does not overwrite: move it "
             "elsewhere, and run this command again",
-            machine.at(kConfigDirectory)
+            machine.at(install::kConfigDirectory)
         );
     }
     NL_TRY(const std::string key, read_text(context, context.text("key")));
@@ -176,23 +182,23 @@ Result<bool> download_backup(const Machine& machine, const FoundConfig& found, F
     }
     wanted.region = manifest.region;
     wanted.certificate_ttl = wanted.certificate_ttl.value_or(manifest.certificate_ttl);
-    NL_TRY(const std::string config, first_config_text(machine, wanted, found.others));
+    NL_TRY(const std::string config, install::first_config_text(machine, wanted, found.others));
     const std::string store_config = store_volume_config(found, manifest, source.directory);
 
     context.line("Downloading the backup {}", id);
-    NL_TRY_VOID(machine.create_directory(kInstalledData, 0711));
-    NL_TRY_VOID(restore_layers(machine, *source.store, archive, manifest));
+    NL_TRY_VOID(machine.create_directory(install::kInstalledData, 0711));
+    NL_TRY_VOID(restore_layers(context, machine, *source.store, archive, manifest));
     const std::string snapshot = data + agent::kRestoreSnapshotFile;
     NL_TRY_VOID(download_object(archive, agent::BackupArchive::state_object(id), snapshot));
     NL_TRY_VOID(io::write_file_atomic(snapshot + ".key", manifest.snapshot_key + "\n"));
     NL_TRY_VOID(io::write_file_atomic(data + agent::kRestoreManifestFile, wire::to_json(manifest)));
-    NL_TRY_VOID(machine.create_directory(kInstalledClusterFiles));
+    NL_TRY_VOID(machine.create_directory(install::kInstalledClusterFiles));
     NL_TRY_VOID(agent::write_ca_files(files, manifest.authority));
     if (found.has_generated_file) {
-        NL_TRY(const Bytes before, io::read_file(machine.at(kFirstConfig)));
-        NL_TRY_VOID(machine.put(kFirstConfig + std::string(".before"), before, 0600));
+        NL_TRY(const Bytes before, io::read_file(machine.at(install::kFirstConfig)));
+        NL_TRY_VOID(machine.put(install::kFirstConfig + std::string(".before"), before, 0600));
     }
-    NL_TRY_VOID(machine.put(kFirstConfig, config + store_config));
+    NL_TRY_VOID(machine.put(install::kFirstConfig, config + store_config));
     return true;
 }
 

@@ -1,11 +1,12 @@
 // `server recover` restores quorum by reducing the cluster to the servers that are still up.
 #include "agent/config/config_file.h"
-#include "cli/install/first_config.h"
 #include "cli/install/local_server.h"
-#include "cli/install/purge.h"
-#include "cli/install/system_service.h"
+#include "cli/install/machine_flags.h"
 #include "cli/requests/quorum.h"
 #include "cli/requests/retry.h"
+#include "install/agent_files.h"
+#include "install/first_config.h"
+#include "install/system_service.h"
 #include "io/files.h"
 
 namespace nl::cli {
@@ -17,7 +18,7 @@ constexpr Duration kQuorumProbeTimeout = seconds(15);
 /// Returns the local server's view once it has a leader or knows that it lacks quorum.
 Result<QuorumStatus> settled_quorum(const Environment& env, const agent::Config& config) {
     return retry_for(env, kQuorumProbeTimeout, [&]() -> Result<QuorumStatus> {
-        const auto agent = running_agent(*config.data_dir);
+        const auto agent = install::running_agent(*config.data_dir);
         if (!agent) {
             return failure("the agent is not running");
         }
@@ -63,15 +64,15 @@ void print_steps_after_recovery(const Context& context, const QuorumStatus& quor
 
 /// `service` is null if the operator has to start the agent.
 Result<int> recover_server(
-    const Context& context, const agent::Config& config, const SystemService* service
+    const Context& context, const agent::Config& config, const install::SystemService* service
 ) {
-    if (!is_server(config) || !config.data_dir) {
+    if (!install::is_server(config) || !config.data_dir) {
         return failure(
             "this machine is not configured as a server: run the command on a remaining server, or "
             "name its configuration with -config"
         );
     }
-    if (!running_agent(*config.data_dir)) {
+    if (!install::running_agent(*config.data_dir)) {
         return failure(
             "the agent is not running: start it on every remaining server, so that they find each "
             "other"
@@ -118,9 +119,9 @@ Result<int> recover_configured_server(const Context& context) {
         NL_TRY(const agent::Config config, agent::load_config(context.flags().list("config")));
         return recover_server(context, config, nullptr);
     }
-    NL_TRY(const Machine machine, Machine::open(context));
-    NL_TRY(const FoundConfig found, find_config(machine));
-    const SystemService service(machine);
+    NL_TRY(const install::Machine machine, open_machine(context));
+    NL_TRY(const install::FoundConfig found, install::find_config(machine));
+    const install::SystemService service(machine);
     return recover_server(context, found.merged, service.is_running() ? &service : nullptr);
 }
 

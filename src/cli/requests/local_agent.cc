@@ -10,7 +10,7 @@ std::string first_line_of(const std::string& text) {
 }
 
 agent::ClusterFiles installed_files(const Environment& env) {
-    return {env.variable(kRootVariable).value_or("") + kInstalledClusterFiles};
+    return {env.variable(install::kRootVariable).value_or("") + install::kInstalledClusterFiles};
 }
 
 }  // namespace

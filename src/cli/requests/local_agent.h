@@ -3,15 +3,11 @@
 
 #include "cli/environment.h"
 #include "cli/requests/connection.h"
+#include "install/paths.h"
 
 #include <string>
 
 namespace nl::cli {
-
-inline constexpr const char* kInstalledData = "/var/lib/nomad-lite";
-inline constexpr const char* kInstalledClusterFiles = "/var/lib/nomad-lite/cluster";
-/// Environment variable that names a directory to use instead of "/", for testing.
-inline constexpr const char* kRootVariable = "NOMAD_LITE_ROOT";
 
 /// Fills in a missing address, CA and token if the installed agent is running and `to` does not
 /// target another one. The token is never sent to another address or without certificate

@@ -1,7 +1,7 @@
 #include "drivers/builtin/static_content.h"
 
+#include "balancer/compression.h"
 #include "crypto/hash.h"
-#include "io/proxy/compression.h"
 
 #include <fmt/format.h>
 #include <unistd.h>
@@ -20,7 +20,7 @@ StaticContent read_static_content(int file, std::int64_t size, bool compress) {
     Bytes buffer(std::size_t{128} << 10, '\0');
     Bytes hashes;
     Bytes compressed;
-    io::proxy::GzipStream gzip;
+    balancer::GzipStream gzip;
     for (std::int64_t offset = 0; offset < size;) {
         const ssize_t count = ::pread(file, buffer.data(), buffer.size(), offset);
         if (count <= 0) {
@@ -53,7 +53,7 @@ StaticContent StaticContentCache::get(int file, const struct stat& status, bool 
             nullptr
         };
     }
-    compress = compress && std::cmp_greater_equal(status.st_size, io::proxy::kCompressedBytesMin);
+    compress = compress && std::cmp_greater_equal(status.st_size, balancer::kCompressedBytesMin);
     const std::string key = fmt::format(
         "{} {} {} {}.{} {}",
         status.st_dev,

@@ -1,5 +1,6 @@
 #include "drivers/builtin/static_server.h"
 
+#include "balancer/compression.h"
 #include "base/codec.h"
 #include "base/letters.h"
 #include "base/percent_encoding.h"
@@ -9,7 +10,6 @@
 #include "io/http/byte_range.h"
 #include "io/http/server.h"
 #include "io/http/url.h"
-#include "io/proxy/compression.h"
 #include "io/unique_fd.h"
 #include "routing/assets.h"
 
@@ -162,10 +162,10 @@ void send_site_file(
     const std::int64_t size = file.status.st_size;
     const char* type = content_type_of(file.name);
     const StaticContent content =
-        cache.get(file.handle->get(), file.status, io::proxy::is_compressible_type(type));
+        cache.get(file.handle->get(), file.status, balancer::is_compressible_type(type));
     const bool is_compressed =
         content.gzip && !request.header("range") &&
-        io::proxy::accepts_encoding(request.header("accept-encoding").value_or(""), "gzip");
+        balancer::accepts_encoding(request.header("accept-encoding").value_or(""), "gzip");
     const std::string tag = fmt::format("\"{}{}\"", content.tag, is_compressed ? "-gzip" : "");
     const bool takes_range = is_found && request.header("if-range").value_or(tag) == tag;
     io::http::ByteRange range =

@@ -39,7 +39,7 @@ void read_count(BlockReader& in, std::string_view key, std::int64_t most, std::s
     out = static_cast<std::size_t>(given);
 }
 
-void read_limits(BlockReader& in, io::proxy::ProxyLimits& out) {
+void read_limits(BlockReader& in, balancer::ProxyLimits& out) {
     read_count(in, "max_connections", kConnectionsMax, out.connections_max);
     read_count(in, "max_connections_per_client", kConnectionsMax, out.connections_per_client_max);
     if (in.has("max_header_size")) {
@@ -114,7 +114,7 @@ PublishSettings read_publish(BlockReader& in) {
     read_count(in, "threads", kThreadsMax, threads);
     out.proxy.threads = static_cast<int>(threads);
     for (const std::string& text : in.texts("trusted_proxies")) {
-        if (const auto network = io::proxy::Network::parse(text)) {
+        if (const auto network = balancer::Network::parse(text)) {
             out.proxy.trusted.push_back(*network);
         } else {
             in.refuse("trusted_proxies: {}", network.error().message);

@@ -1,9 +1,9 @@
 #pragma once
 // The parsed client { publish } block: listeners and certificates for published services.
 
+#include "balancer/proxy.h"
 #include "base/error.h"
 #include "base/value.h"
-#include "io/proxy/proxy.h"
 #include "routing/table.h"
 
 #include <string>
@@ -20,7 +20,7 @@ struct CertificateFile {
 
 struct PublishSettings {
     /// The proxy's options, except for the meters and the bind timeout.
-    io::proxy::ProxyOptions proxy;
+    balancer::ProxyOptions proxy;
     routing::Routes::Allowed allow;
     std::vector<CertificateFile> files;
     /// The path prefix of the variables that contain certificates, or "" if none are read from
