@@ -49,8 +49,38 @@ inline bool workflows_have_runs(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 3;
 }
 
-/// The commands and fields of level 5 may be proposed.
-inline bool has_feature_level_5(const Snapshot& snapshot) {
+/// Jobs may span regions.
+inline bool has_region_jobs(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 5;
+}
+
+/// Allocations may be moved to balance the nodes.
+inline bool has_rebalancing(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 5;
+}
+
+/// A change of a template may restart the allocations in turn.
+inline bool has_rollouts(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 5;
+}
+
+/// Services may be published through the load balancer.
+inline bool has_publishing(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 5;
+}
+
+/// The outputs of runs may be stored on nodes.
+inline bool has_node_outputs(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 5;
+}
+
+/// Nodes report the health of service allocations outside deployments too.
+inline bool has_health_reports(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 5;
+}
+
+/// A step of a workflow may begin with the plan that places it.
+inline bool has_step_plans(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 5;
 }
 
@@ -59,13 +89,48 @@ inline bool has_csi_claims(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 6;
 }
 
-/// The commands and fields of level 7 may be proposed.
-inline bool has_feature_level_7(const Snapshot& snapshot) {
+/// A snapshot may be restored in several entries.
+inline bool has_chunked_restores(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 7;
 }
 
-/// The commands and fields of level 8 may be proposed.
-inline bool has_feature_level_8(const Snapshot& snapshot) {
+/// Jobs may create host volumes.
+inline bool has_job_volumes(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 7;
+}
+
+/// Host volumes may be filled from another node or from a backup.
+inline bool has_volume_moves(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 7;
+}
+
+/// The command of commands/network.h may be proposed.
+inline bool has_private_network(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 8;
+}
+
+/// Published services may have options.
+inline bool has_publish_options(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 8;
+}
+
+/// Services may store the metadata and weights of Consul.
+inline bool has_consul_details(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 8;
+}
+
+/// Several Consul keys may be written in one command.
+inline bool has_consul_transactions(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 8;
+}
+
+/// Cluster settings and other records may be stored as internal variables.
+inline bool has_internal_records(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 8;
+}
+
+/// A quota may limit the storage of a node pool.
+inline bool has_pool_storage_quotas(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 8;
 }
 

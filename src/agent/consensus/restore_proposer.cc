@@ -140,7 +140,7 @@ Result<Index> propose_restore(
     const std::atomic<bool>& is_stopping
 ) {
     PendingProposals pending(is_stopping);
-    if (state::has_feature_level_7(consensus.snapshot())) {
+    if (state::has_chunked_restores(consensus.snapshot())) {
         return propose_in_chunks(consensus, std::move(restored), pending);
     }
     NL_TRY(Bytes entry, single_entry_of(restored.snapshot(), entry_bytes_max));

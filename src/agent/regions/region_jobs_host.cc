@@ -52,7 +52,7 @@ void RegionJobsHost::act() {
     if (!jobs_->leads()) {
         jobs_->lead(io::now());
     }
-    if (!state::has_feature_level_5(context.state)) {
+    if (!state::has_region_jobs(context.state)) {
         return;
     }
     Rng rng(io::random_seed());

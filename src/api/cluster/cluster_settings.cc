@@ -125,7 +125,7 @@ Outcome put_cluster_settings(const Request& request, const PathValues&, const Co
             "a configuration file with -dev"
         );
     }
-    if (!state::has_feature_level_8(c.state)) {
+    if (!state::has_internal_records(c.state)) {
         return coded_response(400, "not all servers support cluster settings; upgrade them first");
     }
     return store_cluster_settings(c, wire::write_json(*sections), cas);

@@ -67,7 +67,7 @@ Outcome write_internal_record(const InternalRecordWrite& write, const Context& c
 }
 
 Result<void> check_servers_support(const Context& context, std::string_view feature) {
-    if (!state::has_feature_level_8(context.state)) {
+    if (!state::has_internal_records(context.state)) {
         return fail(
             ErrorCode::InvalidArgument,
             "some servers are too old for {}: upgrade all servers first",

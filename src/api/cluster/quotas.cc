@@ -233,7 +233,7 @@ Outcome put_quota(const Request& request, const PathValues& path, const Context&
     if (!path.values.empty() && row.name != path[0]) {
         return text_response(400, "Quota name does not match request path");
     }
-    if (const auto mistakes = mistakes_of(row, state::has_feature_level_8(context.state));
+    if (const auto mistakes = mistakes_of(row, state::has_pool_storage_quotas(context.state));
         !mistakes.empty()) {
         return text_response(
             400, fmt::format("Invalid quota \"{}\": {}", row.name, problems_text(mistakes))

@@ -81,7 +81,7 @@ Outcome refused(const Context&, const Applied& applied) {
 
 Outcome start_run(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const auto& body, optional_body(request));
-    if (!state::has_feature_level_5(context.state)) {
+    if (!state::has_rebalancing(context.state)) {
         return text_response(400, std::string(kOlderServers));
     }
     const std::int64_t max = int_member(body, "MaxMoves").value_or(0);
@@ -106,7 +106,7 @@ Outcome start_run(const Request& request, const PathValues&, const Context& cont
 }
 
 Outcome stop_run(const Request&, const PathValues&, const Context& context) {
-    if (!state::has_feature_level_5(context.state)) {
+    if (!state::has_rebalancing(context.state)) {
         return text_response(400, std::string(kOlderServers));
     }
     return propose(
@@ -164,7 +164,7 @@ Result<void> check_config(const model::RebalanceConfiguration& config, const Con
 
 Outcome put_config(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const auto& body, body_object(request));
-    if (!state::has_feature_level_5(context.state)) {
+    if (!state::has_rebalancing(context.state)) {
         return text_response(400, std::string(kOlderServers));
     }
     auto config = wire::from_value<model::RebalanceConfiguration>(body);

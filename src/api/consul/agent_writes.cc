@@ -54,7 +54,7 @@ Outcome put_agent_service(const Request& request, const PathValues&, const Conte
          .port = given.port,
          .unhealthy = given.unhealthy}
     };
-    if (state::has_feature_level_8(c.state)) {
+    if (state::has_consul_details(c.state)) {
         command.rows.front().consul_details = given.consul_details;
     } else if (const auto details = server::decode_service_details(given.consul_details);
                !details.meta.empty() || details.weight_passing > 0) {

@@ -152,7 +152,7 @@ Outcome run_transaction(
     if (!transaction.has_writes()) {
         return transaction_response(transaction.results(), c.state.index());
     }
-    if (!state::has_feature_level_8(c.state)) {
+    if (!state::has_consul_transactions(c.state)) {
         return coded_response(503, "not all servers support transactions; upgrade them first");
     }
     NL_TRY(const auto command, transaction.command(*key));

@@ -524,7 +524,7 @@ Outcome continue_move(const model::HostVolume& volume, MoveGoal goal, const Cont
 Result<const model::HostVolume*> volume_to_move(
     const Request& request, const PathValues& path, const Context& context
 ) {
-    if (!state::has_feature_level_7(context.state)) {
+    if (!state::has_volume_moves(context.state)) {
         return fail(ErrorCode::InvalidArgument, "moving volumes needs all servers to be upgraded");
     }
     const model::HostVolume* volume = context.state.host_volume(namespace_of(request), path[0]);

@@ -429,16 +429,16 @@ Result<void> check_registration(
     if (auto text = dependency_cycle(job, context.state); !text.empty()) {
         problems.push_back(std::move(text));
     }
-    if (server::uses_rollouts(job) && !state::has_feature_level_5(context.state)) {
+    if (server::uses_rollouts(job) && !state::has_rollouts(context.state)) {
         problems.push_back(fmt::format(
             "job \"{}\" uses change_mode \"rollout\", which not all servers support; upgrade them first",
             job.id
         ));
     }
-    if (std::ranges::any_of(job.task_groups, jobspec::has_publish_options) && !state::has_feature_level_8(context.state)) {
+    if (std::ranges::any_of(job.task_groups, jobspec::has_publish_options) && !state::has_publish_options(context.state)) {
         problems.push_back(fmt::format("job \"{}\" sets options in a publish block, which not all servers support; upgrade them first", job.id));
     }
-    if (is_published(job) && !state::has_feature_level_5(context.state)) {
+    if (is_published(job) && !state::has_publishing(context.state)) {
         problems.push_back(fmt::format(
             "job \"{}\" publishes a service, which not all servers support; upgrade them first", job.id
         ));

@@ -180,7 +180,7 @@ model::RegionJob next_row(
 
 /// A local token must not authorize changes in other regions.
 Result<void> check_reach(const Context& context, const model::RegionJob& row) {
-    if (!state::has_feature_level_5(context.state)) {
+    if (!state::has_region_jobs(context.state)) {
         return fail(
             ErrorCode::Internal,
             "not all servers in region \"{}\" support multiregion jobs; upgrade them first",

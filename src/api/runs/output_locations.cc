@@ -270,7 +270,7 @@ Outcome record_output_node(const Uuid& node, const Uuid& alloc, const Context& c
     if (std::ranges::find(run->output_nodes, node) != run->output_nodes.end()) {
         return permit_response(permit);
     }
-    if (!state::has_feature_level_5(context.state)) {
+    if (!state::has_node_outputs(context.state)) {
         return error_response(Error{
             ErrorCode::Unavailable,
             "not all servers support storing outputs on nodes; upgrade them first"

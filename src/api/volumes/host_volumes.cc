@@ -468,7 +468,7 @@ Outcome put_host_volume(const Request& request, const Context& context, bool reg
     }
     // An older leader would never mark the volume as ready.
     const bool for_restore = bool_member(body, "ForRestore") && volume.id.empty() &&
-                             state::has_feature_level_7(context.state);
+                             state::has_volume_moves(context.state);
     if (for_restore && volume.requested_capabilities.empty()) {
         offer_all_access_modes(volume);
     }

@@ -310,8 +310,8 @@ const char* created_volume_problem(
         !std::ranges::all_of(request.source, is_name_character)) {
         return "with create, source may have at most 200 letters, digits, \"_\", \"-\" and \".\"";
     }
-    return state::has_feature_level_7(context.state) ? nullptr
-                                                     : "create needs all servers to be upgraded";
+    return state::has_job_volumes(context.state) ? nullptr
+                                                 : "create needs all servers to be upgraded";
 }
 
 }  // namespace

@@ -56,7 +56,7 @@ bool is_available_alloc(
     }
     Duration ripe = group.migrate ? group.migrate->min_healthy_time : Duration{};
     if (takes_turns || (group.migrate && model::type_of(alloc.job(), group) == "service" &&
-                        state::has_feature_level_5(snapshot))) {
+                        state::has_health_reports(snapshot))) {
         ripe = kHealthReportTimeout;
     } else if (offers_services(group) && snapshot.services_of_alloc(alloc.id()).empty()) {
         ripe = ripe + kFoundWithin;

@@ -120,7 +120,7 @@ void NodeStreams::services(SessionId id, protocol::ServiceBatch batch, const Now
             row.namespace_ != alloc->namespace_() || row.job_id != alloc->job_id()) {
             continue;
         }
-        if (!state::has_feature_level_8(at.snapshot)) {
+        if (!state::has_publish_options(at.snapshot)) {
             row.routing.clear();
         }
         kept.insert(row.id);

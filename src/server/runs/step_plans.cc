@@ -10,7 +10,7 @@ bool StepPlans::take(
     Changes& changes, const state::Snapshot& snapshot, Broker& broker, Instant now, WallTime wall
 ) {
     if (changes.evals.size() != 1 || changes.steps.size() > kStepsMax ||
-        changes.state != model::RunState::Running || !state::has_feature_level_5(snapshot)) {
+        changes.state != model::RunState::Running || !state::has_step_plans(snapshot)) {
         return false;
     }
     const model::Evaluation& eval = changes.evals.front();

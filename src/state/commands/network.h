@@ -1,5 +1,5 @@
 #pragma once
-// The command that changes the private network's records. It requires has_feature_level_8().
+// The command that changes the private network's records. It requires has_private_network().
 
 #include "state/command.h"
 #include "state/rows.h"
