@@ -49,6 +49,8 @@ struct Peer {
     /// As reported to Nomad's clients, and our own.
     std::string version;
     std::string own_version;
+    /// The commit that its program was built from; empty if it is not known.
+    std::string revision{};
     bool voter = true;
     /// Heard from within the last seconds.
     bool alive = true;

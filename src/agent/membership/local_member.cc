@@ -25,7 +25,8 @@ raft::Member LocalMember::member() const {
         .public_key = public_key_,
         .schedulers = options_.leader.workers,
         .feature_level = state::kFeatureLevel,
-        .serf_port = options_.serf_port
+        .serf_port = options_.serf_port,
+        .revision = revision()
     };
     return {
         .id = id_,

@@ -24,6 +24,8 @@ struct ServerInfo {
     std::uint64_t feature_level{0};
     /// The port for joins, or 0 if unknown.
     std::uint64_t serf_port{0};
+    /// The commit that the program was built from. Version 0.1.0 does not report it.
+    std::string revision{};
     NL_FIELDS(
         ServerInfo,
         (1, region),
@@ -34,7 +36,8 @@ struct ServerInfo {
         (6, public_key),
         (7, schedulers),
         (8, feature_level),
-        (9, serf_port)
+        (9, serf_port),
+        (10, revision)
     )
 };
 

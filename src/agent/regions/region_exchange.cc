@@ -14,9 +14,10 @@
 namespace nl::agent {
 namespace {
 
-/// Row tags: the version, the join port, and the Unix time of the last change to a status other
-/// than "alive".
+/// Row tags: the version, the revision, the join port, and the Unix time of the last change to a
+/// status other than "alive".
 constexpr const char* kVersionTag = "nomad_lite";
+constexpr const char* kRevisionTag = "revision";
 constexpr const char* kSerfPortTag = "serf_port";
 constexpr const char* kSinceTag = "since";
 /// Addresses of the configuration that are greeted in one round.
@@ -132,7 +133,9 @@ std::vector<state::ServerRow> rows_of(
             row.http_address = info->http_address;
             row.version = info->version;
             row.tags = {
-                {kVersionTag, info->own_version}, {kSerfPortTag, fmt::format("{}", info->serf_port)}
+                {kVersionTag, info->own_version},
+                {kRevisionTag, info->revision},
+                {kSerfPortTag, fmt::format("{}", info->serf_port)}
             };
         }
         out.push_back(std::move(row));
@@ -162,7 +165,9 @@ RegionGreeting RegionExchange::greeting(const api::Context& context) const {
         row.version = peer.version;
         row.status = leaves_ ? kServerLeft : peer.alive ? kServerAlive : kServerFailed;
         row.tags = {
-            {kVersionTag, peer.own_version}, {kSerfPortTag, fmt::format("{}", peer.serf_port)}
+            {kVersionTag, peer.own_version},
+            {kRevisionTag, peer.revision},
+            {kSerfPortTag, fmt::format("{}", peer.serf_port)}
         };
         out.servers.push_back(std::move(row));
     }

@@ -97,6 +97,7 @@ std::shared_ptr<const Contexts::SeenPeers> Contexts::see_peers(
             peer.serf_port = static_cast<std::int64_t>(info->serf_port);
             peer.version = info->version;
             peer.own_version = info->own_version;
+            peer.revision = info->revision;
         }
         const auto found = std::ranges::find(status->raft.peers, member.id, &raft::PeerStatus::id);
         const bool is_heard = member.id != parts_.self && found != status->raft.peers.end();

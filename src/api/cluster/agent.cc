@@ -68,7 +68,7 @@ model::ServerMember member_of(const Peer& peer, std::size_t servers) {
         {"port", fmt::format("{}", at.port)},
         {"nomad_lite", peer.own_version},
     };
-    out.tags.emplace("revision", "");
+    out.tags.emplace("revision", peer.revision);
     out.tags.emplace("expect", fmt::format("{}", servers));
     if (servers == 1) {
         out.tags.emplace("bootstrap", "1");
@@ -89,6 +89,7 @@ Peer peer_of(const state::ServerRow& row) {
     out.http_address = row.http_address;
     out.version = row.version;
     out.own_version = tag("nomad_lite");
+    out.revision = tag("revision");
     out.alive = row.status == "alive";
     const std::string port = tag("serf_port");
     std::from_chars(port.data(), port.data() + port.size(), out.serf_port);

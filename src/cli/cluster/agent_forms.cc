@@ -1,5 +1,7 @@
 #include "cli/cluster/agent_forms.h"
 
+#include "cli/output/product_version.h"
+
 #include <algorithm>
 
 namespace nl::cli {
@@ -23,7 +25,8 @@ Value::List summarize_servers(Doc members, const std::string& leader) {
             {"Address", host},
             {"Status", member["Status"].text()},
             {"Leader", address == leader},
-            {"Version", member["Tags"]["nomad_lite"].text()},
+            {"Version", build_of_server(member).version},
+            {"Revision", build_of_server(member).revision},
         });
     }
     return sorted_by_name(std::move(out));
@@ -38,7 +41,8 @@ Value::List summarize_nodes(Doc nodes) {
             {"Status", node["Status"].text()},
             {"Scheduling", node["Drain"].flag() ? "draining" : node["SchedulingEligibility"].text()
             },
-            {"Version", node["Attributes"]["nomad_lite.version"].text()},
+            {"Version", build_of_node(node).version},
+            {"Revision", build_of_node(node).revision},
         });
     }
     return sorted_by_name(std::move(out));
@@ -62,7 +66,8 @@ Result<int> show_cluster_summary(Context& context) {
                  {"Address", "Address"},
                  {"Status", "Status"},
                  std::move(role),
-                 {"Version", "Version"}}
+                 {"Version", "Version"},
+                 {"Revision", "Revision"}}
             ));
         };
         print(servers, "Server", {"Leader", "Leader", &Doc::flag_text});

@@ -107,7 +107,7 @@ Result<int> run_members(Context& context, Api& api) {
             row.push_back(member["ProtocolCur"].text());
         }
         row.push_back(tags["raft_vsn"].text());
-        row.push_back(product_version(context, tags["build"], tags["nomad_lite"]));
+        row.push_back(product_version(context, tags["build"], build_of_server(member)));
         for (const char* tag : {"dc", "region"}) {
             row.push_back(tags[tag].text());
         }

@@ -443,9 +443,7 @@ Result<int> list_nodes(Context& context, Api& api) {
     }
     if (context.on("verbose") && shows_product_version(context)) {
         const Value all = api.get({"nodes"}, {{"own_version", "true"}}).value_or(Value());
-        add_product_versions(context, nodes, "ID", all, [](Doc node) {
-            return node["Attributes"]["nomad_lite.version"];
-        });
+        add_product_versions(context, nodes, "ID", all, build_of_node);
     }
     NodeColumns columns;
     columns.os = context.on("os");

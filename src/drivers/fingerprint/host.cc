@@ -244,6 +244,9 @@ void add_system(const HostOptions& options, model::Node& node) {
     node.attributes["nomad.version"] = options.version;
     node.attributes["nomad.revision"] = options.own_version;
     node.attributes["nomad_lite.version"] = options.own_version;
+    if (!options.revision.empty()) {
+        node.attributes["nomad_lite.revision"] = options.revision;
+    }
     node.attributes["unique.advertise.address"] = options.advertise_address;
     node.attributes["nomad.service_discovery"] = "true";
 }

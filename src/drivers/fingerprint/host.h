@@ -33,6 +33,8 @@ struct HostOptions {
     std::string network_interface;
     std::string version;
     std::string own_version;
+    /// The commit that the program was built from; empty if it is not known.
+    std::string revision{};
     std::string advertise_address;
     /// Mbit/s; 0: what the link says.
     std::int64_t network_speed{0};
