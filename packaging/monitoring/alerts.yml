@@ -1,4 +1,4 @@
-# Prometheus alerts for a nomad-lite cluster (docs/monitoring.md). alerts_test.yml tests them with promtool.
+# Prometheus alerts for a nomad-lite cluster (docs/guides/monitoring.md). alerts_test.yml tests them with promtool.
 groups:
   - name: nomad-lite
     rules:

@@ -1,5 +1,5 @@
 #pragma once
-// Sets up what the agent does about its own bugs (docs/crashes.md).
+// Sets up what the agent does about its own bugs (docs/development/crashes.md).
 
 #include "base/error.h"
 

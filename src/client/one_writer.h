@@ -1,6 +1,6 @@
 #pragma once
 // Decides whether an allocation may start while another one on the same node may still run
-// (docs/guarantees.md, "One writer"). Predecessors on other nodes are the subject of
+// (docs/reference/guarantees.md, "One writer"). Predecessors on other nodes are the subject of
 // alloc/alloc_previous.cc, and CSI volumes have claims.
 //
 // Waiting cannot deadlock. An allocation waits only for one that is stopping, that has started, or

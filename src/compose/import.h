@@ -1,6 +1,6 @@
 #pragma once
 // Converts compose files to an equivalent job file. It reads files and variables through World and
-// returns text. docs/compose.md describes how each key is converted.
+// returns text. docs/guides/compose.md describes how each key is converted.
 
 #include "base/error.h"
 #include "compose/reading/project.h"

@@ -138,7 +138,8 @@ Result<std::string> first_config_text(
 ) {
     std::string text = fmt::format(
         "{} You can edit this file or add others; upgrades do not change them.\n"
-        "# See docs/configuration.md for all settings. Check them with `nomad-lite config validate "
+        "# See docs/reference/configuration.md for all settings. Check them with `nomad-lite "
+        "config validate "
         "{}`.\n\n"
         "data_dir  = {}\n",
         kFirstConfigMark,

@@ -159,7 +159,7 @@ TEST(Samples, AgreeWithTheReference) {
             continue;
         }
         ASSERT_TRUE(parsed) << name << ": " << parsed.error().message;
-        // docs/differences.md: secrets are not doubled, reserved ports are kept, dynamic blocks
+        // docs/reference/differences.md: secrets are not doubled, reserved ports are kept, dynamic blocks
         // work in a task's configuration.
         static const std::set<std::string> kDifferent{
             "group-secret-and-task-secret", "group-network-modes", "dynamic-in-config"

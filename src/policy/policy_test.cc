@@ -170,7 +170,7 @@ TEST(Policy, TakesWhatNomadTakes) {
 
 /// The manual's table has every capability once, and none that there is not.
 TEST(Policy, TheManualListsEveryCapability) {
-    std::ifstream in(source_dir() + "/docs/access.md");
+    std::ifstream in(source_dir() + "/docs/guides/access.md");
     std::map<std::string, std::vector<std::string>> listed;
     std::string block;
     for (std::string line; std::getline(in, line);) {

@@ -9,7 +9,7 @@
 namespace nl::sched {
 
 /// Estimates from the number of nodes, the size of the job, and its existing and desired allocation
-/// counts, at the rates in docs/benchmarks.md. Reads no allocations.
+/// counts, at the rates in docs/development/benchmarks.md. Reads no allocations.
 Duration expected_pass(const model::Evaluation& eval, const state::Snapshot& snapshot);
 
 }  // namespace nl::sched

@@ -9,7 +9,7 @@ are alike: two that fail for one reason are.
 
 NOMAD is the program itself, of the version that we stand for; it is nobody's package, so this is no part of `./test`. Scenarios are the text
 files beside this one: a command a line, or a request (`GET /v1/nodes`); `=NAME command` keeps what it prints for later ones as $NAME; `~`
-before it says that the answers differ for a reason that docs/differences.md gives; `#` begins a comment. Ids, times, indexes, ports, what is
+before it says that the answers differ for a reason that docs/reference/differences.md gives; `#` begins a comment. Ids, times, indexes, ports, what is
 used, the order of keys in JSON and the sentence after a refusal are made alike before the comparison, and so are the steps that a command
 shows while it waits: their order, and states that were over before somebody looked.
 

@@ -36,8 +36,8 @@ def main():
     code = "".join(sources)
     if "strict_hardening(" in code:
         code += re.search(r"^bool strict_hardening.*?^}", read(AGENT, "config", "config.cc"), re.S | re.M)[0]
-    manual = "".join(read(ROOT, "docs", page) for page in ("configuration.md", "nodes.md", "drivers.md"))
-    pages = "".join(read(page) for page in glob.glob(os.path.join(ROOT, "docs", "*.md")))
+    manual = "".join(read(ROOT, "docs", page) for page in ("reference/configuration.md", "guides/nodes.md", "reference/drivers.md"))
+    pages = "".join(read(page) for page in glob.glob(os.path.join(ROOT, "docs", "*", "*.md")) if not re.search("/(adr|formats)/", page))
     lines = tables()
     wrong, seen, unused = [], [], []
 
@@ -48,7 +48,7 @@ def main():
             unused.append(path)
             return False
         if not is_described:
-            wrong.append(f"{path} is not in the manual: docs/configuration.md, or the page of its block")
+            wrong.append(f"{path} is not in the manual: docs/reference/configuration.md, or the page of its block")
         if not is_used:
             wrong.append(f"{path} is accepted and changes nothing: act on it, or give it a no_effect in settings.def")
         return True

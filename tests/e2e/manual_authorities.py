@@ -54,7 +54,7 @@ def main():
     signal.signal(signal.SIGTERM, lambda *_: sys.exit())
     BUILT["pebble"], BUILT["pebble-challtestsrv"] = sys.argv[1:]
     # The second CA accepts the account that the page shows.
-    account = dict(re.findall(r'(key_id|mac_key) *= "(.*?)"', block_of("certificate-authorities.md", "# authorities.hcl")))
+    account = dict(re.findall(r'(key_id|mac_key) *= "(.*?)"', block_of("certificates.md", "# authorities.hcl")))
     bound = {"externalAccountBindingRequired": True, "externalAccountMACKeys": {account["key_id"]: account["mac_key"]}}
     folder = Path.cwd()
     with (

@@ -13,6 +13,7 @@ from pathlib import Path
 from harness import BINARY, ROOT, stop_leftovers
 
 LONGEST_S = "200"
+USER_DIRECTORIES = ("tutorials", "guides", "reference")
 # Matches the start of a shell command. Other text in an indented block is configuration or output.
 COMMANDS = re.compile(
     r"((nomad-lite|nomad|export|cat|cd|cp|mkdir|curl|until|id=|ssh-keygen|sudo|bash|bao|journalctl|cmake|ctest|dig|fuzz|git|npm|openssl|python|sim|\w+_bench)\b"
@@ -118,9 +119,15 @@ def steps(text):
     return [(kind, block) for kind, block in blocks(text) if kind in ("file", "commands")]
 
 
+def page_path(name):
+    """Returns the path of the manual's page with this file name."""
+    (found,) = [path for path in Path(ROOT, "docs").glob(f"*/{name}") if path.parent.name in USER_DIRECTORIES]
+    return found
+
+
 def block_of(page, beginning):
-    """Returns the only block of a page in docs/ that starts with the given text."""
-    (found,) = [text for _, text in blocks(Path(ROOT, "docs", page).read_text(encoding="utf-8")) if text.startswith(beginning)]
+    """Returns the only block of the named page that starts with the given text."""
+    (found,) = [text for _, text in blocks(page_path(page).read_text(encoding="utf-8")) if text.startswith(beginning)]
     return found
 
 
@@ -129,12 +136,14 @@ def writing(name, content):
     return f"cat > {name} << 'END OF FILE'\n{content}END OF FILE\n"
 
 
-def page_lines(path, filled_in=(), sentences=(), meanwhile=()):
+def page_lines(path, filled_in=(), sentences=(), meanwhile=(), since=None, until=None):
     """Returns the shell commands that follow the page. `filled_in` holds (placeholder, replacement) pairs; the shell expands the replacement. `sentences` are
-    commands that appear in prose. `meanwhile` holds (start of a command block, commands to run after it) pairs.
+    commands that appear in prose. `meanwhile` holds (start of a command block, commands to run after it) pairs. `since` and `until` are headings, which
+    split a page whose parts need different preparations.
     """
     script = []
     page = Path(path).read_text(encoding="utf-8")
+    page = page[page.index(f"\n## {since}\n") if since else 0:page.index(f"\n## {until}\n") if until else None]
     assert all(f"`{command}`" in page for command in sentences) and all(old in page for old, _ in filled_in)
     assert all(any(kind == "commands" and text.startswith(start) for kind, text in steps(page)) for start, _ in meanwhile)
     for kind, text in [*steps(page), *(("commands", command) for command in sentences)]:

@@ -117,7 +117,7 @@ def uninstall(guest):
 
 
 def install(guest):
-    # The policy for containers would deny crun access to the data directory. See docs/platforms.md.
+    # The policy for containers would deny crun access to the data directory. See docs/reference/platforms.md.
     guest.sh("chcon -t bin_t /usr/bin/crun")
     guest.sh("test -e /sys/fs/cgroup/cgroup.controllers; setenforce 1; ufw --force enable")
     assert "sudo ufw allow 80/tcp" in guest.sh("./nomad-lite install")

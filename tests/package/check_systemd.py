@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""The program and its Debian package under systemd, in a bare Debian 12: the commands of the README and of docs/installing.md are typed as they stand.
+"""The program and its Debian package under systemd, in a bare Debian 12: the commands of the README and of docs/tutorials/installing.md are typed as they stand.
 
 usage: sudo check_systemd.py PACKAGE.deb [--container]
 
@@ -53,7 +53,7 @@ mkdir -p /etc/nomad.d
 echo 'client { options = { "fingerprint.denylist" = "env_aws,env_gce,env_azure,env_digitalocean" } }' > /etc/nomad.d/test.hcl
 useradd --create-home reader
 echo 'reader ALL=(ALL) NOPASSWD: ALL' > /etc/sudoers.d/reader
-dpkg-deb --fsys-tarfile out/nomad-lite_*.deb | tar -xO ./usr/bin/nomad-lite > /home/reader/nomad-lite-linux-amd64
+dpkg-deb --fsys-tarfile out/nomad-lite_*.deb | tar -xO ./usr/bin/nomad-lite | install -D /dev/stdin /home/reader/build/release/bin/nomad-lite
 runuser --login reader -c 'bash -s' < readme
 set -x
 sudo nomad-lite uninstall -purge
@@ -180,14 +180,14 @@ def make_root(package):
     run("apt-get", "install", "-y", f"/root/out/{package.name}", root=tree)
     run("apt-get", "purge", "-y", "nomad-lite", root=tree)
     forget_installation(tree)
-    job = re.search(r"^# web.nomad.hcl\n.*?^}\n", (ROOT / "docs/first-day.md").read_text(), re.M | re.S)[0]
+    job = re.search(r"^# web.nomad.hcl\n.*?^}\n", (ROOT / "docs/tutorials/first-day.md").read_text(), re.M | re.S)[0]
     (tree / "root/web.nomad.hcl").write_text(job)
     check = tree / "root/check"
     # A command that follows the journal would never exit.
     following = block_of("installing.md", "nomad-lite node status").replace(" -f ", " -n 3 --no-pager ")
     assert "--no-pager" in following
     check.write_text(CHECK % {"following": following, "install": block_of("installing.md", "sudo ./nomad-lite install")})
-    (tree / "root/readme").write_text(README % {"readme": commands("README.md", "cp nomad-lite-linux", "nomad-lite deploy")})
+    (tree / "root/readme").write_text(README % {"readme": commands("README.md", "sudo build/release", "nomad-lite deploy")})
     check.chmod(0o755)
     (tree / "etc/systemd/system/check.service").write_text(UNIT)
     run("systemctl", "enable", "check.service", root=tree)

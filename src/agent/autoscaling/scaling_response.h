@@ -1,5 +1,5 @@
 #pragma once
-// The API representation of a scaling policy's evaluation (docs/autoscaling.md).
+// The API representation of a scaling policy's evaluation (docs/guides/autoscaling.md).
 
 #include "base/value.h"
 #include "server/autoscaling/autoscaler_evaluation.h"

@@ -1,6 +1,6 @@
 #pragma once
-// Configuration of the built-in Consul replacement (docs/consul.md). Nomad detects a local Consul
-// automatically, so the node attributes do not depend on a `consul` block.
+// Configuration of the built-in Consul replacement (docs/guides/consul.md). Nomad detects a local
+// Consul automatically, so the node attributes do not depend on a `consul` block.
 
 #include "agent/config/config.h"
 

@@ -1,5 +1,5 @@
 #pragma once
-// A node's DNS server (docs/dns.md). It resolves services from the catalog (dns/zone.h) and
+// A node's DNS server (docs/guides/dns.md). It resolves services from the catalog (dns/zone.h) and
 // forwards other names to the host's resolvers. It runs in the DNS process (names_process.h), and
 // all calls must be on its reactor thread.
 

@@ -1,6 +1,6 @@
 #pragma once
 // Server discovery for the retry_join entries "exec=PROGRAM ARGUMENTS" and "provider=aws ..."
-// (docs/configuration.md). A thread polls until the agent has joined a cluster.
+// (docs/reference/configuration.md). A thread polls until the agent has joined a cluster.
 
 #include "base/error.h"
 #include "base/time.h"

@@ -1,5 +1,5 @@
 // Tests tenant isolation and the redaction of secrets: the rows of "Hostile tenants" in
-// docs/testing-coverage.md that other tests do not cover.
+// docs/development/testing-coverage.md that other tests do not cover.
 #include "api/handling/access.h"
 #include "api/testing/tenants.h"
 #include "state/commands/settings.h"

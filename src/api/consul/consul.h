@@ -1,7 +1,7 @@
 #pragma once
-// Consul's HTTP API (docs/consul-api.md). Requests get a path prefix, and are then authorized,
-// audited, forwarded and parked like any other request. Every server handles them, even without a
-// `consul_api` block.
+// Consul's HTTP API (docs/reference/consul-api.md). Requests get a path prefix, and are then
+// authorized, audited, forwarded and parked like any other request. Every server handles them, even
+// without a `consul_api` block.
 
 #include "api/context.h"
 #include "api/request.h"

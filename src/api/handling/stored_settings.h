@@ -1,6 +1,6 @@
 #pragma once
-// Agent settings that are stored once for the cluster (docs/cluster-settings.md). They are a JSON
-// object with the sections `publish`, `docker` and `notify`, in an encrypted variable.
+// Agent settings that are stored once for the cluster (docs/guides/cluster-settings.md). They are a
+// JSON object with the sections `publish`, `docker` and `notify`, in an encrypted variable.
 
 #include "api/context.h"
 #include "base/value.h"

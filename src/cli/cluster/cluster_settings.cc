@@ -1,4 +1,4 @@
-// The `cluster settings` commands (docs/cluster-settings.md).
+// The `cluster settings` commands (docs/guides/cluster-settings.md).
 #include "agent/config/cluster_settings.h"
 
 #include "agent/config/config_file.h"

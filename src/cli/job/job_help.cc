@@ -1,4 +1,4 @@
-// `job help` prints the job file reference, for a terminal or as docs/job-file.md.
+// `job help` prints the job file reference, for a terminal or as docs/reference/job-file.md.
 
 #include "base/strings.h"
 #include "cli/context.h"
@@ -50,7 +50,7 @@ std::string block_relations(const BlockHelp& block, bool as_links) {
         out += fmt::format("Nested blocks: {}. ", block_names(block.blocks, as_links));
     }
     if (!block.page.empty()) {
-        out += as_links ? fmt::format("More: [{0}]({0}).", block.page)
+        out += as_links ? fmt::format("More: [{0}](../{0}).", block.page)
                         : fmt::format("More: docs/{} in the manual.", block.page);
     }
     return std::string(strings::trim_right(out));

@@ -1,7 +1,7 @@
 #pragma once
 // max_run_duration of a task group, counted from its first task's start, and of tasks, counted for
 // each run by itself. Pure; owned by AllocRunner. Source: Nomad's documentation of the group's
-// max_run_duration; a task's is ours (docs/jobs.md).
+// max_run_duration; a task's is ours (docs/guides/jobs.md).
 
 #include "client/effects.h"
 

@@ -8,8 +8,8 @@
 //     KEY = DEFAULT: TEXT      the same, with a default that cannot be computed
 //     ! TEXT                   a common pitfall
 //
-// `tools/manual` regenerates docs/job-file.md. tests/e2e/manual fails if a key has no description,
-// or a description has no key. Internal to jobspec.
+// `tools/manual` regenerates docs/reference/job-file.md. tests/e2e/manual fails if a key has no
+// description, or a description has no key. Internal to jobspec.
 
 #include <string_view>
 

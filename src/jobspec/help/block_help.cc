@@ -244,7 +244,7 @@ std::vector<BlockHelp> block_help() {
             .name = driver,
             .what =
                 fmt::format("Lists the `config` options of a task with `driver = \"{}\"`.", driver),
-            .page = "drivers.md"
+            .page = "reference/drivers.md"
         };
         add_driver_keys(options, "", block.keys);
         out.push_back(std::move(block));

@@ -4,7 +4,7 @@ namespace nl::jobspec {
 
 std::string_view job_descriptions() {
     return R"words(
-# variable jobs.md
+# variable guides/jobs.md
 > Declares an input variable, which is set with `-var NAME=VALUE`, `-var-file FILE` or `NOMAD_VAR_NAME`. The file refers to it as `var.NAME`.
     variable "version" {
       default = "1.0"
@@ -15,14 +15,14 @@ description: documentation for the variable
 validation: a block with a `condition` and its `error_message`
 ! The value is stored with the job, so anyone who can read the job can see it. Store secrets in cluster variables, and read them with a `template`.
 
-# locals jobs.md
+# locals guides/jobs.md
 > Defines named expressions, which the file refers to as `local.NAME`.
     locals {
       domain = "example.org"
     }
 ! Run-time values such as `${NOMAD_PORT_http}` are not interpolated yet, so they cannot be used in calculations.
 
-# job jobs.md
+# job guides/jobs.md
 > Defines a workload that is run, updated and stopped as a unit. A file has one job. A `task` directly in the job gets an implicit group, and also accepts a group's workflow keys and `reschedule`.
     job "hello" {
       type = "batch"
@@ -48,7 +48,7 @@ in_order = `false`: makes each group depend on the previous one
 on_failure = `"finish"`: `stop` stops all steps at the first failure; `finish` lets independent steps continue
 ! A command that exits needs `type = "batch"`. In a service job, any exit is a failure, even with exit code 0.
 
-# group jobs.md
+# group guides/jobs.md
 > Defines tasks that run on the same node and share a network and the `alloc/` directory. Each of the group's `count` instances is an allocation.
     group "web" {
       count = 2
@@ -81,7 +81,7 @@ prevent_reschedule_on_lost: deprecated; works like `replace = false` of `disconn
     }
 ! Changing a value replaces the allocations, like any other change to the environment.
 
-# constraint jobs.md
+# constraint guides/jobs.md
 > Restricts placement to matching nodes. `node status -verbose` shows a node's attributes.
     constraint {
       attribute = "${attr.kernel.name}"
@@ -137,7 +137,7 @@ weight: 0 to 100, relative to other spreads and affinities
 percent: 0 to 100
 ! The percentages in a spread must not add up to more than 100.
 
-# update updates.md
+# update guides/updates.md
 > Controls how a new version of a service or system job is deployed. A group's block overrides the job's, key by key.
     update {
       canary       = 1
@@ -155,7 +155,7 @@ progress_deadline: fails the deployment if no allocation becomes healthy within 
 stagger: the pause between two steps of `change_mode = "rollout"` in a system job; deployments are paced by `min_healthy_time`
 ! A canary needs capacity in addition to the old allocation. With a `static` port, it waits for another node. With a single-writer CSI volume, it never starts.
 
-# migrate updates.md
+# migrate guides/updates.md
 > Controls how a service's allocations move off a draining node.
     migrate {
       max_parallel = 2
@@ -167,7 +167,7 @@ healthy_deadline: marks a replacement unhealthy if it is not healthy within this
 rebalance = `true`: `false` excludes the group from rebalancing
 ! An allocation that cannot be placed elsewhere runs until the drain's deadline, and is then stopped.
 
-# restart job-lives.md
+# restart guides/job-lives.md
 > Restarts a failed task on the same node. A task's block overrides its group's.
     restart {
       attempts = 5
@@ -180,7 +180,7 @@ mode: when no attempts remain, `fail` leaves the allocation to `reschedule`, and
 render_templates: renders templates again at each restart
 ! `attempts` times `delay` must not exceed `interval`. To disable restarts, set `attempts = 0` and `mode = "fail"`.
 
-# reschedule job-lives.md
+# reschedule guides/job-lives.md
 > Replaces a failed allocation, on another node if possible. It does not apply to system and sysbatch jobs.
     reschedule {
       attempts  = 0
@@ -194,7 +194,7 @@ delay_function: how the delay grows: `constant`, `exponential` or `fibonacci`
 max_delay: the maximum delay
 ! In a service job, `attempts` also requires `unlimited = false`. The example disables rescheduling.
 
-# disconnect job-lives.md
+# disconnect guides/job-lives.md
 > Controls what happens to allocations on an unreachable node. Without this block, they are marked lost and replaced immediately.
     disconnect {
       lost_after = "1h"
@@ -205,7 +205,7 @@ reconcile: which allocation to keep if both are running: `best_score`, `longest_
 stop_on_client_after: the node stops the allocations after this long without server contact; they are not replaced earlier
 ! With `replace = true`, the original and its replacement can run at the same time. To prevent that, set `replace = false`.
 
-# ephemeral_disk volumes.md
+# ephemeral_disk guides/volumes.md
 > Configures the disk space for the allocation's directories, including logs.
     ephemeral_disk {
       size = 1000
@@ -215,7 +215,7 @@ sticky: a replacement inherits `alloc/data` and `local/`, and waits for the same
 migrate: copies that data if the replacement runs on another node
 ! An allocation that exceeds the size is stopped with `Disk Resources Exceeded`. Store persistent data in a `volume`.
 
-# volume volumes.md
+# volume guides/volumes.md
 > Requests storage that outlives the allocation. Tasks access it through a `volume_mount`.
     volume "data" {
       type   = "host"
@@ -240,7 +240,7 @@ fs_type: the file system
 mount_flags: options such as `noatime`
 ! This block applies only to `type = "csi"` with `attachment_mode = "file-system"`.
 
-# network nodes.md
+# network guides/nodes.md
 > Configures the group's ports and network mode. Using it inside `resources` is deprecated.
     network {
       port "http" {}
@@ -253,7 +253,7 @@ cidr: ignored; the scheduler sets it
 ip: ignored; the scheduler sets it
 ! In `bridge` mode a program must listen on `0.0.0.0`, not on `127.0.0.1`, to be reached.
 
-# port nodes.md
+# port guides/nodes.md
 > Reserves a port on the node. Tasks receive the port in `NOMAD_PORT_LABEL`, and the full address in `NOMAD_ADDR_LABEL`.
     port "admin" {
       static = 8080
@@ -275,7 +275,7 @@ host_network: as in `port`
 ignore_collision: as in `port`
 ! Nomad ignores this block. Use `port` instead.
 
-# dns dns.md
+# dns guides/dns.md
 > Configures the DNS resolver of the group's tasks, except `raw_exec` tasks.
     dns {
       servers = ["10.0.0.2"]
@@ -285,7 +285,7 @@ searches: search domains
 options: options of `resolv.conf`
 ! With custom `servers`, names under `service.nomad` resolve only if those servers forward the queries to a node.
 
-# cni nodes.md
+# cni guides/nodes.md
 > Passes arguments to the plugins of a CNI network.
     cni {
       args = { tenant = "shop" }
@@ -293,7 +293,7 @@ options: options of `resolv.conf`
 args: passed in `CNI_ARGS`
 ! Keys and values may not contain `;`.
 
-# scaling autoscaling.md
+# scaling guides/autoscaling.md
 > Sets the limits and the autoscaling policy for a group's `count`. In a task (`scaling "cpu"`), the block is stored but has no effect.
     scaling {
       min = 1
@@ -306,7 +306,7 @@ policy: the autoscaler's checks and strategies
 type: the policy type; groups support only the default
 ! Autoscaling requires `autoscaler { enabled = true }` on the servers. `scaling policy status` explains why a group is not scaling.
 
-# periodic job-lives.md
+# periodic guides/job-lives.md
 > Launches a batch job on a schedule, or after runs of other jobs. Each launch is a separate child job.
     periodic {
       crons = ["30 3 * * *"]
@@ -320,7 +320,7 @@ enabled: `false` pauses the schedule
 cron: deprecated; one expression
 ! The job needs `type = "batch"` or `"sysbatch"`. `job run` only registers it; `job periodic force` launches it now.
 
-# parameterized job-lives.md
+# parameterized guides/job-lives.md
 > Makes a batch job a template. Each `job dispatch` runs one instance of it.
     parameterized {
       meta_required = ["file"]
@@ -331,7 +331,7 @@ payload: `optional`, `required` or `forbidden`; up to 1 MiB
 max_parallel: the maximum number of concurrent instances, or 0 for no limit; the others are queued by priority, then by age
 ! A task gets the payload only with a `dispatch_payload` block.
 
-# retain job-lives.md
+# retain guides/job-lives.md
 > Controls how long finished runs are retained, and overrides the servers' garbage collection thresholds.
     retain {
       runs = 10
@@ -341,7 +341,7 @@ age: deletes runs at this age; without `runs`, all are retained until then
 size: the maximum total size of stored outputs across all runs, such as `"50GiB"`
 ! Logs are stored on the nodes, which have separate limits for them.
 
-# multiregion multiregion.md
+# multiregion guides/regions.md
 > Runs the job in several regions.
     multiregion {
       region "west" {}
@@ -349,7 +349,7 @@ size: the maximum total size of stored outputs across all runs, such as `"50GiB"
     }
 ! If any region rejects the job or is unreachable, the job is not registered in any region.
 
-# region multiregion.md
+# region guides/regions.md
 > Configures one region of a `multiregion` job. Regions deploy in the order of these blocks.
     region "north" {
       count = 2
@@ -360,7 +360,7 @@ node_pool = the job's: the node pool to use in this region
 meta: merged into the job's metadata
 ! `count` affects only groups that set `count = 0`.
 
-# strategy multiregion.md
+# strategy guides/regions.md
 > Controls how a `multiregion` job is deployed.
     strategy {
       max_parallel = 1
@@ -369,7 +369,7 @@ max_parallel: the number of regions that deploy at once; 0 means all
 on_failure = the later regions fail too: `fail_all` fails all regions; `fail_local` fails only the affected region
 ! Regions before a failed one stay `blocked` until `deployment unblock`.
 
-# failover multiregion.md
+# failover guides/regions.md
 > Runs a `multiregion` job in one region at a time.
     failover {
       lost_after = "5m"
@@ -396,7 +396,7 @@ label: the link text
 url: the link target
 ! Anyone who can read the job can see the link, so do not put tokens in the URL.
 
-# consul consul.md
+# consul guides/consul.md
 > Selects the Consul cluster of a group or task. It is accepted for compatibility; the built-in catalog replaces Consul.
     consul {}
 cluster: has no effect

@@ -4,7 +4,7 @@ namespace nl::jobspec {
 
 std::string_view task_descriptions() {
     return R"words(
-# task drivers.md
+# task reference/drivers.md
 > Runs one program, container or virtual machine.
     task "greet" {
       run = "echo hello"
@@ -25,7 +25,7 @@ max_run_duration: a run that takes longer fails and is not restarted on its node
 kind: set by the servers for Consul's proxies
 ! `missing drivers` means that no node has the driver. `node status -verbose` shows why a driver is unavailable.
 
-# config drivers.md
+# config reference/drivers.md
 > Sets a task's driver options, which `job help` lists under the driver's name. In a `secret`, it sets the provider's options.
     config {
       command = "/bin/sleep"
@@ -55,7 +55,7 @@ disk: ignored; see `ephemeral_disk`
 iops: deprecated
 ! A task that exceeds `memory` is killed with exit code 137. If no node has enough free memory, the job waits with `exhausted`.
 
-# device jobs.md
+# device guides/jobs.md
 > Requests a device such as a GPU, by `TYPE`, `VENDOR/TYPE` or `VENDOR/TYPE/MODEL`. `"nvidia/gpu:50%"` requests a share of one.
     device "nvidia/gpu" {
       count = 1
@@ -72,7 +72,7 @@ affinity: `none`, `prefer` or `require`
 devices: names of the task's devices; checked, but not used for placement
 ! This block requires `cores` instead of `cpu`.
 
-# logs logs.md
+# logs guides/logs.md
 > Limits the logs that the node retains. The limits apply separately to standard output and standard error.
     logs {
       max_files = 3
@@ -83,7 +83,7 @@ disabled: disables log collection
 enabled = none: ignored; write `disabled`
 ! `max_files` times `max_file_size` must be less than the group's `ephemeral_disk`.
 
-# lifecycle nodes.md
+# lifecycle guides/nodes.md
 > Runs a task before or after the main tasks of its group.
     lifecycle {
       hook = "prestart"
@@ -92,7 +92,7 @@ hook: `prestart`, `poststart` or `poststop`
 sidecar: keeps the task running for as long as the main tasks run
 ! Main tasks wait until a prestart task exits with 0. A long-running prestart task needs `sidecar = true`.
 
-# template variables.md
+# template guides/variables.md
 > Renders a file from variables, services and secrets with consul-template syntax, and updates it when they change.
     template {
       destination = "secrets/app.env"
@@ -152,7 +152,7 @@ insecure: skips verification of the server's certificate
 chown: makes the task's user the owner of the files
 ! Loopback and link-local addresses are rejected unless the node's `egress_allow` lists them.
 
-# volume_mount volumes.md
+# volume_mount guides/volumes.md
 > Mounts a `volume` of the group in the task.
     volume_mount {
       volume      = "data"
@@ -173,7 +173,7 @@ selinux_label: relabels the volume for docker or podman: `z` if containers share
 file = required: the file name, relative to `local/`
 ! If the dispatch has no payload, the file is not created.
 
-# secret variables.md
+# secret guides/variables.md
 > Reads a secret before each start of the task, for use as `${secret.NAME.KEY}`. In a job or group, it applies to all tasks.
     secret "db" {
       provider = "nomad"
@@ -185,7 +185,7 @@ config: options of `nomad` and `vault`, such as `namespace`
 env: environment variables of a plugin
 ! A running task does not see changes to the secret. Use a `template` to follow changes.
 
-# vault vault.md
+# vault guides/vault.md
 > Logs the task in to Vault or OpenBao with its workload identity. In a job or group, it applies to all tasks.
     vault {
       role = "web"
@@ -201,7 +201,7 @@ allow_token_expiration: the token is not renewed
 policies: ignored; the role determines the policies
 ! The job is rejected unless the servers have a `vault` block.
 
-# identity nodes.md
+# identity guides/nodes.md
 > Gives the task a signed workload identity token for the cluster's API or, with a `name`, for other systems.
     identity {
       env = true
@@ -248,7 +248,7 @@ end = required: minute and hour
 timezone = the node's: such as `Europe/Berlin`
 ! Neither time may contain `/` or `,`.
 
-# csi_plugin volumes.md
+# csi_plugin guides/volumes.md
 > Makes the task a CSI plugin, which provides volumes.
     csi_plugin {
       id   = "nfs"
@@ -261,7 +261,7 @@ stage_publish_base_dir: the directory where the plugin mounts volumes
 health_timeout: how long to wait for the plugin to respond after it starts
 ! A node plugin must run on every node that mounts its volumes, usually as a system job with `privileged = true`.
 
-# service dns.md
+# service guides/dns.md
 > Registers the allocation's address under a name, for DNS, templates and the load balancer.
     service {
       name = "web"
@@ -332,7 +332,7 @@ grace = `"1s"`: the time after a start in which failures do not count
 ignore_warnings: a warning counts as healthy; provider `consul` only
 ! A program that takes longer than `grace` to start is restarted repeatedly.
 
-# publish publishing.md
+# publish guides/publishing.md
 > Exposes the service through the cluster's load balancer. A service can have several of these blocks.
     publish {
       hosts = ["www.example.org"]
@@ -356,7 +356,7 @@ maintenance = none: an HTML page that is served with status 503 instead of the s
 access_log: records requests for `job logs -access`
 ! Only nodes with `client { publish }` accept requests, and the host name must resolve to one of them.
 
-# weights consul.md
+# weights guides/consul.md
 > Sets the service's weights in Consul DNS responses.
     weights {
       passing = 2
@@ -365,7 +365,7 @@ passing: the weight while all checks pass
 warning: the weight while a check has a warning
 ! The cluster's load balancer does not use them.
 
-# connect consul.md
+# connect guides/consul.md
 > Connects services as Consul's service mesh does. The private network implements sidecars and upstreams without a proxy.
     connect {
       native = true

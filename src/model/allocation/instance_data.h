@@ -1,6 +1,6 @@
 #pragma once
 // Rules for the data that outlives an allocation: sticky disks and host volumes. Servers,
-// schedulers and nodes share them (docs/guarantees.md).
+// schedulers and nodes share them (docs/reference/guarantees.md).
 
 #include "model/allocation/task_state.h"
 #include "model/job/job.h"

@@ -1,7 +1,7 @@
 #pragma once
-// The health status of a job, node or service in API responses (docs/verdicts.md). It extends
-// Nomad's API and is computed by server/verdicts. Times are nanoseconds since the Unix epoch, or 0
-// if unset.
+// The health status of a job, node or service in API responses (docs/reference/verdicts.md). It
+// extends Nomad's API and is computed by server/verdicts. Times are nanoseconds since the Unix
+// epoch, or 0 if unset.
 
 #include "base/codec.h"
 #include "base/uuid.h"

@@ -1,7 +1,7 @@
 #pragma once
 // Decides which job version a new allocation runs, for service and system jobs alike. A version
 // that is not promoted yet, or whose deployment failed, runs only as its canaries. Every other
-// allocation gets the newest approved version (docs/updates.md).
+// allocation gets the newest approved version (docs/guides/updates.md).
 
 #include "model/allocation/deployment.h"
 #include "model/job/job.h"

@@ -1,6 +1,6 @@
 // A node that is cut off and comes back, or does not: every reconcile strategy, with and without
 // replacement, against everything that can have happened on the node meanwhile, for several counts.
-// The expectations are the table of docs/job-lives.md. Whatever happens, exactly `count`
+// The expectations are the table of docs/guides/job-lives.md. Whatever happens, exactly `count`
 // allocations live in the end, each name once, and nothing else runs on any node.
 
 #include "server/testing/cluster.h"

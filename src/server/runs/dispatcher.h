@@ -5,7 +5,7 @@
 // of a periodic job waits in the same way (Job::backfill_parallel). Also stops jobs whose time to
 // live is over. Acts only by commands; needs no memory that the state does not have, so a new
 // leader goes on where the former one was. Owned by server::Leader; rebuilt from a snapshot.
-// Source: our additions to Nomad's parameterized block and job (docs/job-lives.md).
+// Source: our additions to Nomad's parameterized block and job (docs/guides/job-lives.md).
 
 #include "base/rng.h"
 #include "base/time.h"

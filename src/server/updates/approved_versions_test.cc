@@ -1,4 +1,5 @@
-// Only approved versions spread (docs/updates.md), whatever happens during or after an update.
+// Only approved versions spread (docs/guides/updates.md), whatever happens during or after an
+// update.
 
 #include "server/testing/operator.h"
 #include "state/commands/run.h"

@@ -1,8 +1,8 @@
 #pragma once
 // Computes the health status (verdict) of jobs, runs, nodes and services for the API, CLI, filters,
-// notifications and metrics (docs/verdicts.md). It depends only on the state and the time, so all
-// servers agree and nothing is stored. `last_error` contains task output, so callers must hide it
-// from users who may not read logs. Pure.
+// notifications and metrics (docs/reference/verdicts.md). It depends only on the state and the
+// time, so all servers agree and nothing is stored. `last_error` contains task output, so callers
+// must hide it from users who may not read logs. Pure.
 
 #include "base/time.h"
 #include "model/answers/verdict.h"

@@ -140,11 +140,11 @@ def test_who_may_write_and_override():
 
 
 def test_the_manual(tmp_path):
-    with open(f"{ROOT}/docs/admission-policies.md", encoding="utf-8") as f:
+    with open(f"{ROOT}/docs/guides/admission-policies.md", encoding="utf-8") as f:
         blocks = [re.sub(r"^    ", "", block, flags=re.M) for block in re.findall(r"\n\n?((?:    .*\n|\n(?=    ))+)", f.read())]
     source, command, answer = blocks[0], blocks[1].split(), block_of("admission-policies.md", "1 error(s) occurred")
     (tmp_path / "drivers.sentinel").write_text(source)
-    with open(f"{ROOT}/docs/first-day.md", encoding="utf-8") as f:
+    with open(f"{ROOT}/docs/tutorials/first-day.md", encoding="utf-8") as f:
         web = re.search(r"```hcl\n(.*?)```", f.read(), re.S).group(1)
     (tmp_path / "web.nomad.hcl").write_text(web)
 

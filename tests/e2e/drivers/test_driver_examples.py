@@ -1,4 +1,4 @@
-"""The examples of docs/drivers.md, each run where its engine is (docker and podman have their own test, which makes the image)."""
+"""The examples of docs/reference/drivers.md, each run where its engine is (docker and podman have their own test, which makes the image)."""
 import os
 import shutil
 

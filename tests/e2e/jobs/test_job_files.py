@@ -11,7 +11,7 @@ from harness import ROOT, Cluster
 
 CORPUS = os.path.join(ROOT, "..", "shared", "wire", "jobspec")
 
-# docs/differences.md: secrets are not doubled, reserved ports are kept, dynamic blocks work in a task's configuration.
+# docs/reference/differences.md: secrets are not doubled, reserved ports are kept, dynamic blocks work in a task's configuration.
 DIFFERENT = {"group-secret-and-task-secret", "group-network-modes", "dynamic-in-config"}
 # Multi-region jobs need no license here, and the change_mode error lists one more mode. The unit test compares the rest of these messages.
 VALIDATED_DIFFERENTLY = {"job-multiregion", "refused-task-rules"}

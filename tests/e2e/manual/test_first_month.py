@@ -67,7 +67,7 @@ ORDERS = """job "orders" {
 
 def page(name):
     """Returns the arguments of each command on a page of the manual."""
-    lines = [line for kind, text in blocks(Path(ROOT, "docs", name).read_text()) if kind == "commands" for line in text.splitlines()]
+    lines = [line for kind, text in blocks(Path(ROOT, "docs", "guides", name).read_text()) if kind == "commands" for line in text.splitlines()]
     return [shlex.split(line.split("nomad-lite ", 1)[1].split(" > ")[0]) for line in lines]
 
 
@@ -75,10 +75,13 @@ def filled(command, values):
     return [values.get(word, word) for word in command]
 
 
-REMOVE, REMOVE_MOVING, REMOVE_RESTORING = page("removing-machines.md")
-ROTATE, ROTATION_STATUS, FORCE_ROTATION = page("ca-rotation.md")
-MEMBERS, RECOVER = page("recovering-quorum.md")
-PRINT_KEY, BACK_UP, SCHEDULE, BACKUP_STATUS, RESTORE = page("cluster-backups.md")
+(
+    PRINT_KEY, BACK_UP, SCHEDULE, BACKUP_STATUS,
+    REMOVE, REMOVE_MOVING, REMOVE_RESTORING,
+    MEMBERS, RECOVER,
+    RESTORE,
+    ROTATE, ROTATION_STATUS, FORCE_ROTATION,
+) = page("recovery.md")
 
 
 def confirmed(machine, command):

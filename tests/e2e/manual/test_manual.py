@@ -9,7 +9,7 @@ import sys
 
 import pytest
 from harness import BINARY, E2E, ROOT
-from manual_pages import AGENT, INSTALLED, MACHINE, OTHER_MACHINE, block_of, run_page, run_script, writing
+from manual_pages import AGENT, INSTALLED, MACHINE, OTHER_MACHINE, USER_DIRECTORIES, block_of, run_page, run_script, writing
 
 PAGES = sorted([*glob.glob(f"{ROOT}/*.md"), *glob.glob(f"{ROOT}/docs/**/*.md", recursive=True)])
 
@@ -24,9 +24,8 @@ def is_generated(page):
 
 
 # Excludes the developer pages, whose commands run for minutes. test_programs_of_developers checks the names in them.
-USER_PAGES = [
-    os.path.relpath(page, ROOT) for page in [f"{ROOT}/README.md", *sorted(glob.glob(f"{ROOT}/docs/*.md"))]
-    if not is_generated(page) and not os.path.basename(page).startswith(("benchmarks", "testing", "fuzzing", "simulator", "job-language"))
+USER_PAGES = ["README.md"] + [
+    os.path.relpath(page, ROOT) for page in PAGES if os.path.basename(os.path.dirname(page)) in USER_DIRECTORIES and not is_generated(page)
 ]
 
 
@@ -103,7 +102,7 @@ def test_commands():
 
 
 def test_every_command_is_listed():
-    table = read(f"{ROOT}/docs/cli.md").split("## Every command\n")[1]
+    table = read(f"{ROOT}/docs/reference/cli.md").split("## Every command\n")[1]
     listed = []
     for group, *cells in re.findall(r"^\| (?:`([a-z -]+)` )?\| ((?!as in)[^|]*)\| ([^|]*)\|$", table, re.M):
         # Keep the text of links, and drop labels that end with a colon.
@@ -113,17 +112,20 @@ def test_every_command_is_listed():
 
 
 def test_figures_of_the_readme():
-    """The README's figures must equal the rounded figures of the benchmark pages."""
-    page, readme = read(f"{ROOT}/docs/benchmarks.md") + read(f"{ROOT}/docs/benchmarks-scheduling.md"), read(f"{ROOT}/README.md")
-    nomad_ratio = re.search(r"([\d.]+ to [\d.]+) times the writes of Nomad", page)[1]
-    started = float(re.search(r"submit → the process runs, one node \| p50 ([\d.]+) ms", page)[1])
-    failover = float(re.search(r"next write accepted p50 (\d+) ms", page)[1])
-    placed = float(re.search(r"`one --rounds 100`\) \| ([\d,]+) µs", page)[1].replace(",", ""))
+    """The README's figures must equal the rounded figures of the benchmark page."""
+    page, readme = read(f"{ROOT}/docs/development/benchmarks.md"), read(f"{ROOT}/README.md")
+
+    def number(pattern):
+        return float(re.search(pattern, page)[1].replace(",", ""))
+    writes, etcd = number(r"\| Writes \| ([\d,]+)"), number(r"Writes to etcd 3.4 \| ([\d,]+)")
+    placements = number(r"([\d,]+) placements/s")
+    started = number(r"submit → the process runs, one node \| p50 ([\d.]+) ms")
+    failover = number(r"next write accepted \| p50 (\d+) ms")
     for figure in (
-        f"{nomad_ratio} times those of Nomad",
+        f"{writes / etcd:.1f} times the rate of etcd 3.4",
+        f"simulated nodes | {placements:,.0f} per second",
         f"the process runs | {started:.0f} ms",
         f"next write accepted | {failover / 1000:.1f} s",
-        f"placed in {placed / 1000:.1f} ms",
     ):
         assert figure in readme
 
@@ -224,47 +226,45 @@ def installed_with(settings):
 # Page -> how it is run; see run_page. Unless it says otherwise, a page begins where `nomad-lite install` ends.
 RUNS = {
     "README.md": {
-        "before": MACHINE + f"ln -s {BINARY} nomad-lite-linux-amd64\n",
+        "before": MACHINE + f"mkdir -p build/release/bin; ln -s {BINARY} build/release/bin/nomad-lite\n",
         "after": 'curl --fail "$(nomad-lite deploy 2> /dev/null)"\n',
     },
-    "docs/installing.md": {"before": MACHINE + DOWNLOADED, "after": "nomad-lite node status -self"},
-    "docs/first-day.md": {},
-    "docs/web-app.md": {},
-    "docs/network.md": {"after": "nomad-lite job run -output shop.nomad.hcl"},
-    "docs/network-operations.md": {},
-    "docs/nightly.md": {},
-    "docs/from-cron.md": {},
-    "docs/volumes.md": {},
-    "docs/variables.md": {},
-    "docs/troubleshooting.md": {"before": INSTALLED + WEB},
-    "docs/operating.md": {"sentences": ("nomad-lite operator debug -duration 2s -interval 1s",)},
-    "docs/doctor.md": {"before": INSTALLED},
-    "docs/nodes.md": {"before": INSTALLED + TASK},
-    "docs/drivers.md": {
+    "docs/tutorials/installing.md": {"before": MACHINE + DOWNLOADED, "after": "nomad-lite node status -self"},
+    "docs/tutorials/first-day.md": {},
+    "docs/tutorials/web-app.md": {},
+    "docs/guides/network.md": {"after": "nomad-lite job run -output shop.nomad.hcl"},
+    "docs/tutorials/nightly.md": {},
+    "docs/guides/from-cron.md": {},
+    "docs/guides/volumes.md": {},
+    "docs/guides/variables.md": {},
+    "docs/guides/troubleshooting.md": {"before": INSTALLED + WEB},
+    "docs/guides/operating.md": {"sentences": ("nomad-lite operator debug -duration 2s -interval 1s",)},
+    "docs/guides/doctor.md": {"before": INSTALLED},
+    "docs/guides/nodes.md": {"before": INSTALLED + TASK},
+    "docs/reference/drivers.md": {
         "before": CHECKOUT + INSTALLED,
         "after": "nomad-lite job run examples/hello.nomad.hcl\nuntil nomad-lite alloc logs -job hello | grep Hello; do sleep 0.1; done",
     },
-    "docs/cli.md": {
+    "docs/reference/cli.md": {
         "before": INSTALLED + "touch ~/.bashrc\n",
         "sentences": ("nomad-lite job run -help", "nomad-lite -autocomplete-install", "nomad-lite completion bash"),
         "after": "nomad-lite job init\nnomad-lite job run -detach example.nomad.hcl\nuntil nomad-lite job allocs example | grep running; do sleep 0.1; done",
     },
-    "docs/updates.md": {"before": CHECKOUT + INSTALLED},
-    "docs/workflows.md": {"before": INSTALLED + DAILY},
-    "docs/outputs.md": {"before": "mount -t tmpfs none /srv\n" + installed_with('client {\n host_volume "shared" {\n path = "/srv"\n}\n}')},
-    "docs/admission-policies.md": {"before": INSTALLED + WEB_FILE},
-    "docs/audit.md": {},
-    "docs/publishing.md": {},
-    "docs/publishing-options.md": {},
-    "docs/logs.md": {"before": INSTALLED + COLLECTED, "filled_in": [("5a1c", "$ID")]},
-    "docs/autoscaling.md": {},
-    "docs/consul.md": {},
-    "docs/dns.md": {"before": INSTALLED + WEB + """mkdir -p /etc/systemd/resolved.conf.d /etc/unbound/unbound.conf.d
+    "docs/guides/updates.md": {"before": CHECKOUT + INSTALLED},
+    "docs/guides/workflows.md": {"before": INSTALLED + DAILY},
+    "docs/guides/outputs.md": {"before": "mount -t tmpfs none /srv\n" + installed_with('client {\n host_volume "shared" {\n path = "/srv"\n}\n}')},
+    "docs/guides/admission-policies.md": {"before": INSTALLED + WEB_FILE},
+    "docs/guides/audit.md": {},
+    "docs/guides/publishing.md": {},
+    "docs/guides/logs.md": {"before": INSTALLED + COLLECTED, "filled_in": [("5a1c", "$ID")]},
+    "docs/guides/autoscaling.md": {},
+    "docs/guides/consul.md": {},
+    "docs/guides/dns.md": {"before": INSTALLED + WEB + """mkdir -p /etc/systemd/resolved.conf.d /etc/unbound/unbound.conf.d
 until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 10.0; do sleep 0.1; done
 """},
-    "docs/rebalancing.md": {},
-    "docs/notifications.md": {"before": installed_with('notify "pager" {\n type = "command"\n command = ["/bin/cat"]\n}')},
-    "docs/coming-from-nomad.md": {
+    "docs/guides/rebalancing.md": {},
+    "docs/guides/notifications.md": {"before": installed_with('notify "pager" {\n type = "command"\n command = ["/bin/cat"]\n}')},
+    "docs/guides/coming-from-nomad.md": {
         "before": OLD_AND_NEW,
         "sentences": ("nomad job stop -address=http://old:4646 web",),
         "filled_in": [("nomad job stop", "NOMAD_TOKEN=$(cat old.token) nomad job stop -detach")],
@@ -272,40 +272,40 @@ until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 10.0; do sleep 0.1;
         "after": "nomad-lite job stop -purge web > /dev/null\n"
                  "nomad-lite operator import -from http://old:4646 -only job/default/web -apply | grep '^job .*created'\n",
     },
-    "docs/security.md": {
+    "docs/guides/security.md": {
         # Querying this agent requires the page's flags. The page's last command waits for the agent, and its output is saved.
         "before": MACHINE + "ready() { true; }\n",
         "filled_in": [("sleep 1; done", "sleep 1; done > said")],
         "after": STRANGERS,
     },
-    "docs/regions.md": {
+    "docs/guides/regions.md": {
         "before": FIRST_REGION,
         "filled_in": [('"..."', r'\"$(cat global.token)\"')],
         "after": "until nomad-lite namespace list | grep of-global; do sleep 0.1; done\nuntil nomad-lite node status -region global; do sleep 0.1; done",
     },
-    "docs/cluster.md": {
+    "docs/tutorials/cluster.md": {
         "before": MACHINE + OTHER_MACHINE + f"ln -s {BINARY} nomad-lite\n",
         "filled_in": [("invite -server", "invite -server | tee line"),
                       ("sudo ./nomad-lite install -join 10.0.0.5:4646 -pin sha256:9f2c… -token server.1798…", "other ./$(cat line)")],
         "after": "start_other server members\nuntil nomad-lite node status | grep 'other.*ready'; do sleep 0.1; done\nnomad-lite server members",
     },
-    "docs/verdicts.md": {"before": INSTALLED + FAILED, "filled_in": [("nomad-lite top", "nomad-lite top -once")]},
-    "docs/access.md": {},
-    "docs/users.md": {
+    "docs/reference/verdicts.md": {"before": INSTALLED + FAILED, "filled_in": [("nomad-lite top", "nomad-lite top -once")]},
+    "docs/guides/access.md": {},
+    "docs/guides/users.md": {
         "before": INSTALLED + OTHER_MACHINE,
         "filled_in": [("deploy ci", "deploy ci > line"), ("nomad-lite login user1.eyJB…", "other $(cat line)"),
                       ("nomad-lite cluster status", "other nomad-lite cluster status"), ("nomad-lite job list", "other nomad-lite job list")],
     },
-    "docs/cluster-settings.md": {"after": "curl --silent --include --retry 20 --retry-connrefused http://10.0.0.5/"},
-    "docs/quotas.md": {},
-    "docs/logins.md": {
+    "docs/guides/cluster-settings.md": {"after": "curl --silent --include --retry 20 --retry-connrefused http://10.0.0.5/"},
+    "docs/guides/quotas.md": {},
+    "docs/guides/logins.md": {
         "before": INSTALLED + POLICY + PROVIDER,
         "filled_in": [("https://id.example.com", "$VAULT_ADDR/v1/identity/oidc/provider/nomad"), ('ID": "nomad', r'ID\": \"$CLIENT_ID'),
                       ('Secret": "...', r'Secret\": \"$CLIENT_SECRET'),
                       ("https://gitlab.example.com/oauth/discovery/keys", "$VAULT_ADDR/v1/identity/oidc/.well-known/keys"),
                       ("https://gitlab.example.com", "$VAULT_ADDR/v1/identity/oidc")],
     },
-    "docs/vault.md": {
+    "docs/guides/vault.md": {
         "before": PROVIDER + INSTALLED,
         "filled_in": [("nomad.example.com", "127.0.0.1"), ("https://vault.example.com:8200", "$VAULT_ADDR")],
     },
@@ -314,42 +314,42 @@ until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 10.0; do sleep 0.1;
 WANTED = {
     "README.md": [r"A static site \(index.html\). Wrote site.nomad.hcl: you can edit it", r"site, version 0: 1 of 1 healthy after",
                   r"\nhttp://10.0.0.5:\d+/\n", r"Hello\n$"],
-    "docs/installing.md": ['Good "file" signature for nomad-lite', "nomad-lite-linux-amd64: OK", r"https://\S+\?ott=", "configuration reloaded",
+    "docs/tutorials/installing.md": ['Good "file" signature for nomad-lite', "nomad-lite-linux-amd64: OK", r"https://\S+\?ott=", "configuration reloaded",
                            r"\nStatus += ready"],
-    "docs/first-day.md": ["exited with 1", "The first failure was of task", r"https://\S+/ui/"],
-    "docs/web-app.md": [r"(?s)visits: 1\n.*visits: 2\n"],
-    "docs/nightly.md": ["exporting users", "exporting orders", r"report +all tables are exported"],
-    "docs/from-cron.md": [r"\nworking on mail\n"],
-    "docs/volumes.md": [r"(?s)\n1 lines\n.*\n2 lines\n"],
-    "docs/variables.md": ['"password": "swordfish"'],
-    "docs/drivers.md": ["Hello from hello"],
-    "docs/cli.md": ["hello"],
-    "docs/nodes.md": ['"ServiceName":"task"'],
-    "docs/updates.md": ["Deployment completed successfully", r"ID += greeter"],
-    "docs/workflows.md": [r"report +42 rows are loaded"],
-    "docs/outputs.md": [r"fit/local/model +8 B", r"written to results"],
-    "docs/admission-policies.md": ["PASS - drivers.sentinel", 'Successfully wrote "drivers"'],
-    "docs/publishing.md": [r"(?s)\nHello\n.*Hello\n"],
-    "docs/audit.md": [r"Verified \d+ lines in 1 file", r"Head: \d+:"],
-    "docs/logs.md": [r"(?s)the report is written.*the report is written"],
-    "docs/autoscaling.md": [r"queue +ok", r"\ng +1 +0 "],
-    "docs/dns.md": [r"\nweb\.service\.nomad\.\s+0\s+IN\s+A\s+10\.0\.0\.5\n", r"\sIN\s+SRV\s+1 1 [23]\d{4} "],
-    "docs/notifications.md": ["pager"],
-    "docs/consul.md": ["consul/kv/app/mode"],
-    "docs/rebalancing.md": ["0 3 \\* \\* \\*"],
-    "docs/access.md": [r"Policies +.*\bdev\b"],
-    "docs/logins.md": [r"Policies +.*\bdev\b", r'"Roles"'],
-    "docs/users.md": ["Logged in to https://10.0.0.5:4646", r"alive +true +\d", "No running jobs", r"\nci +deploy ", "Revoked"],
-    "docs/cluster-settings.md": [r"docker.volumes += true", " applied\n", "HTTP/1.1 404"],
-    "docs/quotas.md": ["default-quota"],
-    "docs/vault.md": ["The password is there"],
-    "docs/security.md": ["no certificate: .*requires a client certificate", "no token: .*Permission denied", "no TLS: .*if it uses TLS",
+    "docs/tutorials/first-day.md": ["exited with 1", "The first failure was of task", r"https://\S+/ui/"],
+    "docs/tutorials/web-app.md": [r"(?s)visits: 1\n.*visits: 2\n"],
+    "docs/tutorials/nightly.md": ["exporting users", "exporting orders", r"report +all tables are exported"],
+    "docs/guides/from-cron.md": [r"\nworking on mail\n"],
+    "docs/guides/volumes.md": [r"(?s)\n1 lines\n.*\n2 lines\n"],
+    "docs/guides/variables.md": ['"password": "swordfish"'],
+    "docs/reference/drivers.md": ["Hello from hello"],
+    "docs/reference/cli.md": ["hello"],
+    "docs/guides/nodes.md": ['"ServiceName":"task"'],
+    "docs/guides/updates.md": ["Deployment completed successfully", r"ID += greeter"],
+    "docs/guides/workflows.md": [r"report +42 rows are loaded"],
+    "docs/guides/outputs.md": [r"fit/local/model +8 B", r"written to results"],
+    "docs/guides/admission-policies.md": ["PASS - drivers.sentinel", 'Successfully wrote "drivers"'],
+    "docs/guides/publishing.md": [r"(?s)\nHello\n.*Hello\n"],
+    "docs/guides/audit.md": [r"Verified \d+ lines in 1 file", r"Head: \d+:"],
+    "docs/guides/logs.md": [r"(?s)the report is written.*the report is written"],
+    "docs/guides/autoscaling.md": [r"queue +ok", r"\ng +1 +0 "],
+    "docs/guides/dns.md": [r"\nweb\.service\.nomad\.\s+0\s+IN\s+A\s+10\.0\.0\.5\n", r"\sIN\s+SRV\s+1 1 [23]\d{4} "],
+    "docs/guides/notifications.md": ["pager"],
+    "docs/guides/consul.md": ["consul/kv/app/mode"],
+    "docs/guides/rebalancing.md": ["0 3 \\* \\* \\*"],
+    "docs/guides/access.md": [r"Policies +.*\bdev\b"],
+    "docs/guides/logins.md": [r"Policies +.*\bdev\b", r'"Roles"'],
+    "docs/guides/users.md": ["Logged in to https://10.0.0.5:4646", r"alive +true +\d", "No running jobs", r"\nci +deploy ", "Revoked"],
+    "docs/guides/cluster-settings.md": [r"docker.volumes += true", " applied\n", "HTTP/1.1 404"],
+    "docs/guides/quotas.md": ["default-quota"],
+    "docs/guides/vault.md": ["The password is there"],
+    "docs/guides/security.md": ["no certificate: .*requires a client certificate", "no token: .*Permission denied", "no TLS: .*if it uses TLS",
                          r"\.global +127\.0\.0\.1 .*alive", r"Verified \d+ lines"],
-    "docs/regions.md": [r"other\.global +10\.1\.0\.5 .*alive", r"\.west +10\.0\.0\.5 .*alive", "\nof-global", "other .*ready"],
-    "docs/cluster.md": [r"other\.global +10\.1\.0\.5 .*alive"],
-    "docs/verdicts.md": [r"Verdict += failed"],
+    "docs/guides/regions.md": [r"other\.global +10\.1\.0\.5 .*alive", r"\.west +10\.0\.0\.5 .*alive", "\nof-global", "other .*ready"],
+    "docs/tutorials/cluster.md": [r"other\.global +10\.1\.0\.5 .*alive"],
+    "docs/reference/verdicts.md": [r"Verdict += failed"],
     # The output must match the page's sample output.
-    "docs/coming-from-nomad.md": [r"\s+".join(map(re.escape, line.split())) for line in block_of("coming-from-nomad.md", "Kind").splitlines()],
+    "docs/guides/coming-from-nomad.md": [r"\s+".join(map(re.escape, line.split())) for line in block_of("coming-from-nomad.md", "Kind").splitlines()],
 }
 
 

@@ -8,9 +8,9 @@ from manual_pages import INSTALLED, blocks, run_script, writing
 
 # Tests beside this one, and the pages whose commands and files they run.
 RUN_BY = {
-    "test_first_month.py": ["removing-machines.md", "ca-rotation.md", "recovering-quorum.md", "cluster-backups.md"],
-    "test_manual_containers.py": ["compose.md", "deploy.md", "deploy-folders.md", "previews.md", "images.md"],
-    "test_manual_certificates.py": ["certificates.md", "certificate-authorities.md"],
+    "test_first_month.py": ["recovery.md"],
+    "test_manual_containers.py": ["compose.md", "deploy.md", "images.md"],
+    "test_manual_certificates.py": ["certificates.md"],
     "test_manual_volumes.py": ["csi-volumes.md", "backups.md"],
 }
 # What the settings of an agent begin with, and what stands around them.
@@ -22,8 +22,8 @@ SETTINGS = {
 }
 # Other parts of a file, by their page and beginning: the lines of a shell that try the file `part`.
 PARTS = {
-    ("docs/multiregion.md", "multiregion {"): """(echo 'job "j" {'; cat part; printf 'task "t" {\\nrun = "true"\\n}\\n}\\n') | nomad-lite job run -output -""",
-    ("docs/admission-policies.md", '{ "namespace"'):
+    ("docs/guides/regions.md", "multiregion {"): """(echo 'job "j" {'; cat part; printf 'task "t" {\\nrun = "true"\\n}\\n}\\n') | nomad-lite job run -output -""",
+    ("docs/guides/admission-policies.md", '{ "namespace"'):
         """echo 'main = rule { namespace.name is "prod" and "dev" in nomad_acl_token.policies }' > data.sentinel
 printf 'job "j" {\\ntask "t" {\\nrun = "true"\\n}\\n}\\n' > j.nomad.hcl
 nomad-lite sentinel test -data part -job j.nomad.hcl data.sentinel""",
@@ -31,7 +31,7 @@ nomad-lite sentinel test -data part -job j.nomad.hcl data.sentinel""",
 # Why it cannot run on an installed machine here, and what tries it: page, beginnings of its blocks, reason, test.
 NOT_HERE = [
     ("README.md", ["./run "], "they build the program, and run these tests", ".ci/run"),
-    ("docs/web-app.md", ['task "postgres"'], "part of a job, which needs docker", "tests/e2e/manual/test_manual_containers.py"),
+    ("docs/tutorials/web-app.md", ['task "postgres"'], "part of a job, which needs docker", "tests/e2e/manual/test_manual_containers.py"),
 ]
 BLOCKS = [(page, kind, text) for page in USER_PAGES for kind, text in blocks(read(f"{ROOT}/{page}")) if kind != "output"]
 
@@ -48,7 +48,7 @@ def runs(test, page):
 
 def test_every_block_is_tried():
     named = [*PARTS, *((page, start) for page, starts, _, _ in NOT_HERE for start in starts)]
-    run = {*RUNS, *(f"docs/{page}" for pages in RUN_BY.values() for page in pages)}
+    run = {*RUNS, *(f"docs/guides/{page}" for pages in RUN_BY.values() for page in pages)}
     untried = [
         (page, text) for page, kind, text in BLOCKS
         if not (kind != "other" and page in run or as_setting(kind, text)

@@ -56,7 +56,8 @@ def visits(said):
 
 def test_certificates_are_ordered_and_renewed(machine):
     said = run_page(
-        f"{ROOT}/docs/certificates.md",
+        f"{ROOT}/docs/guides/certificates.md",
+        until="Challenges",
         before=machine + publishing("web", "www.example.org", "revoked.example.org", "kept.example.org"),
         # After `renew -due` the leader does not ask the authority for hours, so that only the page's command can learn of the revocation.
         meanwhile=[("nomad-lite operator publishing apply", """
@@ -86,14 +87,15 @@ nomad-lite var list -out json
         r"\norders 5 0\n",
     ):
         assert re.search(wanted, said), f"{wanted}\n{said}"
-    with open(f"{ROOT}/docs/certificates.md", encoding="utf-8") as page:
+    with open(f"{ROOT}/docs/guides/certificates.md", encoding="utf-8") as page:
         paths = re.findall(r"`((?:nomad|certificates)/[\w/]+)`", page.read().split("## Storage")[1])
     assert len(paths) == 5 and [path for path in paths if f'"Path": "{path}"' not in said] == [], said
 
 
 def test_a_wildcard_and_a_second_authority(machine):
     said = run_page(
-        f"{ROOT}/docs/certificate-authorities.md",
+        f"{ROOT}/docs/guides/certificates.md",
+        since="Challenges",
         before=machine + "mount -t tmpfs none /usr/local/bin\ncp dns-record /usr/local/bin\n" + publishing("apps", "a.apps.example.org", "b.apps.example.org"),
         meanwhile=[("nomad-lite operator publishing apply wildcard.hcl", """
 for name in a b; do visit $name $name.apps.example.org letsencrypt; done
@@ -113,6 +115,6 @@ nomad-lite operator publishing status
     # As the page says, a call may come twice.
     calls = list(dict.fromkeys(re.findall(r"^/usr/local/bin/dns-record .*", said, re.M)))
     value = calls[0].split()[-1]
-    assert calls == block_of("certificate-authorities.md", "/usr/local/bin/dns-record").replace("VALUE", value).splitlines(), said
+    assert calls == block_of("certificates.md", "/usr/local/bin/dns-record").replace("VALUE", value).splitlines(), said
     for wanted in (r"\norders 1 0\n", r"are ordered from letsencrypt, then zerossl\n", r"\nrefused\.example\.org +valid +zerossl "):
         assert re.search(wanted, said), f"{wanted}\n{said}"

@@ -6,9 +6,8 @@ import shutil
 import pytest
 from deploy_support import GIT
 from drivers.test_driver_docker import usable
-from harness import ROOT
 from manual.test_manual import file_of, needs_namespaces
-from manual_pages import INSTALLED, MACHINE, block_of, page_lines, run_script, told, writing
+from manual_pages import INSTALLED, MACHINE, block_of, page_lines, page_path, run_script, told, writing
 
 # Imitates the entry point of the official PostgreSQL image for a non-root user.
 POSTGRES = """#!/bin/sh -e
@@ -79,7 +78,7 @@ git remote add cluster "$PWD/shop.git"
 
 
 def page(name, **reader):
-    return page_lines(f"{ROOT}/docs/{name}", **reader)
+    return page_lines(page_path(name), **reader)
 
 
 def web_app():
@@ -93,13 +92,15 @@ def web_app():
 
 def deploying():
     return [
-        APPLICATION, *page("deploy.md"), "visit -H 'Host: shop.apps.example.org' localhost",
-        BRANCH, *page("previews.md"), "visit -H 'Host: shop-fix-cart.apps.example.org' localhost",
+        APPLICATION, *page("deploy.md", until="Previewing a branch"), "visit -H 'Host: shop.apps.example.org' localhost",
+        BRANCH, *page("deploy.md", since="Previewing a branch", until="Other kinds of directory"),
+        "visit -H 'Host: shop-fix-cart.apps.example.org' localhost",
         "docker save -o shop.tar localhost/nomad-lite/shop", *page("images.md"),
         # Each transcript runs in a separate directory.
         'mkdir "$HOME"/{site,report}; echo from the site > ../site/index.html; touch ../report/report.py',
-        *page("deploy-folders.md", filled_in=[("nomad-lite deploy -host", "cd ../site; nomad-lite deploy -host"),
-                                              ("nomad-lite deploy -schedule", "cd ../report; nomad-lite deploy -schedule")]),
+        *page("deploy.md", since="Other kinds of directory",
+              filled_in=[("nomad-lite deploy -host", "cd ../site; nomad-lite deploy -host"),
+                         ("nomad-lite deploy -schedule", "cd ../report; nomad-lite deploy -schedule")]),
         "visit -H 'Host: www.example.org' localhost",
     ]
 

@@ -9,6 +9,7 @@ import textwrap
 
 from harness import BINARY, DEADLINE, ROOT
 from manual.test_manual import read
+from manual_pages import USER_DIRECTORIES
 
 # Top-level blocks whose keys are not job fields.
 BESIDE_THE_JOB = ("variable", "locals")
@@ -114,12 +115,12 @@ def test_the_messages_that_pages_explain_are_the_programs():
     source = "".join(read(path) for path in files if path.endswith((".cc", ".h")) and "_test" not in path and "/help/" not in path)
     # Join adjacent string literals.
     source = re.sub(r'"\s*\n\s*"', "", source).replace('\\"', '"')
-    cells = re.findall(r"^\| (`.*?) \|", read(f"{ROOT}/docs/troubleshooting.md"), re.M)
+    cells = re.findall(r"^\| (`.*?) \|", read(f"{ROOT}/docs/guides/troubleshooting.md"), re.M)
     quoted = [message for cell in cells for message in re.findall(r"`([^`]+)`", cell)]
     assert [message for message in quoted if not re.search(r"\{[^{}]*\}".join(map(re.escape, message.split("…"))), source)] == [] and len(quoted) > 40
 
 
 def test_the_index_links_every_page():
     index = read(f"{ROOT}/docs/README.md")
-    names = [os.path.basename(page) for page in sorted(glob.glob(f"{ROOT}/docs/*.md"))]
-    assert [name for name in names if name != "README.md" and f"]({name})" not in index] == []
+    names = [os.path.relpath(page, f"{ROOT}/docs") for part in (*USER_DIRECTORIES, "development") for page in glob.glob(f"{ROOT}/docs/{part}/*.md")]
+    assert [name for name in names if f"]({name})" not in index] == [] and len(names) > 50

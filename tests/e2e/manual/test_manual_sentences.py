@@ -103,12 +103,12 @@ TYPED = [
 # The page whose blocks have the same command, or the test that has what it needs.
 ELSEWHERE = {
     "agent -config": "tests/e2e/manual_pages.py",
-    "job dispatch -wait": "docs/volumes.md",
+    "job dispatch -wait": "docs/guides/volumes.md",
     "volume move NAME NODE": "tests/e2e/volumes/test_host_volumes.py",
     "volume move -cancel NAME": "tests/e2e/volumes/test_host_volumes.py",
-    "operator notify test [RECEIVER]": "docs/notifications.md",
-    "scaling policy status POLICY": "docs/autoscaling.md",
-    "operator audit verify PATH": "docs/audit.md",
+    "operator notify test [RECEIVER]": "docs/guides/notifications.md",
+    "scaling policy status POLICY": "docs/guides/autoscaling.md",
+    "operator audit verify PATH": "docs/guides/audit.md",
     "agent -vault-enabled -vault-address=...": "tests/e2e/access/test_own_authority.py",
     "cluster rebalance -stop": "tests/e2e/cluster/test_rebalance.py",
     "deployment unblock ID": "tests/e2e/jobs/test_job_operators.py",

@@ -135,7 +135,7 @@ def test_the_example_of_the_manual_survives_maintenance(site, tmp_path):
     for host in site.hosts:
         for image, command in (("postgres:17", "/bin/entry"), ("example/shop:1", "/shop")):
             docker(host, "import", "-c", f"ENV PATH=/bin:{PROGRAMS}", "-c", "USER 999:999", "-c", f'CMD ["sh", "{command}"]', tmp_path / "postgres.tar", image)
-    text = re.search(r"```hcl\n(# shop.*?)```", Path(ROOT, "docs/network.md").read_text(), re.S)[1]
+    text = re.search(r"```hcl\n(# shop.*?)```", Path(ROOT, "docs/guides/network.md").read_text(), re.S)[1]
     assert len(text.splitlines()) < 40
     follower = next(host for host in site.hosts if host.address not in site.server.api("/v1/status/leader"))
     assert "Warning" not in follower.cli("job", "run", "-", given=text).stderr

@@ -1,4 +1,4 @@
-"""Backups of host volumes with the real restic, in a folder and in a real S3 store, by the commands of docs/backups.md."""
+"""Backups of host volumes with the real restic, in a folder and in a real S3 store, by the commands of docs/guides/backups.md."""
 import contextlib
 import json
 import os
@@ -18,7 +18,7 @@ from manual_pages import steps
 from marks import needs_exec
 from s3_server import KEY, SECRET, S3Server
 
-PAGE = list(steps(Path(ROOT, "docs", "backups.md").read_text(encoding="utf-8")))
+PAGE = list(steps(Path(ROOT, "docs", "guides", "backups.md").read_text(encoding="utf-8")))
 NOBODY = 65534
 MIB = 1 << 20
 

@@ -52,7 +52,7 @@ def stop(api, name):
 
 def test_the_page_of_the_manual(site, tmp_path):
     agent, api, storage = site
-    with open(os.path.join(ROOT, "docs", "csi-volumes.md"), encoding="utf-8") as f:
+    with open(os.path.join(ROOT, "docs", "guides", "csi-volumes.md"), encoding="utf-8") as f:
         page = f.read()
     files = dict(re.findall(r"```hcl\n# ([\w.]+)\n(.*?)```", page, re.S))
     for name, text in files.items():

@@ -1,4 +1,4 @@
-"""One writer, and data that is never silently replaced (docs/guarantees.md), with real agents."""
+"""One writer, and data that is never silently replaced (docs/reference/guarantees.md), with real agents."""
 import os
 import signal
 

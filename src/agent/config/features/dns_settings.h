@@ -1,5 +1,5 @@
 #pragma once
-// The parsed client { dns } block. See docs/dns.md.
+// The parsed client { dns } block. See docs/guides/dns.md.
 
 #include "base/error.h"
 #include "base/time.h"
