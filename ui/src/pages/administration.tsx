@@ -8,15 +8,11 @@ import AdmissionPolicies from './administration/admission_policies';
 import AuthMethods from './administration/auth_methods';
 import Namespaces from './administration/namespaces';
 import Policies from './administration/policies';
+import type { AdministrationProps } from './administration/props';
 import Quotas from './administration/quotas';
 import Roles from './administration/roles';
 import Tokens from './administration/tokens';
 import Unknown from './unknown';
-
-export interface AdministrationProps {
-  /** The object's ID, "" for the list, or `new` for the creation form. */
-  id: string;
-}
 
 const KINDS: Record<string, { title: string; Body: ComponentType<AdministrationProps>; access: boolean }> = {
   tokens: { title: 'Tokens', Body: Tokens, access: true },

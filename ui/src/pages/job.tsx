@@ -2,11 +2,11 @@
 import { type ComponentType, Fragment } from 'preact';
 import { useEffect } from 'preact/hooks';
 import { launchNow, restartJob, startJob, stopJob, tryAgain } from '../data/actions';
-import { type JobRow, useChanges, useJob } from '../data/jobs';
+import { useChanges, useJob } from '../data/jobs';
 import { hasOutputs, usePurgedJobOutputs } from '../data/outputs';
 import { usePermissions } from '../data/permissions';
 import { useRead } from '../data/read';
-import type { AllocListStub, Job, JobListStub } from '../data/types';
+import type { Job, JobListStub } from '../data/types';
 import { Age } from '../frame';
 import { go, href, param, search } from '../location';
 import { time } from '../logic/format';
@@ -20,20 +20,10 @@ import { Action, Empty, jobName, StatusText, Time } from '../parts/small';
 import { Tabs } from '../parts/tabs';
 import { type Place, to } from '../router';
 import JobOverview from './job/overview';
+import { isParent, type JobTabProps } from './job/tab';
 import { OutputFiles } from './shared/output_files';
 import { RetainedLogs, useRetainedLogs } from './shared/retained_logs';
 
-export interface JobTabProps {
-  job: Job;
-  row: JobRow | undefined;
-  /** The most recently changed allocations. */
-  allocations: AllocListStub[];
-  /** The total number of allocations. */
-  allocationsTotal: number;
-  /** False until the allocations have loaded. */
-  allocationsKnown: boolean;
-  place: Place;
-}
 type Tab = ComponentType<JobTabProps>;
 
 /** The tabs after the overview. `when` limits a tab to certain jobs. */
@@ -82,9 +72,6 @@ function hasServices(job: Job): boolean {
   const all = (job.TaskGroups ?? []).flatMap((group) => [group, ...(group.Tasks ?? [])]);
   return all.some((one) => one.Services?.some((service) => service.Provider === 'nomad'));
 }
-
-/** Returns true for a job that only launches child jobs. */
-export const isParent = (job: Job): boolean => !!job.Periodic || (!!job.ParameterizedJob && !job.Dispatched);
 
 export default function JobPage({ place }: { place: Place }) {
   const namespace = place.namespace ?? (param('namespace') || 'default');

@@ -10,11 +10,12 @@ import type { Job, JobListStub, JobPlanResponse, JobSubmission } from '../data/t
 import { go, param, setParams } from '../location';
 import { variableValues } from '../logic/editing/variable_values';
 import type { Finding } from '../parts/editor';
+import { StatusIcon } from '../parts/icon';
 import { lazyPart } from '../parts/lazy';
 import { Menu } from '../parts/menu';
 import { notify } from '../parts/notice';
 import { Page } from '../parts/page';
-import { Action, StatusIcon } from '../parts/small';
+import { Action } from '../parts/small';
 import { to } from '../router';
 import './run.css';
 import { Command } from './run/command';

@@ -1,4 +1,6 @@
 // The icons in src/style/icons.svg. Screen readers ignore them, so each needs adjacent text or a label.
+
+import type { Tone } from '../logic/status';
 import address from '../style/icons.svg?url';
 
 export type IconName =
@@ -56,4 +58,8 @@ export function Icon({ name, class: more = '' }: { name: IconName; class?: strin
       <use href={`${address}#${name}`} />
     </svg>
   );
+}
+
+export function StatusIcon({ tone }: { tone: Tone }) {
+  return <Icon name={tone} class={`sign ${tone}`} />;
 }

@@ -5,7 +5,7 @@ import { href, path } from '../location';
 import type { Tone } from '../logic/status';
 import { Icon } from './icon';
 import './notice.css';
-import { StatusIcon } from './small';
+import { StatusIcon } from './icon';
 
 export interface Notice {
   tone: Tone;

@@ -2,10 +2,10 @@
 import { signal } from '@preact/signals';
 import type { ComponentChildren } from 'preact';
 import { dayAndTime, exact, launchOf, relative, short } from '../logic/format';
-import type { Status, Tone } from '../logic/status';
+import type { Status } from '../logic/status';
 import { times } from '../settings';
 import { copyText } from './copy';
-import { Icon, type IconName } from './icon';
+import { Icon, type IconName, StatusIcon } from './icon';
 import { notify } from './notice';
 import './small.css';
 
@@ -16,10 +16,6 @@ setInterval(() => {
     now.value = Date.now();
   }
 }, 1000);
-
-export function StatusIcon({ tone }: { tone: Tone }) {
-  return <Icon name={tone} class={`sign ${tone}`} />;
-}
 
 /** Shows a status icon and label, followed by the reason. */
 export function StatusText({ status, reason = true }: { status: Status; reason?: boolean }) {

@@ -9,10 +9,10 @@ import { Page } from '../../parts/page';
 import { Action } from '../../parts/small';
 import type { Column } from '../../parts/table';
 import { to } from '../../router';
-import type { AdministrationProps } from '../administration';
 import { removeObject } from '../shared/remove';
 import { useUnsaved } from '../shared/unsaved';
 import { NoObject, ObjectList } from './object';
+import type { AdministrationProps } from './props';
 
 const KIND = 'sentinel-policies';
 

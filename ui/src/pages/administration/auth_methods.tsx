@@ -12,10 +12,10 @@ import { Page, Section } from '../../parts/page';
 import { Action } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
 import { to } from '../../router';
-import type { AdministrationProps } from '../administration';
 import { removeObject } from '../shared/remove';
 import { useUnsaved } from '../shared/unsaved';
 import { NoObject, ObjectList } from './object';
+import type { AdministrationProps } from './props';
 
 type Method = Pick<ACLAuthMethod, 'Name' | 'Type' | 'Default'>;
 

@@ -13,10 +13,10 @@ import { Action } from '../../parts/small';
 import type { Column } from '../../parts/table';
 import { to } from '../../router';
 import { settings } from '../../settings';
-import type { AdministrationProps } from '../administration';
 import { removeObject } from '../shared/remove';
 import { useUnsaved } from '../shared/unsaved';
 import { NoObject, ObjectList } from './object';
+import type { AdministrationProps } from './props';
 
 type Measure = 'CPU' | 'MemoryMB';
 

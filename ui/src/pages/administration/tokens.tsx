@@ -12,10 +12,10 @@ import { Secret } from '../../parts/secret';
 import { Action, Id, now, Time } from '../../parts/small';
 import type { Column } from '../../parts/table';
 import { to } from '../../router';
-import type { AdministrationProps } from '../administration';
 import { removeObject } from '../shared/remove';
 import { useUnsaved } from '../shared/unsaved';
 import { MultiChoiceField, NoObject, ObjectList } from './object';
+import type { AdministrationProps } from './props';
 
 const grants = (one: ACLTokenListStub): string =>
   one.Type === 'management'

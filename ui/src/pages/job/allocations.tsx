@@ -9,10 +9,10 @@ import { SearchField } from '../../parts/search';
 import { Empty } from '../../parts/small';
 import { Table } from '../../parts/table';
 import { to } from '../../router';
-import type { JobTabProps } from '../job';
 import { TruncationNote } from '../shared/filter';
 import { RemovedLogs } from '../shared/retained_logs';
 import { allocationColumns } from './allocation_rows';
+import type { JobTabProps } from './tab';
 
 const COLUMNS: ServerColumns = {
   status: ['status', false],

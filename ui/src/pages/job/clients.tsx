@@ -8,9 +8,9 @@ import { Problem } from '../../parts/page';
 import { Empty, StatusText } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
 import { to } from '../../router';
-import type { JobTabProps } from '../job';
 import { Filter, filterRows, TruncationNote } from '../shared/filter';
 import { NodeLink } from '../shared/node_link';
+import type { JobTabProps } from './tab';
 
 interface Row {
   node: NodeListStub;

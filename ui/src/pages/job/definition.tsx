@@ -5,7 +5,7 @@ import { param, setParams } from '../../location';
 import { variableValues } from '../../logic/editing/variable_values';
 import { copyText } from '../../parts/copy';
 import { Action } from '../../parts/small';
-import type { JobTabProps } from '../job';
+import type { JobTabProps } from './tab';
 import './definition.css';
 
 export default function JobDefinition({ job }: JobTabProps) {

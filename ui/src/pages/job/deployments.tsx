@@ -8,7 +8,7 @@ import { CountBar } from '../../parts/bar';
 import { Problem, Section } from '../../parts/page';
 import { Empty, Id, StatusText, Time } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
-import type { JobTabProps } from '../job';
+import type { JobTabProps } from './tab';
 import { Updating } from './updating';
 
 const TONES: Record<string, Tone> = {

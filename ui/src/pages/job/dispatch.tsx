@@ -10,7 +10,7 @@ import { Section } from '../../parts/page';
 import { Action } from '../../parts/small';
 import '../../parts/field.css';
 import { to } from '../../router';
-import type { JobTabProps } from '../job';
+import type { JobTabProps } from './tab';
 
 /** Encodes a string as UTF-8 and then base64. */
 function encoded(text: string): string {

@@ -4,8 +4,8 @@ import { Problem } from '../../parts/page';
 import { Empty } from '../../parts/small';
 import { Table } from '../../parts/table';
 import { to } from '../../router';
-import type { JobTabProps } from '../job';
 import { EVALUATION_COLUMNS } from '../shared/evaluations';
+import type { JobTabProps } from './tab';
 
 const COLUMNS = EVALUATION_COLUMNS.filter((one) => one.id !== 'job');
 

@@ -10,8 +10,8 @@ import { isLive } from '../../logic/rollout';
 import { LogView } from '../../parts/log_view';
 import { Menu } from '../../parts/menu';
 import { MissingCapability } from '../../parts/small';
-import type { JobTabProps } from '../job';
 import { SaveLog } from '../shared/save_log';
+import type { JobTabProps } from './tab';
 
 const nameOf = (one: LogSource, tasks: number): string =>
   tasks > 1 ? `${short(one.alloc)} ${one.task}` : short(one.alloc);

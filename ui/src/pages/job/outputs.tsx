@@ -1,8 +1,8 @@
 // The output files of all retained runs.
 import { useOutputFiles } from '../../data/outputs';
 import { Empty } from '../../parts/small';
-import type { JobTabProps } from '../job';
 import { OutputFiles } from '../shared/output_files';
+import type { JobTabProps } from './tab';
 
 export default function JobOutputs({ job }: JobTabProps) {
   const { files, problem, known } = useOutputFiles(job, 'all');

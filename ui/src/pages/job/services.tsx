@@ -5,8 +5,8 @@ import { Problem } from '../../parts/page';
 import { Empty } from '../../parts/small';
 import { Table } from '../../parts/table';
 import { to } from '../../router';
-import type { JobTabProps } from '../job';
 import { isPublished, PublishedAt, ServiceDetails, serviceColumns } from '../shared/services';
+import type { JobTabProps } from './tab';
 
 export default function JobServices({ job, place }: JobTabProps) {
   const { rows, error } = useServices(job.Namespace, job.ID);

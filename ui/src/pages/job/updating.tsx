@@ -11,8 +11,8 @@ import { showError } from '../../parts/notice';
 import { Section } from '../../parts/page';
 import { Action, Time } from '../../parts/small';
 import { to } from '../../router';
-import type { JobTabProps } from '../job';
 import { Changes, rollBack } from './releases';
+import type { JobTabProps } from './tab';
 
 /** Shows the active deployment, or a failed one that left an older version running. */
 export function Updating({ job, row, allocations, allocationsTotal, allocationsKnown }: JobTabProps) {

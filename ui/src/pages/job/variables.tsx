@@ -9,7 +9,7 @@ import { Problem, Section } from '../../parts/page';
 import { Action, Time } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
 import { to } from '../../router';
-import type { JobTabProps } from '../job';
+import type { JobTabProps } from './tab';
 
 interface Row {
   path: string;

@@ -14,9 +14,9 @@ import { Menu } from '../../parts/menu';
 import { Problem } from '../../parts/page';
 import { Action, Time } from '../../parts/small';
 import { to } from '../../router';
-import type { JobTabProps } from '../job';
 import { LastError } from '../shared/verdict';
 import { askToRevert, type VersionsResponse } from './releases';
+import type { JobTabProps } from './tab';
 import './versions.css';
 
 export default function JobVersions({ job, row }: JobTabProps) {

@@ -5,11 +5,11 @@ import type { RunWithSteps } from '../../logic/runs/run_grid';
 import { Problem, Section } from '../../parts/page';
 import { Table } from '../../parts/table';
 import { to } from '../../router';
-import type { JobTabProps } from '../job';
 import { TruncationNote } from '../shared/filter';
 import { RunGrid } from '../shared/runs/run_grid';
 import RunView from '../shared/runs/run_view';
 import { runColumns } from '../shared/runs/runs';
+import type { JobTabProps } from './tab';
 
 const RUNS_MAX = 200;
 

@@ -3,8 +3,9 @@ import type { RunStrip } from '../../data/types';
 import { href } from '../../location';
 import { duration, plural, time } from '../../logic/format';
 import { runTone } from '../../logic/status';
+import { StatusIcon } from '../../parts/icon';
 import { Section } from '../../parts/page';
-import { now, runTime, StatusIcon } from '../../parts/small';
+import { now, runTime } from '../../parts/small';
 import { to } from '../../router';
 
 const HOUR_MS = 3_600_000;

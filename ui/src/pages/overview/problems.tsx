@@ -3,7 +3,8 @@ import type { OperatorHealthReply, Subject, Verdict } from '../../data/types';
 import { href } from '../../location';
 import { time } from '../../logic/format';
 import type { Tone } from '../../logic/status';
-import { jobName, StatusIcon, Time } from '../../parts/small';
+import { StatusIcon } from '../../parts/icon';
+import { jobName, Time } from '../../parts/small';
 import { Help, LastError, stepOf, targetOf } from '../shared/verdict';
 
 const PROBLEMS_MAX = 30;

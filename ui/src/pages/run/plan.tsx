@@ -6,7 +6,7 @@ import { warningsOf } from '../../logic/editing/findings';
 import { plural } from '../../logic/format';
 import { placementFailure } from '../../logic/status';
 import { Diff } from '../../parts/diff';
-import { StatusIcon } from '../../parts/small';
+import { StatusIcon } from '../../parts/icon';
 import './plan.css';
 
 /** Shows a plan. `shownWarnings` lists warnings that the page already displays. */

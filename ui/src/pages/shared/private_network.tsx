@@ -3,8 +3,9 @@ import { useRead } from '../../data/read';
 import { plural } from '../../logic/format';
 import type { Tone } from '../../logic/status';
 import { CountBar } from '../../parts/bar';
+import { StatusIcon } from '../../parts/icon';
 import { Section } from '../../parts/page';
-import { StatusIcon, StatusText } from '../../parts/small';
+import { StatusText } from '../../parts/small';
 import { type Column, Table } from '../../parts/table';
 import { NodeLink } from './node_link';
 

@@ -6,9 +6,10 @@ import { useRead } from '../../data/read';
 import { href } from '../../location';
 import { bytes, time } from '../../logic/format';
 import { describeCron } from '../../logic/runs/cron';
+import { StatusIcon } from '../../parts/icon';
 import { Section } from '../../parts/page';
 import { Pairs } from '../../parts/pairs';
-import { Action, StatusIcon, Time } from '../../parts/small';
+import { Action, Time } from '../../parts/small';
 import { to } from '../../router';
 
 /** The response of `volume/backup/NAME`. */

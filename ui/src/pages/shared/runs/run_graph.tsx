@@ -2,7 +2,7 @@
 import { useEffect, useMemo } from 'preact/hooks';
 import { go, href } from '../../../location';
 import { copies, layoutGraph, type Step, stepStatus } from '../../../logic/runs/steps';
-import { StatusIcon } from '../../../parts/small';
+import { StatusIcon } from '../../../parts/icon';
 import { useWidth } from '../../../parts/table';
 import './run_graph.css';
 

@@ -18,9 +18,10 @@ import {
   withRestarts,
 } from '../../../logic/runs/steps';
 import { allocStatus } from '../../../logic/status';
+import { StatusIcon } from '../../../parts/icon';
 import { Problem, Section } from '../../../parts/page';
 import { Pairs } from '../../../parts/pairs';
-import { Action, now, StatusIcon, StatusText, Time } from '../../../parts/small';
+import { Action, now, StatusText, Time } from '../../../parts/small';
 import { type Column, narrow, Table } from '../../../parts/table';
 import { to } from '../../../router';
 import { LastLines } from '../last_lines';
