@@ -6,7 +6,6 @@
 #include "model/node_pool.h"
 #include "sentinel/policy.h"
 #include "wire/json.h"
-#include "wire/partial.h"
 
 #include <fmt/format.h>
 #include <fmt/ranges.h>
@@ -37,8 +36,7 @@ constexpr std::array<std::string_view, 3> kLevels{kAdvisory, kSoftMandatory, kHa
 
 template <class T>
 Value selected(const T& object) {
-    const wire::SelectorNames names;
-    return wire::to_value(object);
+    return wire::to_value(object, {.selector_names = true});
 }
 
 /// Formats a failure: "name : Result: false", the trace, and the policy's printed output.

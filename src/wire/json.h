@@ -17,6 +17,17 @@ namespace nl::wire {
 class JsonType;
 class JsonTypes;
 
+/// Selects other forms of what `to_value` returns.
+struct ValueOptions {
+    /// If set, the outermost object has only these fields (by their JSON names), even empty ones. A
+    /// filter reads one or two fields of each row, and converting the others would be most of its
+    /// work.
+    const std::vector<std::string>* only_fields{nullptr};
+    /// Uses the names that policies select by: `task_groups` for TaskGroups, `size_mb` for SizeMB.
+    /// No field is omitted, and empty lists and maps are not null.
+    bool selector_names{false};
+};
+
 namespace detail {
 
 /// The JSON form of a type, and the owner of the forms of all that it holds.
@@ -35,7 +46,7 @@ const JsonType& json_type() {
 }
 
 void append(std::string& out, const JsonType& type, const void* object);
-Value to_value(const JsonType& type, const void* object);
+Value to_value(const JsonType& type, const void* object, ValueOptions options);
 Result<void> read(const Value& value, const JsonType& type, void* object, std::string_view noun);
 Result<void> read(std::string_view text, const JsonType& type, void* object, std::string_view noun);
 
@@ -70,8 +81,8 @@ std::string to_json(const std::vector<T>& list) {
 
 /// The same tree as to_json writes, as a value: what filter expressions look at.
 template <class T>
-Value to_value(const T& object) {
-    return detail::to_value(detail::json_type<T>(), &object);
+Value to_value(const T& object, ValueOptions options = {}) {
+    return detail::to_value(detail::json_type<T>(), &object, options);
 }
 
 /// Errors: InvalidArgument, worded as Go's decoder does and naming the field.

@@ -32,7 +32,7 @@ public:
         const fmt::format_int text(+load<T>(object));
         out.append(text.data(), text.size());
     }
-    Value to_value(const void* object, bool, const JsonField*) const override {
+    Value to_value(const void* object, bool, const JsonField*, ValueOptions) const override {
         const auto number = +load<T>(object);
         return std::in_range<std::int64_t>(number) ? Value(static_cast<std::int64_t>(number))
                                                    : Value(static_cast<double>(number));
@@ -70,7 +70,7 @@ public:
     void append(std::string& out, const void* object, bool, const JsonField*) const override {
         append_json_string(out, name_of(object));
     }
-    Value to_value(const void* object, bool, const JsonField*) const override {
+    Value to_value(const void* object, bool, const JsonField*, ValueOptions) const override {
         return std::string(name_of(object));
     }
     Result<void> read(const Value& value, void* object, std::string_view where) const override {
@@ -248,7 +248,7 @@ public:
     void append(std::string& out, const void* object, bool, const JsonField* how) const override {
         write(out, *static_cast<const T*>(object), how);
     }
-    Value to_value(const void* object, bool, const JsonField* how) const override {
+    Value to_value(const void* object, bool, const JsonField* how, ValueOptions) const override {
         return as_value(*static_cast<const T*>(object), how);
     }
     Result<void> read(const Value& value, void* object, std::string_view where) const override {

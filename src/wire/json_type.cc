@@ -4,7 +4,6 @@
 #include "model/job/task.h"
 #include "wire/json.h"
 #include "wire/names.h"
-#include "wire/partial.h"
 #include "wire/value_json.h"
 
 #include <fmt/format.h>
@@ -38,12 +37,6 @@ bool less_fold(std::string_view a, std::string_view b) {
     return std::ranges::lexicographical_compare(a, b, {}, lower, lower);
 }
 
-/// Set by OnlyFields for the next struct that is written.
-thread_local const std::span<const std::string>* only_fields = nullptr;
-
-/// Whether SelectorNames are written.
-thread_local bool selector_names = false;
-
 bool is_upper(char c) {
     return c >= 'A' && c <= 'Z';
 }
@@ -70,7 +63,7 @@ public:
     void append(std::string& out, const void* object, bool, const JsonField*) const override {
         out += is_default(object) ? "false" : "true";
     }
-    Value to_value(const void* object, bool, const JsonField*) const override {
+    Value to_value(const void* object, bool, const JsonField*, ValueOptions) const override {
         return !is_default(object);
     }
     Result<void> read(const Value& value, void* object, std::string_view where) const override {
@@ -99,8 +92,9 @@ public:
             duration_.append(out, object, written, how);
         }
     }
-    Value to_value(const void* object, bool written, const JsonField* how) const override {
-        return is_default(object) ? Value("") : duration_.to_value(object, written, how);
+    Value to_value(const void* object, bool written, const JsonField* how, ValueOptions options)
+        const override {
+        return is_default(object) ? Value("") : duration_.to_value(object, written, how, options);
     }
     Result<void> read(const Value& value, void* object, std::string_view where) const override {
         return duration_.read(value, object, where);
@@ -122,7 +116,8 @@ public:
 
     void append(std::string& out, const void* object, bool written, const JsonField* how)
         const override;
-    Value to_value(const void* object, bool written, const JsonField* how) const override;
+    Value to_value(const void* object, bool written, const JsonField* how, ValueOptions options)
+        const override;
     Result<void> read(const Value& value, void* object, std::string_view where) const override;
     bool is_default(const void* object) const override;
     std::string schema(JsonSchemas& all, bool duration_text) const override;
@@ -139,7 +134,8 @@ public:
 
     void append(std::string& out, const void* object, bool written, const JsonField* how)
         const override;
-    Value to_value(const void* object, bool written, const JsonField* how) const override;
+    Value to_value(const void* object, bool written, const JsonField* how, ValueOptions options)
+        const override;
     Result<void> read(const Value& value, void* object, std::string_view where) const override;
     bool is_default(const void* object) const override;
     std::string schema(JsonSchemas& all, bool duration_text) const override;
@@ -156,7 +152,8 @@ public:
 
     void append(std::string& out, const void* object, bool written, const JsonField* how)
         const override;
-    Value to_value(const void* object, bool written, const JsonField* how) const override;
+    Value to_value(const void* object, bool written, const JsonField* how, ValueOptions options)
+        const override;
     Result<void> read(const Value& value, void* object, std::string_view where) const override;
     bool is_default(const void* object) const override;
     std::string schema(JsonSchemas& all, bool duration_text) const override;
@@ -176,7 +173,8 @@ public:
 
     void append(std::string& out, const void* object, bool written, const JsonField* how)
         const override;
-    Value to_value(const void* object, bool written, const JsonField* how) const override;
+    Value to_value(const void* object, bool written, const JsonField* how, ValueOptions options)
+        const override;
     Result<void> read(const Value& value, void* object, std::string_view where) const override;
     bool is_default(const void* object) const override;
     std::string schema(JsonSchemas& all, bool duration_text) const override;
@@ -185,7 +183,9 @@ private:
     /// Calls `visit(field, member, how)` for each field that is written. `member` is null where ""
     /// is written in its place.
     template <class Visit>
-    void each_written(const void* object, bool all, const JsonField* how, Visit visit) const;
+    void each_written(
+        const void* object, bool all, const JsonField* how, ValueOptions options, Visit visit
+    ) const;
     std::string_view name_of(std::size_t field) const { return fields_[field].name; }
 
     std::string_view noun_;
@@ -204,9 +204,11 @@ void JsonNullable::append(std::string& out, const void* object, bool written, co
     }
 }
 
-Value JsonNullable::to_value(const void* object, bool written, const JsonField* how) const {
+Value JsonNullable::to_value(
+    const void* object, bool written, const JsonField* how, ValueOptions options
+) const {
     const void* held = shape_.get(object);
-    return held != nullptr ? held_.to_value(held, written, how) : Value();
+    return held != nullptr ? held_.to_value(held, written, how, options) : Value();
 }
 
 Result<void> JsonNullable::read(const Value& value, void* object, std::string_view where) const {
@@ -223,11 +225,11 @@ bool JsonNullable::is_default(const void* object) const {
 
 /// Inside a map or list, an empty list was put there.
 bool empty_list_is_null(const JsonField* how) {
-    return how != nullptr && !how->empty_not_null && !selector_names;
+    return how != nullptr && !how->empty_not_null;
 }
 
 bool empty_map_is_null(const JsonField* how) {
-    return (how == nullptr || !how->empty_not_null) && !selector_names;
+    return how == nullptr || !how->empty_not_null;
 }
 
 void JsonList::append(std::string& out, const void* object, bool written, const JsonField* how)
@@ -249,16 +251,18 @@ void JsonList::append(std::string& out, const void* object, bool written, const 
     out += ']';
 }
 
-Value JsonList::to_value(const void* object, bool written, const JsonField* how) const {
+Value JsonList::to_value(
+    const void* object, bool written, const JsonField* how, ValueOptions options
+) const {
     std::size_t count = 0;
     const char* at = static_cast<const char*>(shape_.items(object, count));
-    if (count == 0 && empty_list_is_null(how)) {
+    if (count == 0 && empty_list_is_null(how) && !options.selector_names) {
         return {};
     }
     Value::List out;
     out.reserve(count);
     for (std::size_t i = 0; i < count; ++i, at += shape_.stride) {
-        out.push_back(item_.to_value(at, written, nullptr));
+        out.push_back(item_.to_value(at, written, nullptr, options));
     }
     return out;
 }
@@ -311,18 +315,23 @@ void JsonMap::append(std::string& out, const void* object, bool written, const J
     out += '}';
 }
 
-Value JsonMap::to_value(const void* object, bool written, const JsonField* how) const {
-    if (shape_.size(object) == 0 && empty_map_is_null(how)) {
+Value JsonMap::to_value(
+    const void* object, bool written, const JsonField* how, ValueOptions options
+) const {
+    if (shape_.size(object) == 0 && empty_map_is_null(how) && !options.selector_names) {
         return {};
     }
     struct Context {
         Value::Map out;
         const JsonType& type;
         bool written;
-    } context{{}, item_, written};
+        ValueOptions options;
+    } context{{}, item_, written, options};
     shape_.each(object, &context, [](void* raw, std::string_view key, const void* item) {
         Context& at = *static_cast<Context*>(raw);
-        at.out.emplace_hint(at.out.end(), key, at.type.to_value(item, at.written, nullptr));
+        at.out.emplace_hint(
+            at.out.end(), key, at.type.to_value(item, at.written, nullptr, at.options)
+        );
     });
     return {std::move(context.out)};
 }
@@ -389,11 +398,11 @@ void JsonStruct::add_fields(const codec::StructType& type, JsonTypes& types) {
 }
 
 template <class Visit>
-void JsonStruct::each_written(const void* object, bool all, const JsonField* how, Visit visit)
-    const {
+void JsonStruct::each_written(
+    const void* object, bool all, const JsonField* how, ValueOptions options, Visit visit
+) const {
     const bool no_nulls = how != nullptr && how->empty_not_null;
-    // Of the outermost struct alone.
-    const auto* fields = std::exchange(only_fields, nullptr);
+    const auto* fields = options.only_fields;
     for (const JsonField& field : fields_) {
         if ((field.only_as_written && !all) || (field.written_key.empty() && all)) {
             continue;
@@ -403,8 +412,8 @@ void JsonStruct::each_written(const void* object, bool all, const JsonField* how
         }
         const void* member = static_cast<const char*>(object) + field.offset;
         // Who names a field wants to see that it is empty.
-        const bool may_go =
-            fields == nullptr && !selector_names && (field.addition || (field.omit_empty && !all));
+        const bool may_go = fields == nullptr && !options.selector_names &&
+                            (field.addition || (field.omit_empty && !all));
         if (may_go && field.type->is_default(member)) {
             continue;
         }
@@ -421,17 +430,12 @@ void JsonStruct::append(std::string& out, const void* object, bool written, cons
     const bool all = written || written_;
     bool first = true;
     out += '{';
-    each_written(object, all, how, [&](const JsonField& field, const void* member, const JsonField* as) {
+    each_written(object, all, how, {}, [&](const JsonField& field, const void* member, const JsonField* as) {
         if (!first) {
             out += ',';
         }
         first = false;
-        if (selector_names) {
-            append_json_string(out, selector_name(field.name));
-            out += ':';
-        } else {
-            out += all ? field.written_key : field.key;
-        }
+        out += all ? field.written_key : field.key;
         if (member == nullptr) {
             out += "\"\"";
         } else {
@@ -441,13 +445,17 @@ void JsonStruct::append(std::string& out, const void* object, bool written, cons
     out += '}';
 }
 
-Value JsonStruct::to_value(const void* object, bool written, const JsonField* how) const {
+Value JsonStruct::to_value(
+    const void* object, bool written, const JsonField* how, ValueOptions options
+) const {
     const bool all = written || written_;
+    const ValueOptions nested{.selector_names = options.selector_names};
     Value::Map out;
-    each_written(object, all, how, [&](const JsonField& field, const void* member, const JsonField* as) {
+    each_written(object, all, how, options, [&](const JsonField& field, const void* member, const JsonField* as) {
         out.insert_or_assign(
-            selector_names ? selector_name(field.name) : (all ? field.written_name : field.name),
-            member == nullptr ? Value("") : field.type->to_value(member, all, as)
+            options.selector_names ? selector_name(field.name)
+                                   : (all ? field.written_name : field.name),
+            member == nullptr ? Value("") : field.type->to_value(member, all, as, nested)
         );
     });
     return out;
@@ -542,8 +550,9 @@ public:
         }
         out += '}';
     }
-    Value to_value(const void* object, bool written, const JsonField* how) const override {
-        Value out = JsonMap::to_value(object, written, how);
+    Value to_value(const void* object, bool written, const JsonField* how, ValueOptions options)
+        const override {
+        Value out = JsonMap::to_value(object, written, how, options);
         for (const auto& [task, lifecycle] : *static_cast<const Map<model::TaskLifecycleConfig>*>(object)) {
             if (lifecycle.hook.empty()) {
                 out.as_map()->insert_or_assign(task, Value());
@@ -582,22 +591,6 @@ std::unique_ptr<JsonType> make_form(const codec::Type& type, JsonTypes& types) {
 }
 
 }  // namespace
-
-OnlyFields::OnlyFields(std::span<const std::string> fields) : fields_(fields) {
-    only_fields = &fields_;
-}
-
-OnlyFields::~OnlyFields() {
-    only_fields = nullptr;
-}
-
-SelectorNames::SelectorNames() {
-    selector_names = true;
-}
-
-SelectorNames::~SelectorNames() {
-    selector_names = false;
-}
 
 std::unexpected<Error> json_mismatch(
     const Value& value, std::string_view where, std::string_view wanted
@@ -643,8 +636,8 @@ void append(std::string& out, const JsonType& type, const void* object) {
     type.append(out, object, false, nullptr);
 }
 
-Value to_value(const JsonType& type, const void* object) {
-    return type.to_value(object, false, nullptr);
+Value to_value(const JsonType& type, const void* object, ValueOptions options) {
+    return type.to_value(object, false, nullptr, options);
 }
 
 Result<void> read(const Value& value, const JsonType& type, void* object, std::string_view noun) {

@@ -5,6 +5,7 @@
 #include "base/codec.h"
 #include "base/error.h"
 #include "base/value.h"
+#include "wire/json.h"
 
 #include <cstddef>
 #include <functional>
@@ -50,7 +51,9 @@ public:
     virtual void append(std::string& out, const void* object, bool written, const JsonField* how)
         const = 0;
     /// Returns what `append` writes, as a value.
-    virtual Value to_value(const void* object, bool written, const JsonField* how) const = 0;
+    virtual Value to_value(
+        const void* object, bool written, const JsonField* how, ValueOptions options
+    ) const = 0;
     /// Reads into the object at `object`. Errors: InvalidArgument naming `where`.
     virtual Result<void> read(const Value& value, void* object, std::string_view where) const = 0;
     /// Whether a field that omits its zero value leaves this one out.

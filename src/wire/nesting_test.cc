@@ -7,7 +7,6 @@
 #include "model/job/job.h"
 #include "wire/free_form.h"
 #include "wire/json.h"
-#include "wire/partial.h"
 #include "wire/value_json.h"
 
 #include <gtest/gtest.h>
@@ -89,15 +88,9 @@ TEST(Nesting, TheValueOfAnObjectIsItsParsedText) {
     const auto expect_same = [](const auto& object) {
         EXPECT_EQ(to_value(object), parse_json(to_json(object)).value()) << to_json(object);
     };
-    for (const bool selectors : {false, true}) {
-        std::optional<SelectorNames> names;
-        if (selectors) {
-            names.emplace();
-        }
-        expect_same(job);
-        expect_same(spec);
-        expect_same(alloc);
-    }
+    expect_same(job);
+    expect_same(spec);
+    expect_same(alloc);
 }
 
 }  // namespace

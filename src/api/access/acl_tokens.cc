@@ -162,7 +162,7 @@ Outcome list_acl_tokens(const Request& request, const PathValues&, const Context
                     [by_id](const auto* row) {
                         return SortToken{by_id ? 0 : row->create_index.value, row->accessor_id};
                     },
-                    [](const auto* row) { return wire::to_value(stub_of(*row)); },
+                    [](const auto* row, auto only) { return wire::to_value(stub_of(*row), only); },
                     [](std::string& out, const auto* row) { wire::append_json(out, stub_of(*row)); }
                 )
             );

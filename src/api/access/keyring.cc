@@ -74,7 +74,7 @@ Result<Look> keys(const Context& c, const Query& query) {
             query.options,
             TokenKind::Text,
             [](const auto* row) { return SortToken{0, row->key_id}; },
-            [](const auto* row) { return wire::to_value(*row); },
+            [](const auto* row, auto only) { return wire::to_value(*row, only); },
             [](std::string& out, const auto* row) { wire::append_json(out, *row); }
         )
     );

@@ -111,7 +111,7 @@ Result<Look> services(const Context& c, const Query& query) {
             query.options,
             TokenKind::Text,
             [](const auto* s) { return SortToken{0, s->namespace_ + "." + s->id}; },
-            [](const auto* s) { return wire::to_value(*s); },
+            [](const auto* s, auto only) { return wire::to_value(*s, only); },
             [](std::string& out, const auto* s) { wire::append_json(out, *s); }
         )
     );
@@ -165,8 +165,8 @@ Outcome count_evals(const Request& request, const PathValues&, const Context& co
                                                       : c.state.evals_with_prefix(options.prefix);
             for (const auto& eval : range) {
                 if (visible(c, ns, {ObjectKind::Evaluation, eval.namespace_})) {
-                    NL_TRY(const bool takes, list_takes(filter, [&] {
-                               return wire::to_value(eval);
+                    NL_TRY(const bool takes, list_takes(filter, [&](auto only) {
+                               return wire::to_value(eval, only);
                            }));
                     count += takes ? 1 : 0;
                 }

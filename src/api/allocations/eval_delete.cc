@@ -108,7 +108,8 @@ Outcome remove_evaluation(const Request& request, const PathValues&, const Conte
             if (!visible(context, ns, {policy::ObjectKind::Evaluation, eval.namespace_})) {
                 continue;
             }
-            const Result<bool> takes = filter->matches([&] { return wire::to_value(eval); });
+            const Result<bool> takes =
+                filter->matches([&](auto only) { return wire::to_value(eval, only); });
             if (!takes) {
                 return text_response(400, takes.error().message);
             }

@@ -101,7 +101,7 @@ Outcome filtered_by_id(const Request& request, const Value::List& values, std::s
     NL_TRY(const RowFilter filter, RowFilter::parse(text_param(request, "filter")));
     Value::Map out;
     for (const Value& value : values) {
-        NL_TRY(const bool matches, filter.matches([&] { return value; }));
+        NL_TRY(const bool matches, filter.matches([&](auto) { return value; }));
         if (matches) {
             out[text_member(value, id)] = value;
         }

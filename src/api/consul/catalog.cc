@@ -56,7 +56,7 @@ struct Selection {
     }
     /// Appends `json` to `out` if it matches the filter.
     Result<void> offer(std::string json, JsonStrings& out) const {
-        NL_TRY(const bool matches, filter.matches([&] { return value_of_json(json); }));
+        NL_TRY(const bool matches, filter.matches([&](auto) { return value_of_json(json); }));
         if (matches) {
             out.push_back(std::move(json));
         }
@@ -167,7 +167,7 @@ Result<Look> catalog_nodes(const Context& c, const Selection& selection) {
 Result<Look> catalog_services(const Context& c, const Selection& selection) {
     Map<std::set<std::string>> tags;
     for (const Instance& one : all_instances(c)) {
-        NL_TRY(const bool matches, selection.filter.matches([&] {
+        NL_TRY(const bool matches, selection.filter.matches([&](auto) {
             return value_of_json(catalog_service_json(c, one));
         }));
         if (matches && selection.accepts(c, one.host)) {

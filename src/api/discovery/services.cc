@@ -23,7 +23,9 @@ Result<Look> list_services(const Context& c, const Query& query) {
         if (!visible(c, query.ns, {policy::ObjectKind::Service, service.namespace_})) {
             continue;
         }
-        NL_TRY(const bool takes, list_takes(filter, [&] { return wire::to_value(service); }));
+        NL_TRY(const bool takes, list_takes(filter, [&](auto only) {
+                   return wire::to_value(service, only);
+               }));
         if (!takes) {
             continue;
         }
@@ -125,7 +127,7 @@ Outcome get_service(const Request& request, const PathValues& path, const Contex
                     given,
                     TokenKind::Text,
                     [](const auto* row) { return SortToken{0, row->namespace_ + "." + row->id}; },
-                    [](const auto* row) { return wire::to_value(*row); },
+                    [](const auto* row, auto only) { return wire::to_value(*row, only); },
                     [](std::string& out, const auto* row) { wire::append_json(out, *row); }
                 )
             );

@@ -133,7 +133,7 @@ Result<Look> variables_after(const Context& c, const Query& query, std::uint64_t
             [](const auto* row) {
                 return SortToken{0, row->meta.namespace_ + "." + row->meta.path};
             },
-            [](const auto* row) { return wire::to_value(row->meta); },
+            [](const auto* row, auto only) { return wire::to_value(row->meta, only); },
             [&](std::string& out, const auto* row) {
                 model::VariableMetadata meta = row->meta;
                 hide_lock(meta, c);

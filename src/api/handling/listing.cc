@@ -24,14 +24,11 @@ Result<RowFilter> RowFilter::parse(const std::string& text) {
     return out;
 }
 
-Result<bool> RowFilter::matches(const std::function<Value()>& whole) const {
+Result<bool> RowFilter::matches(const std::function<Value(wire::ValueOptions)>& whole) const {
     if (matches_all()) {
         return true;
     }
-    const Value row = [&] {
-        const wire::OnlyFields only(fields_);
-        return whole();
-    }();
+    const Value row = whole({.only_fields = &fields_});
     for (const std::string& field : fields_) {
         if (!row.as_map()->contains(field)) {
             return fail(
@@ -46,7 +43,7 @@ Result<bool> RowFilter::matches(const std::function<Value()>& whole) const {
     return filter_.matches(row);
 }
 
-Result<bool> RowFilter::takes(const std::function<Value()>& whole) const {
+Result<bool> RowFilter::takes(const std::function<Value(wire::ValueOptions)>& whole) const {
     Result<bool> taken = matches(whole);
     if (!taken) {
         return fail(taken.error().code, "failed to read result page: {}", taken.error().message);
@@ -72,7 +69,9 @@ Result<Look> page_of(
     NL_TRY(const RowFilter filter, list_filter(options));
     Page page(options, kind);
     for (std::size_t i = 0; i < count && !page.done(); ++i) {
-        NL_TRY(const bool takes, list_takes(filter, [&] { return items.whole(i); }));
+        NL_TRY(const bool takes, list_takes(filter, [&](auto only) {
+                   return items.whole(i, only);
+               }));
         if (takes && page.offer(items.token(i))) {
             items.append(page.item(), i);
         }
@@ -148,8 +147,8 @@ Result<Look> list_jobs(
     ReadOptions asked = options;
     asked.filter = filter.text;
     VisibleVerdicts verdicts(context);
-    const auto whole = [&](const model::Job* job) {
-        Value row = wire::to_value(*job);
+    const auto whole = [&](const model::Job* job, auto only) {
+        Value row = wire::to_value(*job, only);
         if (!filter.names_verdict) {
             return row;
         }
@@ -221,7 +220,7 @@ Result<Look> list_nodes(
         asked,
         TokenKind::Text,
         [](const model::Node* node) { return SortToken{0, node->id.str()}; },
-        [&](const model::Node* node) { return filtered_node(*node, filter); },
+        [&](const model::Node* node, auto only) { return filtered_node(*node, filter, only); },
         [&](std::string& out, const model::Node* node) {
             wire::append_json(out, node_stub(*node, stubs));
         }
@@ -349,9 +348,9 @@ public:
             }
         }
     }
-    Value of(const state::AllocView& alloc) const {
+    Value of(const state::AllocView& alloc, wire::ValueOptions only) const {
         if (!plain_) {
-            return wire::to_value(alloc.expand());
+            return wire::to_value(alloc.expand(), only);
         }
         Value::Map out;
         for (const auto& [name, field] : fields_) {
@@ -396,7 +395,9 @@ Result<Look> list_sorted_allocs(
     if (!options.filter.empty()) {
         std::vector<AllocView> taken;
         for (const AllocView& alloc : allocs) {
-            NL_TRY(const bool takes, list_takes(filter, [&] { return fields.of(alloc); }));
+            NL_TRY(const bool takes, list_takes(filter, [&](auto only) {
+                       return fields.of(alloc, only);
+                   }));
             if (takes) {
                 taken.push_back(alloc);
             }
@@ -437,7 +438,7 @@ Result<Look> list_allocs(
         [by_id](const state::AllocView& alloc) {
             return SortToken{by_id ? 0 : alloc.create_index().value, alloc.id().str()};
         },
-        [&](const state::AllocView& alloc) { return fields.of(alloc); },
+        [&](const state::AllocView& alloc, auto only) { return fields.of(alloc, only); },
         [&](std::string& out, const state::AllocView& alloc) { append_stub(out, alloc, stubs); }
     );
 }

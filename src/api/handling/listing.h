@@ -10,7 +10,6 @@
 #include "policy/visibility.h"
 #include "state/snapshot.h"
 #include "wire/json.h"
-#include "wire/partial.h"
 
 #include <functional>
 #include <string>
@@ -26,11 +25,12 @@ public:
     static Result<RowFilter> parse(const std::string& text);
 
     bool matches_all() const { return filter_.matches_all(); }
-    /// `whole` gives the row as a value. Errors: InvalidArgument for a field that the row does not
-    /// have: one that is misspelled would hold for no row, or for every one.
-    Result<bool> matches(const std::function<Value()>& whole) const;
+    /// `whole` gives the row as a value, and passes its argument to wire::to_value.
+    /// Errors: InvalidArgument for a field that the row does not have: one that is misspelled would
+    /// hold for no row, or for every one.
+    Result<bool> matches(const std::function<Value(wire::ValueOptions)>& whole) const;
     /// The same, with the errors of Nomad's lists.
-    Result<bool> takes(const std::function<Value()>& whole) const;
+    Result<bool> takes(const std::function<Value(wire::ValueOptions)>& whole) const;
 
 private:
     expr::Filter filter_;
@@ -53,7 +53,7 @@ public:
     virtual ~ListItems() = default;
 
     virtual SortToken token(std::size_t i) const = 0;
-    virtual Value whole(std::size_t i) const = 0;
+    virtual Value whole(std::size_t i, wire::ValueOptions only) const = 0;
     virtual void append(std::string& out, std::size_t i) const = 0;
 };
 Result<Look> page_of(
@@ -75,7 +75,9 @@ Result<Look> list_page(
         Items(const Item* all, const Token& t, const Whole& w, const Append& a)
             : all_(all), token_(t), whole_(w), append_(a) {}
         SortToken token(std::size_t i) const override { return token_(all_[i]); }
-        Value whole(std::size_t i) const override { return whole_(all_[i]); }
+        Value whole(std::size_t i, wire::ValueOptions only) const override {
+            return whole_(all_[i], only);
+        }
         void append(std::string& out, std::size_t i) const override { append_(out, all_[i]); }
 
     private:
@@ -108,7 +110,7 @@ Result<Look> list_by_creation(std::vector<const Row*> rows, const ReadOptions& o
         [by_id](const Row* row) {
             return SortToken{by_id ? 0 : row->create_index.value, row->id.str()};
         },
-        [](const Row* row) { return wire::to_value(*row); },
+        [](const Row* row, auto only) { return wire::to_value(*row, only); },
         [](std::string& out, const Row* row) { wire::append_json(out, *row); }
     );
 }

@@ -29,7 +29,7 @@ Result<Look> list_named(
         options,
         TokenKind::Text,
         [&](const Row* row) { return SortToken{0, std::string(name_of(*row))}; },
-        [&](const Row* row) { return wire::to_value(whole(*row)); },
+        [&](const Row* row, auto only) { return wire::to_value(whole(*row), only); },
         [&](std::string& out, const Row* row) { wire::append_json(out, shown(*row)); }
     );
 }

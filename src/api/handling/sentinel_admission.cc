@@ -6,7 +6,6 @@
 #include "policy/policy.h"
 #include "state/queries/sentinel.h"
 #include "wire/json.h"
-#include "wire/partial.h"
 
 #include <algorithm>
 #include <functional>
@@ -54,8 +53,7 @@ const model::ACLToken* token_in(const Context& context) {
 
 template <class T>
 Value selected_object(const T& object) {
-    const wire::SelectorNames names;
-    return wire::to_value(object);
+    return wire::to_value(object, {.selector_names = true});
 }
 
 /// Returns the policy globals that host and CSI volumes share.

@@ -106,8 +106,8 @@ Value with_verdict(Value row, const model::Verdict& verdict) {
     return row;
 }
 
-Value filtered_node(const model::Node& node, const VerdictFilter& filter) {
-    Value row = wire::to_value(node);
+Value filtered_node(const model::Node& node, const VerdictFilter& filter, wire::ValueOptions only) {
+    Value row = wire::to_value(node, only);
     return filter.names_verdict ? with_verdict(std::move(row), server::node_verdict(node)) : row;
 }
 

@@ -5,6 +5,7 @@
 #include "api/context.h"
 #include "api/handling/reading.h"
 #include "model/answers/verdict.h"
+#include "wire/json.h"
 
 #include <string>
 #include <string_view>
@@ -45,6 +46,6 @@ struct VerdictFilter {
 /// Returns `row` with the Verdict field added.
 Value with_verdict(Value row, const model::Verdict& verdict);
 /// Converts a node to the value that the filter evaluates.
-Value filtered_node(const model::Node& node, const VerdictFilter& filter);
+Value filtered_node(const model::Node& node, const VerdictFilter& filter, wire::ValueOptions only);
 
 }  // namespace nl::api

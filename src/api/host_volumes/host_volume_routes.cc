@@ -156,7 +156,7 @@ Outcome claims(const Request& request, const PathValues&, const Context& context
                     options,
                     TokenKind::Text,
                     [](const auto* row) { return SortToken{0, row->id}; },
-                    [](const auto* row) { return wire::to_value(*row); },
+                    [](const auto* row, auto only) { return wire::to_value(*row, only); },
                     [](std::string& out, const auto* row) { wire::append_json(out, *row); }
                 )
             );

@@ -287,11 +287,10 @@ Result<void> keep_matching(
     });
     std::vector<JobPointer> kept;
     for (const JobPointer job : jobs) {
-        NL_TRY(const bool takes, list_takes(filter, [&] {
-                   Value whole = wire::to_value(*job);
+        NL_TRY(const bool takes, list_takes(filter, [&](auto only) {
+                   Value whole = wire::to_value(*job, only);
                    if (adds) {
-                       const wire::OnlyFields only(fields);
-                       const Value more = wire::to_value(job_statuses(c, *job, counts));
+                       const Value more = wire::to_value(job_statuses(c, *job, counts), only);
                        whole.as_map()->insert(more.as_map()->begin(), more.as_map()->end());
                    }
                    return asked.names_verdict

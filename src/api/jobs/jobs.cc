@@ -338,7 +338,7 @@ Result<Look> services(const Context& c, const Query& query) {
             query.options,
             TokenKind::Text,
             [](const auto* s) { return SortToken{0, s->namespace_ + "." + s->id}; },
-            [](const auto* s) { return wire::to_value(*s); },
+            [](const auto* s, auto only) { return wire::to_value(*s, only); },
             [](std::string& out, const auto* s) { wire::append_json(out, *s); }
         )
     );

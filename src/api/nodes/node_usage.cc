@@ -102,7 +102,9 @@ Outcome usage_sums(const Request& request, const PathValues&, const Context& con
             model::NodeUsageSums out;
             std::map<std::string, model::NodeUsageGroup> groups;
             for (const model::Node& node : c.state.nodes()) {
-                NL_TRY(const bool takes, list_takes(filter, [&] { return wire::to_value(node); }));
+                NL_TRY(const bool takes, list_takes(filter, [&](auto only) {
+                           return wire::to_value(node, only);
+                       }));
                 if (!takes) {
                     continue;
                 }

@@ -97,7 +97,9 @@ Result<Look> list_used_nodes(
     std::vector<UsedNode> rows;
     for (const model::Node& node :
          options.prefix.empty() ? c.state.nodes() : c.state.nodes_with_prefix(options.prefix)) {
-        NL_TRY(const bool takes, list_takes(filter, [&] { return filtered_node(node, written); }));
+        NL_TRY(const bool takes, list_takes(filter, [&](auto only) {
+                   return filtered_node(node, written, only);
+               }));
         if (takes) {
             rows.push_back({&node, node_usage(c.state, node), server::node_verdict(node)});
         }

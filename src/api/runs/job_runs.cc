@@ -202,8 +202,8 @@ Result<Look> list_runs(
     if (!options.filter.empty()) {
         std::vector<Launch> taken;
         for (Launch& launch : launches) {
-            NL_TRY(const bool takes, list_takes(filter, [&] {
-                       return wire::to_value(run_of(c, launch, verdicts));
+            NL_TRY(const bool takes, list_takes(filter, [&](auto only) {
+                       return wire::to_value(run_of(c, launch, verdicts), only);
                    }));
             if (takes) {
                 taken.push_back(std::move(launch));

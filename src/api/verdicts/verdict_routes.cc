@@ -126,7 +126,9 @@ Result<Look> list_subjects(
     }
     std::vector<Subject> taken;
     for (Subject& one : all) {
-        NL_TRY(const bool takes, list_takes(filter, [&] { return wire::to_value(one); }));
+        NL_TRY(const bool takes, list_takes(filter, [&](auto only) {
+                   return wire::to_value(one, only);
+               }));
         if (takes) {
             taken.push_back(std::move(one));
         }
