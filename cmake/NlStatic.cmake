@@ -9,7 +9,6 @@ endif()
 file(GLOB nl_glue CONFIGURE_DEPENDS ${CMAKE_SOURCE_DIR}/src/io/static_link/*.cc)
 add_library(nl_static_link OBJECT EXCLUDE_FROM_ALL ${nl_glue} ${CMAKE_SOURCE_DIR}/src/io/spawn.cc)
 target_include_directories(nl_static_link PRIVATE ${CMAKE_SOURCE_DIR}/src)
-target_compile_options(nl_static_link PRIVATE -fno-exceptions)
 nl_warnings(nl_static_link)
 
 # nl_link_statically(NAME DYNAMIC MODULE...) links the objects of the executable DYNAMIC with the modules' archives.
@@ -17,7 +16,7 @@ function(nl_link_statically name dynamic)
   add_executable(${name} EXCLUDE_FROM_ALL $<TARGET_OBJECTS:${dynamic}> $<TARGET_OBJECTS:nl_static_link>)
   set_target_properties(${name} PROPERTIES OUTPUT_NAME ${dynamic} RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/static
     LINK_DEPENDS ${nl_static}/archives.rsp)
-  set(wrapped dlopen iconv_open getpwnam_r getpwuid_r getgrnam_r getgrouplist getaddrinfo X509_get_default_cert_file X509_get_default_cert_dir)
+  set(wrapped __cxa_throw dlopen iconv_open getpwnam_r getpwuid_r getgrnam_r getgrouplist getaddrinfo X509_get_default_cert_file X509_get_default_cert_dir)
   list(TRANSFORM wrapped PREPEND -Wl,--wrap=)
   set(libraries ${nl_static}/root/usr/lib/${CMAKE_LIBRARY_ARCHITECTURE})
   # Without --gc-sections, libarchive pulls in libxml2, which pulls in 31 MB of ICU.
@@ -28,7 +27,7 @@ function(nl_link_statically name dynamic)
   list(TRANSFORM ARGN REPLACE ".+" "$<TARGET_FILE:\\0>" OUTPUT_VARIABLE files)
   target_link_libraries(${name} PRIVATE -Wl,--start-group ${files} -Wl,@${nl_static}/archives.rsp -Wl,--end-group -latomic)
   add_dependencies(${name} ${dynamic} ${ARGN})
-  # Move the symbols to a separate file, which is used to symbolize backtraces (docs/crashes.md).
+  # Move the symbols to a separate file, which is used to symbolize backtraces (docs/development/crashes.md).
   add_custom_command(TARGET ${name} POST_BUILD
     COMMAND ${CMAKE_OBJCOPY} --only-keep-debug $<TARGET_FILE:${name}> $<TARGET_FILE:${name}>.symbols
     COMMAND ${CMAKE_OBJCOPY} --strip-all $<TARGET_FILE:${name}>)
@@ -64,4 +63,3 @@ set_source_files_properties(${nl_http_program} PROPERTIES OBJECT_DEPENDS ${CMAKE
 add_dependencies(nomad-lite-static nomad-lite-http-static)
 nl_carried_zones(nomad-lite-static ${nl_static}/root/usr/share/zoneinfo)
 target_include_directories(nomad-lite-static PRIVATE ${CMAKE_SOURCE_DIR}/src)
-target_compile_options(nomad-lite-static PRIVATE -fno-exceptions)

@@ -123,3 +123,9 @@ groups:
         annotations:
           summary: "Notifications from {{ $labels.instance }} are not being delivered"
           description: "`nomad-lite operator notify status` shows the receiver and the error."
+      - alert: NomadInternalError
+        expr: increase(nomad_runtime_contained_failures[30m]) > 0
+        labels: {severity: warning}
+        annotations:
+          summary: "A bug in nomad-lite failed work of the kind {{ $labels.scope }} on {{ $labels.instance }}"
+          description: "The agent's log has the error and its backtrace, in a line with \"internal error\". Please report it."

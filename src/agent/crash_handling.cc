@@ -12,17 +12,36 @@
 namespace nl::agent {
 namespace {
 
-void report_contained_failure(std::string_view scope, std::string_view message) {
-    io::log_error("agent", "internal error in {}, please report this bug: {}", scope, message);
-    telemetry::registry()
-        .counter("nomad.runtime.contained_failures", {{"scope", std::string(scope)}})
-        .add();
+telemetry::Counter& contained_failures(std::string_view scope) {
+    return telemetry::registry().counter(
+        "nomad.runtime.contained_failures", {{"scope", std::string(scope)}}
+    );
+}
+
+void report_contained_failure(
+    std::string_view scope, std::string_view message, std::span<const std::uintptr_t> backtrace
+) {
+    io::log_error(
+        "agent",
+        "internal error in {}, please report this bug: {}; revision {}, backtrace: {}",
+        scope,
+        message,
+        revision(),
+        io::format_backtrace(backtrace)
+    );
+    contained_failures(scope).add();
 }
 
 }  // namespace
 
 Result<void> set_up_crash_handling(const std::string& data_dir) {
-    set_contained_failure_handler(report_contained_failure);
+    const char* fatal = std::getenv("NOMAD_LITE_ABORT_ON_INTERNAL_ERROR");
+    const bool aborts = fatal != nullptr && std::string_view(fatal) == "1";
+    set_contained_failure_handler(aborts ? nullptr : report_contained_failure);
+    // Prometheus sees the first failure as an increase only if the series was there before.
+    for (const char* scope : {"request", "evaluation", "status", "leader"}) {
+        contained_failures(scope);
+    }
     if (const char* fault = std::getenv("NOMAD_LITE_INJECT_FAULT")) {
         NL_TRY_VOID(inject_fault(fault));
         io::log_warn(

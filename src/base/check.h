@@ -2,6 +2,11 @@
 // Assertions for our own mistakes; they stay on in release. Input from outside never trips one: it
 // gives an Error.
 
+// Without exception tables, `contain` would skip this file's destructors, and leave its locks held.
+#ifndef __cpp_exceptions
+#error "nomad-lite's modules must be compiled with exceptions; remove -fno-exceptions"
+#endif
+
 namespace nl {
 
 /// Prints the condition and its place to stderr and aborts. Inside `contain` (base/contain.h), it

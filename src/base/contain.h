@@ -1,11 +1,12 @@
 #pragma once
-// Failure containment: a bug in code that only reads state fails one request, status or evaluation
-// instead of the process.
+// Failure containment: a bug fails one request, status or evaluation instead of the process.
 
 #include "base/error.h"
 
+#include <cstdint>
 #include <memory>
 #include <optional>
+#include <span>
 #include <string_view>
 #include <type_traits>
 #include <utility>
@@ -13,25 +14,25 @@
 namespace nl {
 
 /// Receives every contained failure, on the thread that failed. `scope` is the first argument of
-/// `contain`.
-using ContainedFailureHandler = void (*)(std::string_view scope, std::string_view message);
+/// `contain`, and `backtrace` has the return addresses at the failure, innermost first.
+using ContainedFailureHandler = void (*)(
+    std::string_view scope, std::string_view message, std::span<const std::uintptr_t> backtrace
+);
 
-/// Sets the process-wide handler. Call it before any thread starts. Without a handler, failures are
-/// printed to stderr.
+/// Sets the process-wide handler. Call it before any thread starts. Without a handler nothing is
+/// contained and a failure aborts, so that no test, fuzzer or simulation can pass in spite of one.
 void set_contained_failure_handler(ContainedFailureHandler handler);
 
 namespace detail {
 Result<void> run_contained(std::string_view scope, void (*call)(void*), void* context);
 }  // namespace detail
 
-/// Calls `work` and returns its result. If an assertion of this program or of the standard library
-/// fails, or that library throws, this returns an Internal error. `scope` is a metric label such as
-/// "request".
+/// Calls `work` and returns its result. If NL_ASSERT fails or the standard library throws, the
+/// stack unwinds and this returns an Internal error. `scope` is a metric label such as "request".
 ///
-/// `work` must not change anything that outlives a failed call, and must not take a lock. Modules
-/// that are built without exceptions do not run destructors while the stack unwinds, and no module
-/// does after an assertion of the standard library. A failure can therefore leak temporary memory,
-/// so `work` should borrow state snapshots from its caller instead of copying them.
+/// The caller must discard whatever a failed call may have changed in part. A failed check of the
+/// standard library, such as that of `operator[]`, cannot unwind and always aborts, so use `at`
+/// where input decides an index.
 template <class Work>
 Result<std::invoke_result_t<Work&>> contain(std::string_view scope, Work work) {
     using T = std::invoke_result_t<Work&>;

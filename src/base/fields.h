@@ -16,6 +16,8 @@
 // `visit_fields(object, visitor)` calls `visitor(FieldInfo, member)` for each field in order;
 // `fields_of<T>()` lists the FieldInfo.
 
+#include "base/check.h"
+
 #include <array>
 #include <cstddef>
 #include <map>
@@ -67,10 +69,10 @@ public:
 
     explicit operator bool() const { return held_ != nullptr; }
     bool has_value() const { return held_ != nullptr; }
-    T& operator*() { return *held_; }
-    const T& operator*() const { return *held_; }
-    T* operator->() { return held_; }
-    const T* operator->() const { return held_; }
+    T& operator*() { return *checked(); }
+    const T& operator*() const { return *checked(); }
+    T* operator->() { return checked(); }
+    const T* operator->() const { return checked(); }
     const T* get() const { return held_; }
     T* get() { return held_; }
     void reset() { *this = Box(); }
@@ -88,6 +90,11 @@ public:
     }
 
 private:
+    T* checked() const {
+        NL_ASSERT(held_ != nullptr);
+        return held_;
+    }
+
     T* held_ = nullptr;
 };
 

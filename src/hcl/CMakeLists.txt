@@ -6,5 +6,3 @@ find_library(NL_CRYPT crypt REQUIRED)
 nl_module(hcl pure DEPS base LIBS OpenSSL::Crypto ${NL_UTF8PROC} ${NL_RE2} ${NL_YAML} ${NL_CRYPT})
 # Tokens, kinds of values and of expressions are looked at a few at a time.
 target_compile_options(nl_hcl PRIVATE -Wno-switch-enum)
-# Boost's numbers do not compile without exceptions.
-set_source_files_properties(number_adapter.cc PROPERTIES COMPILE_OPTIONS -fexceptions)

@@ -4,7 +4,6 @@
 // so that one mistake does not hide the next. Conversion and unification follow the HCL2
 // specification's "Types and Values"; the wording of refusals is HCL's.
 
-#include "base/checked_get.h"
 #include "base/error.h"
 #include "base/value.h"
 #include "hcl/number.h"
@@ -105,13 +104,13 @@ public:
     /// These ask for a usable value of that kind.
     const std::string& as_string() const {
         const auto* text = std::get_if<std::string>(&data_);
-        return text != nullptr ? *text : *checked_get<std::shared_ptr<const std::string>>(data_);
+        return text != nullptr ? *text : *std::get<std::shared_ptr<const std::string>>(data_);
     }
-    bool as_bool() const { return checked_get<bool>(data_); }
-    const Number& as_number() const { return checked_get<Number>(data_); }
-    const Items& items() const { return *checked_get<std::shared_ptr<const Items>>(data_); }
+    bool as_bool() const { return std::get<bool>(data_); }
+    const Number& as_number() const { return std::get<Number>(data_); }
+    const Items& items() const { return *std::get<std::shared_ptr<const Items>>(data_); }
     const Attributes& attributes() const {
-        return *checked_get<std::shared_ptr<const Attributes>>(data_);
+        return *std::get<std::shared_ptr<const Attributes>>(data_);
     }
     /// Of a list, set or map; Dynamic otherwise.
     const Type& element_type() const { return type_; }

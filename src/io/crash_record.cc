@@ -17,6 +17,8 @@
 #include <csignal>
 #include <ctime>
 #include <map>
+#include <optional>
+#include <vector>
 
 // The linker defines these two: the first byte of the program, and the end of its code.
 extern "C" const char __ehdr_start;  // NOLINT(bugprone-reserved-identifier)
@@ -32,7 +34,9 @@ constexpr std::size_t kSignalStackBytes = 128 * 1024;
 /// A handler that hangs, for example in a corrupted unwinder, must not keep the process alive.
 constexpr unsigned kReportTimeoutSeconds = 10;
 constexpr std::string_view kReportStart = "nomad-lite crashed: ";
-constexpr std::array<std::string_view, 3> kWorkNames{"log entry", "evaluation", "allocation"};
+constexpr std::array<std::string_view, 5> kWorkNames{
+    "log entry", "evaluation", "allocation", "job status", "the leader's work"
+};
 
 struct FatalSignal {
     int number;
@@ -54,7 +58,8 @@ struct CrashRecorder {
     std::string path;
     std::string revision;
     std::set<std::uint64_t> log_entries;
-    std::array<std::set<Uuid>, kWorkNames.size()> ids;
+    /// The times of the crashes in the leader's work, oldest first.
+    std::vector<WallTime> leader_crashes;
 };
 
 /// Never destroyed, because a thread can crash while the process exits.
@@ -90,6 +95,10 @@ void write_work(const ReportWriter& out, const InProgress& marker, std::string_v
         out.line("  revision {} was processing {} {}", revision, name, marker.log_index());
         return;
     }
+    if (marker.work() == WorkKind::Leader) {
+        out.line("  revision {} was processing {}", revision, name);
+        return;
+    }
     const std::uint8_t* id = marker.id().bytes.data();
     const auto hex = [id](int first, int last) { return fmt::join(id + first, id + last, ""); };
     out.line(
@@ -104,6 +113,15 @@ void write_work(const ReportWriter& out, const InProgress& marker, std::string_v
     );
 }
 
+/// Returns nothing for an address in a shared library.
+std::optional<std::uintptr_t> offset_in_program(std::uintptr_t address) {
+    const auto base = reinterpret_cast<std::uintptr_t>(&__ehdr_start);
+    if (address < base || address >= reinterpret_cast<std::uintptr_t>(&etext)) {
+        return std::nullopt;
+    }
+    return address - base;
+}
+
 void write_backtrace(const ReportWriter& out) {
     struct Walk {
         const ReportWriter& out;
@@ -113,9 +131,8 @@ void write_backtrace(const ReportWriter& out) {
         [](_Unwind_Context* context, void* raw) {
             Walk& state = *static_cast<Walk*>(raw);
             const std::uintptr_t address = _Unwind_GetIP(context);
-            const auto base = reinterpret_cast<std::uintptr_t>(&__ehdr_start);
-            if (address >= base && address < reinterpret_cast<std::uintptr_t>(&etext)) {
-                state.out.line("  #{} nomad-lite+{:#x}", state.frame, address - base);
+            if (const auto offset = offset_in_program(address)) {
+                state.out.line("  #{} nomad-lite+{:#x}", state.frame, *offset);
             } else if (address != 0) {
                 state.out.line("  #{} {:#x} in a shared library", state.frame, address);
             }
@@ -174,8 +191,16 @@ void note_repeated_crash(CrashRecorder& recorder, std::string_view work) {
         std::from_chars(id.data(), id.data() + id.size(), index);
         recorder.log_entries.insert(index);
     } else if (const auto uuid = Uuid::parse(id); uuid && kind < kWorkNames.size()) {
-        recorder.ids[kind].insert(*uuid);
+        ids_that_keep_crashing(static_cast<WorkKind>(kind)).insert(*uuid);
     }
+}
+
+/// The first line of a report ends with its Unix time.
+WallTime time_of_report(std::string_view first_line) {
+    const std::string_view digits = first_line.substr(first_line.rfind(' ') + 1);
+    std::uint32_t unix_time = 0;
+    std::from_chars(digits.data(), digits.data() + digits.size(), unix_time);
+    return WallTime{} + seconds(unix_time);
 }
 
 Result<void> load_crashes(CrashRecorder& recorder) {
@@ -188,11 +213,15 @@ Result<void> load_crashes(CrashRecorder& recorder) {
         NL_TRY_VOID(write_file_atomic(recorder.path, text));
     }
     const std::string prefix = fmt::format("  revision {} was processing ", recorder.revision);
+    const std::string leader_line =
+        prefix + std::string(kWorkNames[std::to_underlying(WorkKind::Leader)]);
     std::map<std::string_view, int> counts;
     std::string_view last_report;
     for (const std::string_view line : strings::split(text, "\n")) {
         if (line.starts_with(kReportStart)) {
             last_report = line.substr(kReportStart.size());
+        } else if (line == leader_line) {
+            recorder.leader_crashes.push_back(time_of_report(last_report));
         } else if (line.starts_with(prefix) &&
                    ++counts[line.substr(prefix.size())] == kCrashesBeforeGivingUp) {
             note_repeated_crash(recorder, line.substr(prefix.size()));
@@ -241,7 +270,10 @@ Result<void> record_crashes(const std::string& data_dir, std::string_view revisi
     recorder.path = data_dir.empty() ? "" : data_dir + "/crashes.log";
     recorder.revision = revision;
     recorder.log_entries.clear();
-    recorder.ids = {};
+    recorder.leader_crashes.clear();
+    for (std::size_t kind = 0; kind < kWorkNames.size(); ++kind) {
+        ids_that_keep_crashing(static_cast<WorkKind>(kind)).clear();
+    }
     prepare_thread_for_crash();
     if (std::exchange(recorder.process, ::getpid()) == 0) {
         // The unwinder initializes itself on first use, which a signal handler must not do.
@@ -264,8 +296,22 @@ bool log_entry_keeps_crashing(std::uint64_t index) {
     return crash_recorder().log_entries.contains(index);
 }
 
-const std::set<Uuid>& ids_that_keep_crashing(WorkKind work) {
-    return crash_recorder().ids[static_cast<std::size_t>(work)];
+WallTime leader_paused_until() {
+    const std::vector<WallTime>& crashes = crash_recorder().leader_crashes;
+    if (std::ssize(crashes) < kCrashesBeforeGivingUp) {
+        return {};
+    }
+    return *(crashes.end() - kCrashesBeforeGivingUp) + kLeaderCrashWindow;
+}
+
+std::string format_backtrace(std::span<const std::uintptr_t> frames) {
+    std::vector<std::string> names;
+    for (const std::uintptr_t address : frames) {
+        if (const auto offset = offset_in_program(address)) {
+            names.push_back(fmt::format("nomad-lite+{:#x}", *offset));
+        }
+    }
+    return fmt::format("{}", fmt::join(names, " "));
 }
 
 }  // namespace nl::io

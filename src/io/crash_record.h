@@ -5,10 +5,10 @@
 
 #include "base/error.h"
 #include "base/in_progress.h"
-#include "base/uuid.h"
+#include "base/time.h"
 
 #include <cstdint>
-#include <set>
+#include <span>
 #include <string>
 #include <string_view>
 
@@ -17,6 +17,8 @@ namespace nl::io {
 /// After this many crashes during the same work, the agent no longer attempts it. One crash can be
 /// a coincidence.
 inline constexpr int kCrashesBeforeGivingUp = 2;
+/// The leader's work cannot be given up for good, so crashes in it count only for this long.
+inline constexpr Duration kLeaderCrashWindow = seconds(600);
 
 /// Installs the handlers for fatal signals and loads the crashes of earlier runs. Only crashes of
 /// the same `revision` count, because another build may have fixed their cause. With an empty
@@ -30,8 +32,11 @@ void prepare_thread_for_crash();
 /// Returns true if earlier runs crashed kCrashesBeforeGivingUp times while applying this entry.
 bool log_entry_keeps_crashing(std::uint64_t index);
 
-/// Returns the evaluations or allocations during which earlier runs crashed kCrashesBeforeGivingUp
-/// times.
-const std::set<Uuid>& ids_that_keep_crashing(WorkKind work);
+/// Returns the time until which this server must not do the leader's work, because that work has
+/// just crashed it kCrashesBeforeGivingUp times. Usually the time is in the past.
+WallTime leader_paused_until();
+
+/// Returns the frames in the form of a crash report, separated by spaces.
+std::string format_backtrace(std::span<const std::uintptr_t> frames);
 
 }  // namespace nl::io

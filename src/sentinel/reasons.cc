@@ -1,5 +1,4 @@
 // Formats evaluation traces in Sentinel's format, with the values that determined the result.
-#include "base/checked_get.h"
 #include "hcl/source.h"
 #include "sentinel/internal/machine.h"
 
@@ -125,7 +124,7 @@ private:
     }
 
     std::string why(const Datum& value) const {
-        const Missing* missing = checked_get<Undefined>(value).missing;
+        const Missing* missing = std::get<Undefined>(value).missing;
         return missing != nullptr ? explain_undefined(program_, *missing)
                                   : "the value is the literal \"undefined\"";
     }

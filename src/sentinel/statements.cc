@@ -1,6 +1,5 @@
 // Executes statements and computes a policy's result.
 #include "base/check.h"
-#include "base/checked_get.h"
 #include "sentinel/internal/machine.h"
 
 #include <algorithm>
@@ -162,7 +161,7 @@ Machine::Flow Machine::run_arms(const Stmt& s) {
 Machine::Flow Machine::run_for(const Stmt& s) {
     const Datum collection = eval(*s.value);
     if (is_undefined(collection) && !failed()) {
-        const auto& missing = checked_get<Undefined>(collection).missing;
+        const auto& missing = std::get<Undefined>(collection).missing;
         fail(
             s.value->pos,
             "cannot iterate over an undefined value; use \"(... else [])\" if it may be absent" +

@@ -2,6 +2,7 @@
 
 #include "state/store.h"
 
+#include "base/testing/contained_failures.h"
 #include "state/testing/world.h"
 
 #include <gmock/gmock.h>
@@ -34,6 +35,21 @@ TEST(Store, WhatIsRegisteredAgainOrBackIsNoGarbage) {
     w.apply(lost);
     w.apply(gone);
     EXPECT_EQ(w.store.snapshot().node(node(1).id), nullptr);
+}
+
+TEST(Store, AContainedFailureReleasesItsSnapshot) {
+    World w;
+    w.add_node(1);
+    const ContainedFailures failures;
+    EXPECT_FALSE(contain("test", [&w] {
+        const Snapshot held = w.store.snapshot();
+        return *held.node(node(1).id)->drain_strategy;
+    }));
+    for (int i = 0; i < 100; ++i) {
+        w.add_job(job("web"));
+        w.store.snapshot();
+    }
+    EXPECT_LE(w.store.live_versions(), 2U);
 }
 
 TEST(Store, HasWhatEveryClusterHas) {

@@ -1,3 +1,4 @@
+#include "base/testing/contained_failures.h"
 #include "expr/json/syntax_error.h"
 #include "model/acl.h"
 #include "model/allocation/allocation.h"
@@ -6,7 +7,6 @@
 #include "model/node.h"
 #include "wire/json.h"
 #include "wire/names.h"
-#include "wire/partial.h"
 #include "wire/value_json.h"
 
 #include <gtest/gtest.h>
@@ -43,10 +43,7 @@ TEST(Json, APartHasOnlyTheFieldsThatAreNamed) {
     node.name = "n1";
     node.drivers["exec"].healthy = true;
     const std::vector<std::string> names{"Name", "Drivers", "Nothing"};
-    const Value part = [&] {
-        const OnlyFields only(names);
-        return to_value(node);
-    }();
+    const Value part = to_value(node, {.only_fields = &names});
     ASSERT_EQ(part.as_map()->size(), 2U);
     // What a field holds is whole.
     EXPECT_TRUE(
@@ -55,6 +52,19 @@ TEST(Json, APartHasOnlyTheFieldsThatAreNamed) {
     // And the next object is whole again.
     EXPECT_EQ(to_value(node).as_map()->at("Name"), Value("n1"));
     EXPECT_GT(to_value(node).as_map()->size(), 20U);
+}
+
+TEST(Json, AContainedFailureLeavesNoOptionBehind) {
+    const ContainedFailures failures;
+    const std::vector<std::string> names{"Name"};
+    const std::string before = to_json(model::Node{});
+    EXPECT_FALSE(contain("test", [&names] {
+        const Value part = to_value(model::Node{}, {.only_fields = &names, .selector_names = true});
+        EXPECT_EQ(part, Value(Value::Map{{"name", Value("")}}));
+        return part.as_map()->at("Name");
+    }));
+    EXPECT_EQ(to_json(model::Node{}), before);
+    EXPECT_EQ(to_value(model::Node{}), parse_json(before).value());
 }
 
 TEST(Json, UnsetScalarsAreNullAsWrittenAndZeroAsScheduled) {

@@ -2,9 +2,15 @@
 import subprocess
 
 import pytest
-from harness import Cluster
+from harness import ABORT, Cluster
 
 BUSIEST = 12
+
+
+@pytest.fixture
+def planted_faults(monkeypatch):
+    """Lets agents contain failures and restart after crashes as in production, without failing the test."""
+    monkeypatch.delenv(ABORT)
 
 
 @pytest.hookimpl(hookwrapper=True)

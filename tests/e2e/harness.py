@@ -6,6 +6,7 @@ import contextlib
 import glob
 import json
 import os
+import re
 import shutil
 import signal
 import socket
@@ -18,10 +19,14 @@ import urllib.request
 
 E2E = os.path.dirname(os.path.abspath(__file__))
 ROOT = os.path.dirname(os.path.dirname(E2E))
-BINARY = os.environ.get("NOMAD_LITE") or os.path.join(ROOT, "build", "release", "bin", "nomad-lite")
+BINARY = os.environ.get("NOMAD_LITE") or os.path.join(ROOT, "build", "fast", "bin", "nomad-lite")
 SLOWDOWN = float(os.environ.get("NL_SLOWDOWN", "1"))  # An instrumented program is slower by this factor.
 DEADLINE = 60.0 * SLOWDOWN  # ends a wait that is in vain; a loaded machine takes its time
 CRASHES = (signal.SIGABRT, signal.SIGSEGV, signal.SIGBUS, signal.SIGFPE, signal.SIGILL)
+# An agent survives most of its bugs, but a test must not. The fixture `planted_faults` removes this variable.
+ABORT = "NOMAD_LITE_ABORT_ON_INTERNAL_ERROR"
+os.environ[ABORT] = "1"
+BUG_REPORT = re.compile(r"nomad-lite crashed: |nomad-lite: assertion failed|internal error in \w+, please report")
 POLL = 0.02  # between looks at things that have no index: a file that appears, a process that ends
 POLL_MAX = 0.2  # A long wait backs off to this interval, which leaves the CPU to the programs under test.
 
@@ -31,6 +36,11 @@ class ApiError(Exception):
         super().__init__(f"{status} {text}")
         self.status = status
         self.text = text
+
+
+def earlier_release(commit):
+    """Returns the program of that release from NL_OLD_BINARY, which has the paths that tools/build_release prints, or ""."""
+    return next((path for path in os.environ.get("NL_OLD_BINARY", "").split(":") if commit in path), "")
 
 
 def slowdown():
@@ -279,6 +289,9 @@ class Cluster:
                 process.kill()
             if -process.terminate() in CRASHES:
                 crashed.append(f"{process.name} ended by signal {-process.popen.returncode}:\n{process.log()[-3000:]}")
+            elif ABORT in os.environ and (report := BUG_REPORT.search(process.log())):
+                # The test may have restarted the agent since.
+                crashed.append(f"{process.name} reported a bug:\n{process.log()[report.start():][:3000]}")
         stop_leftovers(self.folder)
         remove_leftovers_of_allocations(self.folder)
         shutil.rmtree(self.folder, ignore_errors=True)

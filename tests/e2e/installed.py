@@ -8,7 +8,7 @@ import re
 import subprocess
 from pathlib import Path
 
-from harness import BINARY, DEADLINE, NO_CLOUD, RAW_EXEC, Process, until
+from harness import ABORT, BINARY, DEADLINE, NO_CLOUD, RAW_EXEC, Process, until
 
 ON_LOOPBACK = 'bind_addr = "127.0.0.1"\nports {\n  http = 0\n  rpc = 0\n  serf = 0\n}\n'
 SLEEPER = """job "%s" {
@@ -40,6 +40,7 @@ class Machine(Process):
         self.config = self.root / "etc/nomad.d/nomad.hcl"
         self.log_path = os.path.join(cluster.folder, name + ".log")
         self.environment = {k: v for k, v in os.environ.items() if not k.startswith(("NOMAD_", "SUDO_"))} | {"NOMAD_LITE_ROOT": str(self.root)}
+        self.environment[ABORT] = os.environ.get(ABORT, "")
         self.config.parent.mkdir(parents=True)
         (self.config.parent / "test.hcl").write_text(f'name = "{name}"\n{NO_CLOUD}{RAW_EXEC}{additions}')
 

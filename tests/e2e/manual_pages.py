@@ -10,7 +10,7 @@ import subprocess
 import tempfile
 from pathlib import Path
 
-from harness import BINARY, ROOT, stop_leftovers
+from harness import ABORT, BINARY, ROOT, stop_leftovers
 
 LONGEST_S = "200"
 USER_DIRECTORIES = ("tutorials", "guides", "reference")
@@ -178,7 +178,7 @@ def run_script(lines):
     """Runs shell commands in an empty directory and returns their output. Fails if a command fails."""
     script = ["set -e", "trap 'kill $(jobs -p) 2> /dev/null || true; wait' EXIT", "ip link set lo up", *lines]
     folder = tempfile.mkdtemp(prefix="nomad-lite-e2e-manual-")
-    environment = {k: v for k, v in os.environ.items() if not k.startswith("NOMAD_")}
+    environment = {k: v for k, v in os.environ.items() if k == ABORT or not k.startswith("NOMAD_")}
     environment["PATH"] = os.path.dirname(BINARY) + ":" + environment["PATH"]
     environment["HOME"] = folder
     try:

@@ -2,13 +2,16 @@
 
 #include "base/contain.h"
 #include "base/fault_injection.h"
+#include "base/in_progress.h"
 #include "io/clock.h"
+#include "io/crash_record.h"
 #include "io/entropy.h"
 #include "io/log.h"
 #include "state/commands/node.h"
 #include "telemetry/registry.h"
 #include "telemetry/traces/command_trace.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace nl::agent {
@@ -37,6 +40,12 @@ bool is_small(const ApplierHost::Batch& batch) {
         changes += effects.changes.size();
     }
     return changes <= kInlineChangesMax && !batch.reset;
+}
+
+bool stops_a_job(const ApplierHost::Batch& batch) {
+    return std::ranges::any_of(*batch.effects, [](const state::Effects& effects) {
+        return effects.command == state::CommandType::JobDeregister;
+    });
 }
 
 void raise_injected_fault(const std::vector<state::Effects>& batch) {
@@ -78,6 +87,9 @@ void LeaderServices::applied(const std::shared_ptr<const ApplierHost::Batch>& ba
             maybe_begin(batch->snapshot, batch->applied);
         } else if (active_) {
             on_batch(*batch);
+        } else if (interrupted_ && stops_a_job(*batch)) {
+            // An operator may have removed the cause.
+            restart_later(*interrupted_, Duration{});
         }
     };
     if (is_small(*batch)) {
@@ -98,13 +110,35 @@ void LeaderServices::maybe_begin(const state::Snapshot& snapshot, Index applied)
     barrier.add(ready - elected_at_);
     const Term term = elected_->term;
     elected_.reset();
-    begin(snapshot, term);
+    // Whatever crashed the leader's work is probably still in the state. Without that work, the
+    // server stays up and its API lets an operator remove the cause.
+    const Duration pause =
+        std::min(io::leader_paused_until() - io::wall_now(), io::kLeaderCrashWindow);
+    if (pause > Duration{}) {
+        io::log_error(
+            "server",
+            "the leader's work keeps crashing this server, so scheduling is paused for {} s or "
+            "until a job is stopped; stop the job that changed last, and see crashes.log in the "
+            "data directory",
+            static_cast<std::int64_t>(pause.seconds())
+        );
+        interrupted_ = term;
+        restart_later(term, pause);
+    } else {
+        begin(snapshot, term);
+    }
     parts_.on_term_started(snapshot, term);
     established.add(io::now() - ready);
 }
 
 void LeaderServices::begin(const state::Snapshot& snapshot, Term term) {
     parts_.loop.assert_owner();
+    const InProgress marker(WorkKind::Leader);
+    for (const model::Job& job : snapshot.jobs()) {
+        if (!job.stop) {
+            fault_point("leader-start", job.id);
+        }
+    }
     active_ = term;
     locks_.lead(snapshot, io::now());
     expire_locks();
@@ -128,6 +162,7 @@ void LeaderServices::end() {
 
 void LeaderServices::on_batch(const ApplierHost::Batch& batch) {
     parts_.loop.assert_owner();
+    const InProgress marker(WorkKind::Leader);
     if (batch.reset) {
         // The state was replaced, so restart all services.
         io::log_info("server", "restored the state from a snapshot");
@@ -147,6 +182,7 @@ void LeaderServices::on_batch(const ApplierHost::Batch& batch) {
 
 void LeaderServices::handle(server::LeaderEvent event) {
     parts_.loop.assert_owner();
+    const InProgress marker(WorkKind::Leader);
     std::size_t passes_left = kInlinePassesMax;
     std::vector<server::EvalDone> done = carry_out(decide(std::move(event)), passes_left);
     // Plans let the leader hand out more evaluations.
@@ -184,20 +220,20 @@ server::LeaderEffects LeaderServices::decide(server::LeaderEvent event) {
         if (term && term == active_) {
             end();
             interrupted_ = term;
-            restart_later(*term);
+            restart_later(*term, kRestartDelay);
         }
     });
     return leader_.on(server::LostLeadership{}, decided_at_, io::wall_now());
 }
 
-void LeaderServices::restart_later(Term term) {
-    parts_.loop.run_at(io::now() + kRestartDelay, [this, term] {
+void LeaderServices::restart_later(Term term, Duration delay) {
+    parts_.loop.run_at(io::now() + delay, [this, term] {
         if (interrupted_ != term) {
             return;
         }
         // A plan that is still in flight would be missing from the snapshot, and be made again.
         if (proposals_in_flight_ > 0) {
-            restart_later(term);
+            restart_later(term, kRestartDelay);
             return;
         }
         interrupted_.reset();

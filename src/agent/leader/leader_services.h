@@ -65,7 +65,7 @@ private:
     void begin(const state::Snapshot& snapshot, Term term);
     void end();
     /// Restarts the subsystems after an internal error, unless the term has ended by then.
-    void restart_later(Term term);
+    void restart_later(Term term, Duration delay);
     void maybe_begin(const state::Snapshot& snapshot, Index applied);
     void on_batch(const ApplierHost::Batch& batch);
     /// Executes the effects. Runs up to `passes_max` short scheduling passes inline and returns

@@ -2,8 +2,8 @@
 
 #include "base/contain.h"
 #include "base/fault_injection.h"
+#include "base/in_progress.h"
 #include "io/clock.h"
-#include "io/crash_record.h"
 #include "io/log.h"
 #include "sched/assemble.h"
 #include "sched/pass_cost.h"
@@ -71,7 +71,7 @@ Result<model::Plan> plan_of(
 /// A bug in the scheduler fails one evaluation. The evaluation is durable, so otherwise every new
 /// leader would run it and stop.
 model::Plan schedule_contained(const sched::Input& input) {
-    if (io::ids_that_keep_crashing(WorkKind::Evaluation).contains(input.eval.id)) {
+    if (ids_that_keep_crashing(WorkKind::Evaluation).contains(input.eval.id)) {
         io::log_error("server", "evaluation {} keeps crashing this server", input.eval.id);
         return sched::Assembly::refuse(
             input,

@@ -1,8 +1,10 @@
 #include "server/verdicts/verdicts.h"
 
+#include "base/bytes.h"
 #include "base/check.h"
 #include "base/contain.h"
 #include "base/fault_injection.h"
+#include "base/in_progress.h"
 #include "model/node_problems.h"
 #include "model/runs/steps.h"
 #include "server/nodes/connection_events.h"
@@ -75,12 +77,22 @@ verdicts::Contact contact_of(model::NodeStatus status) {
     return verdicts::Contact::Ready;
 }
 
+/// Identifies a job's status in the crash record. The children of a job share their parent's, or
+/// each new one could crash the server again.
+Uuid status_id(const state::Snapshot& state, const std::string& ns, const std::string& job_id) {
+    const auto job = state.job(ns, job_id);
+    const std::string& root = job != nullptr && !job->parent_id.empty() ? job->parent_id : job_id;
+    return Uuid::derived(Uuid{}, std::uint64_t{crc32c(ns)} << 32 | crc32c(root));
+}
+
 /// Lists, metrics and notifications cover all jobs, so a bug must affect only one job's status.
 template <class Compute>
-model::Verdict contained_verdict(const Compute& compute) {
-    auto verdict = contain("status", [&compute] { return compute(); });
-    if (verdict) {
-        return std::move(*verdict);
+model::Verdict contained_verdict(const Uuid& id, const Compute& compute) {
+    if (!ids_that_keep_crashing(WorkKind::Status).contains(id)) {
+        const InProgress marker(WorkKind::Status, id);
+        if (auto verdict = contain("status", [&compute] { return compute(); })) {
+            return std::move(*verdict);
+        }
     }
     verdicts::StatusRule unknown{};
     unknown.word = "degraded";
@@ -93,7 +105,7 @@ model::Verdict contained_verdict(const Compute& compute) {
 }  // namespace
 
 model::Verdict job_verdict(const state::Snapshot& state, const model::Job& job, WallTime now) {
-    return contained_verdict([&] {
+    return contained_verdict(status_id(state, job.namespace_, job.id), [&] {
         fault_point("status", job.id);
         return verdict_from_observation(verdicts::inspect_job(state, job, now, true), job);
     });
@@ -103,7 +115,7 @@ RunVerdict run_verdict(
     const state::Snapshot& state, const model::Job& job, WallTime now, bool is_current
 ) {
     RunVerdict out{};
-    out.verdict = contained_verdict([&] {
+    out.verdict = contained_verdict(status_id(state, job.namespace_, job.id), [&] {
         const verdicts::JobObservation seen = verdicts::inspect_job(state, job, now, is_current);
         out.status = run_status_of(seen, job);
         return verdict_from_observation(seen, job);
@@ -116,7 +128,7 @@ bool has_own_verdict(const state::Snapshot& state, const model::Job& job) {
 }
 
 model::Verdict failure_verdict(const state::Snapshot& state, const state::AllocView& alloc) {
-    return contained_verdict([&] {
+    return contained_verdict(status_id(state, alloc.namespace_(), alloc.job_id()), [&] {
         return verdict_from_failure(
             verdicts::failure_of(state, alloc), {alloc.namespace_(), alloc.job_id()}
         );
@@ -124,7 +136,7 @@ model::Verdict failure_verdict(const state::Snapshot& state, const state::AllocV
 }
 
 model::Verdict failure_verdict(const state::Snapshot& state, const model::Deployment& deployment) {
-    return contained_verdict([&] {
+    return contained_verdict(status_id(state, deployment.namespace_, deployment.job_id), [&] {
         return verdict_from_failure(
             verdicts::failure_of(state, deployment), {deployment.namespace_, deployment.job_id}
         );

@@ -13,15 +13,6 @@ from harness import CRASHES, DEADLINE, SLOWDOWN, ApiError, Cluster, until
 FAULT = "NOMAD_LITE_INJECT_FAULT"
 
 
-@pytest.fixture(params=["assert", "bounds"])
-def check(request, monkeypatch):
-    """The kind of check that fails: one of the program's, or one of the standard library's."""
-    if request.param == "bounds":
-        # No destructors run after a failed check of the standard library, so a leak is expected.
-        monkeypatch.setenv("ASAN_OPTIONS", "detect_leaks=0", prepend=":")
-    return request.param
-
-
 def sleeper(name):
     return job(name, "raw_exec", {"command": "/bin/sleep", "args": ["600"]})
 
@@ -46,8 +37,8 @@ def crash_log(agent):
         return f.read()
 
 
-def test_a_failed_assertion_in_a_handler_fails_that_request(monkeypatch, check):
-    monkeypatch.setenv(FAULT, f"request:{check}:poison")
+def test_a_failed_assertion_in_a_handler_fails_that_request(monkeypatch, planted_faults):
+    monkeypatch.setenv(FAULT, "request:assert:poison")
     with Cluster() as cluster:
         servers = cluster.start_servers(3)
         leader = cluster.leader()
@@ -56,12 +47,12 @@ def test_a_failed_assertion_in_a_handler_fails_that_request(monkeypatch, check):
             with pytest.raises(ApiError, match="500 internal error .*assertion failed"):
                 server.api().get("/v1/job/poison")
             assert server.api().get("/v1/jobs") == []
-        assert "internal error in request" in leader.log()
+        assert re.search(r"internal error in request.*backtrace: (nomad-lite\+0x\w+ ){3}", leader.log())
         wait_for_metric(leader, "request")
 
 
-def test_a_failed_assertion_in_the_scheduler_fails_that_evaluation(monkeypatch, check):
-    monkeypatch.setenv(FAULT, f"evaluation:{check}:poison")
+def test_a_failed_assertion_in_the_scheduler_fails_that_evaluation(monkeypatch, planted_faults):
+    monkeypatch.setenv(FAULT, "evaluation:assert:poison")
     with Cluster() as cluster:
         agent = cluster.ready()
         run(agent, sleeper("poison"))
@@ -71,8 +62,8 @@ def test_a_failed_assertion_in_the_scheduler_fails_that_evaluation(monkeypatch, 
         wait_for_metric(agent, "evaluation")
 
 
-def test_a_failed_assertion_on_the_leader_restarts_its_subsystems(monkeypatch, check):
-    monkeypatch.setenv(FAULT, f"leader:{check}:poison")
+def test_a_failed_assertion_on_the_leader_restarts_its_subsystems(monkeypatch, planted_faults):
+    monkeypatch.setenv(FAULT, "leader:assert:poison")
     with Cluster() as cluster:
         agent = cluster.ready()
         before = running(agent, run(agent, sleeper("other")))
@@ -81,8 +72,8 @@ def test_a_failed_assertion_on_the_leader_restarts_its_subsystems(monkeypatch, c
         assert [(a["ID"], a["ClientStatus"]) for a in agent.api().get("/v1/job/other/allocations")] == [(before["ID"], "running")]
 
 
-def test_a_failed_assertion_in_a_health_status_affects_only_that_job(monkeypatch, check):
-    monkeypatch.setenv(FAULT, f"status:{check}:poison")
+def test_a_failed_assertion_in_a_health_status_affects_only_that_job(monkeypatch, planted_faults):
+    monkeypatch.setenv(FAULT, "status:assert:poison")
     with Cluster() as cluster:
         agent = cluster.ready()
         for name in ("poison", "other"):
@@ -93,8 +84,57 @@ def test_a_failed_assertion_in_a_health_status_affects_only_that_job(monkeypatch
         wait_for_metric(agent, "status")
 
 
-def test_an_evaluation_that_keeps_crashing_the_server_is_marked_failed(monkeypatch):
-    monkeypatch.setenv(FAULT, "evaluation:crash:poison")
+@pytest.mark.parametrize("kind", ["assert", "bounds"])
+def test_an_internal_error_fails_a_test_that_did_not_plant_it(monkeypatch, kind):
+    monkeypatch.setenv(FAULT, f"request:{kind}:poison")
+    with pytest.raises(AssertionError, match="reported a bug"), Cluster() as cluster:
+        agent = cluster.ready()
+        with contextlib.suppress(ApiError, OSError):
+            agent.api().get("/v1/job/poison")
+        agent.popen.wait(timeout=DEADLINE)
+        agent.start()
+        wait_ready(agent)
+
+
+def test_a_status_that_keeps_crashing_the_server_is_not_computed_again(monkeypatch, planted_faults):
+    monkeypatch.setenv(FAULT, "status:bounds:poison")
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        running(agent, run(agent, sleeper("other")))
+        with contextlib.suppress(OSError, http.client.HTTPException):
+            run(agent, sleeper("poison"))
+
+        def verdict():
+            if not agent.alive():
+                agent.start()
+            with contextlib.suppress(ApiError, AssertionError, OSError, http.client.HTTPException):
+                return agent.api().get("/v1/job/poison/verdict")
+        assert until("the job's status", verdict)["Cause"] == "internal-error"
+        assert crash_log(agent).count("was processing job status") == 2
+        assert agent.api().get("/v1/job/other/verdict")["Cause"] != "internal-error"
+
+
+def test_a_stored_job_that_keeps_crashing_the_leader_can_be_stopped(monkeypatch, planted_faults):
+    with Cluster() as cluster:
+        agent = cluster.ready()
+        other = running(agent, run(agent, sleeper("other")))
+        running(agent, run(agent, sleeper("poison")))
+        agent.kill()
+        monkeypatch.setenv(FAULT, "leader-start:bounds:poison")
+        for _ in range(2):
+            agent.start()
+            assert agent.popen.wait(timeout=DEADLINE) == -signal.SIGABRT
+        agent.start()
+        until("the pause", lambda: "scheduling is paused" in agent.log())
+        agent.cli("job", "stop", "-detach", "poison")
+        running(agent, run(agent, sleeper("later")))
+        assert crash_log(agent).count("was processing the leader's work") == 2
+        assert [(a["ID"], a["ClientStatus"]) for a in agent.api().get("/v1/job/other/allocations")] == [(other["ID"], "running")]
+
+
+@pytest.mark.parametrize("kind", ["bounds", "crash"])
+def test_an_evaluation_that_keeps_crashing_the_server_is_marked_failed(monkeypatch, planted_faults, kind):
+    monkeypatch.setenv(FAULT, f"evaluation:{kind}:poison")
     with Cluster() as cluster:
         agent = cluster.ready()
         running(agent, run(agent, sleeper("other")))
@@ -106,7 +146,7 @@ def test_an_evaluation_that_keeps_crashing_the_server_is_marked_failed(monkeypat
 
 
 @pytest.mark.parametrize("kind", ["assert", "crash"])
-def test_an_allocation_that_keeps_crashing_the_node_is_marked_failed(monkeypatch, kind):
+def test_an_allocation_that_keeps_crashing_the_node_is_marked_failed(monkeypatch, planted_faults, kind):
     monkeypatch.setenv(FAULT, f"task-hook:{kind}:poison")
     with Cluster() as cluster:
         agent = cluster.ready()
@@ -119,7 +159,7 @@ def test_an_allocation_that_keeps_crashing_the_node_is_marked_failed(monkeypatch
         assert (state["State"], state["Restarts"]) == ("running", 0)
 
 
-def test_a_crash_writes_a_backtrace_and_the_next_start_mentions_it(monkeypatch):
+def test_a_crash_writes_a_backtrace_and_the_next_start_mentions_it(monkeypatch, planted_faults):
     # A sanitizer would report the deliberate signal as a finding.
     for variable in ("ASAN_OPTIONS", "TSAN_OPTIONS"):
         monkeypatch.setenv(variable, "handle_segv=0", prepend=":")
@@ -136,7 +176,7 @@ def test_a_crash_writes_a_backtrace_and_the_next_start_mentions_it(monkeypatch):
         assert "has crashed before" in agent.log()
 
 
-def test_job_files_and_filters_are_evaluated_outside_the_http_threads(monkeypatch):
+def test_job_files_and_filters_are_evaluated_outside_the_http_threads(monkeypatch, planted_faults):
     for fault, request in (("/v1/jobs/parse", lambda api: api.put("/v1/jobs/parse", {"JobHCL": ""})),
                            ("/v1/validate/job", lambda api: api.put("/v1/validate/job", {"Job": {"Constraints": [{"Operand": "regexp"}]}})),
                            ("/v1/job/large/plan", lambda api: api.put("/v1/job/large/plan", {"Job": {"Meta": {"m": "a" * 300_000}}})),

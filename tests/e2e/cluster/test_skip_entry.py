@@ -7,12 +7,13 @@ import subprocess
 import pytest
 from harness import BINARY, DEADLINE, ApiError, Cluster, until
 
+pytestmark = pytest.mark.usefixtures("planted_faults")
 FAULT = "NOMAD_LITE_INJECT_FAULT"
 ADVICE = re.compile(r"log entry (\d+) \(namespace upsert\) has crashed this server repeatedly.*run `nomad-lite (operator raft skip-entry [^`]+)`")
 
 
 @pytest.fixture
-def cluster(monkeypatch):
+def cluster(monkeypatch, planted_faults):
     """Three servers that crash when they apply an entry with the word "poison"."""
     monkeypatch.setenv(FAULT, "apply:crash:poison")
     with Cluster() as started:

@@ -142,8 +142,8 @@ class Agent:
             return None
 
     def contained_failure(self) -> str:
-        """Returns the first log line about a failed assertion. The agent survives most of them."""
-        return next((line for line in self.log.read_text(errors="replace").splitlines() if "assertion failed" in line), "")
+        """Returns the first log line about a bug. Outside tests, the agent survives most of them."""
+        return next((line for line in self.log.read_text(errors="replace").splitlines() if "assertion failed" in line or "internal error" in line), "")
 
     def gauge(self, name: str) -> float:
         metrics = call(self.http, "GET", "/v1/metrics").json() or {}

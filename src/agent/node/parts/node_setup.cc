@@ -2,9 +2,9 @@
 
 #include "agent/agent_main.h"
 #include "agent/config/client_options.h"
+#include "base/in_progress.h"
 #include "drivers/fingerprint/cpu.h"
 #include "drivers/registry.h"
-#include "io/crash_record.h"
 #include "io/files.h"
 #include "io/log.h"
 #include "io/time_zones.h"
@@ -153,7 +153,7 @@ client::NodeOptions node_options(const NodeSetup& setup, const env::BlobsLoaded&
     read_user_rules(c.options, node.runner);
     read_template_rules(c.template_, node.runner);
     node.runner.rebooted = setup.rebooted;
-    node.runner.crashing_allocs = io::ids_that_keep_crashing(WorkKind::Allocation);
+    node.runner.crashing_allocs = ids_that_keep_crashing(WorkKind::Allocation);
     node.runner.vault = setup.options.vault;
     node.runner.host_env = task_host_environment(c.options, setup.options.strict);
     node.runner.zones = io::system_time_zones();
