@@ -4,10 +4,10 @@
 # excluded folders are listed by hand. KIND is pure, test or os. DEPS are modules (checked by NlIncludes against the order),
 # LIBS are third-party targets, TEST_DEPS further modules or libraries of the test binary.
 # BRIEF_OPTIMISING: a module that mostly waits for others (people, files, sockets, engines) is compiled at -O1, which takes a fifth less time.
-# EXCEPTIONS: it uses a library that throws, or it holds state snapshots while `contain` (base/contain.h) may unwind through it. All others are compiled
-# without the code that cleans up after an exception, which saves a sixth of their compile time.
+# HOT: the fast preset compiles it at -O1 instead of -O0, because its tests compute for a long time or every request depends on it.
+# PRECOMPILE: headers that most of its files include. The fast preset parses them only once.
 function(nl_warnings target)
-  # GCC builds the releases and reports the warnings. Clang builds only the sanitizer trees.
+  # GCC builds the releases and reports the warnings. Clang builds only the fast and the sanitizer trees.
   if(CMAKE_CXX_COMPILER_ID STREQUAL Clang)
     target_compile_options(${target} PRIVATE -w)
     return()
@@ -26,7 +26,7 @@ endfunction()
 # Files of a module are compiled in groups, which halves the time of a whole build; tools/unity_groups.py says how they are chosen.
 function(nl_unity target)
   execute_process(
-    COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/unity_groups.py ${ARGN}
+    COMMAND ${Python3_EXECUTABLE} ${CMAKE_SOURCE_DIR}/tools/unity_groups.py ${ARGN} --separate ${NL_EDITED_FILES}
     OUTPUT_VARIABLE rows
     COMMAND_ERROR_IS_FATAL ANY)
   string(REGEX MATCHALL "[^\n]+" rows "${rows}")
@@ -45,7 +45,7 @@ function(nl_tables)
 endfunction()
 
 function(nl_module name kind)
-  cmake_parse_arguments(M "BRIEF_OPTIMISING;EXCEPTIONS" "" "DEPS;LIBS;TEST_DEPS;EXCLUDE" ${ARGN})
+  cmake_parse_arguments(M "BRIEF_OPTIMISING;HOT" "" "DEPS;LIBS;TEST_DEPS;EXCLUDE;PRECOMPILE" ${ARGN})
   file(GLOB_RECURSE all CONFIGURE_DEPENDS ${CMAKE_CURRENT_SOURCE_DIR}/*.cc)
   set(sources ${all})
   set(tests ${all})
@@ -60,22 +60,25 @@ function(nl_module name kind)
       message(FATAL_ERROR "module '${name}' depends on '${d}', which is unknown or comes later in the module order")
     endif()
   endforeach()
-  set(exceptions -fno-exceptions)
-  if(M_EXCEPTIONS)
-    set(exceptions "")
-  endif()
   list(TRANSFORM M_DEPS PREPEND nl_)
   if(sources)
     add_library(nl_${name} STATIC ${sources})
     target_include_directories(nl_${name} PUBLIC ${CMAKE_SOURCE_DIR}/src)
     target_link_libraries(nl_${name} PUBLIC ${M_DEPS} ${M_LIBS} fmt::fmt)
     nl_warnings(nl_${name})
-    target_compile_options(nl_${name} PRIVATE ${exceptions})
     if(NL_UNITY)
       nl_unity(nl_${name} ${sources})
     endif()
     if(M_BRIEF_OPTIMISING)
       target_compile_options(nl_${name} PRIVATE $<$<CONFIG:Release>:-O1>)
+    endif()
+    if(M_HOT)
+      target_compile_options(nl_${name} PRIVATE $<$<CONFIG:Fast>:-O1>)
+    endif()
+    if(M_PRECOMPILE AND CMAKE_BUILD_TYPE STREQUAL Fast)
+      # Without the tree's path in them, two clones can share the compiler cache.
+      list(TRANSFORM M_PRECOMPILE REPLACE ".+" "<\\0>")
+      target_precompile_headers(nl_${name} PRIVATE <algorithm> <functional> <set> ${M_PRECOMPILE})
     endif()
   else()
     add_library(nl_${name} INTERFACE)
@@ -97,7 +100,7 @@ function(nl_module name kind)
     if(name MATCHES "^(base|hcl|expr|sentinel|compose|acme|raft|state|sched|sim)$")
       set(test_optimization -O1)
     endif()
-    target_compile_options(${name}_test PRIVATE $<$<CONFIG:Release>:${test_optimization}> ${exceptions})
+    target_compile_options(${name}_test PRIVATE $<$<CONFIG:Release>:${test_optimization}>)
     if(NL_UNITY)
       nl_unity(${name}_test ${tests})
     endif()

@@ -1,7 +1,7 @@
 """Runs the linters on the files that were added after commit SINCE. tools/lint installs the linters and calls this script.
 
 clang-tidy takes several seconds per file, so it checks only the files that changed since the commit NL_LINT_BASE. Without that variable, it checks
-the most recently changed files. It takes each module's compiler flags from build/release.
+the most recently changed files. It takes each module's compiler flags from build/fast.
 """
 
 import argparse
@@ -19,11 +19,11 @@ import unity_groups
 
 ROOT = Path(__file__).resolve().parent.parent
 SINCE = "369ca91"
-BUILD = ROOT / "build" / "release"
+BUILD = ROOT / "build" / "fast"
 BIN = Path(sys.executable).parent
 CPP = (".cc", ".h")
-# Clang does not know all of GCC's options, and .clang-tidy decides which warnings are errors.
-TIDY_FLAGS = ["-Qunused-arguments", "-Wno-unknown-warning-option", "-Wno-error"]
+# .clang-tidy decides which warnings are errors.
+TIDY_FLAGS = ["-Wall", "-Wextra", "-Qunused-arguments", "-Wno-unknown-warning-option"]
 # The build defines these paths for single files.
 TIDY_FLAGS += [f'-D{name}=""' for name in ("NL_SOURCE_DIR", "NL_HTTP_FILE", "NL_NVML_FILE")]
 # The first limit keeps clang-tidy within ten minutes on two cores.
@@ -97,8 +97,9 @@ def module_flags() -> dict[str, list[str]]:
     """Compiler flags by target, as src/api/CMakeFiles/nl_api.dir."""
     flags: dict[str, list[str]] = {}
     for entry in json.loads((BUILD / "compile_commands.json").read_text()):
-        arguments = shlex.split(entry["command"])
-        compiler = next(i for i, word in enumerate(arguments) if word.endswith("c++"))
+        # clang-tidy needs the compiler's warnings, and cannot read another version's precompiled headers.
+        arguments = shlex.split(re.sub(r" -Xclang \S+| -w(?= )| -x c\+\+-header", "", entry["command"]))
+        compiler = next(i for i, word in enumerate(arguments) if "++" in word)
         output = arguments.index("-o")
         target = arguments[output + 1].split(".dir/")[0] + ".dir"
         flags.setdefault(target, arguments[compiler + 1 : output])
@@ -123,7 +124,7 @@ def tidy(group: list[str], headers: list[str], flags: dict[str, list[str]]) -> b
     return run(
         f"clang-tidy {module}",
         [BIN / "clang-tidy", "--quiet", f"--header-filter=({'|'.join(group + headers)})$", last, "--", *arguments, *TIDY_FLAGS,
-         f"-I{BUILD}", f"-I{ROOT}", "-fexceptions", *(f"--include={name}" for name in earlier)],
+         f"-I{BUILD}", f"-I{ROOT}", *(f"--include={name}" for name in earlier)],
     )
 
 

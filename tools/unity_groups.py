@@ -8,7 +8,8 @@ file means. So nobody has to think of it while writing.
 A new file must not move all files behind it into other groups, which would compile the rest of its module again. So each folder is grouped by itself first,
 and then the groups that are small are joined. A group is named after its first file.
 
-usage: unity_groups.py FILE...    prints one "FILE;GROUP" a line; the same input always gives the same groups
+usage: unity_groups.py FILE... --separate [FILE...]
+It prints one "FILE;GROUP" a line; the same input always gives the same groups. The files after --separate get groups of their own, which moves no other file.
 """
 
 import re
@@ -81,15 +82,16 @@ def joined(parts: list[Group], lines_max: int = LINES_MAX) -> list[Group]:
     return groups
 
 
-def main(files: list[str]) -> None:
+def main(files: list[str], separate: list[str]) -> None:
     folders: dict[PurePath, list[Group]] = {}
     for file in files:
         folders.setdefault(PurePath(file).parent, []).append([read(file)])
     for group in joined([group for alone in folders.values() for group in joined(alone)]):
-        first = PurePath(group[0].path)
         for source in group:
-            print(f"{source.path};{first.parent.name}_{first.stem}")
+            kind, first = ("edited_", PurePath(source.path)) if source.path in separate else ("", PurePath(group[0].path))
+            print(f"{source.path};{kind}{first.parent.name}_{first.stem}")
 
 
 if __name__ == "__main__":
-    main(sys.argv[1:])
+    divider = sys.argv.index("--separate")
+    main(sys.argv[1:divider], sys.argv[divider + 1 :])

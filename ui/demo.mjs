@@ -150,7 +150,7 @@ if (process.argv.includes('--large')) {
   const OF_THE_FIRST = 50_000;
   await call('PUT', '/v1/node/pools', { Name: 'large', Description: 'Simulated nodes' });
   const [server] = (await call('GET', '/v1/agent/members')).Members;
-  const program = process.env.NOMAD_LITE ?? fileURLToPath(new URL('../build/release/bin/nomad-lite', import.meta.url));
+  const program = process.env.NOMAD_LITE ?? fileURLToPath(new URL('../build/fast/bin/nomad-lite', import.meta.url));
   const nodes = spawn(
     program,
     ['bench', 'nodes', `-count=${NODES}`, `-servers=${server.Addr}:${server.Port}`, '-node-pool=large'],

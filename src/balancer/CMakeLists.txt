@@ -6,6 +6,6 @@ find_library(NL_CRYPT crypt REQUIRED)
 # Valid input can trip the debug assertions of Beast's parser (see io/CMakeLists.txt).
 add_compile_definitions(BOOST_DISABLE_ASSERTS)
 
-nl_module(balancer os EXCEPTIONS
+nl_module(balancer os
   DEPS base crypto routing io
   LIBS OpenSSL::SSL OpenSSL::Crypto ZLIB::ZLIB ${NL_NGHTTP2} ${NL_CRYPT} Threads::Threads)

@@ -1,5 +1,5 @@
 # gRPC and Beast stay behind io's headers; the commands are plain C++.
-nl_module(cli os BRIEF_OPTIMISING
+nl_module(cli os BRIEF_OPTIMISING PRECOMPILE cli/context.h filesystem
   DEPS base hcl expr model wire jobspec compose io agent install
   LIBS nl_io_http
   TEST_DEPS)
@@ -9,7 +9,7 @@ include(deploy/templates.cmake)
 if(NOT NL_CLI_NO_BINARY)
   add_executable(nomad-lite main_main.cc)
   nl_warnings(nomad-lite)
-  target_compile_options(nomad-lite PRIVATE $<$<CONFIG:Release>:-O1> -fno-exceptions)
+  target_compile_options(nomad-lite PRIVATE $<$<CONFIG:Release>:-O1>)
   target_link_libraries(nomad-lite PRIVATE nl_cli nl_agent)
   # Sanitizers bring an allocator of their own.
   if(NOT NL_SANITIZE)

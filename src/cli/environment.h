@@ -79,6 +79,8 @@ struct Environment {
 
     /// The commit that the program was built from; empty where that is not known.
     std::string revision{};
+    /// What to tell the user if the program was built without optimization; empty otherwise.
+    std::string optimization_note{};
 
     /// `agent` and `server` run until they are told to stop.
     std::function<int(const agent::AgentArgs&)> run_agent;

@@ -31,6 +31,10 @@ int main(int argc, char** argv) {
     }
     nl::cli::Environment environment = nl::cli::system_environment();
     environment.revision = nl::agent::revision();
+#ifndef __OPTIMIZE__
+    environment.optimization_note =
+        "This binary is not optimized. For production, build one with `./run --release`.";
+#endif
     environment.run_agent = nl::agent::run_agent;
     environment.run_server = nl::agent::run_server;
     return nl::cli::run(std::vector<std::string>(argv, argv + argc), environment);

@@ -10,6 +10,9 @@ Result<int> print_version(Context& context) {
     if (!context.env().revision.empty()) {
         context.line("Revision {}", context.env().revision);
     }
+    if (!context.env().optimization_note.empty()) {
+        context.line("{}", context.env().optimization_note);
+    }
     return 0;
 }
 

@@ -1,2 +1,2 @@
 find_package(OpenSSL REQUIRED COMPONENTS Crypto)
-nl_module(crypto pure DEPS base LIBS OpenSSL::Crypto)
+nl_module(crypto pure HOT DEPS base LIBS OpenSSL::Crypto)

@@ -37,7 +37,7 @@ if(NL_SANITIZE STREQUAL thread)
   target_link_libraries(nl_proto INTERFACE $<TARGET_OBJECTS:tsan_grpc>)
 endif()
 
-nl_module(io os EXCEPTIONS
+nl_module(io os
   DEPS base crypto env hcl expr wire dns routing request acme
   LIBS nl_proto spdlog::spdlog RocksDB::rocksdb-shared OpenSSL::SSL OpenSSL::Crypto CURL::libcurl ZLIB::ZLIB absl::time Threads::Threads
   EXCLUDE "/src/io/http/" "/src/io/static_link/")

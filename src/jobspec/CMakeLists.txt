@@ -1,1 +1,1 @@
-nl_module(jobspec pure DEPS base routing model overlay wire hcl expr crypto)
+nl_module(jobspec pure PRECOMPILE model/job/job.h DEPS base routing model overlay wire hcl expr crypto)

@@ -1,1 +1,1 @@
-nl_module(raft pure DEPS base)
+nl_module(raft pure HOT DEPS base)

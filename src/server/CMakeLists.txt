@@ -1,1 +1,2 @@
-nl_module(server pure EXCEPTIONS DEPS base env expr model wire jobspec policy protocol raft state sched storage TEST_DEPS fakes)
+nl_module(server pure PRECOMPILE state/snapshot.h state/command.h state/effects.h
+  DEPS base env expr model wire jobspec policy protocol raft state sched storage TEST_DEPS fakes)

@@ -1,7 +1,7 @@
 nl_module(sim test DEPS base env jobspec raft state sched storage fakes server client dns routing)
 if(TEST unit/sim)
   # Starts early, or it would run alone at the end of the suite.
-  set_tests_properties(unit/sim PROPERTIES COST 400)
+  set_tests_properties(unit/sim PROPERTIES COST 400 LABELS sim)
 endif()
 add_executable(sim sim_main.cc)
 nl_warnings(sim)
@@ -29,7 +29,6 @@ add_executable(sim_planted ${planted_sources} ${replica_sources})
 set_target_properties(sim_planted PROPERTIES UNITY_BUILD ON UNITY_BUILD_BATCH_SIZE 0
   RUNTIME_OUTPUT_DIRECTORY ${CMAKE_BINARY_DIR}/bin)
 nl_warnings(sim_planted)
-target_compile_options(sim_planted PRIVATE -fno-exceptions)
 target_compile_definitions(sim_planted PRIVATE NL_PLANTED_BUGS)
 target_include_directories(sim_planted PRIVATE ${CMAKE_SOURCE_DIR}/src)
 target_link_libraries(sim_planted PRIVATE nl_base fmt::fmt)

@@ -1,2 +1,2 @@
-nl_module(state pure EXCEPTIONS DEPS base model overlay)
+nl_module(state pure PRECOMPILE state/snapshot.h state/command.h DEPS base model overlay)
 nl_tables(codec.cc)

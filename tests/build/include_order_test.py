@@ -89,14 +89,13 @@ class IncludeOrder(unittest.TestCase):
         includes = {"api/a/x.cc": "api/routes.h", "api/routes.cc": "api/a/x.h", "api/b/x.cc": "api/a/x.h", "api/a/x_test.cc": "api/b/x.h"}
         self.assertEqual(self.scan_includes(includes), (0, ""))
 
-    def test_cmake_refuses_to_configure(self):
+    def test_the_build_fails(self):
         write(os.path.join(self.tree, "src/base/bad.cc"), '#include "state/store.h"\n')
         build = os.path.join(self.tree, "build")
-        done = subprocess.run(
-            ["cmake", "-S", self.tree, "-B", build, "-G", "Ninja", "-DNL_PURE_ONLY=ON"],
-            capture_output=True, text=True, check=False)
+        subprocess.run(["cmake", "-S", self.tree, "-B", build, "-G", "Ninja", "-DNL_PURE_ONLY=ON"], capture_output=True, check=True)
+        done = subprocess.run(["cmake", "--build", build, "--target", "check_includes"], capture_output=True, text=True, check=False)
         self.assertNotEqual(done.returncode, 0)
-        self.assertIn("src/base/bad.cc:1: module base may not include state", done.stderr)
+        self.assertIn("src/base/bad.cc:1: module base may not include state", done.stdout)
 
 
 if __name__ == "__main__":

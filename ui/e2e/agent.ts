@@ -10,7 +10,7 @@ import { type Browser, type BrowserContextOptions, chromium, type Page, type Req
 import { type Front, serveFiles } from './front';
 
 const ROOT = join(import.meta.dirname, '../..');
-const BINARY = process.env.NOMAD_LITE ?? join(ROOT, 'build/release/bin/nomad-lite');
+const BINARY = process.env.NOMAD_LITE ?? join(ROOT, 'build/fast/bin/nomad-lite');
 export const SHOTS = join(ROOT, 'build/ui-shots');
 // The timeouts allow for a busy machine. Only a failing test waits this long.
 const START_MS = 60_000;

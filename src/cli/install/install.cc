@@ -220,6 +220,9 @@ Result<void> install_on(const Context& context, const install::Machine& machine)
 }
 
 Result<int> run_install(Context& context) {
+    if (!context.env().optimization_note.empty()) {
+        context.error("{}", context.env().optimization_note);
+    }
     const auto given = [&](const char* flag) { return !context.text(flag).empty(); };
     if (context.flags().given("join") != given("pin") || given("join") != given("token") ||
         given("pin") != given("token")) {
