@@ -23,10 +23,7 @@ namespace nl::jobspec {
 namespace {
 
 std::filesystem::path samples() {
-    if (const char* given = std::getenv("NL_WIRE_SAMPLES")) {
-        return given;
-    }
-    return std::filesystem::path(source_dir()) / ".." / "shared" / "wire" / "jobspec";
+    return std::filesystem::path(source_dir()) / "tests" / "recorded" / "jobspec";
 }
 
 std::string slurp(const std::filesystem::path& path) {
@@ -128,9 +125,6 @@ public:
 };
 
 TEST(Samples, AgreeWithTheReference) {
-    if (!std::filesystem::is_directory(samples())) {
-        GTEST_SKIP() << "no recorded answers here; set NL_WIRE_SAMPLES to their folder";
-    }
     std::size_t seen = 0;
     for (const auto& entry : std::filesystem::directory_iterator(samples())) {
         if (entry.path().extension() != ".hcl") {

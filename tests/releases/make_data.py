@@ -1,6 +1,6 @@
 """Writes the data directories of a release, which tests/e2e/upgrades/test_released_data.py opens with today's program.
 
-usage: NOMAD_LITE=<the release's binary> build/release/venv/bin/python tests/releases/make_data.py NAME
+usage: NOMAD_LITE=<the release's binary> build/fast/venv/bin/python tests/releases/make_data.py NAME
 
 It makes tests/releases/NAME.tar.xz: a server with every kind of object, a node with tasks, a snapshot with its key, the batch queue's
 server, and the answers that the release itself gave.

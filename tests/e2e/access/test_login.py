@@ -1,7 +1,6 @@
 """Logins through a real identity provider: OpenBao, in a browser (OIDC with PKCE) and with a token (JWT), by this program and by Nomad's own."""
 import json
 import os
-import shutil
 import stat
 import subprocess
 import sys
@@ -12,7 +11,7 @@ from access.test_acl import ACL, TokenApi, bootstrap
 from harness import BINARY, DEADLINE, ApiError, Cluster, free_port, until
 from openbao import OpenBao
 
-NOMAD = os.environ.get("NOMAD_PROGRAM") or shutil.which("nomad") or ""
+NOMAD = os.environ.get("NL_NOMAD")
 # A fake browser that logs in at the provider and follows the redirect.
 BROWSER = """#!{python}
 import json, sys, urllib.parse, urllib.request
@@ -103,7 +102,7 @@ def make_world():
 
 def programs():
     return [pytest.param(BINARY, id="nomad-lite"),
-            pytest.param(NOMAD, id="nomad", marks=pytest.mark.skipif(not os.path.exists(NOMAD), reason="Nomad's own program is not here"))]
+            pytest.param(NOMAD, id="nomad", marks=pytest.mark.skipif(not NOMAD, reason="NL_NOMAD names no nomad"))]
 
 
 @pytest.mark.parametrize("program", programs())

@@ -5,10 +5,9 @@ import signal
 import subprocess
 import tarfile
 
-import pytest
 from harness import BINARY, DEADLINE, ROOT, Cluster, until
 
-REFERENCE = os.path.join(ROOT, "..", "shared", "reference", "cli.md")
+REFERENCE = os.path.join(ROOT, "tests", "recorded", "commands.txt")
 # Flags that are not there, or are taken and not shown because they do nothing here.
 MISSING_FLAGS = {
     "var lock": {"out"},
@@ -20,12 +19,11 @@ NO_FLAG = re.compile(r"^(agent-ca|agent-ca-key|consul-.*|vault-.*|tls-.*)$")
 def documented():
     with open(REFERENCE, encoding="utf-8") as f:
         for line in f:
-            row = re.match(r"\| ([a-z][a-z0-9 -]*?) \| (.*?) \| (.*?) \| (.*) \|$", line.rstrip("\n"))
-            if row and row[1] not in ("command", "flag"):
-                yield row[1], set(re.findall(r"(?<![\w-])-([a-z][a-z0-9-]*)", row[3]))
+            if not line.startswith("#"):
+                command, flags = line.split(":")
+                yield command, set(flags.split())
 
 
-@pytest.mark.skipif(not os.path.exists(REFERENCE), reason="the reference is not beside this checkout")
 def test_every_documented_command_and_flag():
     missing, flags = set(), {}
     commands = dict(documented())

@@ -45,7 +45,7 @@ class Nomad(Process):
         data, config = os.path.join(cluster.folder, "nomad"), os.path.join(cluster.folder, "nomad.hcl")
         with open(config, "w", encoding="utf-8") as f:
             f.write(f'data_dir = "{data}"\nbind_addr = "127.0.0.1"\nports {{\n  http = {self.port}\n  rpc = {free_port()}\n  serf = {free_port()}\n}}\n'
-                    'advertise {\n  http = "127.0.0.1"\n  rpc = "127.0.0.1"\n  serf = "127.0.0.1"\n}\n'
+                    'disable_update_check = true\nadvertise {\n  http = "127.0.0.1"\n  rpc = "127.0.0.1"\n  serf = "127.0.0.1"\n}\n'
                     f"server {{\n  enabled = true\n  bootstrap_expect = 1\n}}\n{ACL}")
         super().__init__(["agent", "-config", config], cluster.folder, "nomad")
 

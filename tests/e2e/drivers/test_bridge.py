@@ -2,9 +2,10 @@
 import os
 
 import pytest
+from harness import earlier_release
 from machine_scripts import on_machine, web_job
 
-OLD = os.environ.get("NL_OLD_BINARY", "").split(":")[-1]
+OLD = earlier_release("3e21768")
 # The other machine has no route to the bridge subnet, so replies prove that traffic is masqueraded.
 WITHOUT_PLUGINS = """echo 'client { cni_path = "/nonexistent" }' > /etc/nomad.d/cni.hcl
 other ip route add blackhole 172.26.64.0/20

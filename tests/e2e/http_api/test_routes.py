@@ -5,14 +5,13 @@ What a route answers is looked at elsewhere; here none may fall through to the r
 import http.client
 import json
 import os
-import re
 import urllib.parse
 import urllib.request
 
 import pytest
 from harness import ROOT, Cluster
 
-REFERENCE = os.path.join(ROOT, "..", "shared", "reference", "http_api.md")
+REFERENCE = os.path.join(ROOT, "tests", "recorded", "routes.txt")
 UUID = "11111111-2222-3333-4444-555555555555"
 NAMES = {"ID": UUID, "ALLOC": UUID, "ACCESSOR": UUID, "NAME": "some-name", "PATH": "some/path", "<lookup>": "goroutine", "*": ""}
 # These follow, or take a while on purpose.
@@ -21,17 +20,7 @@ STREAMS = {"/v1/event/stream", "/v1/agent/monitor", "/v1/agent/pprof/profile", "
 
 def documented():
     with open(REFERENCE, encoding="utf-8") as f:
-        text = f.read()
-    for line in text.splitlines():
-        row = re.match(r"\| ((?:GET|PUT|POST|DELETE|WS)(?:[/,](?:GET|PUT|POST|DELETE))*) \| (/[^|]*?) \|", line)
-        if not row:
-            continue
-        for path in re.split(r" ?, (?=/)", row[2]):
-            path = path.strip().split("?")[0]
-            several = re.search(r"\{([^}]+)\}", path)
-            for one in [path.replace(several[0], word) for word in several[1].split(",")] if several else [path]:
-                for method in re.split("[/,]", row[1]):
-                    yield ("GET" if method == "WS" else method), one
+        return [tuple(line.strip().split(" ", 1)) for line in f if not line.startswith("#")]
 
 
 def ask(address, method, path, body=b"", query=""):
@@ -55,7 +44,6 @@ def agent():
         yield cluster.ready()
 
 
-@pytest.mark.skipif(not os.path.exists(REFERENCE), reason="the reference is not beside this checkout")
 def test_every_documented_route_answers(agent):
     address = agent.addresses()["http"]
     asked, unknown, broken = 0, [], []

@@ -4,11 +4,10 @@ import os
 import subprocess
 import sys
 
-import pytest
 from harness import DEADLINE, ROOT, Cluster, until
 from access.test_acl import answered
 
-WIRE = os.path.join(ROOT, "..", "shared", "wire")
+WIRE = os.path.join(ROOT, "tests", "recorded")
 
 
 def empties(recording):
@@ -31,7 +30,6 @@ def empties(recording):
     return seen
 
 
-@pytest.mark.skipif(not os.path.exists(os.path.join(WIRE, "compare.py")), reason="the recordings are not beside this checkout")
 def test_recorded_scenario(tmp_path):
     with Cluster() as cluster:
         agent = cluster.single("acl {\n  enabled = true\n}\n")

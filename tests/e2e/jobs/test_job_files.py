@@ -9,7 +9,7 @@ import sys
 import pytest
 from harness import ROOT, Cluster
 
-CORPUS = os.path.join(ROOT, "..", "shared", "wire", "jobspec")
+CORPUS = os.path.join(ROOT, "tests", "recorded", "jobspec")
 
 # docs/reference/differences.md: secrets are not doubled, reserved ports are kept, dynamic blocks work in a task's configuration.
 DIFFERENT = {"group-secret-and-task-secret", "group-network-modes", "dynamic-in-config"}
@@ -182,7 +182,6 @@ def test_a_script_saved_by_windows(agent, tmp_path):
     assert "Windows line endings" in said(agent.cli("job", "validate", str(path)))
 
 
-@pytest.mark.skipif(not os.path.exists(os.path.join(CORPUS, "check.py")), reason="the recordings are not beside this checkout")
 def test_recorded_job_files(agent):
     """Compares parsing, defaults, validation and error positions with responses recorded from Nomad."""
     done = subprocess.run([sys.executable, os.path.join(CORPUS, "check.py"), "http://" + agent.addresses()["http"]],

@@ -7,7 +7,7 @@ from datetime import datetime, timedelta, timezone
 import pytest
 from harness import ROOT, BINARY, ApiError, Cluster
 
-RECORDED = os.path.join(ROOT, "..", "shared", "wire", "nomad-2.0.6.json")
+RECORDED = os.path.join(ROOT, "tests", "recorded", "nomad-2.0.6.json")
 
 
 @pytest.fixture(scope="module")
@@ -31,8 +31,6 @@ def plain(diff):
 
 
 def test_a_new_job_is_planned_as_nomad_plans_it(agent):
-    if not os.path.exists(RECORDED):
-        pytest.skip("the recorded answers are not beside this checkout")
     with open(RECORDED, encoding="utf-8") as f:
         recorded = {e["name"]: e for e in json.load(f)}["plan-new"]
     answer = agent.api().put("/v1/job/svc/plan", recorded["request"])

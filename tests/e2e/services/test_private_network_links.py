@@ -1,10 +1,9 @@
 """The private network on difficult networks, and when it is enabled, disabled or damaged."""
-import os
 import socket
 from pathlib import Path
 
 import netns
-from harness import BINARY, DEADLINE, stop_leftovers, until
+from harness import BINARY, DEADLINE, earlier_release, stop_leftovers, until
 from private_network import Site, long_test, say, within
 
 
@@ -47,7 +46,7 @@ def test_an_upgraded_machine_is_unchanged_without_the_network():
     """With NL_OLD_BINARY (see test_upgrade.py), that release installs the machine."""
     with Site(1) as site:
         a = site.server = site.machine("a")
-        a.cli("install", program=os.environ.get("NL_OLD_BINARY", BINARY).split(":")[-1])
+        a.cli("install", program=earlier_release("3e21768") or BINARY)
         a.start()
         until("the node", a.ready_nodes)
         old = site.run("old", "a", "", mode="host")

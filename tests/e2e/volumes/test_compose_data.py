@@ -18,10 +18,10 @@ import pytest
 from backup_support import shell, static_volumes
 from deploy_support import deploy, edit, write
 from drivers.test_driver_docker import IMAGE, RealEngine, usable
-from harness import BINARY, DEADLINE, Cluster, unmount_leftovers, until
+from harness import BINARY, DEADLINE, Cluster, earlier_release, unmount_leftovers, until
 
 PROGRAMS = max(glob.glob("/usr/lib/postgresql/*/bin"), default="")
-OLD = os.environ.get("NL_OLD_BINARY", "").split(":")[-1]
+OLD = earlier_release("3e21768")
 # Like the official image under `user:`, it cannot change the owner of its data directory.
 ENTRY = """#!/bin/sh -e
 [ -s /var/lib/postgresql/data/PG_VERSION ] || initdb --no-sync --wal-segsize=1 -U postgres -D /var/lib/postgresql/data

@@ -5,11 +5,10 @@ import os
 import subprocess
 import sys
 
-import pytest
 from csi_support import needs_root
 from harness import BINARY, ROOT, Cluster
 
-WIRE = os.path.join(ROOT, "..", "shared", "wire", "csi")
+WIRE = os.path.join(ROOT, "tests", "recorded", "csi")
 
 
 def exchanges(path):
@@ -18,7 +17,6 @@ def exchanges(path):
 
 
 @needs_root
-@pytest.mark.skipif(not os.path.exists(os.path.join(WIRE, "compare.py")), reason="the recordings are not beside this checkout")
 def test_recorded_scenario(tmp_path):
     with Cluster() as cluster:
         agent = cluster.ready(client='chroot_env = { "/bin/busybox" = "/bin/busybox" }\n')

@@ -83,7 +83,7 @@ def task(name, run="true", more=""):
 def test_other_job_files_know_nothing_of_these_words(agent):
     """Case 7: a job that uses no workflow settings has no workflow fields in its JSON."""
     here = E2E
-    files = glob.glob(f"{here}/../../examples/*.nomad.hcl") + glob.glob(f"{here}/../../../shared/wire/jobspec/*.hcl")
+    files = glob.glob(f"{here}/../../examples/*.nomad.hcl") + glob.glob(f"{here}/../recorded/jobspec/*.hcl")
     assert files
     known = {"Job": {"After", "OnFailure"}, "Group": {"After", "Type", "When", "Each", "MaxParallel", "MaxFailed", "Output", "Reuse"},
              "Task": {"After"}, "Periodic": {"After"}}

@@ -1,6 +1,6 @@
 """Writes duplicate_ids.tar.xz, which tests/e2e/upgrades/test_duplicate_ids.py opens with today's program.
 
-usage: NOMAD_LITE=<the binary of 3e21768> build/release/venv/bin/python tests/releases/damaged/make_duplicate_ids.py
+usage: NOMAD_LITE=<the binary of 3e21768> build/fast/venv/bin/python tests/releases/damaged/make_duplicate_ids.py
 
 That release gave one ID to the scaling policies of all jobs in a batch. The archive has three data directories of one server:
   log/        the batch is in the log
