@@ -4,11 +4,16 @@
 RESULTS is the directory with ctest.xml and the JUnit reports of the test programs, which are named after their CTest entries.
 """
 import argparse
+import re
 import sys
 from collections import defaultdict
 from dataclasses import dataclass
 from pathlib import Path
 from xml.etree import ElementTree
+
+RETRIES_MAX = 2
+# How an agent, the test harness and a shell report a crash or an internal error.
+BUG = re.compile(r"nomad-lite crashed|nomad-lite: assertion failed|internal error|ended by signal|Segmentation fault|core dumped|terminate called")
 
 
 @dataclass
@@ -47,11 +52,32 @@ def check_skips(skips: dict[str, list[str]], allowed_file: Path) -> None:
         sys.exit("\n    ".join([f"These tests were skipped for a reason that {allowed_file} does not list:", *unexpected]))
 
 
+def retryable(results: Path, used: int) -> list[str]:
+    """Returns the failed test programs. Exits unless a busy machine could explain all their failures."""
+    entries = ElementTree.parse(results / "ctest.xml").iter("testcase")
+    failed = {entry.get("name", ""): "".join(entry.itertext()) for entry in entries if entry.get("status") != "run"}
+    if not failed:
+        sys.exit("No retry: the run failed, but no test did.")
+    if used + len(failed) > RETRIES_MAX:
+        sys.exit(f"No retry: more than {RETRIES_MAX} test programs have failed.")
+    for name, output in failed.items():
+        if not name.startswith(("e2e/", "ui/")):
+            sys.exit(f"No retry: {name} is not an end-to-end test.")
+        report = results / f"{name}.xml"
+        if found := BUG.search(output + (report.read_text(errors="replace") if report.exists() else "")):
+            sys.exit(f'No retry: the output of {name} has "{found[0]}".')
+    return list(failed)
+
+
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("results", metavar="RESULTS", type=Path)
     parser.add_argument("--check-skips", metavar="FILE", type=Path, help="only check that FILE lists the reason for every skip")
+    parser.add_argument("--retryable", metavar="USED", type=int, help="only list the failed programs if all may run again, after USED earlier retries")
     options = parser.parse_args()
+    if options.retryable is not None:
+        print(*retryable(options.results, options.retryable))
+        return
     cases = read_cases(options.results)
     skips: dict[str, list[str]] = defaultdict(list)
     for case in cases:

@@ -3,6 +3,7 @@ on:
   push:
     branches: [main]
   pull_request:
+  workflow_call:
 permissions:
   contents: read
 concurrency:
@@ -17,7 +18,8 @@ jobs:
           - { runner: ubuntu-24.04, command: .ci/run }
           - { runner: ubuntu-24.04-arm, command: ./test }
     runs-on: ${{ matrix.runner }}
-    timeout-minutes: 90
+    # Without a cache, the earlier releases are compiled too.
+    timeout-minutes: 240
     steps:
       - uses: actions/checkout@v4
         with:
@@ -25,11 +27,34 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v5
         with: { go-version: stable, cache: false }
-      - uses: actions/cache@v4
+      - uses: mamba-org/setup-micromamba@v2
+        if: matrix.command == '.ci/run'
+      - run: tools/install_nomad
+        if: matrix.command == '.ci/run'
+      - uses: actions/cache/restore@v4
         with:
-          path: build/cache/ccache
-          key: ccache-${{ matrix.runner }}-${{ github.sha }}
-          restore-keys: ccache-${{ matrix.runner }}-
+          path: |
+            build/cache/ccache
+            build/cache/go-build
+            build/releases/*/nomad-lite
+          key: build-${{ matrix.runner }}-${{ github.sha }}
+          restore-keys: build-${{ matrix.runner }}-
       - run: tools/in_container ${{ matrix.command }}
         env:
           NL_LINT_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
+      # The container wrote these files as root.
+      - run: sudo chown -R "$USER" build
+        if: always()
+      - uses: actions/cache/save@v4
+        if: always()
+        with:
+          path: |
+            build/cache/ccache
+            build/cache/go-build
+            build/releases/*/nomad-lite
+          key: build-${{ matrix.runner }}-${{ github.sha }}
+      - uses: actions/upload-artifact@v4
+        if: always()
+        with:
+          name: results-${{ matrix.runner }}
+          path: build/*/results*

@@ -3,9 +3,14 @@ on:
   push:
     tags: ["v*"]
 permissions:
-  contents: write
+  contents: read
 jobs:
+  test:
+    uses: ./.github/workflows/ci.yml
   release:
+    needs: test
+    permissions:
+      contents: write
     runs-on: ubuntu-24.04
     timeout-minutes: 180
     steps:
@@ -21,7 +26,8 @@ jobs:
           trap 'rm -f build/signing.key' EXIT
           (umask 077 && printf '%s\n' "${RELEASE_KEY:?set the repository secret RELEASE_KEY to the SSH signing key}" >build/signing.key)
           tools/in_container tools/release --key build/signing.key -o build/out
-      - run: tools/in_container tests/package/check_release.py build/out empty bookworm trixie
+      # Each command gets a new container, so the tools that unpack the packages are installed again.
+      - run: tools/in_container sh -c 'tools/setup release && tests/package/check_release.py build/out empty bookworm trixie'
       - run: gh release create "$GITHUB_REF_NAME" --draft --notes-file CHANGELOG.md build/out/*
         env:
           GH_TOKEN: ${{ github.token }}
