@@ -105,7 +105,7 @@ inline bool has_volume_moves(const Snapshot& snapshot) {
 }
 
 /// The command of commands/network.h may be proposed.
-inline bool has_private_network(const Snapshot& snapshot) {
+inline bool has_network_records(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 8;
 }
 

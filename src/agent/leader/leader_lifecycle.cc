@@ -136,7 +136,7 @@ void LeaderLifecycle::set_first_configs(const state::Snapshot& snapshot) {
     if (const auto& config = snapshot.scheduler_config(); config.modify_index == Index{}) {
         // Only a new cluster has no scheduler configuration.
         if (parts_.options.private_network &&
-            state::has_private_network(parts_.consensus.applier().snapshot())) {
+            state::has_network_records(parts_.consensus.applier().snapshot())) {
             const std::string key = overlay::key_of<overlay::Config>();
             state::commands::NetworkWrite write;
             write.expected[key] = Index{};

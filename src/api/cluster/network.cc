@@ -66,7 +66,7 @@ Outcome get_rejected_calls(const Request&, const PathValues& path, const Context
 
 Outcome enable_network(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const auto& body, optional_body(request));
-    if (!state::has_private_network(context.state)) {
+    if (!state::has_network_records(context.state)) {
         return text_response(
             400, "not all servers support the private network; upgrade them, then try again"
         );
