@@ -134,9 +134,9 @@ void LeaderServices::maybe_begin(const state::Snapshot& snapshot, Index applied)
 void LeaderServices::begin(const state::Snapshot& snapshot, Term term) {
     parts_.loop.assert_owner();
     const InProgress marker(WorkKind::Leader);
-    for (const model::Job& job : snapshot.jobs()) {
-        if (!job.stop) {
-            fault_point("leader-start", job.id);
+    for (const state::JobRow& row : snapshot.jobs()) {
+        if (!row.job->stop) {
+            fault_point("leader-start", row.job->id);
         }
     }
     active_ = term;
