@@ -2,6 +2,7 @@
 
 #include "base/bytes.h"
 #include "cli/flags.h"
+#include "cli/requests/older_servers.h"
 #include "cli/requests/quorum.h"
 #include "io/http/client.h"
 #include "telemetry/traces/tracer.h"
@@ -28,6 +29,8 @@ Error status_error(const HttpReply& reply) {
         code = ErrorCode::Conflict;
     } else if (reply.status == 400) {
         code = ErrorCode::InvalidArgument;
+    } else if (reply.status == 501) {
+        code = ErrorCode::Unimplemented;
     }
     return {code, fmt::format("Unexpected response code: {} ({})", reply.status, text)};
 }
@@ -156,6 +159,9 @@ Error Api::refusal(const HttpReply& reply) {
     if (reply.status == 500 && reply.body.contains("No cluster leader")) {
         const std::string explanation = explain_lost_quorum(*this);
         error.message += explanation.empty() ? "" : "\n" + explanation;
+    }
+    if (const std::string older = explain_older_servers(*this, reply); !older.empty()) {
+        error.message += "\n" + older;
     }
     return error;
 }

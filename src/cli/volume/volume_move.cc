@@ -2,6 +2,7 @@
 #include "cli/volume/volume_move.h"
 
 #include "cli/requests/lookup.h"
+#include "cli/requests/older_servers.h"
 #include "model/docker_volumes.h"
 
 #include <algorithm>
@@ -95,6 +96,10 @@ private:
                     : api_.exchange(method, path, {{"until", until}}, "");
             if (reply && reply->status == 200) {
                 return parse_json(reply->body);
+            }
+            if (const std::string older = reply ? explain_older_servers(api_, *reply) : "";
+                !older.empty()) {
+                return failure("{}", older);
             }
             const std::string why = reply ? reply->body : reply.error().message;
             const WallTime now = context_.env().now();
