@@ -116,9 +116,11 @@ Result<Look> list_used_nodes(
             stub.usage = row.usage;
             stub.verdict = row.verdict;
         }
-        if (const auto version = row.node->attributes.find("nomad_lite.version");
-            with_own_version && version != row.node->attributes.end()) {
-            stub.attributes.insert(*version);
+        for (const char* name : {"nomad_lite.version", "nomad_lite.revision"}) {
+            if (const auto found = row.node->attributes.find(name);
+                with_own_version && found != row.node->attributes.end()) {
+                stub.attributes.insert(*found);
+            }
         }
         wire::append_json(json, stub);
     }

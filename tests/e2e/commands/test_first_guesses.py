@@ -51,11 +51,12 @@ def test_rollback_skips_failed_and_scaled_versions(agent):
 
 
 def test_lists_show_the_product_version(agent):
-    version = re.search(r"nomad-lite v(\S+)", agent.cli("version").stdout)[1]
+    # A build from a source archive has no revision.
+    version, revision = re.search(r"nomad-lite v(\S+)\n(?:Revision (\S+))?", agent.cli("version").stdout).groups("")
     for command in ("server members", "node status -verbose", "operator autopilot health"):
-        assert f"+lite.{version} " in agent.cli(*command.split()).stdout
+        assert f"+lite.{version}.{revision}".rstrip(".") + " " in agent.cli(*command.split()).stdout
     status = json.loads(agent.cli("cluster", "status", "-json").stdout)
-    assert [one["Version"] for one in status["Servers"] + status["Nodes"]] == [version] * 2 and status["Servers"][0]["Leader"]
+    assert [(one["Version"], one["Revision"]) for one in status["Servers"] + status["Nodes"]] == [(version, revision)] * 2 and status["Servers"][0]["Leader"]
 
 
 def test_the_registry_lists_repositories_and_pages_of_tags(agent):

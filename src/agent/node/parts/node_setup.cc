@@ -103,6 +103,7 @@ drivers::HostOptions host_options(const NodeSetup& setup) {
         .network_interface = c.network_interface.value_or(""),
         .version = setup.options.version,
         .own_version = kVersion,
+        .revision = revision(),
         .advertise_address = setup.options.http_address,
         .network_speed = c.network_speed.value_or(0),
         .reserved_cores = c.reserved ? c.reserved->cores.value_or("") : "",
