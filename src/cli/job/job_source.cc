@@ -1,5 +1,6 @@
 #include "cli/job/job_source.h"
 
+#include "base/strings.h"
 #include "cli/text_file.h"
 #include "hcl/user_text.h"
 
@@ -46,18 +47,31 @@ Result<std::string> read_source(const Context& context, const std::string& path)
     return hcl::user_text(std::move(reply.body), path);
 }
 
+/// Returns true if `deploy` wrote the file, and it parses once its image variables are set.
+bool lacks_only_images(const Context& context, JobText text) {
+    constexpr std::string_view kDeclaration = "variable \"";
+    if (!text.source.contains("nomad-lite deploy")) {
+        return false;
+    }
+    for (std::string_view line : strings::split(text.source, "\n")) {
+        if (line.starts_with(kDeclaration) && line.substr(kDeclaration.size()).starts_with("image")) {
+            line.remove_prefix(kDeclaration.size());
+            text.variable_flags.emplace_back(line.substr(0, line.find('"')), "placeholder");
+        }
+    }
+    return context.env().parse_job(text).has_value();
+}
+
 Result<Value> from_hcl(const Context& context, JobText text) {
     const std::string name = text.filename;
     auto parsed = context.env().parse_job(text);
     if (!parsed) {
-        const bool lacks_image = parsed.error().message.contains("Unset variable \"image") &&
-                                 text.source.contains("nomad-lite deploy");
         return fail(
             ErrorCode::InvalidArgument,
             "Error parsing job file from {}:\n{}{}",
             name,
             parsed.error().message,
-            lacks_image
+            lacks_only_images(context, text)
                 ? "\nUse nomad-lite deploy -no-build to run this file with the currently running image"
                 : ""
         );
