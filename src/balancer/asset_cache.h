@@ -10,6 +10,7 @@
 #include <map>
 #include <memory>
 #include <mutex>
+#include <optional>
 #include <string>
 
 namespace nl::balancer {
@@ -17,10 +18,16 @@ namespace nl::balancer {
 struct Asset {
     Head head;
     std::string body;
+    /// The request's Origin header, if the response varies with it.
+    std::optional<std::string> origin{};
+    /// When an instance generated the response.
+    Instant generated_at{};
 };
 
-/// Returns true if the response is complete and may be given to other clients (RFC 9111).
-bool is_shareable(const Head& response);
+/// Returns how long a response may be given to other clients without validation (RFC 9111), or zero
+/// if it must not be stored. `is_authorized` means that the request has an Authorization header
+/// that is meant for the application.
+Duration shared_lifetime(const Head& request, bool is_authorized, const Head& response);
 
 class AssetCache {
 public:
@@ -28,12 +35,13 @@ public:
     static constexpr std::size_t kAssetBytesMax = std::size_t{4} << 20;
     /// The number of responses that may be copied at the same time.
     static constexpr long kRecordingsMax = 64;
-    /// A copy expires this long after an instance last served the file.
+    /// At the latest, a copy expires this long after an instance last served the file.
     static constexpr Duration kLifetime = hours(24);
 
     struct Recording {
         std::string url;
         std::uint64_t version{};
+        Instant expires_at;
         Asset asset;
         std::shared_ptr<const void> slot;
     };
@@ -41,12 +49,17 @@ public:
     /// Notes that `version` serves `url`. Returns null if no copy is needed. Otherwise the caller
     /// appends the body and calls store().
     std::unique_ptr<Recording> record(
-        const std::string& url, const Head& response, std::uint64_t version, Instant now
+        const std::string& url,
+        const Head& request,
+        const Head& response,
+        std::uint64_t version,
+        Duration lifetime,
+        Instant now
     );
-    void store(Recording recording, Instant now);
+    void store(Recording recording);
     /// Returns a copy from a version other than `version`, or null.
     std::shared_ptr<const Asset> find(
-        const std::string& url, std::string_view accept_encoding, std::uint64_t version, Instant now
+        const std::string& url, const Head& request, std::uint64_t version, Instant now
     ) const;
 
 private:
@@ -56,7 +69,7 @@ private:
         Key key;
         std::shared_ptr<const Asset> asset;
         std::uint64_t version{};
-        Instant served_at;
+        Instant expires_at;
         std::size_t bytes{};
     };
 

@@ -8,9 +8,7 @@ namespace nl::balancer {
 
 /// Returns "" if the request's asset must not be cached.
 std::string Session::asset_url() const {
-    const bool checks_password = options() != nullptr && !options()->users.empty();
-    if (!routing::is_versioned_asset(to_.path) ||
-        (!checks_password && !request_.head().value("authorization").empty())) {
+    if (!routing::is_versioned_asset(to_.path)) {
         return {};
     }
     const routing::Entry& entry = view_->entry;
@@ -39,16 +37,24 @@ bool Session::replace_missing_asset(const Head& response) {
     AssetCache& cache = worker_.shared().assets;
     const std::string url = asset_url();
     if (!is_missing) {
-        if (!url.empty() && is_shareable(response)) {
-            recording_ = cache.record(url, response, view_->entry.version, io::now());
+        // A password that the load balancer checks is also checked before a copy is served.
+        const bool is_authorized = !request.value("authorization").empty() &&
+                                   (options() == nullptr || options()->users.empty());
+        if (const Duration lifetime =
+                url.empty() ? Duration{} : shared_lifetime(request, is_authorized, response);
+            lifetime > Duration{}) {
+            recording_ =
+                cache.record(url, request, response, view_->entry.version, lifetime, io::now());
         }
         return false;
     }
     refresh_view();
-    replay_ = cache.find(url, request.value("accept-encoding"), view_->entry.version, io::now());
+    replay_ = cache.find(url, request, view_->entry.version, io::now());
     if (replay_) {
         release_upstream(false);
-        start_response(replay_->head);
+        Head head = replay_->head;
+        head.set("Age", std::to_string((io::now() - replay_->generated_at).ms() / 1000));
+        start_response(head);
         response_bytes_left_ = replay_->body.size();
         stage_ = Stage::Replaying;
         again_ = true;
@@ -96,7 +102,7 @@ void Session::record_asset(std::string_view chunk, bool is_last) {
     if (recording_->asset.body.size() > AssetCache::kAssetBytesMax) {
         recording_.reset();
     } else if (is_last) {
-        worker_.shared().assets.store(std::move(*recording_), io::now());
+        worker_.shared().assets.store(std::move(*recording_));
     }
 }
 

@@ -173,8 +173,13 @@ void send_site_file(
     std::vector<request::NameValue>& headers = range.headers;
     // Browsers revalidate all other files, so that a new version is visible immediately.
     const bool is_immutable = range.status < 400 && routing::is_immutable_asset(file.name);
+    // With no-cache, the load balancer could not keep it for the pages of this version.
+    const bool is_versioned = range.status < 400 && routing::is_versioned_asset(file.name);
     std::vector<request::NameValue> caching{
-        {"Cache-Control", is_immutable ? "public, max-age=31536000, immutable" : "no-cache"},
+        {"Cache-Control",
+         is_immutable   ? "public, max-age=31536000, immutable"
+         : is_versioned ? "public, max-age=0"
+                        : "no-cache"},
         {"ETag", tag}
     };
     if (content.gzip) {

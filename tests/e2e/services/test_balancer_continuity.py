@@ -62,6 +62,7 @@ def slow_request(site):
 def test_a_deployment_switches_at_once_and_drains(site):
     for name in ("chunk-0a1b2c3d", "private-0a1b2c3d"):
         assert site.get("web", f"/assets/{name}-1.js").status == 200
+    assert site.get("web", "/assets/member-0a1b2c3d-1.js", Cookie="session=ann").status == 200
     finish = slow_request(site)
     with visitor(site) as versions:
         more_visits(versions)
@@ -76,6 +77,7 @@ def test_a_deployment_switches_at_once_and_drains(site):
     assert site.curl("web", "/assets/chunk-0a1b2c3d-1.js", "--fail").stdout == "1"
     missing = site.get("web", "/assets/private-0a1b2c3d-1.js")
     assert (missing.status, missing.body) == (404, b"2")
+    assert site.get("web", "/assets/member-0a1b2c3d-1.js").status == 404
 
 
 def test_the_last_instance_stays_when_its_check_fails(site):
