@@ -33,23 +33,35 @@ PasswordChecker::Outcome PasswordChecker::check(
     // An unknown user takes as long as a wrong password, so that timing does not reveal user names.
     const std::string hash = (is_known ? user : users.begin())->second;
     const Bytes digest = crypto::sha256(hash + password);
+    const Bytes key = crypto::sha256(hash + credentials);
 
     const std::lock_guard lock(mutex_);
     if (is_known && verified_.contains(digest)) {
         return Outcome::Accepted;
     }
+    if (const auto queued = waiters_.find(key); queued != waiters_.end()) {
+        if (queued->second.size() >= kWaitersMax) {
+            return Outcome::Overloaded;
+        }
+        queued->second.push_back(std::move(done));
+        return Outcome::Pending;
+    }
     if (pending_.size() >= kPendingMax || pending_.count(client) >= kPendingPerClientMax) {
         return Outcome::Overloaded;
     }
-    thread_.post(
-        [this, password, hash, is_known, slot = pending_.insert(client), reply = std::move(done)] {
+    waiters_[key].push_back(std::move(done));
+    thread_.post([this, password, hash, is_known, key, slot = pending_.insert(client)] {
+        const bool is_accepted = !is_stopped_ && verify(password, hash) && is_known;
+        std::unique_lock finished(mutex_);
+        pending_.erase(slot);
+        const auto waiting = waiters_.extract(key);
+        finished.unlock();
+        for (const auto& reply : waiting.mapped()) {
             if (!is_stopped_) {
-                reply(verify(password, hash) && is_known);
+                reply(is_accepted);
             }
-            const std::lock_guard finished(mutex_);
-            pending_.erase(slot);
         }
-    );
+    });
     return Outcome::Pending;
 }
 

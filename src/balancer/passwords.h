@@ -10,6 +10,7 @@
 #include <mutex>
 #include <set>
 #include <string>
+#include <vector>
 
 namespace nl::balancer {
 
@@ -19,6 +20,8 @@ public:
     /// The maximum number of queued password checks per client. Keeps one client that guesses
     /// passwords from filling the queue.
     static constexpr std::size_t kPendingPerClientMax = 32;
+    /// The maximum number of requests with equal credentials that wait for one check.
+    static constexpr std::size_t kWaitersMax = 1024;
     static constexpr std::size_t kCachedMax = 10'000;
 
     enum class Outcome : unsigned char { Accepted, Rejected, Overloaded, Pending };
@@ -41,6 +44,8 @@ private:
     std::set<std::string> verified_;
     /// The client address of each queued check.
     std::multiset<std::string> pending_;
+    /// The callbacks of each queued check, by a digest of its credentials.
+    std::map<std::string, std::vector<std::function<void(bool)>>> waiters_;
     std::atomic<bool> is_stopped_{false};
     io::peer::Reactor thread_{"proxy-passwords", io::peer::Reactor::Turns::Usual};
 };
