@@ -11,7 +11,8 @@ namespace nl::balancer {
 namespace {
 
 constexpr std::size_t kFrameHeaderBytes = 9;
-constexpr std::int32_t kConnectionWindowBytes = 4 << 20;
+/// It is renewed when half is used, and must not slow down a stream with the largest window.
+constexpr std::int32_t kConnectionWindowBytes = 2 * Http2Window::kConnectionGrowthMax;
 
 std::string_view as_chars(const std::uint8_t* data, std::size_t size) {
     return {reinterpret_cast<const char*>(data), size};
@@ -151,9 +152,12 @@ struct Http2Framer::Callbacks {
 };
 
 Http2Framer::Http2Framer(Http2Role role, std::size_t head_bytes_max)
-    : role_(role), head_bytes_max_(head_bytes_max), session_(Callbacks::create_session(*this)) {
+    : role_(role),
+      head_bytes_max_(head_bytes_max),
+      session_(Callbacks::create_session(*this)),
+      window_growth_(role == Http2Role::Server ? std::make_shared<std::size_t>() : nullptr) {
     const std::array<nghttp2_settings_entry, 2> settings{
-        nghttp2_settings_entry{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, kStreamWindowBytes},
+        nghttp2_settings_entry{NGHTTP2_SETTINGS_INITIAL_WINDOW_SIZE, Http2Window::kInitialBytes},
         role == Http2Role::Server
             ? nghttp2_settings_entry{NGHTTP2_SETTINGS_MAX_CONCURRENT_STREAMS, kStreamsMax}
             : nghttp2_settings_entry{NGHTTP2_SETTINGS_ENABLE_PUSH, 0}
@@ -204,7 +208,8 @@ bool Http2Framer::is_finished() const {
 }
 
 std::shared_ptr<Http2Stream> Http2Framer::add_stream(std::int32_t id) {
-    return streams_[id] = std::make_shared<Http2Stream>(session_, role_, id, head_bytes_max_);
+    return streams_[id] =
+               std::make_shared<Http2Stream>(session_, role_, id, head_bytes_max_, window_growth_);
 }
 
 std::shared_ptr<Http2Stream> Http2Framer::find(std::int32_t id) const {

@@ -20,8 +20,6 @@ inline constexpr std::string_view kHttp2Preface = "PRI * HTTP/2.0\r\n";
 class Http2Framer {
 public:
     static constexpr std::uint32_t kStreamsMax = 128;
-    /// The peer may send this much on a stream before the data is forwarded.
-    static constexpr std::uint32_t kStreamWindowBytes = 256U << 10;
     /// No new streams are accepted once reset streams outnumber completed ones by this many. A
     /// reset frees a stream's slot although the instance is still working on the request.
     static constexpr int kResetsMax = 500;
@@ -76,6 +74,8 @@ private:
     std::size_t head_bytes_max_;
     nghttp2_session* session_{nullptr};
     std::map<std::int32_t, std::shared_ptr<Http2Stream>> streams_;
+    /// Only uploads cross slow networks, so it is null for the connections to instances.
+    std::shared_ptr<std::size_t> window_growth_;
     Events events_;
     /// The output buffer and its size limit. Valid only during send().
     std::string* output_{nullptr};

@@ -24,8 +24,11 @@ nghttp2_nv name_value(std::string_view name, std::string_view value) {
 }
 
 void append_end_to_end_fields(const Head& head, std::vector<nghttp2_nv>& out) {
+    // HTTP/2 clients reject a length in a response that cannot have content (RFC 9110 8.6).
+    const bool may_have_length = head.status != 204 && head.status / 100 != 1;
     for (const Head::Field& field : head.fields) {
-        if (field.kind == FieldKind::Other || field.kind == FieldKind::ContentLength ||
+        if (field.kind == FieldKind::Other ||
+            (field.kind == FieldKind::ContentLength && may_have_length) ||
             field.kind >= FieldKind::Forwarded) {
             out.push_back(name_value(head[field.name], head[field.value]));
         }
@@ -35,12 +38,17 @@ void append_end_to_end_fields(const Head& head, std::vector<nghttp2_nv>& out) {
 }  // namespace
 
 Http2Stream::Http2Stream(
-    nghttp2_session* session, Http2Role role, std::int32_t id, std::size_t head_bytes_max
+    nghttp2_session* session,
+    Http2Role role,
+    std::int32_t id,
+    std::size_t head_bytes_max,
+    std::shared_ptr<std::size_t> window_growth
 )
     : session_(session),
       role_(role),
       id_(id),
       head_bytes_max_(head_bytes_max),
+      window_(std::move(window_growth)),
       output_(
           role == Http2Role::Server ? MessageReader::Side::Responses
                                     : MessageReader::Side::Requests,
@@ -134,13 +142,31 @@ io::peer::Stream::Moved Http2Stream::read(std::span<const iovec> into) {
     }
     std::size_t count = 0;
     for (const iovec& part : into) {
-        count += input_.copy(static_cast<char*>(part.iov_base), part.iov_len, count);
+        count +=
+            input_.copy(static_cast<char*>(part.iov_base), part.iov_len, input_offset_ + count);
     }
-    input_.erase(0, count);
-    if (input_.empty() && unacknowledged_ > 0 && !is_closed()) {
-        nghttp2_session_consume_stream(session_, id_, std::exchange(unacknowledged_, 0));
+    input_offset_ += count;
+    // Erasing after every read would move a large window's data again and again.
+    if (input_offset_ >= input_.size() / 2) {
+        input_.erase(0, std::exchange(input_offset_, 0));
     }
+    acknowledge_input();
     return {io::peer::Stream::State::Going, count};
+}
+
+void Http2Stream::acknowledge_input() {
+    // The backlog includes chunk framing, so this never gives too much credit.
+    const std::size_t backlog = input_.size() - input_offset_;
+    if (unacknowledged_ <= backlog || is_closed()) {
+        return;
+    }
+    const std::size_t count = std::exchange(unacknowledged_, backlog) - backlog;
+    nghttp2_session_consume_stream(session_, id_, count);
+    if (!has_received_all_ && window_.note_forwarded(count, backlog)) {
+        nghttp2_session_set_local_window_size(
+            session_, NGHTTP2_FLAG_NONE, id_, static_cast<std::int32_t>(window_.size())
+        );
+    }
 }
 
 io::peer::Stream::Moved Http2Stream::write(std::span<const iovec> from) {

@@ -2,6 +2,7 @@
 // Translates one HTTP/2 stream to and from HTTP/1.1, so that a single implementation (session.h)
 // validates, routes and retries the requests of both protocols. Source: RFC 9113 section 8.
 
+#include "balancer/http2_window.h"
 #include "balancer/message.h"
 #include "io/peer/stream.h"
 
@@ -23,8 +24,13 @@ public:
     /// write() accepts nothing while this many bytes wait for the peer's flow control window.
     static constexpr std::size_t kUnsentBytesMax = std::size_t{16} << 10;
 
+    /// `window_growth` is the connection's budget; see Http2Window.
     Http2Stream(
-        nghttp2_session* session, Http2Role role, std::int32_t id, std::size_t head_bytes_max
+        nghttp2_session* session,
+        Http2Role role,
+        std::int32_t id,
+        std::size_t head_bytes_max,
+        std::shared_ptr<std::size_t> window_growth
     );
 
     std::int32_t id() const { return id_; }
@@ -52,6 +58,8 @@ private:
     void on_data(std::string_view data);
     void on_end();
     void write_start_line();
+    /// Gives the peer new credit for the data that has been read.
+    void acknowledge_input();
 
     // Output.
     bool translate(std::string_view& bytes);
@@ -76,6 +84,8 @@ private:
     bool has_length_{false};
 
     std::string input_;
+    std::size_t input_offset_{0};
+    Http2Window window_;
     /// DATA bytes in `input_`, for which the peer has not been given new credit.
     std::size_t unacknowledged_{0};
     bool has_received_head_{false};

@@ -1,5 +1,6 @@
 // Applies the options of a service's `publish` block to a request and its response.
 #include "balancer/session.h"
+#include "base/letters.h"
 #include "base/strings.h"
 #include "io/clock.h"
 
@@ -38,6 +39,18 @@ bool is_compressible_response(const Head& response) {
            !response.joined("cache-control").contains("no-transform");
 }
 
+/// A 304 response must have the Vary and the ETag of the response that it confirms (RFC 9110
+/// 15.4.5). It has no content type, but the client's validator shows which copy it has.
+void match_compressed_copy(const Head& request, Head& response) {
+    if (!lower_case(response.joined("vary")).contains("accept-encoding")) {
+        response.add("Vary", "Accept-Encoding");
+    }
+    const std::string weak = fmt::format("W/{}", response.value("etag"));
+    if (weak.starts_with("W/\"") && request.joined("if-none-match").contains(weak)) {
+        response.set("ETag", weak);
+    }
+}
+
 }  // namespace
 
 /// Each proxy appends its peer, so only the entries after the last untrusted one are reliable.
@@ -47,7 +60,7 @@ std::string Session::client_address() const {
     if (!chain.empty()) {
         auto hops = strings::split(chain, ",");
         for (; !hops.empty() && worker_.shared().is_trusted(address); hops.pop_back()) {
-            address = strings::trim(hops.back());
+            address = routing::forwarded_address(hops.back());
         }
     }
     return address;
@@ -174,7 +187,9 @@ Head Session::edit_response(Head response, const routing::Options& rules) {
             )
         );
     }
-    if (rules.compress && is_compressible_response(response)) {
+    if (rules.compress && response.status == 304) {
+        match_compressed_copy(request, response);
+    } else if (rules.compress && is_compressible_response(response)) {
         response.add("Vary", "Accept-Encoding");
         if (accepts_encoding(request.value("accept-encoding"), "gzip")) {
             gzip_ = std::make_unique<GzipStream>();

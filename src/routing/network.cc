@@ -80,6 +80,14 @@ bool is_ipv4(const IpAddress& address) {
     return std::equal(kMappedPrefix.begin(), kMappedPrefix.end(), address.begin());
 }
 
+std::string_view forwarded_address(std::string_view entry) {
+    entry = strings::trim(entry);
+    if (entry.starts_with('[') && entry.contains(']')) {
+        return entry.substr(1, entry.find(']') - 1);
+    }
+    return std::ranges::count(entry, ':') == 1 ? entry.substr(0, entry.find(':')) : entry;
+}
+
 Result<Network> Network::parse(std::string_view text) {
     const std::size_t slash = text.find('/');
     const unsigned width = text.contains(':') ? 128 : 32;

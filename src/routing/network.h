@@ -15,6 +15,9 @@ using IpAddress = std::array<std::uint8_t, 16>;
 
 std::optional<IpAddress> parse_ip(std::string_view text);
 bool is_ipv4(const IpAddress& address);
+/// Returns the address in an entry of X-Forwarded-For, without the port and the brackets that some
+/// proxies add.
+std::string_view forwarded_address(std::string_view entry);
 
 /// A range such as "10.0.0.0/8" or "2001:db8::/32", or a single address.
 class Network {

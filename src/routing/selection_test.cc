@@ -135,6 +135,12 @@ TEST(IpAddresses, AreParsedStrictly) {
     }
 }
 
+TEST(IpAddresses, AreTakenFromForwardedEntries) {
+    EXPECT_EQ(forwarded_address(" 192.0.2.1:50123"), "192.0.2.1");
+    EXPECT_EQ(forwarded_address("[2001:db8::1]:443"), "2001:db8::1");
+    EXPECT_EQ(forwarded_address("2001:db8::1"), "2001:db8::1");
+}
+
 TEST(Assets, AreImmutableOnlyWithAHash) {
     for (const char* path : {"main.3f2a1b9c.chunk.js", "assets/index-B4x9kQ2d.css"}) {
         EXPECT_TRUE(is_immutable_asset(path) && is_versioned_asset(path)) << path;

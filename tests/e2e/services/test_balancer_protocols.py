@@ -59,6 +59,7 @@ def test_unusual_responses(site):
         return site.curl("web", "/raw/response", "-D", "-", check=False)
     assert fetch(b"HTTP/1.0 200\nA: b\n\nok").stdout == "HTTP/2 200 \na: b\n\nok"
     assert "sum: 7" in fetch(b"HTTP/1.1 200 OK\r\nConnection: close\r\nTransfer-Encoding: chunked\r\n\r\n2\r\nok\r\n0\r\nSum: 7\r\n\r\n").stdout
+    assert fetch(b"HTTP/1.1 204 No Content\r\nConnection: close\r\nContent-Length: 4\r\n\r\n").stdout == "HTTP/2 204 \n\n"
     assert "max_header_size" in fetch(b"HTTP/1.1 200 OK\r\nA: " + b"a" * 36_000 + b"\r\n\r\n").stdout
     assert fetch(b"HTTP/1.1 200 OK\r\nTransfer-Encoding: chunked\r\n\r\n9\r\ncut").returncode != 0
 
@@ -120,6 +121,9 @@ def test_compression_headers_and_redirects(site):
     assert site.get("edited", "/bytes/2000", Accept_Encoding="gzip;q=0").body == b"x" * 2000
     secure = site.curl("edited", "/bytes/2000", "-i", "--compressed").stdout
     assert "strict-transport-security: max-age=3600" in secure and secure.endswith("x" * 2000)
+    (site.directory / "unchanged").write_bytes(b'HTTP/1.1 304 Not Modified\r\nConnection: close\r\nETag: "1"\r\n\r\n')
+    unchanged = site.get("edited", "/raw/unchanged", Accept_Encoding="gzip", If_None_Match='W/"1"')
+    assert (unchanged.headers["ETag"], unchanged.headers["Vary"]) == ('W/"1"', "Accept-Encoding")
     assert "location: https://edited.example.org/a?b=c" in site.curl("old", "/a?b=c", "-i").stdout
 
 
@@ -128,7 +132,7 @@ def test_access_rules(site):
     for login, status in ((b"ann:open:sesame", 200), (b"ann:open", 401), (b"bob:open:sesame", 401), (b"ann", 401), (b"ann:open:sesame", 200)):
         assert site.get("secret", body=b"x", Authorization="Basic " + base64.b64encode(login).decode()).status == status
     assert "$2" not in json.dumps(site.agent.api().get("/v1/service/web"))
-    for source, chain, status in ((3, "", 200), (1, "192.0.2.1", 403), (2, "192.0.2.1", 200), (2, "192.0.2.1, 198.51.100.1", 403)):
+    for source, chain, status in ((3, "", 200), (1, "192.0.2.1", 403), (2, "192.0.2.1", 200), (2, "192.0.2.1:50123", 200), (2, "192.0.2.1, 198.51.100.1", 403)):
         assert site.get("office", source=f"127.0.0.{source}", X_Forwarded_For=chain).status == status
     with socket.create_connection(("127.0.0.1", site.tcp), 30) as denied, socket.create_connection(("127.0.0.1", site.tcp), 30, ("127.0.0.3", 0)) as allowed:
         allowed.sendall(b"GET / HTTP/1.0\r\n\r\n")
