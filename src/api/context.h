@@ -16,6 +16,7 @@
 
 #include <array>
 #include <cstdint>
+#include <functional>
 #include <map>
 #include <memory>
 #include <string>
@@ -33,6 +34,7 @@ using state::TableId;
 class AnswerCache;
 class ClusterCa;
 struct Caller;
+struct OutputStoreConfig;
 
 /// A server of the cluster as this one sees it.
 struct Peer {
@@ -120,6 +122,8 @@ struct AgentView {
     bool acl_enabled = false;
     /// Null unless this is a server with `managed_tls`.
     std::shared_ptr<const ClusterCa> authority;
+    /// Writes, lists, reads and deletes an object in an S3 store. Blocks. Empty without a server.
+    std::function<Result<void>(const OutputStoreConfig&)> test_store;
     /// Bounds of a token's lifetime.
     Duration acl_token_ttl_min = minutes(1);
     Duration acl_token_ttl_max = hours(24);

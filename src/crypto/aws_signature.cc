@@ -109,10 +109,15 @@ std::string presigned_url(
     } else if (endpoint.find("://") == std::string::npos) {
         endpoint = "https://" + endpoint;
     }
+    std::string path = fmt::format("/{}{}{}", bucket.name, object.empty() ? "" : "/", object);
+    if (bucket.is_virtual_hosted) {
+        endpoint.insert(endpoint.find("://") + 3, bucket.name + ".");
+        path = fmt::format("/{}", object);
+    }
     return presigned_url(
         {.method = std::move(method),
          .endpoint = std::move(endpoint),
-         .path = fmt::format("/{}{}{}", bucket.name, object.empty() ? "" : "/", object),
+         .path = std::move(path),
          .query = std::move(query),
          .headers = std::move(headers),
          .region = bucket.region},

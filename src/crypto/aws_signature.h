@@ -44,13 +44,14 @@ struct AwsBucket {
     std::string name;
     std::string region = "us-east-1";
     AwsKeys keys;
+    /// True if the bucket is addressed as a subdomain of the endpoint instead of in the path.
+    bool is_virtual_hosted{};
 };
 
 /// Validates a user-supplied endpoint. Returns an error message, or "" if it is valid.
 std::string endpoint_problem(std::string_view endpoint);
 
-/// Returns a presigned URL for an object, or for the bucket if `object` is empty. Uses path-style
-/// addressing, which all stores support.
+/// Returns a presigned URL for an object, or for the bucket if `object` is empty.
 std::string presigned_url(
     const AwsBucket& bucket,
     std::string method,

@@ -36,6 +36,15 @@ TEST(AwsSignature, AnEndpointIsAHost) {
     }
 }
 
+TEST(AwsSignature, AVirtualHostedBucketIsPartOfTheHost) {
+    const AwsBucket bucket{.endpoint = "s3.example.org", .name = "b", .is_virtual_hosted = true};
+    const auto url = [&](const char* object) {
+        return presigned_url(bucket, "GET", object, {}, {}, {}, minutes(15));
+    };
+    EXPECT_TRUE(url("a/c").starts_with("https://b.s3.example.org/a/c?")) << url("a/c");
+    EXPECT_TRUE(url("").starts_with("https://b.s3.example.org/?")) << url("");
+}
+
 TEST(AwsSignature, EscapesWhatAUrlCannotHave) {
     const AwsRequest request{
         .method = "PUT",

@@ -61,7 +61,7 @@ BackupArchive::BackupArchive(
       recovery_key_(std::move(recovery_key)),
       spool_(std::move(spool)),
       prefix_(
-          "_cluster/" +
+          kClusterBackupDirectory +
           hex_encode(crypto::hkdf_sha256(recovery_key_, "", "fingerprint", kKeyFingerprintBytes)) +
           "/"
       ) {}
@@ -76,8 +76,14 @@ Result<void> BackupArchive::write(const std::string& name, const io::ByteSource&
     NL_TRY_VOID(file->append(header));
     NL_TRY_VOID(seal_chunks(object_key(name, header), source, *file));
     NL_TRY_VOID(file->commit());
-    const auto uploaded = store_.put_file(prefix_ + name, spool_, {}, [](const io::S3Upload&) {});
+    bool has_parts = false;
+    const auto uploaded =
+        store_.put_file(prefix_ + name, spool_, {}, [&](const io::S3Upload&) { has_parts = true; });
     static_cast<void>(io::remove_file(spool_));
+    if (!uploaded && has_parts) {
+        // The store bills for the parts until their upload is aborted.
+        static_cast<void>(store_.drop_unfinished(prefix_, [](const std::string&) { return true; }));
+    }
     NL_TRY_VOID(uploaded);
     auto verified = read(name, [](BytesView) { return Result<void>(); });
     if (!verified) {

@@ -12,6 +12,9 @@
 
 namespace nl::agent {
 
+/// The directory in the store that has the backups of all clusters.
+inline constexpr const char* kClusterBackupDirectory = "_cluster/";
+
 struct BackupManifest {
     std::string region;
     api::CaState authority;

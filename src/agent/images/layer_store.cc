@@ -12,7 +12,7 @@ std::string layer_prefix(const std::string& region) {
 }
 
 Result<std::unique_ptr<drivers::OutputStore>> open_s3_store(
-    const api::OutputStoreConfig& store, std::function<bool()> given_up
+    const api::OutputStoreConfig& store, std::function<bool()> given_up, Duration retry_for
 ) {
     static constexpr Duration kUrlLifetime = minutes(15);
     const auto sign = [store](const protocol::OutputAccess& access, const auto&) {
@@ -24,10 +24,7 @@ Result<std::unique_ptr<drivers::OutputStore>> open_s3_store(
             query["prefix"].insert(0, before);
         }
         permit.url = crypto::presigned_url(
-            {.endpoint = store.endpoint,
-             .name = store.bucket,
-             .region = store.region,
-             .keys = {.id = store.access_key_id, .secret = store.secret_access_key}},
+            api::bucket_of(store),
             access.method,
             access.object.empty() ? "" : before + access.object,
             {query.begin(), query.end()},
@@ -38,12 +35,16 @@ Result<std::unique_ptr<drivers::OutputStore>> open_s3_store(
         return Result<protocol::OutputPermit>(std::move(permit));
     };
     return drivers::open_output_store(
-        {.ask = sign, .volume_path = {}, .given_up = std::move(given_up)}, {}
+        {.ask = sign, .volume_path = {}, .given_up = std::move(given_up), .retry_for = retry_for},
+        {}
     );
 }
 
 Result<LayerStore> open_layer_store(
-    const api::Context& context, const ImageSettings& settings, std::function<bool()> given_up
+    const api::Context& context,
+    const ImageSettings& settings,
+    std::function<bool()> given_up,
+    Duration retry_for
 ) {
     NL_TRY(const api::OutputStoreConfig store, api::output_store(context));
     LayerStore out{nullptr, "", layer_prefix(context.agent->region)};
@@ -52,7 +53,7 @@ Result<LayerStore> open_layer_store(
         out.objects = drivers::open_output_directory(at->second, std::move(given_up));
         out.identity = "volume " + store.volume;
     } else if (store.kind == "s3") {
-        NL_TRY(out.objects, open_s3_store(store, std::move(given_up)));
+        NL_TRY(out.objects, open_s3_store(store, std::move(given_up), retry_for));
         out.identity = fmt::format("s3 {}/{}/{}", store.endpoint, store.bucket, store.prefix);
     }
     return out;

@@ -26,14 +26,17 @@ struct LayerStore {
 /// Opens the cluster's output store for image layers. Errors: Unavailable (this server cannot read
 /// the store's key).
 Result<LayerStore> open_layer_store(
-    const api::Context& context, const ImageSettings& settings, std::function<bool()> given_up
+    const api::Context& context,
+    const ImageSettings& settings,
+    std::function<bool()> given_up,
+    Duration retry_for = {}
 );
 
 /// Returns the prefix of a region's layers in the store.
 std::string layer_prefix(const std::string& region);
-/// Opens an S3 store with the credentials in `store`.
+/// Opens an S3 store with the credentials in `store`. `retry_for` is as in io::S3Options.
 Result<std::unique_ptr<drivers::OutputStore>> open_s3_store(
-    const api::OutputStoreConfig& store, std::function<bool()> given_up
+    const api::OutputStoreConfig& store, std::function<bool()> given_up, Duration retry_for = {}
 );
 
 }  // namespace nl::agent

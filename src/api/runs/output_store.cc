@@ -93,7 +93,19 @@ Result<OutputStoreConfig> output_store(const Context& context) {
         .prefix = item("prefix"),
         .access_key_id = item("access_key_id"),
         .secret_access_key = item("secret_access_key"),
-        .grant_key = item("grant_key")
+        .grant_key = item("grant_key"),
+        .session_token = item("session_token"),
+        .addressing = item("addressing")
+    };
+}
+
+crypto::AwsBucket bucket_of(const OutputStoreConfig& store) {
+    return {
+        .endpoint = store.endpoint,
+        .name = store.bucket,
+        .region = store.region,
+        .keys = {store.access_key_id, store.secret_access_key, store.session_token},
+        .is_virtual_hosted = store.addressing == "virtual"
     };
 }
 
@@ -140,10 +152,7 @@ Result<protocol::OutputPermit> permit_output(
         query["prefix"] = before + name;
     }
     out.url = crypto::presigned_url(
-        {.endpoint = store.endpoint,
-         .name = store.bucket,
-         .region = store.region,
-         .keys = {.id = store.access_key_id, .secret = store.secret_access_key}},
+        bucket_of(store),
         access.method,
         lists ? "" : before + name,
         std::move(query),

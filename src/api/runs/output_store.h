@@ -4,6 +4,7 @@
 
 #include "api/context.h"
 #include "base/error.h"
+#include "crypto/aws_signature.h"
 #include "protocol/output_calls.h"
 
 #include <string>
@@ -29,7 +30,14 @@ struct OutputStoreConfig {
     std::string secret_access_key;
     /// The key that signs grants.
     std::string grant_key;
+    /// The token of temporary credentials, if any.
+    std::string session_token{};
+    /// "virtual" if the bucket is part of the host name; "path" or empty if it is part of the path.
+    std::string addressing{};
 };
+
+/// Returns the bucket of an S3 store, with its credentials.
+crypto::AwsBucket bucket_of(const OutputStoreConfig& store);
 
 /// Returns the store configuration. By default, nodes store outputs locally. Errors: Unavailable if
 /// this server cannot decrypt it.

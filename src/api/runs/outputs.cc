@@ -247,7 +247,7 @@ Outcome authorize_output_access(
     return out;
 }
 
-constexpr std::array<std::pair<const char*, const char*>, 8> kStoreFields{{
+constexpr std::array<std::pair<const char*, const char*>, 10> kStoreFields{{
     {"Kind", "kind"},
     {"Volume", "volume"},
     {"Endpoint", "endpoint"},
@@ -256,6 +256,8 @@ constexpr std::array<std::pair<const char*, const char*>, 8> kStoreFields{{
     {"Prefix", "prefix"},
     {"AccessKeyID", "access_key_id"},
     {"SecretAccessKey", "secret_access_key"},
+    {"SessionToken", "session_token"},
+    {"Addressing", "addressing"},
 }};
 
 std::string store_problem(const StringMap& items) {
@@ -273,6 +275,10 @@ std::string store_problem(const StringMap& items) {
         if (items.at(name).empty()) {
             return fmt::format("a store of kind s3 requires {}", name);
         }
+    }
+    if (const std::string& style = items.at("addressing");
+        !style.empty() && style != "path" && style != "virtual") {
+        return fmt::format("addressing must be path or virtual, got \"{}\"", style);
     }
     return crypto::endpoint_problem(items.at("endpoint"));
 }
@@ -326,7 +332,26 @@ Outcome get_store(const Request&, const PathValues&, const Context& context) {
         {"Region", store.region},
         {"Prefix", store.prefix},
         {"AccessKeyID", store.access_key_id},
+        {"Addressing", store.addressing},
     })));
+}
+
+Outcome test_store(const Request&, const PathValues&, const Context& context) {
+    NL_TRY(const OutputStoreConfig store, output_store(context));
+    if (store.kind != "s3" || !context.agent->test_store) {
+        return json_response(R"({"Tested":false,"Problem":""})");
+    }
+    const auto tested = std::make_shared<Result<void>>();
+    return ask_servers(
+        {RunAside{[tested, store, test = context.agent->test_store] { *tested = test(store); }}},
+        [tested](const Context&, const ServerAnswered& ran) -> Outcome {
+            NL_TRY_VOID(ran.result);
+            const std::string problem = *tested ? "" : tested->error().message;
+            return json_response(
+                wire::write_json(Value(ValueMap{{"Tested", true}, {"Problem", problem}}))
+            );
+        }
+    );
 }
 
 constexpr Route kOutputRoutes[] = {
@@ -351,6 +376,9 @@ constexpr Route kOutputRoutes[] = {
     {{kPut, "/v1/operator/store", Where::Leader, "operator:write", ""},
      "Configure the output store.",
      put_store},
+    {{kPut, "/v1/operator/store/test", Where::Leader, "operator:write", ""},
+     "Write, list, read and delete an object in an S3 store.",
+     test_store},
 };
 
 }  // namespace

@@ -36,6 +36,7 @@ public:
         if (check_agent()) {
             check_servers();
             check_nodes();
+            check_store();
             const Value network = get({"network"}).value_or(Value());
             for (const Doc problem : Doc(network)["Problems"].list()) {
                 report_.problems.push_back({"private-network", problem.text()});
@@ -132,6 +133,30 @@ private:
                     )
                 );
             }
+        }
+    }
+
+    void check_store() {
+        const Value store = get({"operator", "store"}).value_or(Value());
+        const auto api = context_.api();
+        if (Doc(store)["Kind"].text() != "s3" || !api) {
+            return;
+        }
+        const auto tested = (*api)->put({"operator", "store", "test"});
+        if (!tested) {
+            report_.skipped.push_back(fmt::format("the S3 store ({})", tested.error().message));
+            return;
+        }
+        report_.checked.emplace_back("the S3 store");
+        if (const std::string problem = Doc(*tested)["Problem"].text(); !problem.empty()) {
+            add_error(
+                "store",
+                fmt::format(
+                    "The S3 store does not work: the leader {}. Correct its settings with "
+                    "`nomad-lite operator store apply`.",
+                    problem
+                )
+            );
         }
     }
 

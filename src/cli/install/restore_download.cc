@@ -1,6 +1,7 @@
 // The first step of `install -restore`, which needs no agent.
 #include "agent/backups/backup_archive.h"
 #include "agent/backups/restore_files.h"
+#include "agent/backups/store_check.h"
 #include "agent/images/layer_store.h"
 #include "agent/managed_tls/ca_files.h"
 #include "base/strings.h"
@@ -57,7 +58,16 @@ Result<RestoreSource> open_restore_source(const Context& context) {
     config.prefix = path("Prefix");
     config.access_key_id = field("AccessKeyID");
     config.secret_access_key = field("SecretAccessKey");
-    NL_TRY(auto store, agent::open_s3_store(config, [] { return false; }));
+    config.session_token = field("SessionToken");
+    config.addressing = field("Addressing");
+    // This first request is not retried for long, so that a mistake in the file is reported at
+    // once.
+    NL_TRY(auto store, agent::open_s3_store(config, {}));
+    NL_TRY(const auto present, store->list(agent::kClusterBackupDirectory));
+    if (present.empty()) {
+        config.prefix = agent::normalized_store_prefix(config.prefix);
+    }
+    NL_TRY(store, agent::open_s3_store(config, {}, agent::kBackupTransferRetry));
     return RestoreSource{"", std::move(store)};
 }
 

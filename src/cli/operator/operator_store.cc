@@ -13,7 +13,7 @@ namespace nl::cli {
 
 namespace {
 
-constexpr std::array<std::pair<const char*, const char*>, 7> kStoreSettingKeys{{
+constexpr std::array<std::pair<const char*, const char*>, 9> kStoreSettingKeys{{
     {"volume", "Volume"},
     {"endpoint", "Endpoint"},
     {"bucket", "Bucket"},
@@ -21,6 +21,8 @@ constexpr std::array<std::pair<const char*, const char*>, 7> kStoreSettingKeys{{
     {"prefix", "Prefix"},
     {"access_key_id", "AccessKeyID"},
     {"secret_access_key", "SecretAccessKey"},
+    {"session_token", "SessionToken"},
+    {"addressing", "Addressing"},
 }};
 
 Result<int> run_store_apply(Context& context) {
@@ -34,6 +36,18 @@ Result<int> run_store_apply(Context& context) {
         api->put({"operator", "store"}, {}, store), "Error updating the storage configuration"
     );
     context.line("Updated the storage for backups, images and outputs");
+    if (Doc(store)["Kind"].text() != "s3") {
+        return 0;
+    }
+    const auto tested = api->put({"operator", "store", "test"});
+    if (!tested) {
+        context.ui().warn("The store could not be tested: " + tested.error().message);
+        return 0;
+    }
+    if (const std::string problem = Doc(*tested)["Problem"].text(); !problem.empty()) {
+        return failure("The store does not work, so backups will fail: the leader {}", problem);
+    }
+    context.line("The leader wrote, listed, read and deleted a test object");
     return 0;
 }
 
@@ -48,7 +62,8 @@ Result<int> run_store_info(Context& context, Api& api) {
     }
     std::vector<std::pair<std::string, std::string>> lines;
     for (const char* field :
-         {"Kind", "Volume", "Endpoint", "Bucket", "Region", "Prefix", "AccessKeyID"}) {
+         {"Kind", "Volume", "Endpoint", "Bucket", "Region", "Prefix", "Addressing", "AccessKeyID"
+         }) {
         if (const std::string text = Doc(response)[field].text(); !text.empty()) {
             lines.emplace_back(field, text);
         }
@@ -91,7 +106,11 @@ Result<Value> read_store(const Context& context, const std::string& path) {
         }
         out.insert_or_assign(at->second, value);
     }
-    // Fall back to the standard AWS environment variables.
+    // Fall back to the standard AWS environment variables. A token belongs to one key.
+    if (const auto token = context.env().variable("AWS_SESSION_TOKEN");
+        kind == "s3" && token && !out.contains("AccessKeyID")) {
+        out.emplace("SessionToken", *token);
+    }
     for (const auto& [field, variable] :
          {std::pair("AccessKeyID", "AWS_ACCESS_KEY_ID"),
           std::pair("SecretAccessKey", "AWS_SECRET_ACCESS_KEY"),
@@ -117,7 +136,8 @@ void add_operator_store_commands(Registry& registry) {
             "one block. `nodes {}`, the default, leaves outputs on the nodes that ran the steps. "
             "`volume { name = \"shared\" }` uses a host volume that every node mounts. `s3` takes "
             "bucket, region, access_key_id and secret_access_key, plus endpoint for providers "
-            "other than Amazon. Data in the previous storage is not migrated, and the cluster no "
+            "other than Amazon. An S3 store is then tested, and the exit code is 1 if it does not "
+            "work. Data in the previous storage is not migrated, and the cluster no "
             "longer reads it."
         )
         .example("operator store apply store.hcl");

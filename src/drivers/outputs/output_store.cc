@@ -376,7 +376,8 @@ Result<std::unique_ptr<OutputStore>> open_output_store(
         return std::move(permit.url);
     };
     return std::make_unique<BucketOutputs>(
-        io::S3Objects(sign, {.given_up = options.given_up}), store.prefix
+        io::S3Objects(sign, {.retry_for = options.retry_for, .given_up = options.given_up}),
+        store.prefix
     );
 }
 

@@ -72,6 +72,8 @@ struct OutputStoreOptions {
     /// Returns the local path of a host volume, or "" if this node does not have it.
     std::function<std::string(const std::string& volume)> volume_path;
     std::function<bool()> given_up{};
+    /// As in io::S3Options.
+    Duration retry_for{};
     /// The remaining fields configure node-local storage (node_outputs.h).
     std::function<Result<void>(const protocol::OutputAccess& access, const std::string& file)> read{
     };

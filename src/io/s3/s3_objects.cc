@@ -1,11 +1,13 @@
 #include "io/s3/s3_objects.h"
 
 #include "base/letters.h"
+#include "io/clock.h"
 #include "io/curl_handle.h"
 #include "io/s3/s3_response.h"
 #include "io/unique_fd.h"
 
 #include <fcntl.h>
+#include <openssl/evp.h>
 #include <sys/stat.h>
 #include <unistd.h>
 
@@ -26,7 +28,10 @@ constexpr long kS3ConnectMs = 10'000;
 constexpr long kS3SlowBytes = 64;
 constexpr long kS3SlowSeconds = 30;
 constexpr std::size_t kS3ResponseBytesMax = 16U << 20;
-constexpr std::chrono::milliseconds kS3FirstPause{200};
+constexpr Duration kS3FirstPause = milliseconds(200);
+constexpr Duration kS3PauseMax = seconds(10);
+constexpr std::chrono::milliseconds kS3CancelPoll{50};
+constexpr std::size_t kS3DigestChunkBytes = 256U << 10;
 
 template <class T>
 Result<void> ended(const Result<T>& answer) {
@@ -92,6 +97,11 @@ struct S3Objects::Transfer {
     std::int64_t sent = 0;
     /// Bytes already passed to `take`, which must not be delivered again.
     std::int64_t taken = 0;
+    /// The ETag of the object that those bytes came from.
+    std::string taken_tag;
+    /// Bytes of the object that this attempt has received.
+    std::int64_t received = 0;
+    bool is_replaced = false;
     bool refused = false;
     int read_error = 0;
     CURL* handle = nullptr;
@@ -99,6 +109,45 @@ struct S3Objects::Transfer {
     std::string tag;
     /// The bucket's region, as reported by the store.
     std::string region;
+
+    /// Returns the Content-MD5 of the upload, or "" if it cannot be computed.
+    std::string content_md5() const {
+        const std::unique_ptr<EVP_MD_CTX, decltype(&EVP_MD_CTX_free)> md5(
+            EVP_MD_CTX_new(), EVP_MD_CTX_free
+        );
+        if (!md5 || EVP_DigestInit_ex(md5.get(), EVP_md5(), nullptr) != 1) {
+            return "";
+        }
+        Transfer reader{.body = body, .fd = fd, .from = from, .size = size};
+        std::string chunk(kS3DigestChunkBytes, '\0');
+        while (reader.sent < size) {
+            const std::size_t count = on_read(chunk.data(), 1, chunk.size(), &reader);
+            if (reader.read_error != 0) {
+                return "";
+            }
+            EVP_DigestUpdate(md5.get(), chunk.data(), count);
+        }
+        unsigned length = 0;
+        EVP_DigestFinal_ex(md5.get(), reinterpret_cast<unsigned char*>(chunk.data()), &length);
+        return base64_encode(BytesView(chunk.data(), length));
+    }
+
+    /// Passes on the part of `data` that earlier attempts have not delivered. Returns false to end
+    /// the transfer.
+    bool deliver(BytesView data, bool is_range) {
+        is_replaced = taken > 0 && tag != taken_tag;
+        if (is_replaced) {
+            return false;
+        }
+        taken_tag = tag;
+        // A store may ignore the range and send the whole object.
+        const std::int64_t known = is_range ? 0 : std::min(taken - received, std::ssize(data));
+        received += std::ssize(data);
+        data.remove_prefix(static_cast<std::size_t>(known));
+        taken += std::ssize(data);
+        refused = !data.empty() && !(*take)(data);
+        return !refused;
+    }
 
     static std::size_t on_read(char* to, std::size_t size, std::size_t count, void* self) {
         auto& t = *static_cast<Transfer*>(self);
@@ -129,10 +178,8 @@ struct S3Objects::Transfer {
         const std::size_t bytes = size * count;
         long status = 0;
         curl_easy_getinfo(t.handle, CURLINFO_RESPONSE_CODE, &status);
-        if (t.take != nullptr && status == 200) {
-            t.taken += static_cast<std::int64_t>(bytes);
-            t.refused = !(*t.take)(BytesView(data, bytes));
-            return t.refused ? 0 : bytes;
+        if (t.take != nullptr && (status == 200 || status == 206)) {
+            return t.deliver(BytesView(data, bytes), status == 206) ? bytes : 0;
         }
         if (t.collected.size() + bytes > kS3ResponseBytesMax) {
             return 0;
@@ -173,7 +220,11 @@ Result<S3Objects::Response> S3Objects::send_once(const S3Request& request, Trans
     curl.add_header("Expect:");
     curl.add_header("Content-Type:");
     t.handle = curl.get();
+    if (t.taken > 0) {
+        curl.add_header(fmt::format("Range: bytes={}-", t.taken));
+    }
     t.sent = 0;
+    t.received = 0;
     t.collected.clear();
     t.tag.clear();
     t.region.clear();
@@ -206,6 +257,9 @@ Result<S3Objects::Response> S3Objects::send_once(const S3Request& request, Trans
             "cannot read the file to upload: {}",
             std::strerror(t.read_error)
         );
+    }
+    if (t.is_replaced) {
+        return fail(ErrorCode::Conflict, "\"{}\" was replaced during the download", request.object);
     }
     if (t.refused || code == CURLE_ABORTED_BY_CALLBACK) {
         return fail(ErrorCode::Cancelled, "the transfer was cancelled");
@@ -240,15 +294,30 @@ Result<S3Objects::Response> S3Objects::send_once(const S3Request& request, Trans
 }
 
 Result<S3Objects::Response> S3Objects::send(const S3Request& request, Transfer& t) {
-    std::chrono::milliseconds pause = kS3FirstPause;
-    for (int i = 1;; ++i) {
-        auto response = send_once(request, t);
-        if (response || response.error().code != ErrorCode::Unavailable || i >= options_.tries ||
-            t.taken > 0) {
+    S3Request complete = request;
+    // A bucket with Object Lock rejects uploads without a checksum.
+    if (std::string md5 = request.method == "PUT" ? t.content_md5() : ""; !md5.empty()) {
+        complete.headers["content-md5"] = std::move(md5);
+    }
+    Duration pause = kS3FirstPause;
+    Instant deadline = now() + options_.retry_for;
+    for (int attempt = 1;; ++attempt) {
+        const std::int64_t taken = t.taken;
+        auto response = send_once(complete, t);
+        if (t.taken > taken) {
+            deadline = now() + options_.retry_for;
+        }
+        if (response || response.error().code != ErrorCode::Unavailable ||
+            (attempt >= options_.tries && now() >= deadline)) {
             return response;
         }
-        std::this_thread::sleep_for(pause);
-        pause *= 2;
+        for (const Instant end = now() + pause; now() < end;) {
+            if (options_.given_up && options_.given_up()) {
+                return fail(ErrorCode::Cancelled, "the transfer was cancelled");
+            }
+            std::this_thread::sleep_for(kS3CancelPoll);
+        }
+        pause = std::min(pause * 2, kS3PauseMax);
     }
 }
 

@@ -6,6 +6,7 @@
 #include "base/bytes.h"
 #include "base/error.h"
 #include "base/fields.h"
+#include "base/time.h"
 
 #include <cstdint>
 #include <functional>
@@ -51,6 +52,8 @@ struct S3Options {
     std::int64_t part_bytes = 64 << 20;
     /// The number of attempts for a request that fails transiently.
     int tries = 4;
+    /// Attempts continue beyond `tries` until a request has made no progress for this long.
+    Duration retry_for{};
     /// The server-side encryption to request: AES256, or "" to leave it to the bucket.
     std::string encryption{};
     /// Polled during a request. Returning true cancels it.
@@ -80,7 +83,8 @@ public:
         const std::function<void(const S3Upload&)>& on_part = {}
     );
     Result<void> put(const std::string& object, BytesView content);
-    /// Streams an object to `take`. If it returns false, the download fails with Cancelled.
+    /// Streams an object to `take`. If it returns false, the download fails with Cancelled. A
+    /// broken download resumes where it ended.
     Result<void> get(const std::string& object, const std::function<bool(BytesView)>& take);
     Result<Bytes> get_text(const std::string& object, std::size_t max_bytes);
     /// Lists the objects under `prefix`, in order. Errors: TooLarge, and those of put_file.

@@ -1,0 +1,59 @@
+// Tests the S3 client's retries, resumed downloads and checksums.
+#include "io/s3/s3_objects.h"
+
+#include "io/testing/scripted_server.h"
+
+#include <gtest/gtest.h>
+
+namespace nl::io {
+namespace {
+
+S3Objects client_of(const ScriptedServer& server, S3Options options = {}) {
+    return S3Objects(
+        [&server](const S3Request& request) -> Result<std::string> {
+            return server.address() + "/" + request.object;
+        },
+        std::move(options)
+    );
+}
+
+/// Sends "abc" and then closes the connection in the middle of the body.
+ScriptedResponse broken_download() {
+    return {"200 OK", "ETag: \"1\"\r\nTransfer-Encoding: chunked\r\n", "3\r\nabc\r\n"};
+}
+
+TEST(S3Objects, AnUploadHasAChecksum) {
+    const ScriptedServer server({{"200 OK"}});
+    ASSERT_TRUE(client_of(server).put("object", "abc"));
+    // The digest of "abc" from RFC 1321.
+    EXPECT_TRUE(server.requests().at(0).contains("content-md5: kAFQmDzST7DWlj99KOF/cg==\r\n"));
+}
+
+TEST(S3Objects, RetriesContinueUntilTheDeadline) {
+    const ScriptedResponse busy{"503 Slow Down", "", "<Error><Code>SlowDown</Code></Error>"};
+    const ScriptedServer server({busy, busy, busy, {"200 OK"}});
+    EXPECT_FALSE(client_of(server, {.tries = 1}).put("object", "abc"));
+    EXPECT_TRUE(client_of(server, {.tries = 1, .retry_for = minutes(1)}).put("object", "abc"));
+}
+
+TEST(S3Objects, ABrokenDownloadResumes) {
+    for (const ScriptedResponse& rest :
+         {ScriptedResponse{
+              "206 Partial Content", "ETag: \"1\"\r\nContent-Range: bytes 3-5/6\r\n", "def"
+          },
+          ScriptedResponse{"200 OK", "ETag: \"1\"\r\n", "abcdef"}}) {
+        const ScriptedServer server({broken_download(), rest});
+        EXPECT_EQ(client_of(server).get_text("object", 100).value_or("failed"), "abcdef");
+        EXPECT_TRUE(server.requests().at(1).contains("Range: bytes=3-\r\n"));
+    }
+}
+
+TEST(S3Objects, ADownloadDoesNotMixVersions) {
+    const ScriptedServer server({broken_download(), {"200 OK", "ETag: \"2\"\r\n", "uvwxyz"}});
+    const auto text = client_of(server).get_text("object", 100);
+    ASSERT_FALSE(text);
+    EXPECT_EQ(text.error().code, ErrorCode::Conflict);
+}
+
+}  // namespace
+}  // namespace nl::io
