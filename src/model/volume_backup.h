@@ -1,13 +1,14 @@
 #pragma once
-// Volume backups (docs/backups.md). Each backup, verification, listing and restore is a batch job
-// that the servers generate. Its single task fetches instructions from them and reports the result.
-// Times are nanoseconds since the Unix epoch, or 0 for never.
+// Volume backups (docs/guides/backups.md). Each backup, verification, listing and restore is a
+// batch job that the servers generate. Its single task fetches instructions from them and reports
+// the result. Times are nanoseconds since the Unix epoch, or 0 for never.
 
 #include "base/codec.h"
 #include "base/time.h"
 #include "base/value.h"
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <string_view>
 #include <vector>
@@ -28,6 +29,15 @@ inline constexpr std::string_view kVerifyBackups = "verify";
 inline constexpr std::string_view kListBackups = "list";
 inline constexpr std::string_view kRestoreBackup = "restore";
 
+// Values of VolumeBackup::consistency. It is empty for backups that were made without the check.
+/// The backup has the files as they were at one instant, as after a power cut.
+inline constexpr std::string_view kConsistentBackup = "consistent";
+/// Files changed while they were read, so a database in them may be corrupt.
+inline constexpr std::string_view kInconsistentBackup = "inconsistent";
+
+inline constexpr Duration kBackupPauseDefault = seconds(10);
+inline constexpr Duration kBackupPauseMax = minutes(10);
+
 /// The block `backup` of a volume's specification.
 struct BackupPlan {
     /// A cron expression; "" for a single backup.
@@ -42,6 +52,9 @@ struct BackupPlan {
     std::string task{};
     /// The timeout of each command. 0 means one hour.
     Duration timeout{};
+    /// How long the volume's writers may be paused. 0 means never; the default is
+    /// kBackupPauseDefault.
+    std::optional<Duration> max_pause{};
 
     NL_FIELDS(
         BackupPlan,
@@ -51,7 +64,8 @@ struct BackupPlan {
         (4, before),
         (5, after),
         (6, task),
-        (7, timeout)
+        (7, timeout),
+        (8, max_pause)
     )
 };
 
@@ -119,6 +133,13 @@ struct BackupPermit {
     /// The allocation and task in which the plan's commands run. Empty if the volume is unused.
     std::string command_alloc{};
     std::string command_task{};
+    /// The IDs of the allocations on this node that can write to the volume.
+    std::vector<std::string> writers{};
+    /// The backup from which a series was restored when its volume replaced a lost one. The series
+    /// is `series` for a backup, and `order.backup_id` for a restore.
+    std::string continues{};
+    /// Values of restic's `--option` that the store needs.
+    std::vector<std::string> store_options{};
 
     NL_FIELDS(
         BackupPermit,
@@ -132,7 +153,10 @@ struct BackupPermit {
         (8, node),
         (9, series),
         (10, command_alloc),
-        (11, command_task)
+        (11, command_task),
+        (12, writers),
+        (13, continues),
+        (14, store_options)
     )
 };
 
@@ -145,8 +169,9 @@ struct VolumeBackup {
     /// Distinguishes volumes with the same name on different nodes, in different clusters, or after
     /// recreation.
     std::string series{};
+    std::string consistency{};
 
-    NL_FIELDS(VolumeBackup, (1, id), (2, time), (3, node), (4, series))
+    NL_FIELDS(VolumeBackup, (1, id), (2, time), (3, node), (4, series), (5, consistency))
 };
 
 /// The result of a backup task.
@@ -162,6 +187,10 @@ struct BackupReport {
     /// True if the store was listed. `backups` then has its contents, oldest first.
     bool listed{};
     std::vector<VolumeBackup> backups{};
+    /// Why the created backup is inconsistent, and the remedy; empty if it is consistent.
+    std::string warning{};
+    /// The backup that was restored.
+    VolumeBackup restored{};
 
     NL_FIELDS(
         BackupReport,
@@ -171,7 +200,9 @@ struct BackupReport {
         (4, size_bytes),
         (5, added_bytes),
         (6, listed),
-        (7, backups)
+        (7, backups),
+        (8, warning),
+        (9, restored)
     )
 };
 
@@ -200,6 +231,10 @@ struct VolumeBackupStatus {
     bool key_saved{};
     /// The backups that the last job found in the store.
     std::vector<VolumeBackup> backups{};
+    /// Why the last backup is inconsistent, and the remedy; empty if it is not.
+    std::string warning{};
+    /// The ID of the lost volume that this one has replaced, if any.
+    std::string replaces{};
 
     NL_FIELDS(
         VolumeBackupStatus,
@@ -220,7 +255,9 @@ struct VolumeBackupStatus {
         (15, problem),
         (16, running_job_id),
         (17, key_saved),
-        (18, backups)
+        (18, backups),
+        (19, warning),
+        (20, replaces)
     )
 };
 

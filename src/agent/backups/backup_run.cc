@@ -1,6 +1,7 @@
 #include "agent/backups/backup_run.h"
 
 #include "agent/backups/restore_files.h"
+#include "agent/backups/store_check.h"
 #include "agent/http/buffered_response.h"
 #include "agent/images/layer_store.h"
 #include "api/backups/backup_status.h"
@@ -121,7 +122,10 @@ Result<void> BackupRun::back_up(WallTime started) {
         );
     }
     NL_TRY(const api::OutputStoreConfig config, api::backup_store(context()));
-    NL_TRY(const LayerStore store, open_layer_store(context(), parts_.images, parts_.is_cancelled));
+    NL_TRY(
+        const LayerStore store,
+        open_layer_store(context(), parts_.images, parts_.is_cancelled, kBackupTransferRetry)
+    );
     if (!store.objects) {
         return fail(
             ErrorCode::FailedPrecondition,
@@ -145,6 +149,13 @@ Result<void> BackupRun::back_up(WallTime started) {
     manifest.store_volume = config.volume;
     NL_TRY(const std::size_t images, back_up_images(archive, manifest));
     NL_TRY_VOID(archive.commit(id, manifest));
+    if (const auto listed = archive.backups(); listed && std::ranges::count(*listed, id) == 0) {
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "the store does not list the new backup, so a restore might not find it: check the "
+            "store's prefix with `nomad-lite doctor`"
+        );
+    }
     record_.summary = fmt::format(
         "{}: the state, keys and CA, {} and {}",
         id,
@@ -155,6 +166,12 @@ Result<void> BackupRun::back_up(WallTime started) {
         record_.summary += fmt::format(
             "; these static or CSI volumes are not included and need `volume backup -schedule`: {}",
             fmt::join(names, ", ")
+        );
+    }
+    if (!inconsistent_.empty()) {
+        record_.summary += fmt::format(
+            "; the backups of these volumes are inconsistent, and `volume status` says why: {}",
+            fmt::join(inconsistent_, ", ")
         );
     }
     io::log_info("server", "wrote the cluster backup {}", record_.summary);
@@ -214,6 +231,9 @@ Result<void> BackupRun::back_up_volume(const server::BackupVolume& volume, const
     const bool was_always_empty =
         after.last_backup_id.empty() && after.problem.contains(api::kEmptyVolumeError);
     if (after.last_backup_id != before.last_backup_id || was_always_empty) {
+        if (!after.warning.empty() && inconsistent_.size() < kRecordedProblemsMax) {
+            inconsistent_.push_back(volume.name);
+        }
         return {};
     }
     return fail(

@@ -44,6 +44,8 @@ private:
     Parts parts_;
     api::ClusterBackupRecord record_;
     bool is_scheduled_;
+    /// The names of the volumes whose backups are inconsistent.
+    std::vector<std::string> inconsistent_;
 };
 
 }  // namespace nl::agent

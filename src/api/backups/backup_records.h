@@ -31,6 +31,12 @@ struct BackupSeries {
     std::int64_t tried_time{};
     /// The error of the last attempt; empty if it succeeded.
     std::string error;
+    /// Why the last successful backup is inconsistent; empty if it is not.
+    std::string warning;
+    /// For a volume that has replaced a lost one: that volume's ID, and the backup that was
+    /// restored.
+    std::string replaces;
+    std::string continues;
     NL_FIELDS(
         BackupSeries,
         (1, backup_time),
@@ -38,7 +44,10 @@ struct BackupSeries {
         (3, size_bytes),
         (4, added_bytes),
         (5, tried_time),
-        (6, error)
+        (6, error),
+        (7, warning),
+        (8, replaces),
+        (9, continues)
     )
 };
 

@@ -113,6 +113,8 @@ Result<model::VolumeBackupStatus> backup_status(
     out.last_backup_id = own.backup_id;
     out.size_bytes = own.size_bytes;
     out.added_bytes = own.added_bytes;
+    out.warning = own.warning;
+    out.replaces = own.replaces;
     out.last_verify_time = record.verify_time;
     out.key_saved = keys.saved;
     out.backups = std::move(record.backups);

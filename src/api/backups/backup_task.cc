@@ -138,6 +138,12 @@ Result<void> permit_store(
         {"AWS_SECRET_ACCESS_KEY", store.secret_access_key},
         {"AWS_DEFAULT_REGION", store.region},
     };
+    if (!store.session_token.empty()) {
+        out.environment["AWS_SESSION_TOKEN"] = store.session_token;
+    }
+    if (bucket_of(store).is_virtual_hosted) {
+        out.store_options.emplace_back("s3.bucket-lookup=dns");
+    }
     return {};
 }
 
@@ -220,6 +226,26 @@ std::vector<std::pair<state::AllocView, std::string>> backup_command_tasks(
     return out;
 }
 
+/// Allocations of other namespaces are left out, because the backup's submitter must not be able to
+/// pause them.
+std::vector<std::string> volume_writers(
+    const server::BackupVolume& volume, const model::Node& node, const Context& context
+) {
+    std::vector<std::string> out;
+    for (const state::AllocView& user : server::volume_users(context.state, volume)) {
+        const auto writes = [&](const auto& entry) {
+            const model::VolumeRequest& request = entry.second;
+            return !request.read_only && (entry.first == server::volume_label(user, volume) ||
+                                          request.source == volume.name);
+        };
+        if (user.node_id() == node.id && user.namespace_() == volume.namespace_ &&
+            std::ranges::any_of(user.group().volumes, writes)) {
+            out.push_back(user.id().str());
+        }
+    }
+    return out;
+}
+
 Result<void> permit_volume(
     const BackupTask& task,
     const model::Node& node,
@@ -252,6 +278,16 @@ Result<void> permit_volume(
         }
     }
     NL_TRY(out.paths, backup_volume_paths(task, volume, node, context));
+    out.writers = volume_writers(volume, node, context);
+    NL_TRY(
+        BackupRecord record,
+        backup_record(
+            context,
+            backup_repository_name(volume.namespace_, task.order.from_type, task.order.from_name)
+        )
+    );
+    const bool restores = task.order.action == model::kRestoreBackup;
+    out.continues = record.series[restores ? task.order.backup_id : volume.series].continues;
     const model::BackupPlan& plan = task.order.plan;
     if ((plan.before.empty() && plan.after.empty()) ||
         server::volume_users(context.state, volume).empty()) {
@@ -377,9 +413,33 @@ Outcome run_backup_command(const Request& request, const PathValues&, const Cont
 
 // ---- results
 
-void record_backup_report(
-    BackupRecord& record, const std::string& action, const model::BackupReport& report, WallTime now
+/// A restore that names a volume's ID instead of a backup's replaces that volume. The restored
+/// backup becomes the new volume's last one, so that it can be lost again at any time.
+void record_replacement(
+    BackupRecord& record, const model::BackupOrder& order, const model::BackupReport& report
 ) {
+    const model::VolumeBackup& restored = report.restored;
+    if (restored.id.empty() || !Uuid::parse(order.backup_id) || order.backup_id == report.series ||
+        order.from_name != order.name || order.from_type != order.type) {
+        return;
+    }
+    BackupSeries& series = record.series[report.series];
+    series.backup_time = series.tried_time = restored.time;
+    series.backup_id = series.continues = restored.id;
+    series.replaces = order.backup_id;
+    if (const auto old = record.series.find(restored.series); old != record.series.end()) {
+        series.size_bytes = old->second.size_bytes;
+    }
+}
+
+void record_backup_report(
+    BackupRecord& record,
+    const model::BackupOrder& order,
+    const model::BackupReport& report,
+    WallTime now
+) {
+    const std::string& action = order.action;
+    record_replacement(record, order, report);
     if (report.listed) {
         const std::size_t count = std::min(report.backups.size(), kRecordedBackupsMax);
         record.backups.assign(
@@ -396,7 +456,11 @@ void record_backup_report(
     }
     BackupSeries& series = record.series[report.series];
     if (!report.backup_id.empty()) {
-        series = {now.unix_ns, report.backup_id, report.size_bytes, report.added_bytes, 0, ""};
+        series.backup_time = now.unix_ns;
+        series.backup_id = report.backup_id;
+        series.size_bytes = report.size_bytes;
+        series.added_bytes = report.added_bytes;
+        series.warning = report.warning.substr(0, kBackupErrorBytesMax);
         record.ended_plan = {};
     }
     series.tried_time = now.unix_ns;
@@ -443,8 +507,8 @@ Outcome handle_backup_report(const Request& request, const PathValues&, const Co
     return change_backup_record(
         context,
         repository,
-        [action = task.order.action, report, now = context.wall](BackupRecord& record) {
-            record_backup_report(record, action, report, now);
+        [order = task.order, report, now = context.wall](BackupRecord& record) {
+            record_backup_report(record, order, report, now);
         },
         [ns = std::string(task.alloc.namespace_()),
          id = report.series,

@@ -9,6 +9,7 @@
 #include "api/handling/params.h"
 #include "api/jobs/job_handlers.h"
 #include "api/status.h"
+#include "api/volumes/volume_nodes.h"
 #include "model/csi.h"
 #include "server/backups/backup_jobs.h"
 #include "server/runs/periodic.h"
@@ -253,6 +254,14 @@ Result<void> parse_backup_plan(
             ErrorCode::InvalidArgument, "keep must be 0 or more, and timeout between 0 and 24h"
         );
     }
+    if (plan.max_pause &&
+        (*plan.max_pause < Duration{} || *plan.max_pause > model::kBackupPauseMax)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "max_pause must be between 0s and {}",
+            to_string(model::kBackupPauseMax)
+        );
+    }
     if (wire::to_json(plan).size() > kBackupCommandBytesMax) {
         return fail(
             ErrorCode::InvalidArgument,
@@ -291,6 +300,8 @@ Outcome back_up_volume(const Request& request, const PathValues& path, const Con
     NL_TRY_VOID(parse_backup_plan(request, context, order));
     const auto schedule = backup_schedule(context, volume);
     const auto scheduled = schedule != nullptr ? server::backup_order(*schedule) : std::nullopt;
+    const std::optional<Duration> max_pause =
+        order.plan.max_pause || !scheduled ? order.plan.max_pause : scheduled->plan.max_pause;
     if (scheduled && order.plan.before.empty() && order.plan.after.empty()) {
         // Reuse the schedule's commands, so that a manual backup is equivalent to a scheduled one.
         const std::int64_t keep = order.plan.keep;
@@ -298,6 +309,7 @@ Outcome back_up_volume(const Request& request, const PathValues& path, const Con
         order.plan.keep = keep;
         order.node_exec = scheduled->node_exec;
     }
+    order.plan.max_pause = max_pause;
     order.plan.schedule.clear();
     NL_TRY_VOID(check_backup_place(context, volume));
     return start_backup_job(volume.namespace_, "", order, context);
@@ -356,7 +368,13 @@ Outcome read_backup_store(
     );
     NL_TRY_VOID(check_mount_permission(context, ns, order.type, order.name, false));
     NL_TRY(const OutputStoreConfig store, backup_store(context));
-    NL_TRY(order.node_id, any_backup_node(context, store));
+    // A lost node counts as ready for a while, so a restore names the node that it will use.
+    if (const model::Node* node = node_by_id(context, text_param(request, "node_id"))) {
+        NL_TRY_VOID(check_backup_node(*node, store));
+        order.node_id = node->id.str();
+    } else {
+        NL_TRY(order.node_id, any_backup_node(context, store));
+    }
     return start_backup_job(ns, "", order, context);
 }
 
@@ -406,7 +424,7 @@ constexpr Route kBackupRoutes[] = {
     {{kPut, "/v1/volume/backup/{name}/verify", Where::Leader, "ns:submit-job", "type"},
      "Start a job that verifies all data in a volume's backups.",
      verify_backups},
-    {{kPut, "/v1/volume/backup/{name}/list", Where::Leader, "ns:submit-job", "type"},
+    {{kPut, "/v1/volume/backup/{name}/list", Where::Leader, "ns:submit-job", "type node_id"},
      "Start a job that lists a volume's backups in the store.",
      list_backups},
     {{kGet,

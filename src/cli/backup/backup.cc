@@ -13,8 +13,8 @@ namespace nl::cli {
 namespace {
 
 constexpr std::int64_t kBackupsKeptDefault = 7;
-constexpr std::array<std::string_view, 7> kBackupBlockKeys{
-    "schedule", "time_zone", "keep", "before", "after", "task", "timeout"
+constexpr std::array<std::string_view, 8> kBackupBlockKeys{
+    "schedule", "time_zone", "keep", "before", "after", "task", "timeout", "max_pause"
 };
 
 /// Converts a hook to an argument list. A string runs in the task's shell; a list is used as is.
@@ -54,6 +54,12 @@ Result<Value> backup_plan(const Value& given) {
             const Duration timeout, parse_duration(block["timeout"].text()), "invalid timeout"
         );
         out["Timeout"] = timeout.ns;
+    }
+    if (!block["max_pause"].is_null()) {
+        NL_TRY_OR(
+            const Duration pause, parse_duration(block["max_pause"].text()), "invalid max_pause"
+        );
+        out["MaxPause"] = pause.ns;
     }
     return Value(std::move(out));
 }
@@ -129,6 +135,9 @@ bool show_backup_status(const Context& context, Doc status, const Pairs& head = 
     if (const std::string problem = status["Problem"].text(); !problem.empty()) {
         pairs.emplace_back("Problem", context.ui().red(problem));
     }
+    if (const std::string warning = status["Warning"].text(); !warning.empty()) {
+        pairs.emplace_back("Warning", "the last backup is inconsistent: " + warning);
+    }
     if (!head.empty()) {
         context.ui().line(key_values(head));
     }
@@ -161,7 +170,8 @@ Value backup_flags(const Context& context) {
          {"before", "before"},
          {"after", "after"},
          {"task", "task"},
-         {"timeout", "timeout"}}
+         {"timeout", "timeout"},
+         {"max-pause", "max_pause"}}
     );
     return given;
 }
@@ -399,6 +409,8 @@ void add_backup_commands(Registry& registry) {
         .help(
             "Writes an encrypted, incremental backup of a host or CSI volume to the cluster's "
             "storage (see `operator store apply`). restic must be installed on the volume's node. "
+            "Tasks that are writing to the volume are paused briefly, so that the backup is "
+            "consistent. "
             "Without -before and -after, the commands from the volume's schedule are used. `volume "
             "status` shows when a volume was last backed up and verified."
         )
@@ -422,6 +434,10 @@ void add_backup_commands(Registry& registry) {
             "The task that runs -before and -after. Defaults to a task that mounts the volume."
         )
         .text_flag("timeout", "The timeout for each of -before and -after. Defaults to 1h.")
+        .text_flag(
+            "max-pause",
+            "How long the volume's writers may be paused; 0s never pauses them. Defaults to 10s."
+        )
         .flags(backup_volume_flags());
 
     registry.add("volume restore", "Restore a backup into a volume", run_volume_restore)

@@ -2,14 +2,11 @@
 // volume's node, with the task's own socket as the API's address and its identity as the token.
 #include "api/backups/empty_volume.h"
 #include "base/strings.h"
+#include "cli/backup/consistent_copy.h"
 #include "cli/backup/restic.h"
 #include "cli/backup/volume_directory.h"
 #include "cli/context.h"
 #include "wire/json.h"
-
-#include <sys/resource.h>
-#include <sys/syscall.h>
-#include <unistd.h>
 
 #include <algorithm>
 #include <csignal>
@@ -27,6 +24,10 @@ constexpr Duration kBackupQueueTimeout = hours(24);
 constexpr Duration kBackupWatchInterval = seconds(2);
 constexpr std::size_t kBackupVerdictBytesMax = 4096;
 constexpr std::size_t kReportedBackupsMax = 200;
+/// A volume that is larger than this and has been idle for this long is read in place, which takes
+/// no space and skips unchanged files.
+constexpr std::int64_t kAlwaysCopiedBytesMax = 256 << 20;
+constexpr Duration kIdleVolumeAge = minutes(10);
 
 volatile std::sig_atomic_t backup_task_stopped = 0;
 
@@ -38,15 +39,21 @@ void catch_backup_stop() {
     ::sigaction(SIGTERM, &action, nullptr);
 }
 
-/// Lowers the CPU and I/O priority of this process and restic. It uses the lowest best-effort I/O
-/// priority: in the idle class, a backup on a busy node would never finish, leaving a database
-/// frozen.
-void yield_to_other_tasks() {
-    constexpr int kLeastPriority = 19;
-    constexpr int kIoWhoProcess = 1;
-    constexpr int kIoBestEffortLast = (2 << 13) | 7;
-    ::setpriority(PRIO_PROCESS, 0, kLeastPriority);
-    ::syscall(SYS_ioprio_set, kIoWhoProcess, 0, kIoBestEffortLast);
+/// Returns the warning for the restore of a backup that is not known to be consistent, or "".
+std::string restore_warning(const model::VolumeBackup& backup, bool has_dump) {
+    if (backup.consistency == model::kConsistentBackup) {
+        return "";
+    }
+    return fmt::format(
+        "Warning: backup {} {}, so a database in it may be corrupt even if it starts. {}",
+        backup.id,
+        backup.consistency.empty() ? "was not checked for files that changed while they were read"
+                                   : "is inconsistent: files changed while they were read",
+        has_dump ? "Load the restored dump.sql before the database is used; see \"Consistency\" in "
+                   "docs/guides/backups.md."
+                 : "Check the database before it is used, or restore a consistent backup with "
+                   "-backup."
+    );
 }
 
 class BackupTaskRun {
@@ -154,6 +161,7 @@ private:
              .cache = context_.text("cache"),
              .repository = permit_.repository,
              .environment = std::move(environment),
+             .store_options = permit_.store_options,
              .keys = permit_.keys,
              .check_can_continue = [this] { return check_can_continue(); }}
         );
@@ -215,13 +223,24 @@ private:
     }
 
     void print_list(const std::vector<ResticSnapshot>& all) const {
-        std::vector<Row> rows{{"ID", "Time", "Node"}};
+        std::vector<Row> rows{{"ID", "Time", "Node", "Consistency"}};
         for (const ResticSnapshot& one : all) {
             rows.push_back(
-                {one.backup.id, context_.time(WallTime{one.backup.time}), one.backup.node}
+                {one.backup.id,
+                 context_.time(WallTime{one.backup.time}),
+                 one.backup.node,
+                 one.backup.consistency.empty() ? "unknown" : one.backup.consistency}
             );
         }
         context_.line("{}", table(rows));
+        if (std::ranges::any_of(all, [](const ResticSnapshot& one) {
+                return one.backup.consistency != model::kConsistentBackup;
+            })) {
+            context_.line(
+                "\nA database in a backup that is not consistent may be corrupt; see "
+                "\"Consistency\" in docs/guides/backups.md."
+            );
+        }
     }
 
     /// Runs a hook command. Errors: Unavailable if no server reported its exit status.
@@ -280,16 +299,90 @@ private:
         if (directory.empty) {
             return failure("{}", api::kEmptyVolumeError);
         }
-        std::string parent;
         for (const ResticSnapshot& one : all) {
-            parent = one.backup.series == permit_.series ? one.backup.id : parent;
+            parent_ = one.backup.series == permit_.series ? one.backup.id : parent_;
         }
         watches_ = permit_.order.type == "csi" && !permit_.paths.empty();
-        auto made = restic.back_up(
-            directory.path, {{"", 0, permit_.node, permit_.series}, directory.root}, parent
-        );
+        auto made = upload_consistently(restic, directory);
         watches_ = false;
         return made;
+    }
+
+    Result<Restic::BackupResult> upload(
+        Restic& restic, const std::string& path, const std::string& root, std::string_view label
+    ) {
+        const model::VolumeBackup backup{
+            .node = permit_.node, .series = permit_.series, .consistency = std::string(label)
+        };
+        return restic.back_up(path, {backup, root, permit_.continues}, parent_);
+    }
+
+    Result<ConsistentCopy> copy_volume(const std::string& path, std::int64_t disk_bytes) {
+        auto copy = make_consistent_copy(
+            {.volume = path,
+             .disk_bytes = disk_bytes,
+             .parent = context_.text("state") + "/backups/copies",
+             .writers = permit_.writers,
+             .max_pause = permit_.order.plan.max_pause.value_or(model::kBackupPauseDefault),
+             .check_can_continue = [this] { return check_can_continue(); }}
+        );
+        if (copy && copy->pause > Duration{}) {
+            context_.line(
+                "Paused the volume's writers for {} ms", copy->pause.ns / milliseconds(1).ns
+            );
+        }
+        return copy;
+    }
+
+    /// Uploads the volume itself, and sets `is_unchanged_` if nothing changed meanwhile.
+    Result<Restic::BackupResult> upload_in_place(Restic& restic, const VolumeDirectory& directory) {
+        const auto before = survey_volume(directory.path);
+        const bool is_watched = before && expose_later_writes(directory.path, *before);
+        NL_TRY(
+            auto made, upload(restic, directory.path, directory.root, model::kInconsistentBackup)
+        );
+        const auto after = survey_volume(directory.path);
+        is_unchanged_ = is_watched && after && after->digest == before->digest;
+        return made;
+    }
+
+    /// An inconsistent backup is better than none, so it is the fallback, with a warning.
+    Result<Restic::BackupResult> upload_consistently(
+        Restic& restic, const VolumeDirectory& directory
+    ) {
+        const VolumeSurvey survey = survey_volume(directory.path).value_or(VolumeSurvey{});
+        const bool may_pause =
+            !permit_.writers.empty() && permit_.order.plan.max_pause != Duration{};
+        std::optional<Restic::BackupResult> in_place;
+        if (survey.disk_bytes > kAlwaysCopiedBytesMax &&
+            (!may_pause || survey.last_change + kIdleVolumeAge < now())) {
+            NL_TRY(in_place, upload_in_place(restic, directory));
+            if (is_unchanged_) {
+                return *in_place;
+            }
+        }
+        const auto copy =
+            !in_place || may_pause
+                ? copy_volume(directory.path, survey.disk_bytes)
+                : failure(
+                      "max_pause is 0, or a program outside this node's allocations writes to it"
+                  );
+        if (copy) {
+            superseded_ = in_place ? in_place->id : "";
+            return upload(restic, copy->files->path(), directory.root, model::kConsistentBackup);
+        }
+        if (!in_place) {
+            NL_TRY(in_place, upload_in_place(restic, directory));
+        }
+        if (!is_unchanged_) {
+            report_.warning = fmt::format(
+                "files changed while they were read, so a database in the backup may be corrupt. "
+                "The volume could not be copied at one instant, because {}. Alternatively, stop "
+                "the writes or dump the database with -before",
+                copy.error().message
+            );
+        }
+        return *in_place;
     }
 
     Result<void> back_up(Restic& restic) {
@@ -302,6 +395,12 @@ private:
             made.error().message += thawed ? "" : "; " + thawed.error().message;
             return std::unexpected(made.error());
         }
+        if (is_unchanged_) {
+            // The label is added only now, so that an interruption cannot leave a false one.
+            const auto marked = restic.mark_consistent(made->id);
+            made->id = marked.value_or(made->id);
+            report_.warning = marked ? "" : "it could not be labeled: " + marked.error().message;
+        }
         report_.backup_id = made->id;
         report_.size_bytes = made->size_bytes;
         report_.added_bytes = made->added_bytes;
@@ -312,7 +411,16 @@ private:
             binary_size(static_cast<std::uint64_t>(made->size_bytes)),
             binary_size(static_cast<std::uint64_t>(made->added_bytes))
         );
+        if (!report_.warning.empty()) {
+            context_.line("Warning: the backup is inconsistent: {}.", report_.warning);
+        }
         NL_TRY_VOID(thawed);
+        if (!superseded_.empty()) {
+            NL_TRY_VOID_OR(
+                restic.forget({superseded_}),
+                "the backup succeeded, but its first attempt could not be removed"
+            );
+        }
         NL_TRY(all, restic.snapshots(false));
         note_list(all);
         auto expired = expired_snapshots(all, permit_.series, permit_.order.plan.keep);
@@ -334,7 +442,10 @@ private:
 
     Result<void> restore(Restic& restic, const std::vector<ResticSnapshot>& all) {
         const model::BackupOrder& order = permit_.order;
-        NL_TRY(const ResticSnapshot chosen, choose_snapshot(all, order.backup_id, permit_.series));
+        NL_TRY(
+            const ResticSnapshot chosen,
+            choose_snapshot(all, order.backup_id, permit_.series, permit_.continues)
+        );
         NL_TRY(const VolumeDirectory directory, volume());
         if (!directory.empty && !order.replace) {
             return failure(
@@ -355,6 +466,22 @@ private:
             context_.time(WallTime{chosen.backup.time}),
             order.name
         );
+        report_.restored = chosen.backup;
+        if (const model::VolumeBackup& newest = all.back().backup;
+            newest.series != chosen.backup.series) {
+            context_.line(
+                "The store has a newer backup of another volume with this name: {} of {}, from "
+                "node \"{}\".",
+                newest.id,
+                context_.time(WallTime{newest.time}),
+                newest.node
+            );
+        }
+        const bool has_dump = context_.env().file_exists(directory.path + "/dump.sql");
+        if (const std::string warning = restore_warning(chosen.backup, has_dump);
+            !warning.empty()) {
+            context_.line("{}", warning);
+        }
         return {};
     }
 
@@ -362,6 +489,12 @@ private:
     Api& api_;
     model::BackupPermit permit_;
     model::BackupReport report_;
+    /// The volume's previous backup.
+    std::string parent_;
+    /// The backup was read in place, and no file changed meanwhile.
+    bool is_unchanged_{false};
+    /// An inconsistent backup that this task has replaced with a consistent one.
+    std::string superseded_;
     bool watches_{false};
     WallTime watched_;
 };

@@ -34,6 +34,8 @@ constexpr int kResticIncomplete = 3;
 constexpr std::size_t kSnapshotIdChars = 8;
 constexpr std::string_view kSeriesTag = "series=";
 constexpr std::string_view kRootTag = "root=";
+constexpr std::string_view kConsistencyTag = "consistency=";
+constexpr std::string_view kContinuesTag = "continues=";
 
 struct ResticProcess {
     pid_t pid{-1};
@@ -129,6 +131,50 @@ std::string unreadable_file(std::string_view errors, const std::string& director
     return "";
 }
 
+std::string tags_of(const ResticSnapshot& labels) {
+    std::vector<std::string> tags;
+    for (const auto& [tag, value] :
+         {std::pair(kSeriesTag, labels.backup.series),
+          std::pair(kRootTag, labels.root),
+          std::pair(kConsistencyTag, labels.backup.consistency),
+          std::pair(kContinuesTag, labels.continues)}) {
+        if (!value.empty()) {
+            tags.push_back(fmt::format("{}{}", tag, value));
+        }
+    }
+    return fmt::format("{}", fmt::join(tags, ","));
+}
+
+/// Returns the newest snapshot of a volume or of its replacements, or null. A replacement counts
+/// only if it was restored from its predecessor's last backup. Otherwise the predecessor lived on,
+/// as it does after the rehearsal of a restore.
+const ResticSnapshot* newest_of_volume(
+    const std::vector<ResticSnapshot>& all, const std::string& series, const std::string& continues
+) {
+    const ResticSnapshot* newest = nullptr;
+    for (const ResticSnapshot& one : all) {
+        if (one.backup.series == series) {
+            newest = &one;
+        }
+    }
+    if (const auto restored = std::ranges::find(
+            all, continues, [](const ResticSnapshot& one) { return one.backup.id; }
+        );
+        newest == nullptr && restored != all.end()) {
+        newest = &*restored;
+    }
+    for (std::size_t step = 0; newest != nullptr && step < all.size(); ++step) {
+        const auto next = std::ranges::find(
+            all.rbegin(), all.rend(), newest->backup.id, &ResticSnapshot::continues
+        );
+        if (next == all.rend()) {
+            break;
+        }
+        newest = &*next;
+    }
+    return newest;
+}
+
 }  // namespace
 
 Result<std::vector<ResticSnapshot>> read_restic_snapshots(std::string_view json) {
@@ -140,11 +186,16 @@ Result<std::vector<ResticSnapshot>> read_restic_snapshots(std::string_view json)
         one.backup.id = given["id"].text().substr(0, kSnapshotIdChars);
         one.backup.time = read_time(given["time"]).unix_ns;
         one.backup.node = given["hostname"].text();
+        one.original = given["original"].text().substr(0, kSnapshotIdChars);
         for (const std::string& tag : texts(given["tags"].list())) {
             if (tag.starts_with(kSeriesTag)) {
                 one.backup.series = tag.substr(kSeriesTag.size());
             } else if (tag.starts_with(kRootTag)) {
                 one.root = tag.substr(kRootTag.size());
+            } else if (tag.starts_with(kConsistencyTag)) {
+                one.backup.consistency = tag.substr(kConsistencyTag.size());
+            } else if (tag.starts_with(kContinuesTag)) {
+                one.continues = tag.substr(kContinuesTag.size());
             }
         }
     }
@@ -166,11 +217,12 @@ std::vector<std::string> expired_snapshots(
 }
 
 Result<ResticSnapshot> choose_snapshot(
-    const std::vector<ResticSnapshot>& all, const std::string& id, const std::string& series
+    const std::vector<ResticSnapshot>& all,
+    const std::string& id,
+    const std::string& series,
+    const std::string& continues
 ) {
-    const auto is_of_volume = [&](const ResticSnapshot& one) { return one.backup.series == id; };
-    if (const auto newest = std::find_if(all.rbegin(), all.rend(), is_of_volume);
-        !id.empty() && newest != all.rend()) {
+    if (const auto* newest = id.empty() ? nullptr : newest_of_volume(all, id, continues)) {
         return *newest;
     }
     std::vector<const ResticSnapshot*> fitting;
@@ -215,6 +267,9 @@ Result<Restic::ProcessResult> Restic::run_once(
 ) {
     std::vector<std::string> argv{options_.program};
     argv.insert(argv.end(), args.begin(), args.end());
+    for (const std::string& option : options_.store_options) {
+        argv.push_back("--option=" + option);
+    }
     std::vector<std::string> env{
         "RESTIC_REPOSITORY=" + options_.repository,
         "RESTIC_PASSWORD=" + options_.keys.at(key_),
@@ -332,9 +387,7 @@ Result<Restic::BackupResult> Restic::back_up(
              "--json",
              "--quiet",
              "--host=" + labels.backup.node,
-             fmt::format(
-                 "--tag={}{},{}{}", kSeriesTag, labels.backup.series, kRootTag, labels.root
-             ),
+             "--tag=" + tags_of(labels),
              fmt::format("--exclude={}", kRestoreDirectory),
              parent.empty() ? "--force" : "--parent=" + parent,
              "."},
@@ -363,6 +416,21 @@ Result<Restic::BackupResult> Restic::back_up(
     return made;
 }
 
+Result<std::string> Restic::mark_consistent(const std::string& id) {
+    NL_TRY_VOID(output_of(
+        {"tag",
+         fmt::format("--remove={}{}", kConsistencyTag, model::kInconsistentBackup),
+         fmt::format("--add={}{}", kConsistencyTag, model::kConsistentBackup),
+         id}
+    ));
+    NL_TRY(const auto all, snapshots(false));
+    const auto marked = std::ranges::find(all, id, &ResticSnapshot::original);
+    if (marked == all.end()) {
+        return fail(ErrorCode::Unavailable, "restic tag did not label the backup {}", id);
+    }
+    return marked->backup.id;
+}
+
 Result<void> Restic::forget(const std::vector<std::string>& ids) {
     std::vector<std::string> args{"forget", "--quiet", "--prune"};
     args.insert(args.end(), ids.begin(), ids.end());
@@ -377,7 +445,16 @@ Result<void> Restic::verify() {
 
 Result<void> Restic::restore(const std::string& id, const std::string& directory) {
     // --no-lock allows restoring from a read-only store.
-    NL_TRY_VOID(output_of({"restore", "--quiet", "--no-lock", "--target=" + directory, id}));
+    std::vector<std::string> args{
+        "restore", "--quiet", "--no-lock", "--target=" + directory, id, "--sparse"
+    };
+    auto restored = output_of(args);
+    if (!restored && restored.error().message.contains("unknown flag: --sparse")) {
+        // Before version 0.15, restic cannot restore holes.
+        args.pop_back();
+        restored = output_of(args);
+    }
+    NL_TRY_VOID(restored);
     return {};
 }
 

@@ -16,6 +16,10 @@ struct ResticSnapshot {
     /// "UID:GID:MODE" of the volume's root directory, which restic does not record; empty if
     /// unknown.
     std::string root;
+    /// As in model::BackupPermit.
+    std::string continues{};
+    /// The ID that the snapshot had before its tags were changed.
+    std::string original{};
 };
 
 /// Parses the output of `restic snapshots --json`, oldest first. Errors: InvalidArgument.
@@ -28,9 +32,13 @@ std::vector<std::string> expired_snapshots(
 
 /// Returns the snapshot whose ID starts with `id`. If `id` is empty, returns the newest snapshot of
 /// `series`, or else the newest overall, provided that all come from one node or one series.
-/// `id` can also be a series, which selects its newest snapshot. Errors: NotFound, InvalidArgument.
+/// `id` can also be a series, which selects the newest snapshot of that volume or of the volumes
+/// that replaced it; `continues` is as in model::BackupPermit. Errors: NotFound, InvalidArgument.
 Result<ResticSnapshot> choose_snapshot(
-    const std::vector<ResticSnapshot>& all, const std::string& id, const std::string& series
+    const std::vector<ResticSnapshot>& all,
+    const std::string& id,
+    const std::string& series,
+    const std::string& continues = ""
 );
 
 class Restic {
@@ -40,6 +48,7 @@ public:
         std::string cache;
         std::string repository;
         StringMap environment;
+        std::vector<std::string> store_options;
         std::vector<std::string> keys;
         /// Called at least once a second while restic runs. Returning an error interrupts restic.
         std::function<Result<void>()> check_can_continue;
@@ -62,6 +71,8 @@ public:
     Result<BackupResult> back_up(
         const std::string& directory, const ResticSnapshot& labels, const std::string& parent
     );
+    /// Labels a snapshot as consistent, and returns its new ID.
+    Result<std::string> mark_consistent(const std::string& id);
     /// Deletes the snapshots and prunes data that no other snapshot uses.
     Result<void> forget(const std::vector<std::string>& ids);
     Result<void> verify();

@@ -49,6 +49,22 @@ TEST(BackupSnapshots, ARestoreTakesItsOwnNewestAndNeverGuessesBetweenNodes) {
     EXPECT_EQ(choose_snapshot(all, "", "new").value().backup.id, "bbbb0003");
 }
 
+TEST(BackupSnapshots, ALostVolumeIsFollowedThroughItsReplacements) {
+    std::vector<ResticSnapshot> all{
+        {.backup = {.id = "a1", .series = "first"}},
+        {.backup = {.id = "b1", .series = "second"}, .continues = "a1"},
+        {.backup = {.id = "b2", .series = "second"}, .continues = "a1"},
+        {.backup = {.id = "c1", .series = "third"}, .continues = "b2"},
+        {.backup = {.id = "x1", .series = "unrelated"}},
+    };
+    EXPECT_EQ(choose_snapshot(all, "first", "new").value().backup.id, "c1");
+    // A replacement that was lost before its own first backup.
+    EXPECT_EQ(choose_snapshot(all, "fourth", "new", "c1").value().backup.id, "c1");
+    // The first volume was never lost, so the others come from a rehearsal.
+    all.insert(all.begin() + 2, {.backup = {.id = "a2", .series = "first"}});
+    EXPECT_EQ(choose_snapshot(all, "first", "new").value().backup.id, "a2");
+}
+
 TEST(BackupFolder, ARestoreThatFailsLeavesWhatWasThere) {
     const io::TempDir temp;
     ASSERT_TRUE(io::write_file_atomic(temp.path() + "/old", "1"));
