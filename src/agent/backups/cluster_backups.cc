@@ -2,12 +2,16 @@
 
 #include "agent/backups/backup_run.h"
 #include "agent/backups/restore_files.h"
+#include "agent/http/buffered_response.h"
+#include "api/host_volumes/volume_moves.h"
 #include "io/clock.h"
 #include "io/files.h"
 #include "io/log.h"
 #include "model/host_volume.h"
+#include "server/volumes/volume_location.h"
 
 #include <fmt/ranges.h>
+#include <sys/stat.h>
 
 namespace nl::agent {
 namespace {
@@ -33,6 +37,9 @@ bool are_volumes_available(const state::Snapshot& state) {
 }  // namespace
 
 ClusterBackups::ClusterBackups(Parts parts) : parts_(std::move(parts)) {
+    if (struct stat info{}; ::stat((parts_.data_dir + kRestoreManifestFile).c_str(), &info) == 0) {
+        restore_time_ = WallTime{seconds(info.st_mtim.tv_sec).ns + info.st_mtim.tv_nsec};
+    }
     loop_.start();
     loop_.must_post([this] { tick(); });
 }
@@ -43,6 +50,7 @@ ClusterBackups::~ClusterBackups() {
 }
 
 void ClusterBackups::tick() {
+    locate_moved_volumes();
     const auto done = back_up_if_due();
     if (!done) {
         io::log_warn("server", "the cluster backup will be repeated: {}", done.error().message);
@@ -52,6 +60,54 @@ void ClusterBackups::tick() {
     ));
 }
 
+void ClusterBackups::carry_out(api::Outcome outcome) {
+    const auto log_failure = [](const api::Response& response) {
+        if (response.status != 200) {
+            io::log_warn("server", "failed to correct the restored state: {}", response.body);
+        }
+    };
+    parts_.pump.carry_out(
+        std::move(outcome), {.sink = std::make_shared<BufferedResponse>(log_failure)}
+    );
+}
+
+void ClusterBackups::locate_moved_volumes() {
+    ApiBackend& backend = parts_.pump.backend();
+    const api::Context context = backend.context();
+    if (!backend.leader().self || !context.state) {
+        return;
+    }
+    for (const model::HostVolume& volume : context.state.host_volumes()) {
+        if (const model::Node* node = server::node_of_moved_volume(context.state, volume)) {
+            io::log_info("server", "found the volume \"{}\" on node {}", volume.name, node->name);
+            carry_out(api::record_volume_node(volume, *node, backend.context()));
+        }
+    }
+}
+
+// A backup's state is saved while that backup is still due. Repeating it right after the restore
+// would make an incomplete backup the newest one.
+bool ClusterBackups::drop_restored_requests(
+    const api::ClusterBackupRecord& record, const api::Context& context
+) {
+    if (!restore_time_) {
+        return false;
+    }
+    const auto drop = [since = restore_time_->unix_ns](api::ClusterBackupRecord& latest) {
+        latest.completed = latest.request_time < since ? latest.requested : latest.completed;
+        if (!latest.plan.schedule.empty()) {
+            latest.schedule_time = std::max(latest.schedule_time, since);
+        }
+    };
+    api::ClusterBackupRecord wanted = record;
+    drop(wanted);
+    if (wanted.completed == record.completed && wanted.schedule_time == record.schedule_time) {
+        return false;
+    }
+    carry_out(api::change_cluster_backup(context, drop));
+    return true;
+}
+
 Result<void> ClusterBackups::back_up_if_due() {
     ApiBackend& backend = parts_.pump.backend();
     if (!backend.leader().self) {
@@ -59,7 +115,7 @@ Result<void> ClusterBackups::back_up_if_due() {
     }
     api::Context context = backend.context();
     auto record = api::cluster_backup_record(context);
-    if (!record) {
+    if (!record || drop_restored_requests(*record, context)) {
         return {};
     }
     const auto next = api::next_cluster_backup(*record, context);

@@ -70,7 +70,10 @@ Outcome get_cluster_backup(const Request&, const PathValues&, const Context& con
 Outcome request_cluster_backup(const Request&, const PathValues&, const Context& context) {
     NL_TRY_VOID(cluster_backup_record(context));
     NL_TRY_VOID(backup_store(context));
-    return change_cluster_backup(context, [](ClusterBackupRecord& record) { ++record.requested; });
+    return change_cluster_backup(context, [now = context.wall](ClusterBackupRecord& record) {
+        ++record.requested;
+        record.request_time = now.unix_ns;
+    });
 }
 
 Outcome schedule_cluster_backups(

@@ -37,6 +37,8 @@ struct ClusterBackupRecord {
     /// The contents of the last attempt's backup; empty if it wrote none.
     std::string summary;
     std::vector<std::string> problems;
+    /// The time of the last manual request.
+    std::int64_t request_time{};
     NL_FIELDS(
         ClusterBackupRecord,
         (1, key),
@@ -48,7 +50,8 @@ struct ClusterBackupRecord {
         (7, completed),
         (8, backups),
         (9, summary),
-        (10, problems)
+        (10, problems),
+        (11, request_time)
     )
 };
 

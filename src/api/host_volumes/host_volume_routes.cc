@@ -12,6 +12,7 @@
 #include "api/volumes/volume_nodes.h"
 #include "base/uuid_prefix.h"
 #include "model/host_volume.h"
+#include "server/volumes/volume_location.h"
 #include "state/commands/records.h"
 #include "wire/json.h"
 
@@ -36,6 +37,7 @@ Result<Look> get_host_volume(const Context& c, const Query& query) {
         return missing(c, TableId::HostVolumes, "volume not found");
     }
     model::HostVolume shown = *row;
+    shown.state = server::shown_volume_state(c.state, *row);
     for (const Uuid& user : host_volume_users(c, *row).all) {
         model::AllocListStub& stub = shown.allocations.emplace_back(c.state.alloc(user)->stub());
         stub.allocated_resources.reset();

@@ -10,6 +10,7 @@
 #include "model/docker_volumes.h"
 #include "sched/feasible/docker_volume_nodes.h"
 #include "server/backups/backup_jobs.h"
+#include "server/volumes/volume_location.h"
 #include "state/commands/alloc.h"
 #include "state/commands/records.h"
 #include "state/features.h"
@@ -555,6 +556,24 @@ Result<MoveGoal> parse_move_goal(const std::string& text) {
 
 }  // namespace
 
+Outcome record_volume_node(
+    model::HostVolume volume, const model::Node& node, const Context& context
+) {
+    const std::string old_node_id = std::exchange(volume.node_id, node.id.str());
+    volume.node_pool = node.node_pool;
+    volume.host_path = node.host_volumes.at(volume.name).path;
+    volume.plugin_id = "mkdir";
+    volume.state = model::kVolumeReady;
+    volume.move_node_id.clear();
+    const NextVolumeStep evaluate = [ns = volume.namespace_, name = volume.name](const Context& c) {
+        return evaluate_volume_users(ns, name, c, [](const Context&) { return move_response({}); });
+    };
+    // The record changes last, so that an interrupted correction is repeated.
+    return move_backup_schedule(volume, old_node_id, context, [volume, evaluate](const Context& c) {
+        return store_move(volume, c, evaluate);
+    });
+}
+
 Outcome move_host_volume(const Request& request, const PathValues& path, const Context& context) {
     NL_TRY(const model::HostVolume* volume, volume_to_move(request, path, context));
     NL_TRY(const Value body, body_object(request));
@@ -572,6 +591,9 @@ Outcome move_host_volume(const Request& request, const PathValues& path, const C
         return json_response(
             wire::write_json(Value(ValueMap{{"Done", true}, {"Volumes", std::move(volumes)}}))
         );
+    }
+    if (const model::Node* actual = server::node_of_moved_volume(context.state, *volume)) {
+        return record_volume_node(*volume, *actual, context);
     }
     if (!volume->stale_node_id.empty()) {
         return finish_move(*volume, goal, has_arrived, context);

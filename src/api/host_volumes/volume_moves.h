@@ -11,12 +11,18 @@
 // The complete data is always on node_id, and only that node offers the volume to tasks.
 
 #include "api/routes.h"
+#include "model/host_volume.h"
 
 namespace nl::api {
 
 Outcome move_host_volume(const Request& request, const PathValues& path, const Context& context);
 Outcome cancel_host_volume_move(
     const Request& request, const PathValues& path, const Context& context
+);
+
+/// Corrects the record of a volume that server::node_of_moved_volume() has found on `node`.
+Outcome record_volume_node(
+    model::HostVolume volume, const model::Node& node, const Context& context
 );
 
 }  // namespace nl::api

@@ -219,8 +219,8 @@ Outcome set_orphan_aside(
          node_name = node->name,
          next = std::move(next)](const Context& c, const protocol::VolumeReply& reply) {
             const std::string warning = fmt::format(
-                "node \"{}\" had an unregistered volume \"{}\". Its files remain in {}: remove "
-                "them if you do not need them",
+                "node \"{}\" had an unregistered volume \"{}\". Its files remain in {}. They "
+                "may be the only copy of its data, so check them before you remove them",
                 node_name,
                 name,
                 reply.host_path

@@ -7,6 +7,7 @@
 #include "api/volumes/csi_volumes.h"
 #include "base/uuid_prefix.h"
 #include "model/host_volume.h"
+#include "server/volumes/volume_location.h"
 #include "wire/json.h"
 
 namespace nl::api {
@@ -54,7 +55,11 @@ Outcome host_volumes(const Request& request, const Context& context) {
                     rows,
                     options,
                     [](const auto& row) { return row.namespace_ + "." + row.id; },
-                    volume_stub
+                    [&c](const model::HostVolume& row) {
+                        model::HostVolumeStub stub = volume_stub(row);
+                        stub.state = server::shown_volume_state(c.state, row);
+                        return stub;
+                    }
                 )
             );
             look.index = waitable_index(c, TableId::HostVolumes);

@@ -13,31 +13,95 @@ Query host_volume_query(Doc volume) {
     return {{"type", "host"}, {"namespace", volume["Namespace"].text()}};
 }
 
+Result<Value> backup_status_of(Api& api, Doc volume) {
+    return api.get({"volume", "backup", volume["ID"].text()}, host_volume_query(volume));
+}
+
+/// Waits for a job of the volume's namespace. Unlike wait_for_result(), this outlasts a restart of
+/// the agent, which restored settings can cause.
+Result<void> await_dead_job(
+    const Context& context, Api& api, const std::string& ns, const std::string& job
+) {
+    constexpr Duration kPoll = milliseconds(250);
+    for (;; context.env().sleep(kPoll)) {
+        NL_TRY(const Value stored, retry_for(context.env(), kFailoverTimeout, [&] {
+                   return api.get({"job", job}, {{"namespace", ns}});
+               }));
+        if (Doc(stored)["Status"].text() == "dead") {
+            return {};
+        }
+    }
+}
+
+/// Returns the ID of the volume's newest backup in the store, or "" if it has none.
+Result<std::string> stored_backup(
+    const Context& context, Api& api, Doc volume, const std::string& node_id
+) {
+    Query query = host_volume_query(volume);
+    query.emplace_back("node_id", node_id);
+    const auto started = api.put({"volume", "backup", volume["Name"].text(), "list"}, query);
+    if (!started && (started.error().message.contains("no backup key") ||
+                     started.error().message.contains("no backup store"))) {
+        return "";
+    }
+    NL_TRY_VOID(started);
+    const std::string job = Doc(*started)["JobID"].text();
+    const std::string ns = volume["Namespace"].text();
+    NL_TRY_VOID(await_dead_job(context, api, ns, job));
+    NL_TRY(const Value runs, api.get({"job", job, "allocations"}, {{"namespace", ns}}));
+    if (Doc(runs).at(0)["ClientStatus"].text() != "complete") {
+        return fail(
+            ErrorCode::Unavailable,
+            "the backups of \"{}\" could not be listed: see `job status {}`",
+            volume["Name"].text(),
+            job
+        );
+    }
+    NL_TRY(const Value status, backup_status_of(api, volume));
+    std::string id;
+    for (const Doc backup : Doc(status)["Backups"].list()) {
+        id = backup["Series"].text() == volume["ID"].text() ? backup["ID"].text() : id;
+    }
+    return id;
+}
+
 /// Returns the ID of the volume's last backup, or "" if backups have only ever found it empty.
-Result<std::string> recorded_backup(Api& api, Doc volume) {
-    NL_TRY(
-        const Value status,
-        api.get({"volume", "backup", volume["ID"].text()}, host_volume_query(volume))
-    );
+Result<std::string> last_backup(
+    const Context& context, Api& api, Doc volume, const std::string& target, BackupChoice choice
+) {
+    NL_TRY(const Value status, backup_status_of(api, volume));
     std::string id = Doc(status)["LastBackupID"].text();
-    if (id.empty() && !Doc(status)["Problem"].text().contains(api::kEmptyVolumeError)) {
+    const bool was_empty = Doc(status)["Problem"].text().contains(api::kEmptyVolumeError);
+    // A restored state knows nothing of the backups that were made after it was saved.
+    if (id.empty() && (choice == BackupChoice::Newest || !was_empty)) {
+        NL_TRY(id, stored_backup(context, api, volume, target));
+    }
+    if (id.empty() && !was_empty) {
         return fail(
             ErrorCode::FailedPrecondition,
-            "the volume \"{}\" has no recorded backup",
+            "the volume \"{}\" has no backup in the store",
             volume["Name"].text()
         );
     }
     return id;
 }
 
-/// Returns the ID of the replacement that an earlier attempt left on `target`, or "".
-Result<std::string> unfinished_replacement(Api& api, Doc volume, const std::string& target) {
+struct Replacement {
+    /// Empty if there is none.
+    std::string id;
+    bool is_restored{};
+};
+
+/// Returns the replacement that an earlier attempt left on `target`.
+Result<Replacement> earlier_replacement(Api& api, Doc volume, const std::string& target) {
     NL_TRY(const Value::List present, volumes_of_node(api, target));
     for (const Doc other : present) {
         if (other["Name"].text() != volume["Name"].text()) {
             continue;
         }
-        if (other["State"].text() != model::kVolumeRestoring ||
+        NL_TRY(const Value status, backup_status_of(api, other));
+        const bool is_restoring = other["State"].text() == model::kVolumeRestoring;
+        if ((!is_restoring && Doc(status)["Replaces"].text() != volume["ID"].text()) ||
             other["Namespace"].text() != volume["Namespace"].text()) {
             return fail(
                 ErrorCode::FailedPrecondition,
@@ -45,9 +109,9 @@ Result<std::string> unfinished_replacement(Api& api, Doc volume, const std::stri
                 volume["Name"].text()
             );
         }
-        return other["ID"].text();
+        return Replacement{other["ID"].text(), !is_restoring};
     }
-    return "";
+    return Replacement{};
 }
 
 Result<std::string> create_replacement(
@@ -71,31 +135,22 @@ Result<std::string> create_replacement(
     return Doc(created)["Volume"]["ID"].text();
 }
 
-/// Unlike `volume restore`, this outlasts a restart of the agent, which restored settings can
-/// cause.
 Result<void> run_restore_job(
     Context& context, const std::string& ns, const std::string& id, const std::string& backup
 ) {
-    constexpr Duration kPoll = milliseconds(250);
     NL_TRY(const auto api, context.open_api());
     api->use_namespace(ns);
-    const auto read_field = [&](const ApiPath& path, const char* field) -> Result<std::string> {
-        NL_TRY(const Value object, retry_for(context.env(), kFailoverTimeout, [&] {
-                   return api->get(path);
-               }));
-        return Doc(object)[field].text();
-    };
     const Value::Map body{{"Replace", true}, {"BackupID", backup}};
     NL_TRY(const Value started, api->put({"volume", "restore", id}, {{"type", "host"}}, body));
     const std::string job = Doc(started)["JobID"].text();
     context.line("Waiting for the job {}", job);
-    for (std::string status; status != "dead"; context.env().sleep(kPoll)) {
-        NL_TRY(status, read_field({"job", job}, "Status"));
-    }
+    NL_TRY_VOID(await_dead_job(context, *api, ns, job));
     // This prints the job's output. The volume's state shows whether it succeeded.
     static_cast<void>(wait_for_result(context, *api, job, Doc(started)["EvalID"].text()));
-    NL_TRY(const std::string state, read_field({"volume", "host", id}, "State"));
-    if (state != model::kVolumeReady) {
+    NL_TRY(const Value volume, retry_for(context.env(), kFailoverTimeout, [&] {
+               return api->get({"volume", "host", id});
+           }));
+    if (Doc(volume)["State"].text() != model::kVolumeReady) {
         return failure("the job {} failed", job);
     }
     return {};
@@ -128,9 +183,11 @@ Result<void> check_restore_node(Api& api, const std::string& node_id) {
     return {};
 }
 
-Result<void> check_replaceable(Api& api, Doc volume, const std::string& target) {
-    NL_TRY_VOID(recorded_backup(api, volume));
-    NL_TRY_VOID(unfinished_replacement(api, volume, target));
+Result<void> check_replaceable(
+    const Context& context, Api& api, Doc volume, const std::string& target
+) {
+    NL_TRY_VOID(last_backup(context, api, volume, target, BackupChoice::Recorded));
+    NL_TRY_VOID(earlier_replacement(api, volume, target));
     return {};
 }
 
@@ -139,12 +196,15 @@ Result<void> replace_lost_volume(
 ) {
     const std::string old_id = volume["ID"].text();
     const std::string ns = volume["Namespace"].text();
-    NL_TRY(const std::string backup, recorded_backup(api, volume));
-    NL_TRY(std::string id, unfinished_replacement(api, volume, target));
+    NL_TRY(const std::string backup, last_backup(context, api, volume, target, choice));
+    NL_TRY(const Replacement earlier, earlier_replacement(api, volume, target));
+    std::string id = earlier.id;
     if (id.empty()) {
         NL_TRY(id, create_replacement(api, volume, target, !backup.empty()));
     }
-    if (backup.empty()) {
+    if (earlier.is_restored) {
+        context.line("The volume \"{}\" is already restored", volume["Name"].text());
+    } else if (backup.empty()) {
         context.line(
             "Created the volume \"{}\", which was empty at the last backup", volume["Name"].text()
         );
@@ -153,6 +213,17 @@ Result<void> replace_lost_volume(
         NL_TRY_VOID(
             run_restore_job(context, ns, id, choice == BackupChoice::Newest ? old_id : backup)
         );
+    }
+    NL_TRY(const Value old, api.get({"volume", "host", old_id}, {{"namespace", ns}}));
+    if (Doc(old)["NodeID"].text() != volume["NodeID"].text()) {
+        context.ui().warn(fmt::format(
+            "The volume \"{}\" had moved to the node {}, which has reconnected with newer data. "
+            "Delete the restored copy, so that no job uses it: `volume delete -type host {}`.",
+            volume["Name"].text(),
+            Doc(old)["NodeID"].text(),
+            id
+        ));
+        return {};
     }
     // The volume is in use until the scheduler has marked the old node's allocations as lost.
     NL_TRY_VOID(retry_for(context.env(), kFailoverTimeout, [&] {

@@ -12,7 +12,9 @@ Result<Value::List> volumes_of_node(Api& api, const std::string& node_id);
 Result<void> check_restore_node(Api& api, const std::string& node_id);
 /// Checks that `volume` can be replaced on the node `target`. Errors: FailedPrecondition if it has
 /// no backup or its name is in use there; API errors.
-Result<void> check_replaceable(Api& api, Doc volume, const std::string& target);
+Result<void> check_replaceable(
+    const Context& context, Api& api, Doc volume, const std::string& target
+);
 
 enum class BackupChoice : unsigned char {
     /// The volume's newest backup in the store.

@@ -58,10 +58,14 @@ Result<void> wait_for_new_server(const Context& local, const agent::ClusterFiles
 
 Result<void> remove_old_servers(Api& api, const agent::BackupManifest& manifest) {
     for (const std::string& id : manifest.servers) {
-        NL_TRY_VOID(api.put({"cluster", "revoke"}, {}, Value::Map{{"ID", id}}));
+        NL_TRY_VOID(
+            api.put({"cluster", "revoke"}, {}, Value::Map{{"ID", id}, {"KeepRunning", true}})
+        );
     }
     for (const std::string& id : manifest.server_nodes) {
-        NL_TRY_VOID(api.put({"cluster", "revoke"}, {}, Value::Map{{"ID", id}}));
+        NL_TRY_VOID(
+            api.put({"cluster", "revoke"}, {}, Value::Map{{"ID", id}, {"KeepRunning", true}})
+        );
         if (const auto node = api.get({"node", id});
             node || node.error().code != ErrorCode::NotFound) {
             NL_TRY_VOID(api.put({"node", id, "purge"}));
@@ -83,21 +87,24 @@ Result<void> restore_server_volumes(
     for (const std::string& node : manifest.server_nodes) {
         NL_TRY(const Value::List volumes, volumes_of_node(api, node));
         for (const Doc volume : volumes) {
-            Result<void> done =
-                target.empty() ? fail(ErrorCode::FailedPrecondition, "this machine runs no node")
-                               : check_replaceable(api, volume, target);
-            const bool is_hopeless = !done && done.error().code == ErrorCode::FailedPrecondition;
-            if (done) {
+            Result<void> done = fail(ErrorCode::FailedPrecondition, "this machine runs no node");
+            if (!target.empty()) {
                 NL_TRY_VOID(retry_for(local.env(), kRestoredAgentTimeout, [&] {
                     return check_restore_node(api, target);
                 }));
+                done = check_replaceable(local, api, volume, target);
+            }
+            const bool is_hopeless = !done && done.error().code == ErrorCode::FailedPrecondition;
+            if (done) {
                 done = replace_lost_volume(local, api, volume, target, choice);
             }
             if (!done) {
                 failures += is_hopeless ? 0U : 1U;
                 local.error(
-                    "The volume \"{}\" was not restored: {}. Its jobs wait until you create or "
-                    "restore it and run `volume delete -type host -force {}`.",
+                    "The volume \"{}\" was not restored: {}. Its jobs wait. Restore a backup "
+                    "from `volume backup -list` with `volume restore -create`, or create the "
+                    "volume if there is none. Then remove the lost one's record with `volume "
+                    "delete -type host -force {}`.",
                     volume["Name"].text(),
                     done.error().message,
                     volume["ID"].text()

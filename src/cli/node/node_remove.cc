@@ -148,7 +148,7 @@ Result<void> plan_volumes(Context& context, Api& api, MachineRemoval& removal) {
     if (restores) {
         NL_TRY_VOID(check_restore_node(api, removal.target));
         for (const Doc volume : removal.volumes) {
-            NL_TRY_VOID(check_replaceable(api, volume, removal.target));
+            NL_TRY_VOID(check_replaceable(context, api, volume, removal.target));
         }
     }
     return {};

@@ -1,0 +1,84 @@
+// Tests what the servers conclude when nodes report volumes differently from their records.
+#include "server/volumes/volume_location.h"
+
+#include "state/commands/records.h"
+#include "state/testing/world.h"
+
+#include <gtest/gtest.h>
+
+namespace nl::server {
+namespace {
+
+/// The volume "data" is recorded on node 1, which offers it.
+class VolumeLocation : public testing::Test {
+protected:
+    VolumeLocation() {
+        volume_.namespace_ = "default";
+        volume_.id = state::testing::id_of(1).str();
+        volume_.name = "data";
+        volume_.node_id = state::testing::node(1).id.str();
+        volume_.state = model::kVolumeReady;
+        volume_.modify_index = Index(1);
+        report(1, true);
+    }
+
+    void report(std::uint64_t number, bool offers) {
+        model::Node node = state::testing::node(number);
+        if (offers) {
+            node.host_volumes["data"] = {.name = "data", .id = volume_.id};
+        }
+        world_.apply(state::commands::NodeRegister{node, {}});
+    }
+    std::string found_on() {
+        const state::Snapshot snapshot = world_.store.snapshot();
+        const model::Node* node = node_of_moved_volume(snapshot, volume_);
+        return node == nullptr ? "" : node->name;
+    }
+    std::string advice() {
+        world_.apply(state::commands::HostVolumeUpsert{.rows = {volume_}});
+        model::Job job = state::testing::job("db");
+        job.task_groups[0].volumes["data"] = {.type = "host", .source = "data"};
+        return advice_for_unusable_volume(world_.store.snapshot(), job);
+    }
+
+    state::testing::World world_;
+    model::HostVolume volume_;
+};
+
+TEST_F(VolumeLocation, AVolumeThatItsNodeHasLostIsUnavailable) {
+    EXPECT_EQ(shown_volume_state(world_.store.snapshot(), volume_), "ready");
+    report(1, false);
+    EXPECT_EQ(shown_volume_state(world_.store.snapshot(), volume_), "unavailable");
+    // The node has yet to report a new volume.
+    volume_.modify_index = world_.index.next();
+    EXPECT_EQ(shown_volume_state(world_.store.snapshot(), volume_), "ready");
+}
+
+TEST_F(VolumeLocation, AVolumeIsFoundOnTheNodeThatOffersIt) {
+    report(2, true);
+    EXPECT_EQ(found_on(), "");
+    report(1, false);
+    EXPECT_EQ(found_on(), "node-2");
+}
+
+TEST_F(VolumeLocation, TheSourceOfAMoveIsNeverTakenForTheCurrentCopy) {
+    report(2, true);
+    report(1, false);
+    volume_.stale_node_id = state::testing::node(2).id.str();
+    EXPECT_EQ(found_on(), "");
+    volume_.stale_node_id.clear();
+    volume_.modify_index = world_.index.next();
+    EXPECT_EQ(found_on(), "");
+}
+
+TEST_F(VolumeLocation, TheAdviceNamesWhatKeepsAnExistingVolumeAway) {
+    EXPECT_EQ(advice(), "");
+    volume_.state = model::kVolumeMoving;
+    EXPECT_TRUE(advice().contains("volume move")) << advice();
+    volume_.state = model::kVolumeReady;
+    volume_.node_id = state::testing::node(9).id.str();
+    EXPECT_TRUE(advice().contains("volume restore")) << advice();
+}
+
+}  // namespace
+}  // namespace nl::server
