@@ -3,6 +3,7 @@
 #include "agent/agent_main.h"
 #include "agent/agent_view.h"
 #include "agent/backups/cluster_backups.h"
+#include "agent/backups/store_check.h"
 #include "agent/config/addresses/address_template.h"
 #include "agent/config/client_options.h"
 #include "agent/config/consul_config.h"
@@ -11,6 +12,7 @@
 #include "agent/crash_handling.h"
 #include "agent/host_data.h"
 #include "agent/managed_tls/managed_tls.h"
+#include "agent/managed_tls/rejection.h"
 #include "agent/metrics/metric_rules.h"
 #include "agent/metrics/telemetry.h"
 #include "agent/http/region_request.h"
@@ -169,6 +171,32 @@ Result<void> Agent::start_managed_tls() {
             ClusterBackups::Parts{*pump_, std::move(images), data_dir_, notify}
         );
     }
+    const auto standing = [this] {
+        RejectionWatch::Standing out{.is_connected = true};
+        if (client_) {
+            out.session_error = client_->problem();
+            out.is_connected = out.session_error.empty();
+        }
+        if (server_) {
+            const api::ClusterView cluster = backend().context().cluster;
+            out.is_connected = out.is_connected && cluster.leader != raft::kNobody;
+            for (const api::Peer& peer : cluster.peers) {
+                if (peer.id != cluster.self && !peer.http_address.empty()) {
+                    out.peers.push_back(peer.http_address);
+                    out.is_connected = out.is_connected && peer.alive;
+                }
+            }
+        }
+        return out;
+    };
+    rejection_ = std::make_shared<RejectionWatch>(RejectionWatch::Parts{
+        .files = cluster_files(options_.config),
+        .region = options_.config.region.value_or("global"),
+        .node_id = client_ ? client_->node_id().str() : "",
+        .server_id = server_ ? fmt::format("{}", server_->own().id()) : "",
+        .standing = standing,
+        .on_rejected = [] { ::kill(::getpid(), SIGHUP); }
+    });
     return managed_tls_->start(
         {.pump = pump_.get(),
          .http_listens = http_addresses_.front(),
@@ -182,6 +210,16 @@ Result<void> Agent::start_managed_tls() {
 
 bool Agent::has_moved() const {
     return managed_tls_ && managed_tls_->has_moved();
+}
+
+bool Agent::is_rejected() const {
+    return rejection_ && rejection_->is_rejected();
+}
+
+void Agent::end_tasks(Duration patience) {
+    if (client_) {
+        client_->end_tasks(patience);
+    }
 }
 
 bool Agent::has_new_settings() const {
@@ -593,6 +631,7 @@ std::shared_ptr<const api::AgentView> Agent::make_view() const {
         client_.get()
     );
     view->authority = managed_tls_ ? managed_tls_->authority() : nullptr;
+    view->test_store = check_s3_store;
     view->zones = zones_;
     view->started = started_;
     view->host = host_data_;
@@ -731,6 +770,7 @@ void Agent::finish_stops(const std::function<bool()>& hurried) {
 }
 
 void Agent::stop(Duration grace) {
+    rejection_.reset();
     backups_.reset();
     if (managed_tls_) {
         managed_tls_->stop();

@@ -28,6 +28,7 @@ namespace nl::agent {
 
 class ClusterBackups;
 class ManagedTls;
+class RejectionWatch;
 class SettingsSync;
 
 class Agent {
@@ -76,6 +77,10 @@ public:
     bool has_moved() const;
     /// The cluster settings have changed, and the agent has to restart to apply them.
     bool has_new_settings() const;
+    /// The servers have rejected this machine for good (agent/managed_tls/rejection.h).
+    bool is_rejected() const;
+    /// Stops all tasks. Returns when they have ended, or after `patience`.
+    void end_tasks(Duration patience);
 
     const std::vector<std::string>& http_addresses() const { return http_addresses_; }
     std::string rpc_address() const;
@@ -149,6 +154,8 @@ private:
     std::unique_ptr<ManagedTls> managed_tls_;
     /// Null unless this is a server with `managed_tls`.
     std::shared_ptr<ClusterBackups> backups_;
+    /// Null without `managed_tls`.
+    std::shared_ptr<RejectionWatch> rejection_;
     std::unique_ptr<io::EventLoop> housekeeping_;
     /// Null in the authoritative region and on agents without a server. On the housekeeping thread.
     std::shared_ptr<AccessReplication> replication_;

@@ -7,6 +7,8 @@
 #include "agent/log_file.h"
 #include "agent/config/features/managed_settings.h"
 #include "agent/config/peer_roles.h"
+#include "agent/managed_tls/rejection.h"
+#include "agent/rejected_agent.h"
 #include "agent/service_manager.h"
 #include "agent/settings_sync.h"
 #include "io/files.h"
@@ -116,6 +118,10 @@ int wait_and_leave(Agent& agent, const Config& config, const std::function<void(
         if (sigwait(&set, &number) != 0) {
             continue;
         }
+        if (number == SIGHUP && agent.is_rejected()) {
+            agent.stop({});
+            return start_again();
+        }
         if (number == SIGHUP && (agent.has_moved() || agent.has_new_settings())) {
             agent.stop(kLeaveGrace);
             return start_again();
@@ -148,6 +154,21 @@ int wait_and_leave(Agent& agent, const Config& config, const std::function<void(
         io::log_info("agent", "stopped");
         return 0;
     }
+}
+
+/// The process stays, because a service manager would start it again.
+int run_rejected(Agent::Options options, const std::string& reason) {
+    io::log_error("agent", "{}", reason);
+    notify_service_manager(ServiceState::Ready);
+    if (const auto stopped = shut_down_rejected_node(std::move(options)); !stopped) {
+        return say(stopped.error());
+    }
+    io::log_info("agent", "this machine takes no further part in the cluster; its data is intact");
+    const sigset_t set = watched_signals();
+    for (int number = 0; number != SIGINT && number != SIGTERM;) {
+        sigwait(&set, &number);
+    }
+    return 0;
 }
 
 Result<std::optional<io::TlsOptions>> rpc_tls(const Config& c) {
@@ -343,6 +364,10 @@ int run_agent(const AgentArgs& args) {
     options.rpc_tls = *tls;
     options.http_tls = http_tls(config);
     options.on_fatal = &stop_at_once;
+    if (const std::string reason = stored_rejection(config); !reason.empty()) {
+        options.config = config;
+        return run_rejected(std::move(options), reason);
+    }
     options.settings = std::make_shared<SettingsSync>(config, [args] {
         return check_config_files(args);
     });

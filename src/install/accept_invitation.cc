@@ -119,6 +119,8 @@ Result<void> accept_invitation(
         NL_TRY_VOID(first_config_text(machine, wanted, found.others));
     }
     NL_TRY(const agent::ClusterTlsInfo facts, join_with_files(machine, request, files));
+    // The servers accept this machine again, for example because they were restored.
+    NL_TRY_VOID(io::exists(files.rejected()) ? io::remove_file(files.rejected()) : Result<void>());
     machine.report(
         "Joined the cluster of {} as a {}", request.address, invitation.server ? "server" : "node"
     );

@@ -21,6 +21,7 @@
 #include <cstdint>
 #include <memory>
 #include <string>
+#include <string_view>
 #include <vector>
 
 namespace nl::protocol {
@@ -31,6 +32,10 @@ inline constexpr std::uint64_t kNodeProtocolVersion = 1;
 inline constexpr std::size_t kMaxAllocsPerFrame = 512;
 /// Maximum number of statuses per StatusBatch.
 inline constexpr std::size_t kMaxStatusesPerBatch = 1024;
+
+/// Starts the error with which a server rejects an agent once it is certain that another machine
+/// runs the same node. Nodes match the text, so it must not change.
+inline constexpr std::string_view kClonedNodeError = "this machine is a copy of a running node";
 
 // ---- node to server
 

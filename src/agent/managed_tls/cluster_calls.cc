@@ -167,6 +167,15 @@ Result<ClusterTlsInfo> fetch_cluster_info(const TrustedServer& server) {
     return out;
 }
 
+Result<bool> is_machine_removed(
+    const TrustedServer& server, const std::string& node_id, const std::string& server_id
+) {
+    const std::string route =
+        fmt::format("{}?node_id={}&server_id={}", kAuthorityRoute, node_id, server_id);
+    NL_TRY(const Value response, call_cluster(server, route.c_str()));
+    return api::bool_member(response, "Removed");
+}
+
 Result<void> renew_node_certificate(
     const TrustedServer& server, const ClusterFiles& files, const NodeIdentity& node
 ) {

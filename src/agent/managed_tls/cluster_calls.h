@@ -45,6 +45,11 @@ struct TrustedServer {
 /// Fetches the CA and the server list. Errors: Unavailable, Timeout; FailedPrecondition if the
 /// server rejects the request.
 Result<ClusterTlsInfo> fetch_cluster_info(const TrustedServer& server);
+/// Asks whether the machine with these IDs was removed and must stop. Either may be empty. Errors:
+/// those of fetch_cluster_info.
+Result<bool> is_machine_removed(
+    const TrustedServer& server, const std::string& node_id, const std::string& server_id
+);
 /// Replaces the node's key and certificate in their file. Errors: those of fetch_cluster_info.
 Result<void> renew_node_certificate(
     const TrustedServer& server, const ClusterFiles& files, const NodeIdentity& node

@@ -25,6 +25,9 @@ constexpr Duration kDeadAfter = seconds(30);
 /// A request to be let in that a server sent before it took its leave is old after this long.
 constexpr Duration kLastWord = seconds(2);
 
+/// With two voters left, the return of the third could not make up for another failure.
+constexpr std::size_t kManagedVotersMin = 3;
+
 /// What a member understands of the log, by what it says of itself.
 std::uint64_t level_of(const raft::Member& member) {
     const auto info = decode<ServerInfo>(member.info);
@@ -195,7 +198,10 @@ std::optional<raft::Change> Autopilot::next_change(const server::ReplicaStatus& 
         return promotion;
     }
     const std::size_t voters = status.raft.membership.voters();
-    const auto kept_min = static_cast<std::size_t>(std::max<std::int64_t>(config.min_quorum, 0));
+    auto kept_min = static_cast<std::size_t>(std::max<std::int64_t>(config.min_quorum, 0));
+    if (dead && kept_min == 0 && parts_.is_managed()) {
+        kept_min = kManagedVotersMin;
+    }
     // Never below what can be led without the dead ones, nor below what the operator asks for.
     if (config.cleanup_dead_servers && dead) {
         const bool votes = status.raft.membership.is_voter(*dead);

@@ -29,6 +29,8 @@ public:
         std::function<raft::Member()> local_member;
         /// Returns true if this server is the established leader.
         std::function<bool()> leads;
+        /// Returns true if the cluster uses `managed_tls`, as those that `install` sets up do.
+        std::function<bool()> is_managed;
         std::function<void(const state::Command&, std::function<void(Result<Outcome>)>)> propose;
     };
 

@@ -63,6 +63,7 @@ void MembershipManager::open() {
         .region = parts_.options.region,
         .local_member = [this] { return parts_.own.member(); },
         .leads = [this] { return parts_.consensus.leader().self; },
+        .is_managed = [this] { return parts_.contexts.make().agent->authority != nullptr; },
         .propose = std::bind_front(&Consensus::propose_internal, &parts_.consensus)
     });
 }

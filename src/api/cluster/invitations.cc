@@ -7,6 +7,7 @@
 #include "api/cluster/invitation_token.h"
 #include "api/cluster/removed_machines.h"
 #include "api/handling/body.h"
+#include "api/handling/params.h"
 #include "api/handling/writing.h"
 #include "api/status.h"
 #include "state/commands/records.h"
@@ -45,7 +46,17 @@ Response credentials_error_response(const Error& error) {
     return coded_response(error.code == ErrorCode::PermissionDenied ? 403 : 400, error.message);
 }
 
-Outcome show_authority(const Request&, const ClusterCa& authority, const Context& context) {
+/// A server keeps running until its vote is removed, because the others may need it for that.
+bool is_caller_removed(const Request& request, const Context& context) {
+    const std::string server = text_param(request, "server_id");
+    const bool is_member = std::ranges::any_of(context.cluster.peers, [&](const Peer& peer) {
+        return fmt::format("{}", peer.id) == server;
+    });
+    return !is_member && (must_stop_machine(context.state, server) ||
+                          must_stop_machine(context.state, text_param(request, "node_id")));
+}
+
+Outcome show_authority(const Request& request, const ClusterCa& authority, const Context& context) {
     Value::List servers;
     for (const Peer& peer : context.cluster.peers) {
         servers.emplace_back(
@@ -62,6 +73,7 @@ Outcome show_authority(const Request&, const ClusterCa& authority, const Context
         {"CertificateTTL", authority.certificate_ttl().ns},
         {"Region", context.agent->region},
         {"Servers", std::move(servers)},
+        {"Removed", is_caller_removed(request, context)},
         {"AskAgainAfter", std::max(kNodePollInterval, kNodePollSpacing * nodes).ns}
     }));
 }
@@ -216,7 +228,7 @@ Outcome renew_certificate(const Request& request, const ClusterCa& authority, co
 }
 
 constexpr Route kInvitationRoutes[] = {
-    {{kGet, "/v1/cluster/authority", Where::Local, "anon", ""},
+    {{kGet, "/v1/cluster/authority", Where::Local, "anon", "node_id server_id"},
      "Read the cluster's CA certificate and server list.",
      with_authority<show_authority>,
      {.servers_only = true}},

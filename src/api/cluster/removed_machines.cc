@@ -11,8 +11,21 @@ namespace {
 
 /// Each ID has a separate record, so that a check needs no decryption.
 constexpr const char* kRemovedPrefix = "nomad/private/removed/";
+/// A second record marks the machines that were barred by a restore.
+constexpr const char* kSupersededPrefix = "nomad/private/superseded/";
 constexpr std::string_view kNodeNameSuffix = ".node.nomad";
 constexpr std::size_t kServerIdDigitsMax = 20;
+
+Outcome write_mark(
+    std::string path, const Context& context, std::function<Outcome(const Context&)> then
+) {
+    return write_internal_record(
+        {.path = std::move(path),
+         .make = [](const Context&) -> Result<std::string> { return "{}"; },
+         .then = std::move(then)},
+        context
+    );
+}
 
 Outcome revoke_machine(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const Value body, body_object(request));
@@ -28,19 +41,20 @@ Outcome revoke_machine(const Request& request, const PathValues&, const Context&
                id.find_first_not_of("0123456789") != std::string::npos) {
         return text_response(400, "ID must be the complete ID of a node or a server");
     }
-    return write_internal_record(
-        {.path = kRemovedPrefix + id,
-         .make = [](const Context&) -> Result<std::string> { return "{}"; },
-         .then = [](const Context& c) -> Outcome { return write_empty(c.state.index()); }},
-        context
-    );
+    const auto revoke = [id](const Context& now) {
+        return write_mark(kRemovedPrefix + id, now, [](const Context& c) -> Outcome {
+            return write_empty(c.state.index());
+        });
+    };
+    return bool_member(body, "KeepRunning") ? write_mark(kSupersededPrefix + id, context, revoke)
+                                            : revoke(context);
 }
 
 constexpr Route kRemovedMachineRoutes[] = {
     {{kPut, "/v1/cluster/revoke", Where::Leader, "management", ""},
      "Bar a node or a server from joining the cluster again.",
      revoke_machine,
-     {.body = "{ID:string DryRun:boolean}"}},
+     {.body = "{ID:string DryRun:boolean KeepRunning:boolean}"}},
 };
 
 }  // namespace
@@ -51,13 +65,14 @@ std::string node_certificate_name(const Uuid& node) {
 
 Result<void> check_not_removed(const state::Snapshot& state, const std::string& id) {
     if (has_internal_record(state, kRemovedPrefix + id)) {
-        return fail(
-            ErrorCode::PermissionDenied,
-            "this machine was removed from the cluster; to add it again, delete its data with "
-            "`nomad-lite uninstall -purge -force` and join with a new invitation"
-        );
+        return fail(ErrorCode::PermissionDenied, "{}", kRemovedMachineError);
     }
     return {};
+}
+
+bool must_stop_machine(const state::Snapshot& state, const std::string& id) {
+    return has_internal_record(state, kRemovedPrefix + id) &&
+           !has_internal_record(state, kSupersededPrefix + id);
 }
 
 Result<void> check_not_revoked(

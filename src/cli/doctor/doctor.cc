@@ -4,6 +4,7 @@
 #include "agent/config/addresses/addresses.h"
 #include "agent/config/config_file.h"
 #include "agent/config/features/managed_settings.h"
+#include "agent/managed_tls/rejection.h"
 #include "agent/node/parts/problem_monitor.h"
 #include "cli/doctor/cluster_checks.h"
 #include "cli/output/problem_view.h"
@@ -132,7 +133,11 @@ Result<void> diagnose(Context& context, DoctorReport& report) {
     NL_TRY(const auto options, machine_check_options(config));
     check_this_machine(options, report);
     check_certificate_files(config, context.env().now(), report);
-    if (context.on("local")) {
+    if (const std::string reason = agent::stored_rejection(config); !reason.empty()) {
+        report.problems.push_back(
+            {"rejected", fmt::format("The agent has stopped its work: {}.", reason), "", true}
+        );
+    } else if (context.on("local")) {
         report.skipped.emplace_back("the cluster (-local)");
     } else if (is_configured || context.flags().given("address") ||
                context.env().variable("NOMAD_ADDR")) {
@@ -201,7 +206,8 @@ void add_doctor_command(Registry& registry) {
         .help(
             "Checks the disk, kernel, cgroups, container engines, firewall, DNS, certificates and "
             "clock, and\n"
-            "connects to the cluster's other machines. It changes nothing, and prints how to fix "
+            "connects to the cluster's other machines. It changes nothing but a test object in an "
+            "S3 store, and prints how to fix "
             "each problem.\n"
             "Run it as root on every machine.\n\n"
             "The exit code is 1 if there is an error, and 0 if there are only warnings."

@@ -1,6 +1,7 @@
 // `install` and `uninstall` set up and remove the agent as a system service. Package scripts run
 // the same commands with -package.
 #include "agent/config/features/managed_settings.h"
+#include "agent/managed_tls/rejection.h"
 #include "cli/completion.h"
 #include "cli/doctor/doctor.h"
 #include "cli/install/leave_cluster.h"
@@ -70,6 +71,8 @@ void warn_of_limits(const Context& context, const agent::Config& config) {
         context.error(
             "The agent cannot start with this configuration: {}", checked.error().message
         );
+    } else if (const std::string reason = agent::stored_rejection(config); !reason.empty()) {
+        context.error("The agent will not do any work: {}.", reason);
     } else if (!install::is_node(config)) {
         return;
     } else if (const auto fit = supervisor::check_kernel(); !fit) {
@@ -86,7 +89,8 @@ Result<void> start_agent(
     const bool was_running = service.is_running();
     Result<void> started = service.restart();
     const WallTime end = context.env().now() + kAgentReadyTimeout;
-    while (started && config.managed_tls && !io::exists(agent::cluster_files(config).address())) {
+    while (started && config.managed_tls && agent::stored_rejection(config).empty() &&
+           !io::exists(agent::cluster_files(config).address())) {
         started = context.env().now() < end ? started
                                             : failure("timed out waiting for it to become ready");
         context.env().sleep(kAgentReadyPoll);

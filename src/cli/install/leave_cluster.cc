@@ -1,5 +1,6 @@
 #include "cli/install/leave_cluster.h"
 
+#include "agent/managed_tls/rejection.h"
 #include "agent/stopped_agent.h"
 #include "cli/install/local_server.h"
 #include "cli/requests/quorum.h"
@@ -133,7 +134,8 @@ Result<void> leave_cluster_and_stop(
     const LeavingServer self{
         context, machine, config, data_dir, install::read_first_line(data_dir + "/server/id")
     };
-    if (self.id.empty()) {
+    // A copy of a server must not remove the original, whose ID it has.
+    if (self.id.empty() || !agent::stored_rejection(config).empty()) {
         return service.stop();
     }
     const auto agent = install::running_agent(data_dir);

@@ -64,6 +64,9 @@ bool is_old_news(const model::AllocStatus& report, const state::Snapshot& snapsh
 /// Maximum number of times that agents take a node ID over from one that is still connected.
 constexpr std::size_t kDisplacedMax = 16;
 
+/// After a crash, one heartbeat of the previous agent may still be in transit.
+constexpr std::size_t kHeartbeatsProvingClone = 2;
+
 /// Returns true if the node has no work or data that could end up on two machines.
 bool is_empty_node(const state::Snapshot& snapshot, const model::Node* node) {
     return node == nullptr ||
@@ -178,7 +181,7 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
             hello.process_id != holder.process_id) {
             if (!is_empty_node(at.snapshot, known) || holder.displaced.size() >= kDisplacedMax ||
                 std::ranges::count(holder.displaced, hello.process_id) > 0) {
-                refuse_clone(id, node, holder, at);
+                refuse_clone(id, node, hello.process_id, holder, at);
                 return;
             }
             session.displaced.push_back(holder.process_id);
@@ -206,6 +209,8 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
             after.scheduling_eligibility = known->scheduling_eligibility;
         }
         command.evals = node_evaluations(at.snapshot, after, "node-update", at.wall, at.rng);
+    } else {
+        command.evals = changed_node_evaluations(at.snapshot, *known, node, at.wall, at.rng);
     }
     command.node = std::move(node);
     session.stage = session.stage == Stage::Live ? Stage::Live : Stage::Registering;
@@ -215,7 +220,7 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
 }
 
 void NodeStreams::refuse_clone(
-    SessionId id, const model::Node& clone, Session& holder, const Now& at
+    SessionId id, const model::Node& clone, std::uint64_t process_id, Session& holder, const Now& at
 ) {
     if (!std::exchange(holder.has_reported_clone, true)) {
         state::commands::NodeEventsAdd command;
@@ -234,6 +239,22 @@ void NodeStreams::refuse_clone(
         out_.commands.emplace_back(
             next_tag_++, state::make_command(command, at.wall, at.rng.next())
         );
+    }
+    if (holder.rivals.size() >= kDisplacedMax && !holder.rivals.contains(process_id)) {
+        holder.rivals.erase(holder.rivals.begin());
+    }
+    const auto rival = holder.rivals.try_emplace(process_id).first;
+    // This error makes the agent stop its tasks, which on one host could be the holder's.
+    const model::Node* known = at.snapshot.node(clone.id);
+    const auto host = [](const std::string& address) { return address.substr(0, address.rfind(':')); };
+    if (rival->second >= kHeartbeatsProvingClone && known != nullptr &&
+        host(known->http_addr) != host(clone.http_addr)) {
+        refuse(
+            id,
+            {ErrorCode::FailedPrecondition,
+             fmt::format("{}, which is at {}", protocol::kClonedNodeError, known->http_addr)}
+        );
+        return;
     }
     refuse(
         id,
@@ -278,7 +299,10 @@ void NodeStreams::go_live(SessionId id, const Now& at) {
 }
 
 void NodeStreams::heartbeat(SessionId id, const protocol::NodeHeartbeat& beat, const Now& at) {
-    const Session& session = sessions_.at(id);
+    Session& session = sessions_.at(id);
+    for (auto& [process, heartbeats] : session.rivals) {
+        ++heartbeats;
+    }
     if (session.stage != Stage::Live) {
         return;
     }

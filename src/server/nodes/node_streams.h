@@ -169,6 +169,9 @@ private:
         std::vector<std::uint64_t> displaced;
         /// The node has an event about a second agent with its ID.
         bool has_reported_clone{false};
+        /// For each rejected agent's process ID, this session's heartbeats since the first rejection.
+        /// They prove that the session is not left over from a crash.
+        std::map<std::uint64_t, std::size_t> rivals;
         Stage stage{Stage::New};
         std::uint64_t next_call{1};
         /// This session's numbers of calls, to the caller's.
@@ -196,7 +199,13 @@ private:
     };
 
     void hello(SessionId id, protocol::NodeHello hello, const Now& at);
-    void refuse_clone(SessionId id, const model::Node& clone, Session& holder, const Now& at);
+    void refuse_clone(
+        SessionId id,
+        const model::Node& clone,
+        std::uint64_t process_id,
+        Session& holder,
+        const Now& at
+    );
     void go_live(SessionId id, const Now& at);
     void heartbeat(SessionId id, const protocol::NodeHeartbeat& beat, const Now& at);
     void statuses(SessionId id, protocol::StatusBatch batch, const Now& at);

@@ -135,6 +135,38 @@ TEST(NodeStreams, ASecondAgentWithTheIdOfANodeInUseIsRejected) {
     EXPECT_TRUE(s.hello(SessionId{5}, node, 3).refuse.empty());
 }
 
+TEST(NodeStreams, AnAgentIsCalledACopyOnlyIfTheOriginalIsAliveOnAnotherHost) {
+    Servers s;
+    model::Node node = state::testing::node(1);
+    node.http_addr = "10.0.0.2:4646";
+    s.world.apply(commands::NodeRegister{node, {}});
+    s.world.add_job(state::testing::job("web"));
+    s.world.place("web", 1, 1);
+    node = *s.world.store.snapshot().node(node.id);
+    ASSERT_TRUE(s.hello(kFirst, node, 1).refuse.empty());
+    std::uint64_t sessions = 1;
+    const auto is_called_copy = [&](const char* address, std::uint64_t process_id) {
+        node.http_addr = address;
+        const NodeStreams::Output out = s.hello(SessionId{++sessions}, node, process_id);
+        return out.refuse.at(0).reason.message.starts_with(protocol::kClonedNodeError);
+    };
+    const auto beat = [&] {
+        s.step([&](const NodeStreams::Now& at) {
+            protocol::NodeToServer frame;
+            frame.heartbeat.ensure();
+            s.streams.frame(kFirst, std::move(frame), at);
+        });
+    };
+    EXPECT_FALSE(is_called_copy("10.0.0.2:5646", 3));
+    EXPECT_FALSE(is_called_copy("10.0.0.3:4646", 2));
+    beat();
+    EXPECT_FALSE(is_called_copy("10.0.0.3:4646", 2));
+    beat();
+    EXPECT_TRUE(is_called_copy("10.0.0.3:4646", 2));
+    EXPECT_FALSE(is_called_copy("10.0.0.2:5646", 3)) << "on the same host";
+    EXPECT_FALSE(is_called_copy("10.0.0.4:4646", 4)) << "the original, after a crash";
+}
+
 TEST(NodeStreams, AReconnectWritesOnlyWhatIsNewToTheLog) {
     Servers s;
     s.world.add_node(1);

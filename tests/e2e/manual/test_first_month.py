@@ -236,10 +236,12 @@ def retire_node(team, node, successor):
     for command in (filled(REMOVE, {"web3": node.name}), REMOVE_RESTORING):
         assert re.search(r"is up and has volumes \(.*orders", team.front.refused(*command))
     confirmed(team.front, filled(REMOVE_MOVING, {"db2": successor.name}))
+    until("the node to stop its work", lambda: "takes no further part" in node.log())
     assert node.terminate() == 0
     assert "was removed from the cluster" in node.refused(*team.front.invite())
     # Even under a new ID, the node is recognized by its certificate.
     (node.files.parent / "client/client-id").unlink()
+    (node.files / "rejected").unlink()
     logged = len(node.log())
     node.start()
     until("the node to be rejected", lambda: "was removed from the cluster" in node.log()[logged:])
@@ -389,7 +391,10 @@ def test_scheduled_backups_to_s3_and_a_node_that_missed_everything(tmp_path):
         fields = {"endpoint": s3.address, "bucket": "tests", "region": "us-east-1", "prefix": "team/", "access_key_id": KEY, "secret_access_key": SECRET}
         store = "s3 {\n" + "".join(f'  {key} = "{value}"\n' for key, value in fields.items()) + "}\n"
         write(tmp_path, {"s3.hcl": store, "recovery.key": old.cli(*PRINT_KEY).stdout, "other.key": "recovery-00"})
-        old.cli("operator", "store", "apply", "s3.hcl")
+        assert "cannot write an object" in old.refused("operator", "store", "apply", "-", given=store.replace(SECRET, "wrong"))
+        assert "Error (store)" in old.cli("doctor", check=False).stdout
+        assert 'set prefix = "team"' in old.refused("operator", "store", "apply", "-", given=store.replace('"team/"', '"/team"'))
+        assert "wrote, listed, read and deleted" in old.cli("operator", "store", "apply", "s3.hcl").stdout
         until("the node to be locked out", lambda: "retired or unknown CA" in node.log())
         assert 'volume "cache": node "node" is down' in old.refused(*BACK_UP)
         until("a notification", lambda: (tmp_path / "notified").exists() and "backup is incomplete" in (tmp_path / "notified").read_text())
@@ -406,6 +411,9 @@ def test_scheduled_backups_to_s3_and_a_node_that_missed_everything(tmp_path):
         old.kill()
 
         new = Machine(cluster, "new")
+        # This store drops the slash from the names of objects, but not from the prefix of a listing.
+        write(tmp_path, {"slash.hcl": store.replace('"team/"', '"/team"')})
+        assert f'no backup "{manual}"' in new.refused(*filled(RESTORE, {"s3.hcl": "slash.hcl"}), "-backup", manual)
         assert "no backup for this key" in new.refused(*filled(RESTORE, {"recovery.key": "other.key"}))
         assert f'no backup "{manual}"' in new.refused(*RESTORE, "-backup", manual)
         confirmed(new.install(*RESTORE, "-no-node"), RESTORE)

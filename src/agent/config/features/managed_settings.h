@@ -29,6 +29,9 @@ struct ClusterFiles {
     std::string address() const { return directory + "/address"; }
     /// Returns the path of the file with the last known server addresses.
     std::string servers() const { return directory + "/servers"; }
+    /// Returns the path of the file that exists once the servers have rejected this machine for
+    /// good. It contains the reason.
+    std::string rejected() const { return directory + "/rejected"; }
 };
 
 /// Returns the locations of the managed TLS files. `config` must have a `managed_tls` block.

@@ -54,6 +54,7 @@ private:
     void tick();
     void save();
     std::string directory_path() const { return setup_->state_dir + "/private-network"; }
+    std::string own_host() const;
     /// Returns the router's address, or "" if it is not ready.
     std::string router_address() const;
 

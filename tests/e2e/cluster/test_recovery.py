@@ -1,0 +1,157 @@
+"""Installed machines that are removed, copied or lost, and restores from a backup that is out of date."""
+
+import os
+import shutil
+from pathlib import Path
+
+import pytest
+from backup_support import TIMEOUT, static_volumes
+from harness import Cluster, free_port, until
+from installed import ON_LOOPBACK, Machine
+from private_network import long_test
+
+pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("restic"), reason="needs root and restic")
+
+QUICK = 'server {\n  min_heartbeat_ttl = "2s"\n}\nautopilot {\n  server_stabilization_time = "1s"\n}\n'
+STOPPED = "takes no further part in the cluster"
+
+
+def fixed_ports():
+    return f'bind_addr = "127.0.0.1"\nports {{\n  http = {free_port()}\n  rpc = {free_port()}\n  serf = 0\n}}\n' + QUICK
+
+
+def voters(server):
+    return sorted(one["Node"].split(".")[0] for one in (server.get("/v1/operator/raft/configuration") or {}).get("Servers", []) if one["Voter"])
+
+
+def node_id(server, name):
+    (found,) = [one["ID"] for one in server.get("/v1/nodes") if one["Name"] == name]
+    return found
+
+
+def create_volume(server, name, node):
+    server.cli("volume", "create", "-", given=f'type = "host"\nname = "{name}"\nplugin_id = "mkdir"\nnode_id = "{node_id(server, node)}"\n')
+
+
+def volume(server, name):
+    (stub,) = [one for one in server.get("/v1/volumes?type=host") if one["Name"] == name]
+    return server.get(f"/v1/volume/host/{stub['ID']}")
+
+
+def rows_of(server, name):
+    return Path(volume(server, name)["HostPath"], "rows")
+
+
+def three_servers(cluster):
+    first = Machine(cluster, "first", fixed_ports()).install("install", "-no-node")
+    others = [Machine(cluster, name, fixed_ports()).install(*first.invite("-server"), "-no-node") for name in "ab"]
+    until("three voters", lambda: len(voters(first)) == 3)
+    return first, *others
+
+
+def test_a_removed_node_and_a_copy_stop_and_keep_their_data():
+    with Cluster() as cluster:
+        server = Machine(cluster, "server", fixed_ports()).install("install", "-no-node")
+        node = Machine(cluster, "node").install(*server.invite())
+        until("the node", server.ready_nodes)
+        create_volume(server, "data", "node")
+        (rows := rows_of(server, "data")).write_text("kept")
+
+        copy = Machine(cluster, "copy", ON_LOOPBACK.replace("127.0.0.1", "127.0.0.2"))
+        copy.cli(*server.invite())
+        (copy.files.parent / "client").mkdir()
+        for name in ("client-id", "secret-id"):
+            shutil.copy(node.files.parent / "client" / name, copy.files.parent / "client")
+        copy.start()
+        server.run_sleeper("sleeper")
+        process = server.process_of(until("the task", lambda: server.running("sleeper"))["node"])
+        until("the copy to stop", lambda: STOPPED in copy.log())
+        assert "is a copy of a running node" in copy.cli("doctor", "-local", check=False).stdout
+        assert server.ready_nodes() == ["node"] and os.path.exists(f"/proc/{process}")
+
+        node.kill()
+        server.cli("node", "remove", "-yes", "-force", "node")
+        node.start(wait=False)
+        until("the removed node to stop", lambda: STOPPED in node.log())
+        assert not os.path.exists(f"/proc/{process}") and not (node.files / "address").exists()
+        assert rows.read_text() == "kept" and os.listdir(node.files.parent / "alloc")
+        assert node.terminate() == 0
+        node.cli("uninstall", "-purge", "-yes")
+
+
+def test_removed_servers_do_not_form_a_second_cluster():
+    with Cluster() as cluster:
+        first, *lost = three_servers(cluster)
+        ids = [(server.files.parent / "server/id").read_text().strip() for server in lost]
+        for server in lost:
+            server.kill()
+        until("the loss of quorum", lambda: "no quorum" in first.cli("server", "members", check=False).stderr)
+        first.cli("server", "recover", "-yes")
+        first.popen.wait()
+        first.start()
+        until("a leader", lambda: voters(first) == ["first"])
+        # This is what `node remove` does to servers that it finds through their nodes.
+        for one in ids:
+            first.cli("operator", "api", "-X", "PUT", "/v1/cluster/revoke", given=f'{{"ID": "{one}"}}')
+        first.cli("cluster", "rotate-ca")
+        for server in lost:
+            server.start(wait=False)
+        until("the removed servers to stop", lambda: all(STOPPED in server.log() for server in lost))
+        assert voters(first) == ["first"] and STOPPED not in first.log()
+
+
+@long_test
+def test_three_voters_remain_through_a_reboot():
+    with Cluster() as cluster:
+        first, a, b = three_servers(cluster)
+        a.kill()
+
+        def silence():
+            servers = first.get("/v1/operator/autopilot/health")["Servers"]
+            return [one["LastContact"] for one in servers if one["Name"].startswith("a.")]
+
+        until("more silence than the cleanup tolerates", lambda: not (now := silence()) or "m" in now[0].replace("ms", ""), TIMEOUT)
+        b.kill()
+        a.start()
+        until("a quorum of the other two", lambda: first.cli("namespace", "apply", "written", check=False).returncode == 0)
+
+
+def test_a_restore_finds_what_happened_after_the_cluster_backup(tmp_path):
+    with Cluster() as cluster:
+        ports, store = fixed_ports(), f"client {{\n{static_volumes(shared=tmp_path / 'store')}}}\n"
+        old = Machine(cluster, "old", ports + store).install()
+        lost, source, target = (Machine(cluster, name, ON_LOOPBACK + store).install(*old.invite()) for name in ("lost", "source", "target"))
+        until("the nodes", lambda: len(old.ready_nodes()) == 4)
+        old.cli("operator", "store", "apply", "-", given='volume {\n  name = "shared"\n}\n')
+        (tmp_path / "key").write_text(old.cli("cluster", "backup", "-key").stdout)
+        old.cli("cluster", "backup", "-schedule", "0 3 1 1 *", "-exclude", "moved", "-exclude", "late")
+        for name, node in (("replaced", "lost"), ("moved", "source"), ("late", "old")):
+            create_volume(old, name, node)
+            rows_of(old, name).write_text("older")
+        old.cli("volume", "backup", "-schedule", "0 3 1 1 *", "moved")
+        old.cli("cluster", "backup")
+        backups = old.get("/v1/cluster/backup")["Backups"]
+
+        lost.kill()
+        old.cli("node", "remove", "-yes", "-restore-to", "old", "lost")
+        assert old.get("/v1/volume/backup/replaced")["LastBackupID"]
+        old.cli("volume", "move", "moved", "target")
+        for name in ("replaced", "moved", "late"):
+            rows_of(old, name).write_text("newer")
+        for name in ("replaced", "late"):
+            old.cli("volume", "backup", name)
+        old.kill()
+
+        new = Machine(cluster, "new", ports)
+        restore = ("install", "-restore", str(tmp_path / "store"), "-key", str(tmp_path / "key"))
+        new.install(*restore).cli(*restore)
+        new.cli("node", "remove", "-yes", "-restore-to", "new", "lost")
+        until("the moved volume to be found", lambda: volume(new, "moved")["NodeID"] == node_id(new, "target"))
+        assert [rows_of(new, name).read_text() for name in ("replaced", "moved", "late")] == ["newer"] * 3
+        assert new.get("/v1/volume/backup/moved")["Schedule"] == "0 3 1 1 *"
+        status = new.get("/v1/cluster/backup")
+        assert status["Requested"] == status["Completed"] and len(list(tmp_path.glob("store/_cluster/*/backups/*"))) == len(backups)
+        assert STOPPED not in source.log() + target.log()
+        # A restore bars the old server, but would not stop it.
+        asked = new.get("/v1/cluster/authority?server_id=" + (old.files.parent / "server/id").read_text().strip())
+        assert asked["Removed"] is False
