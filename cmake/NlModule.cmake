@@ -4,7 +4,7 @@
 # excluded folders are listed by hand. KIND is pure, test or os. DEPS are modules (checked by NlIncludes against the order),
 # LIBS are third-party targets, TEST_DEPS further modules or libraries of the test binary.
 # BRIEF_OPTIMISING: a module that mostly waits for others (people, files, sockets, engines) is compiled at -O1, which takes a fifth less time.
-# HOT: the fast preset compiles it at -O1 instead of -O0, because its tests compute for a long time or every request depends on it.
+# HOT: the fast preset compiles it at -O1 instead of -O0, because it is small and every write passes through it.
 # PRECOMPILE: headers that most of its files include. The fast preset parses them only once.
 function(nl_warnings target)
   # GCC builds the releases and reports the warnings. Clang builds only the fast and the sanitizer trees.

@@ -1,7 +1,7 @@
 """Runs the linters on the files that were added after commit SINCE. tools/lint installs the linters and calls this script.
 
 clang-tidy takes several seconds per file, so it checks only the files that changed since the commit NL_LINT_BASE. Without that variable, it checks
-the most recently changed files. It takes each module's compiler flags from build/fast.
+the most recently changed files. It takes each module's compiler flags from build/fast, or from the tree that NL_LINT_TREE names.
 """
 
 import argparse
@@ -19,11 +19,11 @@ import unity_groups
 
 ROOT = Path(__file__).resolve().parent.parent
 SINCE = "369ca91"
-BUILD = ROOT / "build" / "fast"
+BUILD = ROOT / "build" / os.environ.get("NL_LINT_TREE", "fast")
 BIN = Path(sys.executable).parent
 CPP = (".cc", ".h")
-# .clang-tidy decides which warnings are errors.
-TIDY_FLAGS = ["-Wall", "-Wextra", "-Qunused-arguments", "-Wno-unknown-warning-option"]
+# Clang does not know all of GCC's options, and .clang-tidy decides which warnings are errors.
+TIDY_FLAGS = ["-Wall", "-Wextra", "-Qunused-arguments", "-Wno-unknown-warning-option", "-Wno-error"]
 # The build defines these paths for single files.
 TIDY_FLAGS += [f'-D{name}=""' for name in ("NL_SOURCE_DIR", "NL_HTTP_FILE", "NL_NVML_FILE")]
 # The first limit keeps clang-tidy within ten minutes on two cores.

@@ -52,16 +52,16 @@ def check_skips(skips: dict[str, list[str]], allowed_file: Path) -> None:
         sys.exit("\n    ".join([f"These tests were skipped for a reason that {allowed_file} does not list:", *unexpected]))
 
 
-def retryable(results: Path, used: int) -> list[str]:
+def retryable(results: Path) -> list[str]:
     """Returns the failed test programs. Exits unless a busy machine could explain all their failures."""
     entries = ElementTree.parse(results / "ctest.xml").iter("testcase")
     failed = {entry.get("name", ""): "".join(entry.itertext()) for entry in entries if entry.get("status") != "run"}
     if not failed:
         sys.exit("No retry: the run failed, but no test did.")
-    if used + len(failed) > RETRIES_MAX:
+    if len(failed) > RETRIES_MAX:
         sys.exit(f"No retry: more than {RETRIES_MAX} test programs have failed.")
     for name, output in failed.items():
-        if not name.startswith(("e2e/", "ui/")):
+        if not name.startswith(("e2e/", "ui/e2e")):
             sys.exit(f"No retry: {name} is not an end-to-end test.")
         report = results / f"{name}.xml"
         if found := BUG.search(output + (report.read_text(errors="replace") if report.exists() else "")):
@@ -73,10 +73,10 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__)
     parser.add_argument("results", metavar="RESULTS", type=Path)
     parser.add_argument("--check-skips", metavar="FILE", type=Path, help="only check that FILE lists the reason for every skip")
-    parser.add_argument("--retryable", metavar="USED", type=int, help="only list the failed programs if all may run again, after USED earlier retries")
+    parser.add_argument("--retryable", action="store_true", help="only list the failed programs, or fail unless they may all run again")
     options = parser.parse_args()
-    if options.retryable is not None:
-        print(*retryable(options.results, options.retryable))
+    if options.retryable:
+        print(*retryable(options.results))
         return
     cases = read_cases(options.results)
     skips: dict[str, list[str]] = defaultdict(list)

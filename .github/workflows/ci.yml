@@ -15,8 +15,9 @@ jobs:
       fail-fast: false
       matrix:
         include:
-          - { runner: ubuntu-24.04, command: .ci/run }
-          - { runner: ubuntu-24.04-arm, command: ./test }
+          - { name: release, runner: ubuntu-24.04, command: .ci/run }
+          - { name: default, runner: ubuntu-24.04, command: ./run --once && ./test }
+          - { name: arm64, runner: ubuntu-24.04-arm, command: ./run --once && ./test }
     runs-on: ${{ matrix.runner }}
     # Without a cache, the earlier releases are compiled too.
     timeout-minutes: 240
@@ -37,9 +38,9 @@ jobs:
             build/cache/ccache
             build/cache/go-build
             build/releases/*/nomad-lite
-          key: build-${{ matrix.runner }}-${{ github.sha }}
-          restore-keys: build-${{ matrix.runner }}-
-      - run: tools/in_container ${{ matrix.command }}
+          key: build-${{ matrix.name }}-${{ github.sha }}
+          restore-keys: build-${{ matrix.name }}-
+      - run: tools/in_container sh -c '${{ matrix.command }}'
         env:
           NL_LINT_BASE: ${{ github.event.pull_request.base.sha || github.event.before }}
       # The container wrote these files as root.
@@ -52,9 +53,9 @@ jobs:
             build/cache/ccache
             build/cache/go-build
             build/releases/*/nomad-lite
-          key: build-${{ matrix.runner }}-${{ github.sha }}
+          key: build-${{ matrix.name }}-${{ github.sha }}
       - uses: actions/upload-artifact@v4
         if: always()
         with:
-          name: results-${{ matrix.runner }}
+          name: results-${{ matrix.name }}
           path: build/*/results*

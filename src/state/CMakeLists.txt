@@ -1,2 +1,5 @@
 nl_module(state pure PRECOMPILE state/snapshot.h state/command.h DEPS base model overlay)
 nl_tables(codec.cc)
+if(NL_SANITIZE)
+  target_compile_definitions(state_test PRIVATE NL_SANITIZED)
+endif()

@@ -19,7 +19,7 @@ std::size_t in_use() {
 }
 
 TEST(Memory, OfAnAllocation) {
-#if defined(__SANITIZE_ADDRESS__) || defined(__clang__)
+#ifdef NL_SANITIZED
     GTEST_SKIP() << "the sanitizer's allocator counts otherwise";
 #endif
     constexpr std::uint32_t kNodes = 100;
@@ -69,7 +69,7 @@ TEST(Memory, OfAnAllocation) {
 }
 
 TEST(Memory, OfAFinishedJob) {
-#if defined(__SANITIZE_ADDRESS__) || defined(__clang__)
+#ifdef NL_SANITIZED
     GTEST_SKIP() << "the sanitizer's allocator counts otherwise";
 #endif
     constexpr std::uint32_t kJobs = 2000;
