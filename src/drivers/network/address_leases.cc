@@ -30,6 +30,10 @@ Result<io::UniqueFd> lock_leases(const std::string& directory) {
     return file;
 }
 
+Result<void> write_lease(const std::string& path, const std::string& owner) {
+    return io::write_file_atomic(path, owner + "\r\neth0", 0644);
+}
+
 }  // namespace
 
 Bytes ip_address_bytes(const std::string& text) {
@@ -94,7 +98,7 @@ Result<std::string> lease_address(
         if (offset < 2 || offset == size - 1 || io::exists(path)) {
             continue;
         }
-        NL_TRY_VOID(io::write_file_atomic(path, owner + "\r\neth0", 0644));
+        NL_TRY_VOID(write_lease(path, owner));
         NL_TRY_VOID(write_scratch_file(cursor, address, 0644));
         return address;
     }
@@ -104,6 +108,17 @@ Result<std::string> lease_address(
         subnet.cidr(),
         directory
     );
+}
+
+Result<void> restore_leases(const std::string& directory, const StringMap& owners) {
+    NL_TRY(const io::UniqueFd lock, lock_leases(directory));
+    for (const auto& [address, owner] : owners) {
+        const std::string path = fmt::format("{}/{}", directory, address);
+        if (!io::exists(path)) {
+            NL_TRY_VOID(write_lease(path, owner));
+        }
+    }
+    return {};
 }
 
 Result<void> release_addresses(const std::string& directory, const std::string& owner) {

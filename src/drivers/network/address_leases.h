@@ -5,6 +5,7 @@
 
 #include "base/bytes.h"
 #include "base/error.h"
+#include "base/value.h"
 
 #include <cstdint>
 #include <string>
@@ -35,6 +36,8 @@ struct BridgeSubnet {
 Result<std::string> lease_address(
     const std::string& directory, const BridgeSubnet& subnet, const std::string& owner
 );
+/// Recreates missing leases. `owners` maps addresses to their owners.
+Result<void> restore_leases(const std::string& directory, const StringMap& owners);
 Result<void> release_addresses(const std::string& directory, const std::string& owner);
 
 }  // namespace nl::drivers

@@ -18,7 +18,9 @@ constexpr std::size_t kInterfaceNameMax = 15;
 
 struct BridgeAttachment {
     std::vector<PortForward> forwards;
-    NL_FIELDS(BridgeAttachment, (1, forwards))
+    /// Empty in the attachments of earlier releases.
+    std::vector<std::string> addresses;
+    NL_FIELDS(BridgeAttachment, (1, forwards), (2, addresses))
 };
 
 /// Serializes reading the attachments and installing their rules.
@@ -47,6 +49,7 @@ Result<std::vector<BridgeRules>> desired_rules(const BridgeConfig& config) {
     out.reserve(subnets.size());
     for (const BridgeSubnet& subnet : subnets) {
         out.push_back({fmt::format("{:08x}", crc32c(config.directory)), config.name, subnet});
+        out.back().is_routed = config.is_routed;
     }
     for (const std::string& name : names) {
         if (!Uuid::parse(name)) {
@@ -67,6 +70,47 @@ Result<std::vector<BridgeRules>> desired_rules(const BridgeConfig& config) {
     return out;
 }
 
+void reset_udp_flows(const std::vector<PortForward>& forwards) {
+    std::map<std::string, std::set<std::int64_t>> by_address;
+    for (const PortForward& forward : forwards) {
+        by_address[forward.host_ip].insert(forward.host_port);
+    }
+    for (const auto& [address, ports] : by_address) {
+        if (const auto done = forget_udp_flows(address, ports); !done) {
+            io::log_warn("network", "{}", done.error().message);
+        }
+    }
+}
+
+/// Keeps the addresses of attached allocations from being leased again if the lease files were
+/// deleted. The caller holds bridge_rules_mutex.
+Result<void> restore_bridge_leases(const BridgeConfig& config) {
+    StringMap owners;
+    for (const std::string& alloc : attached_allocations(config)) {
+        const auto attachment =
+            read_attachment(config.directory + "/" + alloc).value_or(BridgeAttachment{});
+        for (const std::string& address : attachment.addresses) {
+            owners[address] = alloc;
+        }
+        for (const PortForward& forward : attachment.forwards) {
+            owners[forward.address] = alloc;
+        }
+    }
+    return restore_leases(kLeaseDirectory, owners);
+}
+
+Result<void> restore_bridge_rules(const BridgeConfig& config) {
+    NL_TRY(const auto families, desired_rules(config));
+    for (const BridgeRules& rules : families) {
+        if (!has_bridge_rules(rules)) {
+            NL_TRY_VOID(install_bridge_rules(rules));
+            reset_udp_flows(rules.forwards);
+            io::log_info("network", "restored the firewall rules for {}", rules.subnet.cidr());
+        }
+    }
+    return {};
+}
+
 /// Stores an attachment, or deletes it if null, and installs the resulting rules.
 Result<void> update_attachment(
     const BridgeConfig& config, const Uuid& alloc, const BridgeAttachment* attachment
@@ -84,18 +128,6 @@ Result<void> update_attachment(
         NL_TRY_VOID(install_bridge_rules(rules));
     }
     return {};
-}
-
-void reset_udp_flows(const std::vector<PortForward>& forwards) {
-    std::map<std::string, std::set<std::int64_t>> by_address;
-    for (const PortForward& forward : forwards) {
-        by_address[forward.host_ip].insert(forward.host_port);
-    }
-    for (const auto& [address, ports] : by_address) {
-        if (const auto done = forget_udp_flows(address, ports); !done) {
-            io::log_warn("network", "{}", done.error().message);
-        }
-    }
 }
 
 Result<void> add_forwards(
@@ -163,6 +195,10 @@ Result<model::AllocNetworkStatus> attach_to_bridge(
     const std::vector<model::AllocatedPortMapping>& ports
 ) {
     NL_TRY(const auto subnets, bridge_subnets(config));
+    {
+        const std::scoped_lock lock(bridge_rules_mutex);
+        NL_TRY_VOID(restore_bridge_leases(config));
+    }
     model::AllocNetworkStatus status;
     status.interface_name = "eth0";
     BridgePort port{config.name, veth_name(alloc), net_ns, {}, config.hairpin};
@@ -171,6 +207,7 @@ Result<model::AllocNetworkStatus> attach_to_bridge(
         NL_TRY(const std::string address, lease_address(kLeaseDirectory, subnet, alloc.str()));
         (subnet.is_ipv6() ? status.address_ipv6 : status.address) = address;
         port.addresses.push_back({subnet, address});
+        attachment.addresses.push_back(address);
         NL_TRY_VOID(add_forwards(ports, address, attachment));
     }
     NL_TRY_VOID(connect_to_bridge(port));
@@ -194,19 +231,19 @@ Result<void> detach_from_bridge(const BridgeConfig& config, const Uuid& alloc) {
     return unplugged ? release_addresses(kLeaseDirectory, alloc.str()) : unplugged;
 }
 
-Result<void> repair_bridge_rules(const BridgeConfig& config) {
+Result<void> repair_bridge(const BridgeConfig& config) {
     std::unique_lock lock(bridge_rules_mutex);
-    if (attached_allocations(config).empty()) {
+    std::vector<std::string> interfaces;
+    for (const std::string& alloc : attached_allocations(config)) {
+        interfaces.push_back(veth_name(*Uuid::parse(alloc)));
+    }
+    if (interfaces.empty()) {
         return {};
     }
-    NL_TRY(const auto families, desired_rules(config));
-    for (const BridgeRules& rules : families) {
-        if (!has_bridge_rules(rules)) {
-            NL_TRY_VOID(install_bridge_rules(rules));
-            reset_udp_flows(rules.forwards);
-            io::log_info("network", "restored the firewall rules for {}", rules.subnet.cidr());
-        }
-    }
+    NL_TRY(const auto subnets, bridge_subnets(config));
+    NL_TRY_VOID(restore_bridge_rules(config));
+    NL_TRY_VOID(restore_bridge_links(config.name, subnets, interfaces, config.hairpin));
+    NL_TRY_VOID(restore_bridge_leases(config));
     // An unresponsive firewalld must not keep allocations from updating their rules.
     lock.unlock();
     return admit_to_firewalld(config.name);

@@ -19,6 +19,8 @@ struct BridgeConfig {
     /// Empty for none.
     std::string subnet_ipv6;
     bool hairpin{};
+    /// See BridgeRules::is_routed.
+    bool is_routed{};
 };
 
 /// Validates the configuration and returns its subnets, IPv4 first. Errors: InvalidArgument.
@@ -35,7 +37,8 @@ Result<model::AllocNetworkStatus> attach_to_bridge(
 /// Undoes a complete or partial attachment, even if the namespace no longer exists. Idempotent.
 Result<void> detach_from_bridge(const BridgeConfig& config, const Uuid& alloc);
 
-/// Reinstalls the rules if another program removed them.
-Result<void> repair_bridge_rules(const BridgeConfig& config);
+/// Restores what the attached allocations need and another program removed: the bridge with its
+/// addresses and ports, forwarding, the firewall rules and the address leases.
+Result<void> repair_bridge(const BridgeConfig& config);
 
 }  // namespace nl::drivers

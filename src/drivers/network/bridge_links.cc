@@ -2,6 +2,7 @@
 
 #include "io/default_route.h"
 #include "io/files.h"
+#include "io/log.h"
 #include "io/net_namespace.h"
 #include "io/netlink.h"
 
@@ -14,6 +15,7 @@
 #include <algorithm>
 #include <chrono>
 #include <thread>
+#include <utility>
 
 namespace nl::drivers {
 namespace {
@@ -83,8 +85,12 @@ bool is_parameter_on(const std::string& name) {
     return io::read_file("/proc/sys/net/" + name).value_or("").starts_with('1');
 }
 
+const char* forwarding_parameter(bool ipv6) {
+    return ipv6 ? "ipv6/conf/all/forwarding" : "ipv4/ip_forward";
+}
+
 Result<void> enable_forwarding(bool ipv6) {
-    const char* const name = ipv6 ? "ipv6/conf/all/forwarding" : "ipv4/ip_forward";
+    const char* const name = forwarding_parameter(ipv6);
     if (is_parameter_on(name)) {
         return {};
     }
@@ -96,32 +102,66 @@ Result<void> enable_forwarding(bool ipv6) {
     return io::set_net_parameter(name, "1");
 }
 
-Result<int> ensure_bridge(netlink::Socket& socket, const BridgePort& port) {
-    const auto created = netlink::add_link(socket, port.bridge, "bridge");
+Result<int> ensure_bridge(
+    netlink::Socket& socket, const std::string& name, const std::vector<BridgeSubnet>& subnets
+) {
+    const auto created = netlink::add_link(socket, name, "bridge");
     if (!created && created.error().code != ErrorCode::AlreadyExists) {
         return std::unexpected(created.error());
     }
-    NL_TRY(const netlink::Link bridge, netlink::find_link(socket, port.bridge));
+    NL_TRY(const netlink::Link bridge, netlink::find_link(socket, name));
     if (bridge.kind != "bridge") {
         return fail(
             ErrorCode::FailedPrecondition,
             "interface {} is not a bridge: set client.bridge_network_name to an unused name",
-            port.bridge
+            name
         );
     }
     if (created) {
-        NL_TRY_VOID(set_mac_address(socket, bridge.index, port.addresses.front().subnet.gateway()));
+        NL_TRY_VOID(set_mac_address(socket, bridge.index, subnets.front().gateway()));
     }
     // Both are best effort: IPv6 may be disabled, and /proc/sys is read-only in some containers.
     // Tasks must not act as the node's router, and ports on 127.0.0.1 must reach the bridge.
-    static_cast<void>(io::set_net_parameter("ipv6/conf/" + port.bridge + "/accept_ra", "0"));
-    static_cast<void>(io::set_net_parameter("ipv4/conf/" + port.bridge + "/route_localnet", "1"));
-    for (const BridgeAddress& one : port.addresses) {
-        NL_TRY_VOID(assign_address(socket, bridge.index, one.subnet, one.subnet.gateway()));
-        NL_TRY_VOID(enable_forwarding(one.subnet.is_ipv6()));
+    static_cast<void>(io::set_net_parameter("ipv6/conf/" + name + "/accept_ra", "0"));
+    static_cast<void>(io::set_net_parameter("ipv4/conf/" + name + "/route_localnet", "1"));
+    for (const BridgeSubnet& subnet : subnets) {
+        NL_TRY_VOID(assign_address(socket, bridge.index, subnet, subnet.gateway()));
+        NL_TRY_VOID(enable_forwarding(subnet.is_ipv6()));
     }
     NL_TRY_VOID(netlink::set_link_up(socket, bridge.index));
     return bridge.index;
+}
+
+/// Returns the kernel's RTM_NEWLINK message for an interface; empty if it does not exist.
+Bytes link_message(netlink::Socket& socket, const std::string& name) {
+    const auto found = socket.query(
+        "read an interface",
+        RTM_GETLINK,
+        0,
+        interface_header(0) + netlink::text_attribute(IFLA_IFNAME, name)
+    );
+    return found && !found->empty() ? found->front() : Bytes();
+}
+
+bool has_gateway_address(netlink::Socket& socket, int link, const BridgeSubnet& subnet) {
+    ifaddrmsg header{};
+    header.ifa_family = subnet.is_ipv6() ? AF_INET6 : AF_INET;
+    const auto all = socket.query("list addresses", RTM_GETADDR, NLM_F_DUMP, netlink::raw(header));
+    const Bytes gateway = ip_address_bytes(subnet.gateway());
+    return all && std::ranges::any_of(*all, [&](const Bytes& one) {
+               return std::cmp_equal(netlink::read_as<ifaddrmsg>(one).ifa_index, link) &&
+                      netlink::find_attribute(one, IFA_ADDRESS, sizeof header) == gateway;
+           });
+}
+
+Result<void> enable_hairpin(netlink::Socket& socket, int veth) {
+    return socket.request(
+        "enable hairpin mode",
+        RTM_SETLINK,
+        0,
+        interface_header(veth, AF_BRIDGE) +
+            netlink::nested(IFLA_PROTINFO, netlink::attribute(IFLA_BRPORT_MODE, "\x01"))
+    );
 }
 
 /// The kernel can take a second to notice a carrier, and drops packets until then.
@@ -159,7 +199,9 @@ Result<void> configure_eth0(const BridgePort& port, std::uint32_t mtu) {
 
 Result<void> connect_to_bridge(const BridgePort& port) {
     NL_TRY(netlink::Socket socket, netlink::Socket::open());
-    NL_TRY(const int bridge, ensure_bridge(socket, port));
+    std::vector<BridgeSubnet> subnets(port.addresses.size());
+    std::ranges::transform(port.addresses, subnets.begin(), &BridgeAddress::subnet);
+    NL_TRY(const int bridge, ensure_bridge(socket, port.bridge, subnets));
     NL_TRY(const io::UniqueFd inside, io::open_net_namespace(port.net_ns));
     // Some clouds and tunnels have a small MTU and drop the ICMP messages that would reveal it.
     const auto uplink = netlink::find_link(socket, io::default_route_interface());
@@ -169,17 +211,43 @@ Result<void> connect_to_bridge(const BridgePort& port) {
     NL_TRY(const netlink::Link veth, netlink::find_link(socket, port.interface));
     NL_TRY_VOID(netlink::set_link_up(socket, veth.index, mtu, bridge));
     if (port.hairpin) {
-        NL_TRY_VOID(socket.request(
-            "enable hairpin mode",
-            RTM_SETLINK,
-            0,
-            interface_header(veth.index, AF_BRIDGE) +
-                netlink::nested(IFLA_PROTINFO, netlink::attribute(IFLA_BRPORT_MODE, "\x01"))
-        ));
+        NL_TRY_VOID(enable_hairpin(socket, veth.index));
     }
     NL_TRY_VOID(io::in_net_namespace(inside.get(), [&] { return configure_eth0(port, mtu); }));
     wait_for_carrier(socket, veth.index);
     wait_for_carrier(socket, bridge);
+    return {};
+}
+
+Result<void> restore_bridge_links(
+    const std::string& bridge,
+    const std::vector<BridgeSubnet>& subnets,
+    const std::vector<std::string>& interfaces,
+    bool hairpin
+) {
+    NL_TRY(netlink::Socket socket, netlink::Socket::open());
+    const auto found = netlink::read_as<ifinfomsg>(link_message(socket, bridge));
+    int index = found.ifi_index;
+    const auto is_served = [&](const BridgeSubnet& subnet) {
+        return is_parameter_on(forwarding_parameter(subnet.is_ipv6())) &&
+               has_gateway_address(socket, index, subnet);
+    };
+    if ((found.ifi_flags & IFF_UP) == 0 || !std::ranges::all_of(subnets, is_served)) {
+        NL_TRY(index, ensure_bridge(socket, bridge, subnets));
+        io::log_info("network", "restored the bridge {} and IP forwarding", bridge);
+    }
+    for (const std::string& name : interfaces) {
+        const Bytes veth = link_message(socket, name);
+        if (veth.empty() ||
+            !netlink::find_attribute(veth, IFLA_MASTER, sizeof(ifinfomsg)).empty()) {
+            continue;
+        }
+        const int link = netlink::read_as<ifinfomsg>(veth).ifi_index;
+        NL_TRY_VOID(netlink::set_link_up(socket, link, 0, index));
+        if (hairpin) {
+            NL_TRY_VOID(enable_hairpin(socket, link));
+        }
+    }
     return {};
 }
 

@@ -28,6 +28,15 @@ struct BridgePort {
 /// Creates the bridge if necessary, enables forwarding, and connects the namespace.
 Result<void> connect_to_bridge(const BridgePort& port);
 
+/// Restores the bridge, its addresses and forwarding, and reconnects those of the veth `interfaces`
+/// that exist. Changes nothing that is intact.
+Result<void> restore_bridge_links(
+    const std::string& bridge,
+    const std::vector<BridgeSubnet>& subnets,
+    const std::vector<std::string>& interfaces,
+    bool hairpin
+);
+
 /// Succeeds if the interface does not exist.
 Result<void> remove_interface(const std::string& name);
 

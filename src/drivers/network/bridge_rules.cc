@@ -3,9 +3,14 @@
 #include "base/strings.h"
 
 #include <algorithm>
+#include <array>
 
 namespace nl::drivers {
 namespace {
+
+/// Name prefixes of the bridges of container engines. Their containers are on this machine, so the
+/// machine's firewall decides whether they reach allocations.
+constexpr std::array<std::string_view, 4> kEngineBridges{"docker", "br-", "podman", "cni-podman"};
 
 struct IptablesChain {
     std::string_view table;
@@ -26,6 +31,45 @@ const char* loopback_range(const BridgeRules& rules) {
 
 const char* multicast_range(const BridgeRules& rules) {
     return rules.subnet.is_ipv6() ? "ff00::/8" : "224.0.0.0/4";
+}
+
+std::vector<std::string> iptables_forward_rules(const BridgeRules& rules) {
+    const std::string subnet = rules.subnet.cidr();
+    const std::string inbound = fmt::format("-d {} -o {}", subnet, rules.bridge);
+    std::vector<std::string> out{
+        fmt::format("-j {}", kAdminChain),
+        fmt::format("-s {} -i {} -j ACCEPT", subnet, rules.bridge)
+    };
+    if (rules.is_routed) {
+        out.push_back(inbound + " -j ACCEPT");
+        return out;
+    }
+    out.push_back(fmt::format("{} -m conntrack --ctstate {} -j ACCEPT", inbound, kMappedStates));
+    for (const std::string_view prefix : kEngineBridges) {
+        out.push_back(fmt::format("-i {}+ -j RETURN", prefix));
+    }
+    out.push_back(fmt::format("{} ! -i {} -j DROP", inbound, rules.bridge));
+    return out;
+}
+
+std::string nftables_forward_chain(const BridgeRules& rules) {
+    if (rules.is_routed) {
+        return "";
+    }
+    std::string out =
+        "  chain forward {\n"
+        "    type filter hook forward priority 0;\n"
+        "    ct state established,related return\n"
+        "    ct status dnat return\n";
+    for (const std::string_view prefix : kEngineBridges) {
+        out += fmt::format("    iifname \"{}*\" return\n", prefix);
+    }
+    return out + fmt::format(
+                     "    {0} daddr {1} iifname != \"{2}\" oifname \"{2}\" drop\n  }}\n",
+                     rules.subnet.is_ipv6() ? "ip6" : "ip",
+                     rules.subnet.cidr(),
+                     rules.bridge
+                 );
 }
 
 std::vector<IptablesChain> iptables_chains(const BridgeRules& rules) {
@@ -52,12 +96,7 @@ std::vector<IptablesChain> iptables_chains(const BridgeRules& rules) {
          fmt::format("-s {} ! -d {} ! -o {} -j MASQUERADE", subnet, multicast_range(rules), bridge)}
     };
     const IptablesChain forwarding{
-        "filter",
-        "NOMAD-FORWARD-" + rules.owner,
-        {"FORWARD"},
-        {fmt::format("-j {}", kAdminChain),
-         fmt::format("-s {} -i {} -j ACCEPT", subnet, bridge),
-         fmt::format("-d {} -o {} -j ACCEPT", subnet, bridge)}
+        "filter", "NOMAD-FORWARD-" + rules.owner, {"FORWARD"}, iptables_forward_rules(rules)
     };
     // Without the first rule, route_localnet would expose the node's loopback services to tasks.
     IptablesChain input{
@@ -185,12 +224,13 @@ std::string nftables_script(const BridgeRules& rules) {
     ct state established,related return
     iifname "{bridge}" {ip} daddr {loopback} drop
   }}
-}}
+{forward}}}
 )";
     return out + fmt::format(
                      fmt::runtime(kTable),
                      fmt::arg("table", nftables_table(rules)),
                      fmt::arg("ports", ports),
+                     fmt::arg("forward", nftables_forward_chain(rules)),
                      fmt::arg("ip", ip),
                      fmt::arg("bridge", rules.bridge),
                      fmt::arg("subnet", rules.subnet.cidr()),

@@ -13,6 +13,8 @@ namespace nl::drivers {
 
 /// The chain for the administrator's rules, as in Nomad. Forwarded traffic passes it first.
 inline constexpr const char* kAdminChain = "NOMAD-ADMIN";
+/// The connection states of replies, and of traffic to mapped ports.
+inline constexpr const char* kMappedStates = "RELATED,ESTABLISHED,DNAT";
 
 /// Forwards a TCP and UDP port of the node to an allocation.
 struct PortForward {
@@ -33,6 +35,8 @@ struct BridgeRules {
     /// If false, the agent has no allocation on the bridge and its rules are removed.
     bool in_use{};
     std::vector<PortForward> forwards{};
+    /// If true, other machines may connect to the addresses of allocations directly.
+    bool is_routed{};
 };
 
 /// Returns the input for `iptables-restore --noflush`. `saved` is the output of iptables-save.

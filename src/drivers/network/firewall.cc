@@ -83,6 +83,7 @@ bool has_bridge_rules(const BridgeRules& rules) {
     }
     const auto table = run_firewall_tool({"nft", "list table " + nftables_table(rules)});
     return table && table->contains("masquerade") &&
+           table->contains("chain forward") != rules.is_routed &&
            strings::split(*table, " dport ").size() == rules.forwards.size() + 1;
 }
 
@@ -103,12 +104,19 @@ Result<void> admit_to_firewalld(const std::string& bridge) {
     return {};
 }
 
-Result<void> allow_forwarding_to(const std::string& bridge, const std::string& subnet) {
+Result<void> allow_forwarding_to(
+    const std::string& bridge, const std::string& subnet, bool is_routed
+) {
     const char* const program = subnet.contains(':') ? "ip6tables" : "iptables";
     const auto run = [&](const char* operation) {
-        return run_firewall_tool(
-            {program, "-w", operation, kAdminChain, "-o", bridge, "-d", subnet, "-j", "ACCEPT"}
-        );
+        std::vector<std::string> argv{
+            program, "-w", operation, kAdminChain, "-o", bridge, "-d", subnet
+        };
+        if (!is_routed) {
+            argv.insert(argv.end(), {"-m", "conntrack", "--ctstate", kMappedStates});
+        }
+        argv.insert(argv.end(), {"-j", "ACCEPT"});
+        return run_firewall_tool(std::move(argv));
     };
     // Allocations that are restored together would each append the rule.
     static std::mutex mutex;

@@ -25,7 +25,9 @@ bool has_bridge_rules(const BridgeRules& rules);
 Result<void> admit_to_firewalld(const std::string& bridge);
 
 /// Accepts forwarded traffic to allocations that an earlier version attached with the CNI plugins,
-/// whose rules accept only replies. Idempotent.
-Result<void> allow_forwarding_to(const std::string& bridge, const std::string& subnet);
+/// whose rules accept only replies. Unless `is_routed`, only mapped ports are opened. Idempotent.
+Result<void> allow_forwarding_to(
+    const std::string& bridge, const std::string& subnet, bool is_routed
+);
 
 }  // namespace nl::drivers

@@ -90,7 +90,8 @@ void open_bridge(const NetworkOptions& options) {
         if (subnet.empty()) {
             continue;
         }
-        if (const auto allowed = allow_forwarding_to(options.bridge_name, subnet); !allowed) {
+        const auto allowed = allow_forwarding_to(options.bridge_name, subnet, options.bridge_routed);
+        if (!allowed) {
             io::log_warn(
                 "network",
                 "ports of allocations in {} may be unreachable from other machines: {}",
@@ -162,7 +163,8 @@ BridgeConfig bridge_config(const NetworkOptions& options) {
         .name = options.bridge_name,
         .subnet = options.bridge_subnet,
         .subnet_ipv6 = options.bridge_subnet_ipv6,
-        .hairpin = options.bridge_hairpin
+        .hairpin = options.bridge_hairpin,
+        .is_routed = options.bridge_routed
     };
 }
 
@@ -524,8 +526,8 @@ void NetworkManager::keep_only(std::set<Uuid> known) {
     }
 }
 
-Result<void> NetworkManager::repair_firewall() const {
-    return repair_bridge_rules(bridge_config(options_));
+Result<void> NetworkManager::repair() const {
+    return repair_bridge(bridge_config(options_));
 }
 
 StringMap NetworkManager::attributes() const {

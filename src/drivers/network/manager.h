@@ -32,6 +32,7 @@ struct NetworkOptions {
     /// "" for none.
     std::string bridge_subnet_ipv6{};
     bool bridge_hairpin{};
+    bool bridge_routed{};
     std::string node_id;
     /// What allocations of the bridge network get as their resolver if neither the job nor a plugin
     /// says it: by the path of their namespace and their id. Nothing: the machine's own. May be
@@ -53,8 +54,8 @@ public:
     void perform(client::NetworkCall call);
     /// Removes the networks of all but these allocations.
     void keep_only(std::set<Uuid> known);
-    /// Restores the bridge's rules if a firewall reload removed them. Blocking; any thread.
-    Result<void> repair_firewall() const;
+    /// Restores the parts of the bridge network that another program removed. Blocking; any thread.
+    Result<void> repair() const;
 
     /// The bridge and CNI networks that jobs can be placed for, at once.
     void add_facts(model::Node& node) const;

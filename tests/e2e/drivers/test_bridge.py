@@ -44,6 +44,27 @@ def test_ports_work_without_plugins_and_after_a_firewall_reload(tool):
         CONNECTED, "stop_job web", NOTHING_REMAINS)
 
 
+@pytest.mark.parametrize("tool", ["iptables", "nftables"])
+def test_only_mapped_ports_are_open_and_the_bridge_is_repaired(tool):
+    on_machine(
+        "hide iptables-restore" if tool == "nftables" else "", web_job("web", 8080), web_job("next", 8081),
+        """other ip route add 172.26.64.0/20 via 10.0.0.5 dev eth0-peer onlink
+        sudo nomad-lite install
+        start_job web
+        eventually "other $GET http://10.0.0.5:8080"
+        $GET http://172.26.64.2:8000
+        fails other $GET --max-time 1 http://172.26.64.2:8000
+        ip link delete nomad; echo 0 > /proc/sys/net/ipv4/ip_forward; rm /var/lib/cni/networks/nomad/*
+        eventually "other $GET --max-time 1 http://10.0.0.5:8080 && [ -e /var/lib/cni/networks/nomad/172.26.64.2 ]"
+        rm /var/lib/cni/networks/nomad/*
+        start_job next
+        prints 172.26.64.3/ inside next ip address
+        echo 'client { bridge_network_routed = true }' > /etc/nomad.d/routed.hcl
+        systemctl restart nomad-lite
+        eventually "other $GET --max-time 1 http://172.26.64.2:8000"
+        stop_job web; stop_job next""")
+
+
 def test_a_steady_udp_sender_reaches_a_new_allocation():
     on_machine(web_job("first", 8081), web_job("web", 8080), """sudo nomad-lite install
         start_job first

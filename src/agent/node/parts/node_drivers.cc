@@ -29,6 +29,7 @@ Result<void> NodeDrivers::open(drivers::NetworkManager::OnDone on_network) {
              .bridge_subnet = c.bridge_network_subnet.value_or(std::string(kDefaultBridgeSubnet)),
              .bridge_subnet_ipv6 = c.bridge_network_subnet_ipv6.value_or(""),
              .bridge_hairpin = c.bridge_network_hairpin_mode.value_or(false),
+             .bridge_routed = c.bridge_network_routed.value_or(false),
              .node_id = setup_->identity.id.str(),
              .resolver = [this](
                              const std::string& net_ns, const std::string& alloc

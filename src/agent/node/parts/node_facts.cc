@@ -39,7 +39,7 @@ Result<void> NodeFingerprinter::open(const Publisher* publisher) {
     if (setup_->options.dev) {
         monitor.checks.ports.clear();
     }
-    monitor.repair_firewall = [this] { return drivers_->registry().network().repair_firewall(); };
+    monitor.repair_network = [this] { return drivers_->registry().network().repair(); };
     monitor.on_change = [this, declared = monitor.devices](StringMap attributes) {
         loop_->post([this, problems = std::move(attributes), devices = drivers::configured_devices(declared)] {
             problem_attributes_ = problems;

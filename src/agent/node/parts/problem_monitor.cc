@@ -89,13 +89,10 @@ std::vector<model::NodeProblem> ProblemMonitor::fast_checks() const {
 
 void ProblemMonitor::check() {
     std::vector<model::NodeProblem> problems = fast_checks();
-    if (const auto repaired = options_.repair_firewall(); !repaired) {
+    if (const auto repaired = options_.repair_network(); !repaired) {
         problems.push_back(
             {"bridge-rules",
-             fmt::format(
-                 "The firewall rules of the bridge cannot be restored: {}.",
-                 repaired.error().message
-             ),
+             fmt::format("The bridge network cannot be restored: {}.", repaired.error().message),
              "",
              true}
         );

@@ -1,6 +1,6 @@
 #pragma once
-// Repeats the machine checks of `doctor` on a running node, and restores the bridge's firewall
-// rules. It has its own thread, because it waits for the firewall tools.
+// Repeats the machine checks of `doctor` on a running node, and restores the bridge network.
+// It has its own thread, because it waits for the firewall tools.
 
 #include "agent/config/config.h"
 #include "drivers/diagnosis/machine_checks.h"
@@ -23,7 +23,7 @@ public:
         drivers::MachineCheckOptions checks;
         /// The block `plugin "devices"`.
         ValueMap devices;
-        std::function<Result<void>()> repair_firewall;
+        std::function<Result<void>()> repair_network;
         /// Receives the node attributes that describe the problems, whenever they change.
         std::function<void(StringMap)> on_change;
     };
