@@ -447,7 +447,9 @@ Result<OciInput> OciDriver::input(const client::TaskSpec& task, const OciCommand
         add_root_files(options_.chroot_env, task, in);
     }
     add_task_files(task, in);
-    NL_TRY_VOID(add_name_files(task.network, {.folder = bundle(task.id)}, in));
+    NL_TRY_VOID(add_name_files(
+        task.network, {.folder = bundle(task.id), .copies_resolver = has_dangling_resolver(in)}, in
+    ));
     NL_TRY_VOID(add_mount_points(bundle(task.id), in));
     NL_TRY(in.devices, devices_of_task(task));
 

@@ -151,6 +151,8 @@ Result<void> add_name_files(
             text = io::read_file("/etc/resolv.conf").value_or("");
         }
         NL_TRY_VOID(add("resolv.conf", text));
+    } else if (how.copies_resolver) {
+        NL_TRY_VOID(add("resolv.conf", io::read_file("/etc/resolv.conf").value_or("")));
     }
     if (!network.net_ns.empty() || !network.hostname.empty() || how.always ||
         !how.extra_hosts.empty()) {

@@ -39,6 +39,8 @@ struct NameFiles {
     std::vector<std::string> extra_hosts;
     /// Write both even where the node's would do: the container's own /etc is not the node's.
     bool always{};
+    /// The task shares the node's resolver, but cannot read the node's resolv.conf itself.
+    bool copies_resolver{};
 };
 /// Host name, and the mounts of /etc/resolv.conf and /etc/hosts that the task's network asks for.
 Result<void> add_name_files(const client::TaskNetwork& network, const NameFiles& how, OciInput& in);

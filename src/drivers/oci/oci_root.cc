@@ -273,6 +273,13 @@ Result<void> add_mount_points(const std::string& directory, OciInput& in) {
     return {};
 }
 
+bool has_dangling_resolver(const OciInput& in) {
+    const RootView view(in, "/nonexistent");
+    const OciMount* mount = view.mount_of("/etc/resolv.conf");
+    return mount != nullptr && mount->source == "/etc" && root_path_exists("/etc/resolv.conf") &&
+           view.node_path("/etc/resolv.conf").empty();
+}
+
 const OciMount* RootView::mount_of(const std::string& inside) const {
     const OciMount* best = nullptr;
     for (const OciMount& mount : in_.mounts) {

@@ -14,6 +14,9 @@ namespace nl::drivers {
 /// Adds mounts for `chroot_env`, which maps node paths to container paths (empty selects the
 /// default set). Missing sources are skipped, and other allocations are always hidden.
 void add_root_files(const StringMap& chroot_env, const client::TaskSpec& task, OciInput& in);
+/// Returns true if the task's /etc/resolv.conf is the node's, but is a symlink to a file that the
+/// task cannot see.
+bool has_dangling_resolver(const OciInput& in);
 /// Adds mounts for the allocation's directories and the task's volumes.
 void add_task_files(const client::TaskSpec& task, OciInput& in);
 /// Creates overlay layers in the given directory for mount points inside read-only mounts. Call

@@ -92,3 +92,12 @@ def test_an_exec_task_keeps_its_resolver_when_the_machine_replaces_its_own():
         echo 'nameserver 127.0.0.53' > /etc/new; mv /etc/new /etc/resolv.conf
         prints 'nameserver 172.26.64.1' nomad-lite alloc exec -job web cat /etc/resolv.conf
         stop_job web""")
+
+
+def test_an_exec_task_reads_a_resolver_file_that_is_a_symlink():
+    on_machine(web_job("web", 8080, mode="host"), """sed -i 's/raw_exec/exec/; s/echo hello > index.html; exec busybox[^"]*/trap exit TERM; sleep 600 \\& wait/' web.hcl
+        mkdir /run/NetworkManager; cp /etc/resolv.conf /run/NetworkManager; ln -sf /run/NetworkManager/resolv.conf /etc/resolv.conf
+        sudo nomad-lite install
+        start_job web
+        prints 'nameserver 10.1.0.5' nomad-lite alloc exec -job web cat /etc/resolv.conf
+        stop_job web""")
