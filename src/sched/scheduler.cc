@@ -11,6 +11,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <map>
 #include <set>
 #include <utility>
@@ -90,6 +91,20 @@ private:
     const Input& in_;
     std::map<std::uint64_t, OfRun> runs_;
 };
+
+std::vector<const model::Job*> older_versions_placed(
+    const Changes& changes, const model::Job* job
+) {
+    std::vector<const model::Job*> out;
+    for (const auto& [name, group] : changes.groups) {
+        for (const PlaceRequest& request : group.place) {
+            if (request.job != job && std::ranges::find(out, request.job) == out.end()) {
+                out.push_back(request.job);
+            }
+        }
+    }
+    return out;
+}
 
 /// `placer`: null for a job that places nothing.
 void place_all(const Changes& changes, Placer* placer, Assembly& assembly) {
@@ -184,6 +199,10 @@ model::Plan schedule_by_count(const Input& in, std::shared_ptr<const model::Job>
                     state::has_multiregion_deployment(in.snapshot, *job),
          .history = read_history(in.snapshot, job.get())}
     );
+    if (const auto older = older_versions_placed(changes, job.get()); !older.empty()) {
+        placer.emplace(in, *job, rng, older);
+        placer->add_existing(allocs);
+    }
     Assembly assembly(in, job, rng);
     assembly.use_deployment(changes, deployment);
     for (const FollowUp& follow_up : changes.follow_ups) {

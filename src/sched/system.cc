@@ -54,8 +54,10 @@ public:
           allocs_(existing_allocs(in.snapshot, in.eval.namespace_, in.eval.job_id, in.now)),
           history_(read_history(in.snapshot, job_.get())),
           assembly_(in, job_, rng) {
+        look_at_deployment(in_.snapshot.latest_deployment(in_.eval.namespace_, in_.eval.job_id));
         if (job_ != nullptr && !job_->stop) {
-            placer_.emplace(in_, *job_, rng);
+            choose_versions();
+            placer_.emplace(in_, *job_, rng, placeable_older_versions());
             placer_->add_existing(allocs_);
         }
         // Whoever registers it, or has it evaluated, wants it wherever it can be.
@@ -74,10 +76,6 @@ public:
     model::Plan run() {
         const model::Deployment* latest =
             in_.snapshot.latest_deployment(in_.eval.namespace_, in_.eval.job_id);
-        look_at_deployment(latest);
-        if (placer_) {
-            choose_versions();
-        }
         for (ExistingAlloc& alloc : allocs_) {
             look_at(alloc);
         }
@@ -150,10 +148,27 @@ private:
         }
     }
 
+    /// Returns the older versions that GroupVersions::version_for may choose.
+    std::vector<const model::Job*> placeable_older_versions() const {
+        std::set<std::uint64_t> numbers;
+        for (const auto& [group, versions] : versions_) {
+            if (!versions.is_held() || versions.baseline() == nullptr) {
+                continue;
+            }
+            numbers.insert(versions.baseline()->version);
+            for (const ExistingAlloc* alloc : by_group_.at(group)) {
+                numbers.insert(alloc->job->version);
+            }
+        }
+        std::vector<const model::Job*> out = history_.older;
+        std::erase_if(out, [&](const model::Job* v) { return !numbers.contains(v->version); });
+        return out;
+    }
+
     /// Whether an older version of the group may run on the node.
     bool fits(const model::Job& version, const model::TaskGroup& group, const model::Node& node) {
         Feasibility rules(version, *find_group(version, group.name), in_.snapshot, regexes_);
-        return rules.check_class(node) == nullptr && rules.check_node(node) == nullptr;
+        return rules.check(node) == nullptr;
     }
 
     bool is_in_deployment(const ExistingAlloc& alloc) const {
@@ -316,6 +331,19 @@ private:
         ++changes_.groups[std::string(alloc.group)].counts.stop;
     }
 
+    /// Returns true if an operator has asked for a failed system allocation to be replaced.
+    bool is_retry_requested(const ExistingAlloc& alloc, const GroupVersions& versions) const {
+        if (alloc.canary || (is_in_deployment(alloc) && model::is_active(deployment_->status))) {
+            return false;
+        }
+        // `job run` and `job eval` retry approved tasks once, and never a replacement that they
+        // have placed themselves.
+        const bool is_registered =
+            in_.eval.triggered_by == "job-register" && alloc.create_index < in_.eval.create_index;
+        return alloc.reschedule || (is_registered && (!is_in_deployment(alloc) ||
+                                                      versions.has_approved_tasks(*alloc.job)));
+    }
+
     /// Decides about what is there; what stays holds its place on its node.
     void look_at(ExistingAlloc& alloc) {
         const model::TaskGroup* group = placer_ ? find_group(*job_, alloc.group) : nullptr;
@@ -343,13 +371,14 @@ private:
         }
         if (finished) {
             // A sysbatch task that ran under this version has run, whatever became of it; a system
-            // task that failed for good waits for a change of the job.
+            // task that failed for good waits for a change of the job or for an operator.
             const bool done = job_->type == "sysbatch" || alloc.client == AllocClientStatus::Failed;
             const bool is_baseline_attempt = versions.is_held() && !alloc.canary &&
                                              alloc.create_index > job_->job_modify_index;
             if ((is_current(alloc) || is_baseline_attempt) && done &&
                 alloc.client != AllocClientStatus::Lost &&
-                (job_->type == "sysbatch" || alloc.next_allocation.is_nil())) {
+                (job_->type == "sysbatch" ||
+                 (alloc.next_allocation.is_nil() && !is_retry_requested(alloc, versions)))) {
                 held_[std::string(alloc.group)].insert(alloc.node_id);
             }
             return;
@@ -401,13 +430,15 @@ private:
             return;
         }
         const auto position = placer_->position_of(alloc.node_id);
-        if (!position || model::has_full_disk(placer_->candidate(*position).attributes)) {
+        const model::Node& node = *in_.snapshot.node(alloc.node_id);
+        const bool is_in_scope =
+            in_pool(*job_, node.node_pool) && in_datacenters(*job_, node.datacenter);
+        if (is_in_scope && (!position || model::has_full_disk(node.attributes))) {
             // Its node takes nothing new: the old one runs on, and no deployment waits for it.
             ++changes.counts.ignore;
         } else if (!placer_->allows_in_place(alloc, group)) {
             // The constraints of a held version do not apply yet.
-            if (versions.is_held() && !alloc.canary &&
-                fits(*alloc.job, group, placer_->candidate(*position))) {
+            if (versions.is_held() && !alloc.canary && fits(*alloc.job, group, node)) {
                 ++changes.counts.ignore;
             } else {
                 stop(alloc, kStoppedTainted, false);

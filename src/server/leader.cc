@@ -173,6 +173,9 @@ struct Leader::Duties {
             }
             for (const auto& eval : effects.evals) {
                 take_in(eval, now, wall);
+                if (dispatcher.is_queued(eval->namespace_, eval->job_id)) {
+                    dispatcher.changed(eval->namespace_, eval->job_id, snapshot, now, wall);
+                }
             }
             for (const state::NodeChange& change : effects.nodes) {
                 node_changed(change, effects, now);
@@ -382,7 +385,6 @@ struct Leader::Duties {
         if (disruptions.tick(now)) {
             look_for_room(now);
         }
-        on_missed(heartbeats.take_missed(now), now, wall);
         tick_duties(now, wall);
         follow_claims(now, wall);
         settle_evals(now, wall);
@@ -508,6 +510,7 @@ struct Leader::Duties {
 
     /// Answers of workers with tokens below `first_token` were asked for in an earlier term.
     void take(LeaderEvent& event, std::uint64_t first_token, Instant now, WallTime wall) {
+        heartbeats.excuse_stall(now);
         const auto eval_done = [&](EvalDone& e) {
             if (e.token >= first_token) {
                 on_eval_done(std::move(e), now);
@@ -532,7 +535,9 @@ struct Leader::Duties {
                 [](BecameLeader&) {},
                 [](LostLeadership&) {},
                 [](WorkersChanged&) {},
-                [](Tick&) {},
+                [&](Tick& e) {
+                    on_missed(heartbeats.take_missed(std::min(now, e.queued_at)), now, wall);
+                },
             },
             event
         );

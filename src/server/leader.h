@@ -131,7 +131,12 @@ struct CallSend {
 struct WorkersChanged {
     std::size_t workers{0};
 };
-struct Tick {};
+/// Only this event marks nodes down. The owner queues it behind the frames that it has received, so
+/// that the time which heartbeats spend in that queue does not count against their nodes.
+struct Tick {
+    /// When it joined that queue, if that was before it is handled.
+    Instant queued_at{Instant::max()};
+};
 
 using LeaderEvent = std::variant<
     BecameLeader,

@@ -55,6 +55,7 @@ constexpr std::array kLives{
     NamedLife{"volumes", nl::sim::run_volumes},
     NamedLife{"names", nl::sim::run_names},
     NamedLife{"guarantees", nl::sim::run_guarantees},
+    NamedLife{"convergence", nl::sim::run_convergence},
 };
 
 int usage() {

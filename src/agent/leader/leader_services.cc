@@ -310,7 +310,8 @@ void LeaderServices::arm() {
     armed_ = due;
     timer_ = parts_.loop.run_at(due, [this] {
         armed_ = Instant{};
-        handle(server::Tick{});
+        // Timers overtake the loop's queue, where heartbeats may be waiting.
+        parts_.loop.must_post([this, queued_at = io::now()] { handle(server::Tick{queued_at}); });
     });
 }
 

@@ -64,11 +64,20 @@ bool in_pool(const model::Job& job, std::string_view pool) {
 }
 
 Candidates::Candidates(
-    const state::Snapshot& snapshot, const model::Job& job, std::span<const Uuid> unreachable
+    const state::Snapshot& snapshot,
+    const model::Job& job,
+    std::span<const Uuid> unreachable,
+    std::span<const model::Job* const> older
 )
     : snapshot_(snapshot) {
     const state::Columns& all = snapshot.columns();
     const std::uint32_t end = all.slot_end();
+    const auto any_version = [&](auto accepts, std::uint32_t word) {
+        return accepts(job, snapshot.word_text(word)) ||
+               std::ranges::any_of(older, [&](const model::Job* version) {
+                   return accepts(*version, snapshot.word_text(word));
+               });
+    };
     WordCache pools;
     WordCache datacenters;
     std::vector<std::uint32_t> class_of_word;
@@ -100,15 +109,14 @@ Candidates::Candidates(
         const std::uint32_t last = std::min(end - base, state::kNodeChunk);
         places.clear();
         for (std::uint32_t i = 0; i < last; ++i) {
-            if ((chunk.flags[i] & state::kNodePresent) == 0 || !pools.get(chunk.pool[i], [&] {
-                    return in_pool(job, snapshot.word_text(chunk.pool[i]));
-                })) {
+            if ((chunk.flags[i] & state::kNodePresent) == 0 ||
+                !pools.get(chunk.pool[i], [&] { return any_version(in_pool, chunk.pool[i]); })) {
                 continue;
             }
             ++nodes_in_pool_;
             const std::uint32_t datacenter = chunk.datacenter[i];
             if (!chunk.schedulable(i) || !datacenters.get(datacenter, [&] {
-                    return in_datacenters(job, snapshot.word_text(datacenter));
+                    return any_version(in_datacenters, datacenter);
                 })) {
                 continue;
             }

@@ -22,10 +22,12 @@ inline constexpr std::string_view kAllPools = "all";
 
 class Candidates {
 public:
+    /// The pools and datacenters of the `older` versions count too.
     Candidates(
         const state::Snapshot& snapshot,
         const model::Job& job,
-        std::span<const Uuid> unreachable = {}
+        std::span<const Uuid> unreachable = {},
+        std::span<const model::Job* const> older = {}
     );
 
     std::uint32_t size() const { return static_cast<std::uint32_t>(slots_.size()); }

@@ -9,6 +9,7 @@
 #include "sched/feasible/docker_volume_nodes.h"
 #include "sched/feasible/operators.h"
 #include "state/queries/csi.h"
+#include "state/queries/instances.h"
 
 #include <fmt/format.h>
 
@@ -205,6 +206,18 @@ const std::string* Feasibility::reason(std::string text) {
     return &reasons_.back();
 }
 
+const std::string* Feasibility::check(const model::Node& node) {
+    const std::string* why = check_scope(node);
+    why = why != nullptr ? why : check_class(node);
+    return why != nullptr ? why : check_node(node);
+}
+
+const std::string* Feasibility::check_scope(const model::Node& node) {
+    return in_pool(job_, node.node_pool) && in_datacenters(job_, node.datacenter)
+               ? nullptr
+               : reason("not in the node pool and datacenters of this job version");
+}
+
 const std::string* Feasibility::check_class(const model::Node& node) {
     for (const Rule& rule : rules_) {
         if (!passes(rule, node)) {
@@ -371,9 +384,14 @@ bool Feasibility::is_pinned_by_disk(const state::AllocView& last) {
         return false;
     }
     const model::Node* node = snapshot_.node(last.node_id());
-    return node != nullptr && node->status == model::NodeStatus::Ready && !node->drain_strategy &&
-           in_pool(job_, node->node_pool) && in_datacenters(job_, node->datacenter) &&
-           check_class(*node) == nullptr && check_node(*node) == nullptr &&
+    if (node == nullptr || node->drain_strategy) {
+        return false;
+    }
+    // If the successor has to wait for the node's return anyway, it may as well keep its data.
+    const bool is_awaited =
+        node->status == model::NodeStatus::Ready ||
+        (node->status == model::NodeStatus::Disconnected && state::needs_confirmed_stop(last));
+    return is_awaited && check(*node) == nullptr &&
            check_index(*node, last.name_index()) == nullptr;
 }
 

@@ -38,6 +38,11 @@ public:
         RegexCache& regexes
     );
 
+    /// Null if this version of the group may run on the node, else why not. Keeping, updating in
+    /// place and placing all use it; a pass asks for its three parts separately, to share results.
+    const std::string* check(const model::Node& node);
+    /// The part that checks the job's node pool and datacenters, which belong to the class.
+    const std::string* check_scope(const model::Node& node);
     /// Null if the group may run on nodes of this node's computed class, else why not, as
     /// AllocMetric names it.
     const std::string* check_class(const model::Node& node);

@@ -11,6 +11,7 @@
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <tuple>
 #include <utility>
 
 namespace nl::sched {
@@ -49,14 +50,16 @@ bool preemption_enabled(const state::Snapshot& snapshot, std::string_view type) 
 
 Placer::~Placer() = default;
 
-Placer::Placer(const Input& input, const model::Job& job, Rng& rng)
+Placer::Placer(
+    const Input& input, const model::Job& job, Rng& rng, std::span<const model::Job* const> older
+)
     : snapshot_(input.snapshot),
       in_(input),
       job_(job),
       rng_(rng),
       algorithm_(algorithm_for(snapshot_, job)),
       may_preempt_(preemption_enabled(snapshot_, job.type)),
-      candidates_(snapshot_, job, input.unreachable),
+      candidates_(snapshot_, job, input.unreachable, older),
       packing_(snapshot_, regexes_),
       quota_(snapshot_, job.namespace_, job.region) {
     for (const NodeTaken& taken : input.taken) {
@@ -77,13 +80,17 @@ Placer::Placer(const Input& input, const model::Job& job, Rng& rng)
             }
         }
     };
-    note(job.constraints, "");
-    for (const auto& group : job.task_groups) {
-        note(group.constraints, group.name);
-        for (const auto& task : group.tasks) {
-            note(task.constraints, group.name);
+    const auto note_version = [&](const model::Job* version) {
+        note(version->constraints, "");
+        for (const auto& group : version->task_groups) {
+            note(group.constraints, group.name);
+            for (const auto& task : group.tasks) {
+                note(task.constraints, group.name);
+            }
         }
-    }
+    };
+    note_version(&job);
+    std::ranges::for_each(older, note_version);
     if (counts_job_allocs_) {
         job_allocs_.assign(candidates_.size(), 0);
     }
@@ -193,6 +200,7 @@ void Placer::activate(Pass& pass) {
 
 void Placer::add_existing(std::span<const ExistingAlloc> allocs) {
     NL_ASSERT(passes_.empty());
+    existing_ = allocs;
     for (const ExistingAlloc& alloc : allocs) {
         if (!is_live(alloc)) {
             continue;
@@ -768,30 +776,92 @@ std::optional<Placed> Placer::preempt(
 
 // --- in place ---
 
+Feasibility& Placer::current_rules(const model::TaskGroup& group) {
+    std::unique_ptr<Feasibility>& rules = in_place_[group.name];
+    if (rules == nullptr) {
+        rules = std::make_unique<Feasibility>(job_, group, snapshot_, regexes_);
+    }
+    return *rules;
+}
+
+std::set<Uuid> Placer::find_not_distinct() {
+    const auto is_older = [&](const ExistingAlloc* alloc) {
+        return alloc->job->version != job_.version || alloc->job->create_index != job_.create_index;
+    };
+    std::vector<const ExistingAlloc*> staying;
+    for (const ExistingAlloc& alloc : existing_) {
+        if (is_live(alloc) && !alloc.canary && alloc.node != NodeCondition::Down &&
+            alloc.client != model::AllocClientStatus::Unknown) {
+            staying.push_back(&alloc);
+        }
+    }
+    // Allocations of the current version stay. Of the others, low indexes do, as in scaling down.
+    std::ranges::sort(staying, {}, [&](const ExistingAlloc* alloc) {
+        return std::tuple(is_older(alloc), alloc->name_index, alloc->id);
+    });
+    // By group ("" for the whole job), attribute and value.
+    using Key = std::tuple<std::string, std::string, std::string>;
+    std::map<Key, std::int64_t> used;
+    std::set<Uuid> out;
+    for (const ExistingAlloc* alloc : staying) {
+        const model::TaskGroup* group = find_group(job_, alloc->group);
+        const model::Node* node = snapshot_.node(alloc->node_id);
+        if (group == nullptr || node == nullptr) {
+            continue;
+        }
+        const Feasibility& rules = current_rules(*group);
+        std::vector<DistinctProperty> limits = rules.distinct_properties();
+        if (rules.distinct_hosts_of_job() || rules.distinct_hosts_of_group()) {
+            limits.push_back(
+                {"${node.unique.id}", 1, rules.distinct_hosts_of_job() ? "" : group->name}
+            );
+        }
+        std::set<Key> keys;
+        bool fits = true;
+        for (const DistinctProperty& rule : limits) {
+            std::string scratch;
+            const auto value = resolve_target(rule.attribute, *node, scratch);
+            const Key key{rule.group, rule.attribute, value.value_or("")};
+            fits = fits && value.has_value() && used[key] < rule.limit;
+            keys.insert(key);
+        }
+        if (!fits && is_older(alloc)) {
+            out.insert(alloc->id);
+            continue;
+        }
+        for (const Key& key : keys) {
+            ++used[key];
+        }
+    }
+    return out;
+}
+
 bool Placer::allows_in_place(const ExistingAlloc& alloc, const model::TaskGroup& group) {
     const state::Slot slot = snapshot_.node_slot(alloc.node_id);
     if (slot == state::kNoSlot) {
         return false;
     }
     const model::Node& node = *snapshot_.node_at(slot);
-    if (!in_datacenters(job_, node.datacenter) || !in_pool(job_, node.node_pool)) {
-        return false;
-    }
-    auto at = in_place_.find(group.name);
-    if (at == in_place_.end()) {
-        at = in_place_
-                 .emplace(
-                     group.name, std::make_unique<Feasibility>(job_, group, snapshot_, regexes_)
-                 )
-                 .first;
-    }
+    Feasibility& rules = current_rules(group);
     const state::NodeChunk& chunk = snapshot_.columns().chunk_of(slot);
     const std::pair key{group.name, chunk.computed_class[state::Columns::place_of(slot)]};
     auto known = in_place_class_.find(key);
     if (known == in_place_class_.end()) {
-        known = in_place_class_.emplace(key, at->second->check_class(node) == nullptr).first;
+        const bool allows =
+            rules.check_scope(node) == nullptr && rules.check_class(node) == nullptr;
+        known = in_place_class_.emplace(key, allows).first;
     }
-    return known->second && at->second->check_node(node) == nullptr;
+    if (!known->second || rules.check_node(node) != nullptr) {
+        return false;
+    }
+    if (!rules.distinct_hosts_of_job() && !rules.distinct_hosts_of_group() &&
+        rules.distinct_properties().empty()) {
+        return true;
+    }
+    if (!not_distinct_) {
+        not_distinct_ = find_not_distinct();
+    }
+    return !not_distinct_->contains(alloc.id);
 }
 
 }  // namespace nl::sched

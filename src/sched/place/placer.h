@@ -51,12 +51,18 @@ struct Placed {
 
 class Placer {
 public:
-    Placer(const Input& input, const model::Job& job, Rng& rng);
+    /// `older` are the job's other versions that may be placed. Each is placed by its own rules.
+    Placer(
+        const Input& input,
+        const model::Job& job,
+        Rng& rng,
+        std::span<const model::Job* const> older = {}
+    );
     Placer(const Placer&) = delete;
     Placer& operator=(const Placer&) = delete;
     ~Placer();
 
-    /// Tells what of the job lives; before anything is placed.
+    /// Tells what of the job lives; before anything is placed. `allocs` must outlive the placer.
     void add_existing(std::span<const ExistingAlloc> allocs);
     /// The plan stops a live allocation: what it took is free again.
     void release(const ExistingAlloc& alloc);
@@ -123,6 +129,10 @@ private:
         std::vector<Pass*> passes;
     };
 
+    Feasibility& current_rules(const model::TaskGroup& group);
+    /// Returns the allocations of older versions that have to move for the current version's
+    /// distinct_hosts and distinct_property constraints to hold.
+    std::set<Uuid> find_not_distinct();
     Group& group_of(std::string_view name);
     Pass& pass(const model::Job& job, std::string_view group);
     std::unique_ptr<Pass> make_pass(const model::Job& job, const model::TaskGroup& group);
@@ -239,6 +249,8 @@ private:
     /// In-place checks, by group; they outlive no pass.
     std::map<std::string, std::unique_ptr<Feasibility>, std::less<>> in_place_;
     std::map<std::pair<std::string, std::uint32_t>, bool> in_place_class_;
+    std::span<const ExistingAlloc> existing_;
+    std::optional<std::set<Uuid>> not_distinct_;
 };
 
 /// Allocations of the job as the reconciler sees them; all if `matters` is empty. Valid while the

@@ -18,7 +18,8 @@ std::optional<Placer::Home> Placer::home_of(Pass& pass, const PlaceRequest& requ
             return predicate(pass.job, pass.group, entry.second);
         });
     };
-    const bool has_disk = model::has_sticky_disk(pass.group);
+    // A canary starts with an empty disk, wherever it runs.
+    const bool has_disk = model::has_sticky_disk(pass.group) && !request.canary;
     const bool has_own_volume = any_volume(model::stores_instance_data);
     // After a failure another node is the better choice, unless data would be left behind.
     const bool stays = request.is_reschedule
@@ -38,7 +39,7 @@ std::optional<Placer::Home> Placer::home_of(Pass& pass, const PlaceRequest& requ
     // The stopping allocation's resources, such as a static port, are about to be released.
     const bool frees_room = has_own_volume && home.position && pass.feasible[*home.position] != 0 &&
                             last->server_terminal() && last->holds_resources();
-    home.is_required = frees_room || pass.feasibility.is_pinned_by_disk(*last);
+    home.is_required = frees_room || (has_disk && pass.feasibility.is_pinned_by_disk(*last));
     return home;
 }
 

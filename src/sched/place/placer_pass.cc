@@ -131,7 +131,8 @@ void Placer::find_feasible(Pass& pass) {
     std::vector<std::uint8_t> class_ok(classes);
     for (std::uint32_t c = 0; c < classes; ++c) {
         const model::Node& example = candidates_.node(candidates_.example_of(c));
-        pass.class_why[c] = pass.feasibility.check_class(example);
+        const std::string* outside = pass.feasibility.check_scope(example);
+        pass.class_why[c] = outside != nullptr ? outside : pass.feasibility.check_class(example);
         // This is not a feasibility rule, because those also stop running allocations.
         if (pass.class_why[c] == nullptr && !is_backup && model::has_full_disk(example.attributes)) {
             static const std::string kReason = model::kDiskFullPhrase;

@@ -77,10 +77,14 @@ Reconciler::GroupPass Reconciler::begin_group(
     GroupChanges& changes = out_.groups[group.name];
     changes.group = &group;
     Sorted sorted = sort(group, all);
+    const auto is_outdated = [&](const Alloc* alloc) {
+        return !alloc->canary && update_kind(*alloc, group) == UpdateKind::Destructive;
+    };
     const bool has_outdated =
-        group.update && group.update->canary > 0 &&
-        std::ranges::any_of(sorted.keep, [&](const Alloc* alloc) {
-            return !alloc->canary && update_kind(*alloc, group) == UpdateKind::Destructive;
+        group.update && group.update->canary > 0 && std::ranges::any_of(sorted.keep, is_outdated);
+    const bool has_serving_outdated =
+        has_outdated && std::ranges::any_of(sorted.keep, [&](const Alloc* alloc) {
+            return serves(*alloc) && is_outdated(alloc);
         });
     return {
         .group = group,
@@ -92,7 +96,10 @@ Reconciler::GroupPass Reconciler::begin_group(
             group,
             in_.history,
             all,
-            {.deployment = deployment_, .waits = waits, .has_outdated = has_outdated}
+            {.deployment = deployment_,
+             .waits = waits,
+             .has_outdated = has_outdated,
+             .has_serving_outdated = has_serving_outdated}
         )
     };
 }

@@ -226,6 +226,7 @@ void Reconciler::open_deployment(
     model::DeploymentState state = new_deployment_state(*group.update);
     state.desired_total = group.count;
     state.desired_canaries = wants_canaries ? group.update->canary : 0;
+    state.auto_promote |= wants_canaries && in_.history.is_approved;
     model::Deployment& d = *out_.new_deployment;
     d.task_groups[group.name] = state;
     d.status_description = running_description(d);

@@ -128,9 +128,9 @@ void Reconciler::replace_moved(GroupPass& pass) {
 void Reconciler::replace_failed(GroupPass& pass) {
     GroupChanges& changes = pass.changes;
     for (const Alloc* alloc : pass.sorted.reschedule) {
-        // An allocation of a failed deployment is rescheduled only on request.
-        const bool of_failed =
-            has_failed() && alloc->deployment_id == deployment_->id && !alloc->reschedule;
+        // The tasks that a failed deployment introduced are rescheduled only on request.
+        const bool of_failed = has_failed() && alloc->deployment_id == deployment_->id &&
+                               !alloc->reschedule && !pass.versions.has_approved_tasks(*alloc->job);
         if (!pass.places.claim(alloc->name_index)) {
             stop_surplus(*alloc, changes);
         } else if (of_failed || pass.parallel == 0) {

@@ -1,5 +1,6 @@
 #include "sched/reconcile/versions.h"
 
+#include "model/allocation/instance_data.h"
 #include "model/runs/steps.h"
 #include "sched/reconcile/reconcile.h"
 #include "sched/reconcile/update_kind.h"
@@ -54,6 +55,13 @@ const model::DeploymentState* group_state(const model::Deployment* d, const std:
 
 bool is_unpromoted(const model::DeploymentState& state) {
     return state.desired_canaries > 0 && !state.promoted;
+}
+
+/// Returns true if a canary cannot share the data of the instance that it is to replace.
+bool has_exclusive_data(const model::TaskGroup& group) {
+    return model::has_sticky_disk(group) || std::ranges::any_of(group.volumes, [](const auto& v) {
+               return model::is_only_writer(v.second);
+           });
 }
 
 }  // namespace
@@ -123,9 +131,12 @@ GroupVersions::GroupVersions(
     if (updates_in_steps(job, group)) {
         has_failed_ = rollout.deployment != nullptr && !history.is_approved &&
                       rollout.deployment->status == model::DeploymentStatus::Failed;
-        is_gated = state != nullptr
-                       ? is_unpromoted(*state)
-                       : group.update->canary > 0 && group.count > 0 && !history.is_approved;
+        // A rollback needs no approval, and has canaries only to keep the service available.
+        const bool starts_beside = rollout.has_serving_outdated && !job.stable &&
+                                   rollout.deployment == nullptr && !has_exclusive_data(group);
+        is_gated = state != nullptr ? is_unpromoted(*state)
+                                    : group.update->canary > 0 && group.count > 0 &&
+                                          (!history.is_approved || starts_beside);
     }
     if (!has_failed_ && !is_gated && !rollout.waits) {
         return;
@@ -157,6 +168,11 @@ const model::Job* GroupVersions::version_for(
         }
     }
     return baseline_;
+}
+
+bool GroupVersions::has_approved_tasks(const model::Job& version) const {
+    return history_.is_approved ||
+           (trust_ == Trust::Proven && !needs_replacement(*baseline_, version, group_.name));
 }
 
 bool GroupVersions::keeps_data() const {

@@ -50,6 +50,8 @@ public:
         bool waits{false};
         /// A live allocation can get the current version only by being replaced.
         bool has_outdated{false};
+        /// One of those serves requests, and a canary can run beside it.
+        bool has_serving_outdated{false};
     };
 
     GroupVersions(
@@ -68,6 +70,8 @@ public:
     bool is_held() const { return is_held_; }
     /// Returns true if the current version requires promotion and has not been promoted.
     bool needs_canaries() const { return needs_canaries_; }
+    /// Returns true if `version` has the tasks of an approved version. Valid after a failure.
+    bool has_approved_tasks(const model::Job& version) const;
     /// The current version's deployment failed, and no stable version has the same specification.
     bool has_failed() const { return has_failed_; }
     /// The version that runs while the current one is held; null if the group has never run.

@@ -5,6 +5,14 @@
 #include <algorithm>
 
 namespace nl::server {
+namespace {
+
+/// A leader that runs this much later than it meant to has stalled.
+constexpr Duration kStallMin = seconds(1);
+/// The time that a leader gets after a stall to read the heartbeats that have arrived.
+constexpr Duration kCatchUpTime = seconds(2);
+
+}  // namespace
 
 void Heartbeats::set(const Uuid& node, Instant deadline) {
     const auto [at, fresh] = deadlines_.try_emplace(node, deadline);
@@ -39,6 +47,16 @@ void Heartbeats::forget(const Uuid& node) {
     }
     by_deadline_.erase({at->second, node});
     deadlines_.erase(at);
+}
+
+void Heartbeats::excuse_stall(Instant now) {
+    const Instant due = std::max(std::exchange(last_run_, now), next_deadline());
+    if (due == Instant::max() || now - due < kStallMin) {
+        return;
+    }
+    while (by_deadline_.begin()->first < now + kCatchUpTime) {
+        set(Uuid(by_deadline_.begin()->second), now + kCatchUpTime);
+    }
 }
 
 std::vector<Uuid> Heartbeats::take_missed(Instant now) {

@@ -38,6 +38,10 @@ public:
     Duration heard(const Uuid& node, Instant now);
     void forget(const Uuid& node);
 
+    /// Extends the deadlines that passed while the leader did not run, as when its machine was
+    /// suspended. Their heartbeats may not have been read from the network yet.
+    void excuse_stall(Instant now);
+
     /// Nodes that have been silent for too long; each is handed out once.
     std::vector<Uuid> take_missed(Instant now);
     Instant next_deadline() const;
@@ -50,6 +54,7 @@ private:
     Rng rng_;
     std::map<Uuid, Instant> deadlines_;
     std::set<std::pair<Instant, Uuid>> by_deadline_;
+    Instant last_run_{Instant::max()};
 };
 
 }  // namespace nl::server

@@ -1,6 +1,7 @@
 #include "server/nodes/missed_heartbeats.h"
 
 #include "server/nodes/node_evals.h"
+#include "state/queries/instances.h"
 
 #include <iterator>
 #include <utility>
@@ -11,6 +12,9 @@ namespace {
 /// Returns true if an allocation on the node may still reconnect before it is considered lost.
 bool waits_for_reconnect(const state::Snapshot& snapshot, const Uuid& node) {
     for (const state::AllocView alloc : snapshot.allocs_of_node(node)) {
+        if (state::needs_confirmed_stop(alloc)) {
+            return true;
+        }
         if (alloc.terminal()) {
             continue;
         }

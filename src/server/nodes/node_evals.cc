@@ -1,7 +1,7 @@
 #include "server/nodes/node_evals.h"
 
-#include "base/strings.h"
-#include "sched/feasible/operators.h"
+#include "sched/feasible/candidates.h"
+#include "sched/feasible/feasible.h"
 #include "state/queries/instances.h"
 
 #include <algorithm>
@@ -16,15 +16,21 @@ bool is_system(const model::Job& job) {
     return job.type == "system" || job.type == "sysbatch";
 }
 
-bool may_run_on(const model::Job& job, const model::Node& node) {
-    constexpr std::string_view kUnnamedPool = "default";
-    const std::string_view pool = node.node_pool.empty() ? kUnnamedPool : node.node_pool;
-    const std::string_view wanted = job.node_pool.empty() ? kUnnamedPool : job.node_pool;
-    return (wanted == "all" || wanted == pool) &&
-           (job.datacenters.empty() ||
-            std::ranges::any_of(job.datacenters, [&](const std::string& pattern) {
-                return strings::glob_matches(pattern, node.datacenter);
-            }));
+/// Returns true if the job may start on further nodes. A run that is over does not
+/// (sched/causes.h).
+bool covers_nodes(const model::Job& job) {
+    return is_system(job) && !job.stop && job.status != "dead" &&
+           !(job.periodic && job.periodic->enabled) && !(job.parameterized_job && !job.dispatched);
+}
+
+/// Tests the job's current version and, until that is stable, those that may run in its place.
+template <class Predicate>
+bool any_placeable_version(const state::Snapshot& snapshot, const model::Job& job, Predicate test) {
+    return test(job) || (job.type == "system" && !job.stable &&
+                         std::ranges::any_of(
+                             snapshot.job_versions(job.namespace_, job.id),
+                             [&](const state::JobVersionRow& row) { return test(*row.job); }
+                         ));
 }
 
 }  // namespace
@@ -93,12 +99,47 @@ std::vector<model::Evaluation> node_evaluations(
     if (takes_work) {
         for (const state::JobRow& row : snapshot.jobs()) {
             const model::Job& job = *row.job;
-            // A run that is over begins on no other node (sched/causes.h).
-            if (is_system(job) && !job.stop && job.status != "dead" && may_run_on(job, node) &&
-                !(job.periodic && job.periodic->enabled) &&
-                !(job.parameterized_job && !job.dispatched)) {
+            if (covers_nodes(job) && any_placeable_version(snapshot, job, [&](const model::Job& v) {
+                    return sched::in_pool(v, node.node_pool) &&
+                           sched::in_datacenters(v, node.datacenter);
+                })) {
                 add(job);
             }
+        }
+    }
+    return evals;
+}
+
+std::vector<model::Evaluation> changed_node_evaluations(
+    const state::Snapshot& snapshot,
+    const model::Node& before,
+    const model::Node& after,
+    WallTime wall,
+    Rng& rng
+) {
+    // Only what an operator sets rules a job out. A driver that is briefly unhealthy must not.
+    model::Node relabeled = before;
+    relabeled.meta = after.meta;
+    relabeled.node_class = after.node_class;
+    relabeled.node_pool = after.node_pool;
+    relabeled.datacenter = after.datacenter;
+    sched::RegexCache regexes;
+    const auto is_affected = [&](const model::Job& version) {
+        return std::ranges::any_of(version.task_groups, [&](const model::TaskGroup& group) {
+            sched::Feasibility rules(version, group, snapshot, regexes);
+            const bool matches = rules.check(after) == nullptr;
+            return rules.check(before) == nullptr ? !matches && rules.check(relabeled) != nullptr
+                                                  : matches;
+        });
+    };
+    std::vector<model::Evaluation> evals;
+    for (const state::JobRow& row : snapshot.jobs()) {
+        const model::Job& job = *row.job;
+        if (covers_nodes(job) && any_placeable_version(snapshot, job, is_affected)) {
+            model::Evaluation& eval =
+                evals.emplace_back(job_evaluation(job, "node-update", wall, rng));
+            eval.node_id = before.id;
+            eval.node_modify_index = before.modify_index;
         }
     }
     return evals;

@@ -24,6 +24,16 @@ std::vector<model::Evaluation> node_evaluations(
     Rng& rng
 );
 
+/// Returns evaluations for the system jobs that a ready node starts to match by changing from
+/// `before` to `after`, and for those that its new metadata rules out.
+std::vector<model::Evaluation> changed_node_evaluations(
+    const state::Snapshot& snapshot,
+    const model::Node& before,
+    const model::Node& after,
+    WallTime wall,
+    Rng& rng
+);
+
 /// A pending evaluation of the job.
 model::Evaluation job_evaluation(
     const model::Job& job, std::string_view triggered_by, WallTime wall, Rng& rng

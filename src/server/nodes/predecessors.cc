@@ -22,18 +22,20 @@ bool is_on_ready_node(const state::Snapshot& snapshot, const AllocView& alloc) {
     return node != nullptr && node->status == model::NodeStatus::Ready;
 }
 
-/// Returns true if a successor must wait for this allocation to stop. Lost and unknown allocations
-/// do not count, nor do those that overlap on purpose, as with canaries and rebalancing.
+/// Returns true if a successor must wait for this allocation to stop. Lost allocations do not
+/// count, nor do those that overlap on purpose, as with canaries and rebalancing.
 bool is_still_stopping(const state::Snapshot& snapshot, const AllocView& alloc) {
     if (alloc.client_status() == AllocClientStatus::Failed) {
         // It is reported as failed with its first failed task, while the others may still write.
+        // That includes a poststop task that has yet to start.
         return model::has_sticky_disk(alloc.group()) && is_on_ready_node(snapshot, alloc) &&
                std::ranges::any_of(alloc.task_states(), [](const auto& entry) {
-                   return entry.second.state == "running";
+                   return entry.second.state != "dead";
                });
     }
     return alloc.server_terminal() && !alloc.client_terminal() &&
-           alloc.client_status() != AllocClientStatus::Unknown;
+           (alloc.client_status() != AllocClientStatus::Unknown ||
+            state::needs_confirmed_stop(alloc));
 }
 
 std::optional<AllocView> stopping_predecessor(
@@ -84,6 +86,8 @@ void locate_disk(
         problem = fmt::format("its node \"{}\" is unreachable", last.node_name());
     } else if (!last.terminal()) {
         problem = fmt::format("allocation {} is still using it", short_id(last));
+    } else if (state::is_canary_beside(own, last)) {
+        problem = "a canary does not take it from the approved version";
     } else if (!is_local && !model::migrates_disk(own.group())) {
         problem = fmt::format("it is on node \"{}\" and migrate is not set", last.node_name());
     } else {

@@ -17,8 +17,15 @@ constexpr Duration kAgain = seconds(5);
 /// The calendar may be set: it is looked at again at least this often.
 constexpr Duration kLookAgain = seconds(30);
 
-bool has_limit(const model::Job& job) {
-    return job.parameterized_job && !job.dispatched && job.parameterized_job->max_parallel > 0;
+/// Returns true if the job counts against its parent's limit. Scheduled launches do not.
+bool takes_place(const model::Job& job) {
+    return (job.dispatched || job.backfill_parallel > 0) && job.status != "dead" && !job.stop;
+}
+
+std::int64_t own_limit(const model::Job& child) {
+    return child.backfill_parallel > 0 || !child.parameterized_job
+               ? child.backfill_parallel
+               : child.parameterized_job->max_parallel;
 }
 
 /// Whether it is one of several of which only some run at once: dispatched, or made by a backfill.
@@ -59,8 +66,7 @@ void Dispatcher::set_due(Instant now, WallTime wall) {
 
 void Dispatcher::rebuild(const state::Snapshot& snapshot, Instant now, WallTime wall) {
     for (const state::JobRow& row : snapshot.jobs()) {
-        const bool waits = row.job->backfill_parallel > 0 && row.job->status != "dead";
-        if (has_limit(*row.job) || row.job->ttl || waits) {
+        if (row.job->ttl || takes_place(*row.job)) {
             changed(row.job->namespace_, row.job->id, snapshot, now, wall);
         }
     }
@@ -79,58 +85,89 @@ void Dispatcher::changed(
     // A finished batch job has nothing left to stop.
     const bool expires = lives && job->ttl && job->status != "dead";
     set_expiry(key, expires ? std::optional(WallTime{job->submit_time} + *job->ttl) : std::nullopt);
-    if (lives && has_limit(*job)) {
+    if (queues_.contains(key)) {
         look_at_.insert(key);
-    }
-    if (job != nullptr && has_turn(*job)) {
-        look_at_.emplace(ns, job->parent_id);
     }
     if (!released_.empty() && (job == nullptr || !waits_for_turn(snapshot, *job))) {
         released_.erase(key);
     }
+    track(key, job.get(), snapshot);
     set_due(now, wall);
+}
+
+bool Dispatcher::is_queued(const std::string& ns, const std::string& job_id) const {
+    const auto child = children_.empty() ? children_.end() : children_.find({ns, job_id});
+    return child != children_.end() && child->second.rank;
+}
+
+void Dispatcher::track(const Key& key, const model::Job* job, const state::Snapshot& snapshot) {
+    if (const auto known = children_.extract(key)) {
+        const Child& child = known.mapped();
+        const Key parent{key.first, child.parent_id};
+        Queue& queue = queues_.at(parent);
+        if (child.rank) {
+            queue.waiting.erase(*child.rank);
+        } else {
+            --queue.running;
+        }
+        queue.limits.erase(queue.limits.find(child.limit));
+        if (queue.limits.empty()) {
+            queues_.erase(parent);
+        } else if (!queue.waiting.empty()) {
+            look_at_.insert(parent);
+        }
+    }
+    if (job == nullptr || !takes_place(*job)) {
+        return;
+    }
+    const Key parent{key.first, job->parent_id};
+    Queue& queue = queues_[parent];
+    Child child{.parent_id = job->parent_id, .rank = {}, .limit = own_limit(*job)};
+    if (!released_.contains(key) && waits_for_turn(snapshot, *job)) {
+        child.rank = Rank{-job->priority, job->create_index, job->id};
+        queue.waiting.insert(*child.rank);
+        look_at_.insert(parent);
+    } else {
+        ++queue.running;
+    }
+    queue.limits.insert(child.limit);
+    children_.emplace(key, std::move(child));
 }
 
 std::optional<state::Command> Dispatcher::release(
     const state::Snapshot& snapshot, const Key& parent, Instant now, WallTime wall, Rng& rng
 ) {
-    const auto job = snapshot.job(parent.first, parent.second);
-    if (job == nullptr || job->stop || (!has_limit(*job) && !job->periodic)) {
+    const auto found = queues_.find(parent);
+    if (found == queues_.end()) {
         return std::nullopt;
     }
-    std::int64_t limit = has_limit(*job) ? job->parameterized_job->max_parallel : 0;
-    std::int64_t running = 0;
-    std::vector<std::shared_ptr<const model::Job>> waiting;
-    for (const state::JobRow& row : snapshot.jobs_of_parent(parent.first, parent.second)) {
-        const model::Job& child = *row.job;
-        // What the calendar launched takes no place of a backfill.
-        if (child.status == "dead" || child.stop || (job->periodic && !has_turn(child))) {
-            continue;
-        }
-        limit = std::max(limit, child.backfill_parallel);
-        if (released_.contains({child.namespace_, child.id}) || !waits_for_turn(snapshot, child)) {
-            ++running;
-        } else {
-            waiting.push_back(row.job);
-        }
+    const Queue& queue = found->second;
+    // A backfill has its own limit, and so have the children of a job that was stopped or purged.
+    std::int64_t limit = *queue.limits.rbegin();
+    if (const auto job = snapshot.job(parent.first, parent.second);
+        job != nullptr && job->parameterized_job && !job->dispatched) {
+        limit = job->parameterized_job->max_parallel;
     }
-    const std::int64_t room = std::min<std::int64_t>(
-        {limit - running,
-         static_cast<std::int64_t>(waiting.size()),
-         static_cast<std::int64_t>(kReleasedAtOnce)}
+    const std::int64_t room = std::min(
+        static_cast<std::int64_t>(kReleasedAtOnce),
+        limit > 0 ? limit - queue.running : std::ssize(queue.waiting)
     );
-    if (room <= 0) {
-        return std::nullopt;
+    std::vector<Key> next;
+    for (auto at = queue.waiting.begin(); at != queue.waiting.end() && std::ssize(next) < room;
+         ++at) {
+        next.emplace_back(parent.first, std::get<std::string>(*at));
     }
-    std::ranges::sort(waiting, [](const auto& a, const auto& b) {
-        return std::tuple(-a->priority, a->create_index, a->id) <
-               std::tuple(-b->priority, b->create_index, b->id);
-    });
-    waiting.resize(static_cast<std::size_t>(room));
     state::commands::EvalUpsert command;
-    for (const auto& child : waiting) {
-        command.evals.push_back(job_evaluation(*child, "job-register", wall, rng));
-        released_[{child->namespace_, child->id}] = now;
+    for (const Key& key : next) {
+        const auto child = snapshot.job(key.first, key.second);
+        if (child != nullptr && waits_for_turn(snapshot, *child)) {
+            command.evals.push_back(job_evaluation(*child, "job-register", wall, rng));
+            released_[key] = now;
+        }
+        track(key, child.get(), snapshot);
+    }
+    if (command.evals.empty()) {
+        return std::nullopt;
     }
     return state::make_command(command, wall, rng.next());
 }
@@ -147,10 +184,9 @@ std::vector<state::Command> Dispatcher::tick(
             ++at;
             continue;
         }
-        if (const auto job = snapshot.job(at->first.first, at->first.second)) {
-            look_at_.emplace(job->namespace_, job->parent_id);
-        }
+        const Key key = at->first;
         at = released_.erase(at);
+        track(key, snapshot.job(key.first, key.second).get(), snapshot);
     }
     for (const Key& parent : std::exchange(look_at_, {})) {
         if (auto command = release(snapshot, parent, now, wall, rng)) {

@@ -12,10 +12,12 @@
 #include "state/command.h"
 #include "state/snapshot.h"
 
+#include <cstdint>
 #include <map>
 #include <optional>
 #include <set>
 #include <string>
+#include <tuple>
 #include <utility>
 #include <vector>
 
@@ -35,6 +37,8 @@ public:
         Instant now,
         WallTime wall
     );
+    /// Returns true if the job is known to wait for its turn. An evaluation ends that wait.
+    bool is_queued(const std::string& ns, const std::string& job_id) const;
     std::vector<state::Command> tick(
         const state::Snapshot& snapshot, Instant now, WallTime wall, Rng& rng
     );
@@ -42,13 +46,35 @@ public:
 
 private:
     using Key = std::pair<std::string, std::string>;
+    /// A child's place in its queue: negated priority, create index and ID.
+    using Rank = std::tuple<std::int64_t, Index, std::string>;
+    /// A dispatched or backfilled job that has not ended.
+    struct Child {
+        std::string parent_id;
+        /// Set while it waits for its turn.
+        std::optional<Rank> rank;
+        /// The limit that it was created with, or 0.
+        std::int64_t limit{};
+    };
+    /// The children of one parent.
+    struct Queue {
+        std::set<Rank> waiting;
+        std::int64_t running{};
+        std::multiset<std::int64_t> limits;
+    };
+
+    /// Brings the child's entry up to date. `job` is null if it was removed.
+    void track(const Key& key, const model::Job* job, const state::Snapshot& snapshot);
     void set_expiry(const Key& key, std::optional<WallTime> at);
     void set_due(Instant now, WallTime wall);
     std::optional<state::Command> release(
         const state::Snapshot& snapshot, const Key& parent, Instant now, WallTime wall, Rng& rng
     );
 
-    /// Parents with a limit to look at.
+    std::map<Key, Child> children_;
+    /// By parent.
+    std::map<Key, Queue> queues_;
+    /// Parents whose queue or limit has changed.
     std::set<Key> look_at_;
     /// Children let go by a command that the state does not show yet, and since when.
     std::map<Key, Instant> released_;

@@ -307,6 +307,29 @@ TEST(Dispatch, OnlyAsManyRunAsTheJobAllows) {
     EXPECT_EQ(cluster.snapshot().job_summary("default", "work")->children->dead, 5);
 }
 
+TEST(Dispatch, NoChildIsStrandedWhenASiblingTheParentOrTheLimitGoes) {
+    using Names = std::vector<std::string>;
+    Cluster cluster;
+    begin(cluster);
+    cluster.nodes().begin()->second.ends_with.reset();
+    const auto remove = [&](const std::string& id, bool purge) {
+        ASSERT_TRUE(cluster.command(
+            state::commands::JobDeregister{.namespace_ = "default", .job_id = id, .purge = purge}
+        ));
+    };
+    cluster.run_job(parent("work", 1));
+    for (int n = 1; n <= 5; ++n) {
+        dispatch(cluster, "work", n);
+    }
+    remove("work/dispatch-1", true);
+    EXPECT_EQ(running_children(cluster, "work"), (Names{"2"}));
+    remove("work", true);
+    finish(cluster, "work/dispatch-2");
+    EXPECT_EQ(running_children(cluster, "work"), (Names{"3"}));
+    cluster.run_job(parent("work", 0));
+    EXPECT_EQ(running_children(cluster, "work"), (Names{"3", "4", "5"}));
+}
+
 TEST(Dispatch, NeverMoreAtOnceWhenCommandsAreLostAndLeadersFall) {
     for (std::uint64_t seed = 1; seed <= 40; ++seed) {
         Rng rng(seed);

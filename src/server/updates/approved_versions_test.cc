@@ -260,6 +260,86 @@ TEST_F(ApprovedVersions, ARollbackNeedsNoPromotion) {
     EXPECT_EQ(running(), "a a b(canary)");
 }
 
+TEST_F(ApprovedVersions, ARollbackStartsBesideTheServingVersion) {
+    group().count = 1;
+    run("a");
+    run("b");
+    ASSERT_TRUE(admin.promote("web"));
+    ASSERT_EQ(settled(), "b");
+    crashing = "a";
+    run("a", minutes(15));
+    EXPECT_EQ(latest().status, model::DeploymentStatus::Failed);
+    EXPECT_EQ(running(), "b");
+    crashing = "";
+    group().count = 2;
+    run("a", seconds(1));
+    EXPECT_EQ(running(), "a(canary) b b");
+    EXPECT_EQ(settled(), "a a");
+}
+
+TEST_F(ApprovedVersions, ARollbackWithAStickyDiskHasNoCanaries) {
+    group().count = 1;
+    group().ephemeral_disk->sticky = true;
+    run("a");
+    run("b");
+    ASSERT_TRUE(admin.promote("web"));
+    ASSERT_EQ(settled(), "b");
+    run("a", seconds(1));
+    EXPECT_EQ(running(), "a");
+}
+
+TEST_F(ApprovedVersions, AnUnchangedGroupIsRescheduledAfterAFailedDeployment) {
+    group().count = 1;
+    job.task_groups.push_back(group());
+    job.task_groups[1].name = "db";
+    run("a");
+    run("b");
+    ASSERT_TRUE(admin.fail_deployment("web"));
+    ASSERT_EQ(settled(), "a b");
+    // The group "db" was updated in place, so it runs the job version of release "b".
+    end_one("b", model::AllocClientStatus::Failed);
+    EXPECT_EQ(settled(), "a a");
+}
+
+TEST_F(ApprovedVersions, TheApprovedVersionIsPlacedByItsOwnRules) {
+    job.constraints = {{.operand = "distinct_hosts"}};
+    run("a");
+    job.constraints.clear();
+    job.datacenters = {"mistyped"};
+    run("b");
+    end_one("a", model::AllocClientStatus::Failed);
+    EXPECT_EQ(settled(), "a a");
+    const std::vector<Uuid> live = cluster.live("web");
+    EXPECT_NE(cluster.node_of(live.at(0)).node.id, cluster.node_of(live.at(1)).node.id);
+}
+
+TEST_F(ApprovedVersions, RegisteringASystemJobAgainRetriesAFailedAllocationOnce) {
+    make_system_job();
+    run("a");
+    end_one("a", model::AllocClientStatus::Failed);
+    EXPECT_EQ(settled(), "a a");
+    crashing = "a";
+    run("a");
+    EXPECT_EQ(running(), "a a");
+    EXPECT_EQ(cluster.snapshot().allocs().count(), 4U);
+    crashing = "";
+    run("a");
+    EXPECT_EQ(running(), "a a a");
+}
+
+TEST_F(ApprovedVersions, ASystemJobSurvivesADriverThatIsBrieflyUnhealthy) {
+    make_system_job();
+    run("a");
+    const std::vector<Uuid> before = cluster.live("web");
+    testing::FakeNode& node = cluster.nodes().begin()->second;
+    for (const bool is_healthy : {false, true}) {
+        node.node.drivers.at("raw_exec").healthy = is_healthy;
+        cluster.wake(node);
+        cluster.advance(seconds(5));
+        EXPECT_EQ(cluster.live("web"), before);
+    }
+}
+
 TEST_F(ApprovedVersions, CancellingARunLeavesTheServingVersion) {
     add_migration_step();
     run("a");

@@ -10,6 +10,8 @@
 #include "server/verdicts/hints.h"
 #include "server/verdicts/placement_problem.h"
 #include "server/verdicts/verdicts.h"
+#include "server/volumes/volume_location.h"
+#include "state/queries/attempts.h"
 
 #include <fmt/format.h>
 
@@ -71,6 +73,7 @@ public:
                 count(alloc);
             }
         }
+        forget_retried();
         inspect_run(is_over, is_current);
         if (is_current) {
             inspect_tasks();
@@ -113,6 +116,21 @@ private:
         live_.push_back(alloc);
         older_live_ += is_this_version ? 0 : 1;
         seen_.job.since = std::max(seen_.job.since, WallTime{alloc.modify_time()});
+    }
+
+    /// A batch allocation that failed or was lost does not count once a later one has its work.
+    void forget_retried() {
+        if (given_up_.empty() || is_workflow_ ||
+            (job_.type != "batch" && job_.type != "sysbatch")) {
+            return;
+        }
+        std::set<Uuid> deciding;
+        for (const AllocView& alloc : state::deciding_attempts(state_, job_)) {
+            deciding.insert(alloc.id());
+        }
+        std::erase_if(given_up_, [&](const AllocView& alloc) {
+            return alloc.job().version == job_.version && !deciding.contains(alloc.id());
+        });
     }
 
     // ---- tasks
@@ -280,6 +298,12 @@ private:
         if (!seen_.room.what.empty()) {
             seen_.states.room = Room::Lacking;
             seen_.room.hint = hint_for_placement(problem.cause);
+            if (std::string advice = problem.cause == FailureCause::VolumeMissing
+                                         ? advice_for_unusable_volume(state_, job_)
+                                         : "";
+                !advice.empty()) {
+                seen_.room.hint.help = std::move(advice);
+            }
         }
     }
 
@@ -391,7 +415,13 @@ private:
             seen_.run.what = problem.message;
             seen_.run.hint = hint_for_placement(problem.cause);
         }
-        seen_.states.run = seen_.run.what.empty() ? Run::Succeeded : Run::Failed;
+        // Stopping a job creates a version, so `job_` may be the one from before the stop.
+        const auto current = state_.job(job_.namespace_, job_.id);
+        const bool never_ran =
+            complete == 0 && job_.type == "batch" && current != nullptr && current->stop;
+        seen_.states.run = !seen_.run.what.empty() ? Run::Failed
+                           : never_ran             ? Run::Stopped
+                                                   : Run::Succeeded;
     }
 
     void inspect_run(bool is_over, bool is_current) {

@@ -72,7 +72,7 @@ void GuaranteeChecker::record_deployment(
         release.is_stable = true;
         job.has_fallback = true;
     }
-    if (is_new && group.desired_canaries > 0 &&
+    if (is_new && group.desired_canaries > 0 && !group.auto_promote &&
         std::ranges::any_of(snapshot.job_versions(d.namespace_, d.job_id), [&](const auto& row) {
             return row.job->stable && release_of(*row.job) == release_of(*version);
         })) {

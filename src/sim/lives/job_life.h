@@ -152,6 +152,12 @@ LifeOutcome run_volumes(std::uint64_t seed, const LifeFaults& faults);
 /// every log entry and at every process start. At the end, a good release of each job deploys.
 LifeOutcome run_guarantees(std::uint64_t seed, const LifeFaults& faults);
 
+/// A service with two groups and a system job, whose tasks, datacenters and constraints are edited
+/// while allocations crash, deployments fail and nodes change their metadata. At the end, without a
+/// further release: every allocation satisfies its job's rules, every instance of approved tasks
+/// runs, and neither an evaluation nor a new leader changes anything.
+LifeOutcome run_convergence(std::uint64_t seed, const LifeFaults& faults);
+
 /// Three regions whose leaders speak over links that are cut and lose messages, with a job that all
 /// of them run and one that runs in one at a time (`failover` with `stop_after`). No more than
 /// max_parallel regions deploy at once, and the second job never runs in two. At the end each

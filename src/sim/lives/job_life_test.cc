@@ -92,6 +92,14 @@ TEST(JobLife, GuaranteeChecksFindPlantedBugs) {
     }
 }
 
+TEST(JobLife, ClustersConvergeWithoutANewRelease) {
+    const LifeOutcome out = all(run_convergence, {}, 60);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 100U) << "groups counted";
+    EXPECT_GT(out.failed, 30U);
+    ASSERT_EQ(all(run_convergence, kEverything, 60).violation, "");
+}
+
 TEST(JobLife, GroupsAreDeployedTogether) {
     const LifeOutcome out = all(run_groups, {}, 100);
     ASSERT_EQ(out.violation, "");

@@ -3,6 +3,7 @@
 #include "model/runs/external_dependency.h"
 #include "model/runs/run.h"
 #include "model/runs/steps.h"
+#include "state/queries/attempts.h"
 
 #include <fmt/format.h>
 
@@ -56,11 +57,7 @@ PlainWork plain_work(const Snapshot& snapshot, const model::Job& job) {
         };
     }
     PlainWork out{DependencyJobState::Succeeded};
-    for (const AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
-        if (alloc.job().version != job.version || alloc.job().create_index != job.create_index ||
-            !alloc.details().next_allocation.is_nil()) {
-            continue;
-        }
+    for (const AllocView& alloc : deciding_attempts(snapshot, job)) {
         out.changed = std::max(out.changed, alloc.modify_index());
         if (alloc.client_status() != AllocClientStatus::Complete) {
             out.is = DependencyJobState::Failed;

@@ -62,10 +62,26 @@ std::optional<AllocView> last_started(
     return last;
 }
 
+bool is_canary_beside(const AllocView& alloc, const AllocView& last) {
+    return alloc.canary() && !last.canary() && !runs_once_per_node(alloc.job());
+}
+
 std::optional<AllocView> started_before(const Snapshot& snapshot, const AllocView& alloc) {
     return last_started(
         snapshot, Instance::of(alloc), alloc.details().previous_allocation, alloc.id()
     );
+}
+
+bool needs_confirmed_stop(const AllocView& alloc) {
+    const model::TaskGroup& group = alloc.group();
+    const bool is_never_replaced = group.prevent_reschedule_on_lost ||
+                                   (group.disconnect && !group.disconnect->replace.value_or(true));
+    if (alloc.client_terminal() || !is_never_replaced || !model::has_sticky_disk(group)) {
+        return false;
+    }
+    // Only `alloc stop` sets both. Drains and deployments each set one.
+    const model::DesiredTransition& wish = alloc.details().desired_transition;
+    return !wish.migrate.has_value() || !wish.reschedule.has_value();
 }
 
 bool is_disk_awaited(const Snapshot& snapshot, const AllocView& alloc) {
@@ -74,7 +90,7 @@ bool is_disk_awaited(const Snapshot& snapshot, const AllocView& alloc) {
         if (instance.includes(other) && !other.terminal() &&
             model::has_sticky_disk(other.group()) && !has_started(other)) {
             const auto source = started_before(snapshot, other);
-            if (source && source->id() == alloc.id()) {
+            if (source && source->id() == alloc.id() && !is_canary_beside(other, alloc)) {
                 return true;
             }
         }

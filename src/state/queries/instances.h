@@ -41,9 +41,17 @@ std::optional<AllocView> last_started(
     const Uuid& previous,
     const Uuid& except = {}
 );
+/// Returns true if `alloc` is a canary that runs beside `last`'s instance, and so must not take its
+/// data. The canary of a system job replaces the instance on its node.
+bool is_canary_beside(const AllocView& alloc, const AllocView& last);
 /// Like last_started(), for an allocation that has been placed already: returns the allocation
 /// whose data it continues with, or nullopt if there is none.
 std::optional<AllocView> started_before(const Snapshot& snapshot, const AllocView& alloc);
+
+/// Returns true if the allocation has a sticky disk, may still run, and must not be replaced merely
+/// because its node is unreachable (`disconnect.replace = false`). That lasts through stops and
+/// purges, until its node reports its end or an operator gives it up with `alloc stop`.
+bool needs_confirmed_stop(const AllocView& alloc);
 
 /// Returns true if a successor has been placed and has not received this allocation's disk yet.
 bool is_disk_awaited(const Snapshot& snapshot, const AllocView& alloc);
