@@ -42,6 +42,7 @@ RestoredState restore(const env::BlobsLoaded& loaded) {
         restored.health_reported = alloc->health_reported;
         restored.began = alloc->began;
         restored.why_ended = std::move(alloc->why_ended);
+        restored.orphaned_at = alloc->orphaned_at;
         restored.rollout = std::move(alloc->rollout);
         restored.to_restart = std::move(alloc->to_restart);
         restored.unhealthy_checks = std::move(alloc->unhealthy_checks);

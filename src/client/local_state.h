@@ -37,6 +37,8 @@ struct AllocRecord {
     Map<std::uint64_t> to_restart;
     /// The IDs of the checks that are pending or failing.
     std::vector<std::string> unhealthy_checks;
+    /// When the servers stopped listing it without releasing its sticky disk; otherwise zero.
+    WallTime orphaned_at{};
     NL_FIELDS(
         AllocRecord,
         (1, alloc),
@@ -45,7 +47,8 @@ struct AllocRecord {
         (4, why_ended),
         (5, rollout),
         (6, to_restart),
-        (7, unhealthy_checks)
+        (7, unhealthy_checks),
+        (8, orphaned_at)
     )
 };
 
@@ -92,6 +95,7 @@ struct RestoredAlloc {
     Box<model::AllocRollout> rollout;
     Map<std::uint64_t> to_restart;
     std::vector<std::string> unhealthy_checks;
+    WallTime orphaned_at{};
     std::map<std::string, TaskRecord, std::less<>> tasks;
 };
 

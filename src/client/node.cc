@@ -1,8 +1,10 @@
 #include "client/node.h"
 
 #include "client/csi/csi_node.h"
-#include "client/one_writer.h"
 #include "client/environment/task_env.h"
+#include "client/one_writer.h"
+#include "model/allocation/instance_data.h"
+#include "model/runs/steps.h"
 #include "protocol/node_session.h"
 #include "protocol/node_watches.h"
 
@@ -127,6 +129,7 @@ void Node::begin(AllocRunner& r, Effects& out) {
     } else {
         held_.erase(r.alloc().id);
         const AllocRunner* previous = runner(r.alloc().previous_allocation);
+        r.offer_orphaned_disk(find_orphaned_disk(r));
         r.start(c, previous != nullptr && previous->has_started());
     }
     after(r, out);
@@ -163,6 +166,33 @@ std::optional<std::pair<Uuid, std::string>> Node::find_blocker(const AllocRunner
         }
     }
     return std::nullopt;
+}
+
+Uuid Node::find_orphaned_disk(const AllocRunner& r) const {
+    const model::Allocation& own = r.alloc();
+    const bool is_canary = own.deployment_status && own.deployment_status->canary;
+    if (!model::has_sticky_disk(r.group()) || r.has_started() ||
+        model::runs_to_completion(*own.job, r.group()) ||
+        (is_canary && own.job->type != "system")) {
+        return {};
+    }
+    // An earlier canary's disk is no substitute for that of the allocation beside it.
+    const auto recency = [](const model::Allocation& alloc) {
+        const bool was_canary = alloc.deployment_status && alloc.deployment_status->canary;
+        return std::pair(!was_canary, alloc.create_index);
+    };
+    const model::Allocation* newest = nullptr;
+    for (const auto& [id, other] : runners_) {
+        const model::Allocation& theirs = other->alloc();
+        // A job with another create index was purged, which gives up its disks.
+        if (other->is_orphan() && other->terminal() && theirs.name == own.name &&
+            theirs.job_id == own.job_id && theirs.namespace_ == own.namespace_ &&
+            theirs.job->create_index == own.job->create_index &&
+            (newest == nullptr || recency(*newest) < recency(theirs))) {
+            newest = &theirs;
+        }
+    }
+    return newest == nullptr ? Uuid{} : newest->id;
 }
 
 void Node::release_held(const Uuid& ended, Effects& out) {
@@ -419,7 +449,12 @@ void Node::apply_changes(protocol::AllocChanges& changes, Effects& out) {
         }
         full_set_.reset();
         for (const Uuid& id : gone) {
-            forget(id, out);
+            // Unlike a removal, absence from the set does not release a sticky disk.
+            if (AllocRunner* r = runner(id)) {
+                RunnerContext c = context(out);
+                r->orphan(c);
+                after(*r, out);
+            }
         }
         drop_orphans(out);
         if (!std::exchange(servers_heard_, true)) {

@@ -182,6 +182,8 @@ private:
     void begin(AllocRunner& r, Effects& out);
     /// Returns the allocation that the runner has to wait for, and the reason.
     std::optional<std::pair<Uuid, std::string>> find_blocker(const AllocRunner& r) const;
+    /// Returns the newest orphan that has the sticky disk of the runner's instance, or nil.
+    Uuid find_orphaned_disk(const AllocRunner& r) const;
     /// Calls begin() again for the runners that waited for this allocation.
     void release_held(const Uuid& ended, Effects& out);
     void stop_disconnected(Effects& out);

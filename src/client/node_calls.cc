@@ -153,7 +153,11 @@ void Node::serve(const protocol::Call& call, Effects& out) {
             return;
         case Restart: {
             AllocRunner& r = *runner(request.alloc_id);
-            end_call(call.call, r.restart(c, request.task, request.all_tasks), out);
+            end_call(
+                call.call,
+                r.restart(c, request.task, request.all_tasks, request.no_shutdown_delay),
+                out
+            );
             after(r, out);
             return;
         }

@@ -189,5 +189,99 @@ TEST_F(OneWriter, AFullNodeKeepsADiskUntilTheServersReleaseIt) {
     EXPECT_TRUE(w.watches.empty());
 }
 
+TEST_F(OneWriter, AWriterHasStoppedOnlyWhenItsDriverSaysSo) {
+    const auto job = writer_of_volume("example", "single-node-single-writer");
+    const Uuid first = w.push(job);
+    w.push_stop(first);
+    const Uuid second = push_after(w, job, 2, first);
+    w.advance(minutes(10));
+    EXPECT_EQ(w.reported[first].client_status, model::AllocClientStatus::Running);
+    EXPECT_THAT(last_message(w, first), HasSubstr("driver to confirm that the task has exited"));
+    EXPECT_EQ(std::get<CallStop>(w.calls.back().what).signal, 9);
+    EXPECT_FALSE(w.runs(second, "main"));
+    w.exit(first, "main", 137);
+    EXPECT_TRUE(w.runs(second, "main"));
+}
+
+TEST_F(OneWriter, ATaskWithoutDataDoesNotWaitForABrokenDriver) {
+    const Uuid first = w.push(service());
+    w.push_stop(first);
+    const Uuid second = push_after(w, service(), 2, first);
+    w.advance(seconds(30) + kStopGrace);
+    EXPECT_TRUE(w.runs(second, "main"));
+}
+
+/// An allocation with a sticky disk that the servers stop listing without releasing it.
+struct OrphanedDisk : ::testing::Test {
+    void orphan(const std::string& type) {
+        job->type = type;
+        w.reports_local_allocs = false;
+        w.connect();
+        first = w.push(job);
+        w.tell(protocol::WatchKind::Alloc, nothing_known);
+        w.push_full_set({});
+        // The servers refuse the watch of an allocation that they do not know.
+        w.watches.clear();
+        ASSERT_TRUE(w.running.empty());
+    }
+    template <class Work>
+    std::ptrdiff_t count_calls() const {
+        return std::ranges::count_if(w.files, [](const env::FileCall& call) {
+            return std::holds_alternative<Work>(call.work);
+        });
+    }
+
+    World w;
+    std::shared_ptr<model::Job> job = with_sticky_disk();
+    Uuid first;
+    const protocol::AllocAnswer nothing_known{.gone = true, .locates_data = true};
+};
+
+TEST_F(OrphanedDisk, IsKeptForTheGracePeriodAcrossRestarts) {
+    orphan("service");
+    w.advance(kOrphanedDiskKept - hours(1));
+    w.feed(DiskRoom{.used = 99});
+    w.crash();
+    w.boot();
+    w.connect();
+    w.push_full_set({});
+    w.advance(minutes(59));
+    EXPECT_EQ(count_calls<env::RemoveAllocDir>(), 0);
+    w.advance(minutes(2));
+    EXPECT_EQ(count_calls<env::RemoveAllocDir>(), 1);
+    EXPECT_TRUE(w.state.empty());
+}
+
+TEST_F(OrphanedDisk, GoesBackToASystemJob) {
+    orphan("system");
+    const Uuid second = w.push(job);
+    w.tell(protocol::WatchKind::Alloc, nothing_known);
+    EXPECT_EQ(w.events(second, "main"), "Received, Disk, Task Setup, Started");
+    EXPECT_EQ(count_calls<env::MoveAllocData>(), 1);
+}
+
+TEST_F(OrphanedDisk, GoesBackToAServiceWithAReport) {
+    orphan("service");
+    const Uuid second = w.push(job);
+    w.tell(protocol::WatchKind::Alloc, nothing_known);
+    EXPECT_EQ(w.events(second, "main"), "Received, Disk, Data Replaced, Task Setup, Started");
+}
+
+TEST_F(OrphanedDisk, DoesNotGoToAJobThatWasPurged) {
+    orphan("service");
+    const auto other = std::make_shared<model::Job>(*job);
+    other->create_index = Index(99);
+    const Uuid second = w.push(other);
+    w.tell(protocol::WatchKind::Alloc, nothing_known);
+    EXPECT_EQ(w.events(second, "main"), "Received, Task Setup, Started");
+}
+
+TEST_F(OneWriter, AnAllocationThatRanBeforeAndHasNoFilesIsReported) {
+    w.push_changed(alloc_id(1), with_sticky_disk(), [](model::Allocation& alloc) {
+        alloc.client_status = model::AllocClientStatus::Running;
+    });
+    EXPECT_EQ(w.events(alloc_id(1), "main"), "Received, Data Replaced, Task Setup, Started");
+}
+
 }  // namespace
 }  // namespace nl::client

@@ -121,7 +121,11 @@ struct MountVolume {
     std::string propagation;
 };
 
-/// Takes alloc/data and every task's local/ from an allocation that ended on this node.
+/// The directory of an allocation that keeps <task>/local of tasks that its group no longer has.
+inline constexpr std::string_view kFormerTasksDir = ".former-tasks";
+
+/// Takes alloc/data and every task's local/ from an allocation that ended on this node. If it sets
+/// files aside in kFormerTasksDir, the answer names the `tasks` that get no directory, in quotes.
 struct MoveAllocData {
     Uuid from;
     Uuid to;

@@ -92,6 +92,8 @@ struct CallRequest {
     WallTime since{};
     std::optional<std::int64_t> tail_lines{};
     bool timestamps{};
+    /// Restart: do not wait for the tasks' shutdown delays. Older nodes never wait for them.
+    bool no_shutdown_delay{};
     NL_FIELDS(
         CallRequest,
         (1, method),
@@ -114,7 +116,8 @@ struct CallRequest {
         (36, schedule_state),
         (37, since),
         (38, tail_lines),
-        (39, timestamps)
+        (39, timestamps),
+        (40, no_shutdown_delay)
     )
 };
 

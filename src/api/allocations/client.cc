@@ -506,6 +506,7 @@ Outcome restart(const Request& request, const PathValues& path, const Context& c
     NL_TRY(auto call, alloc_call(CallMethod::Restart, path[0], context));
     call.request.task = text_member(body, "TaskName");
     call.request.all_tasks = bool_member(body, "AllTasks");
+    call.request.no_shutdown_delay = bool_member(body, "NoShutdownDelay");
     const std::string& task = call.request.task;
     if (!task.empty() && call.request.all_tasks) {
         return text_response(500, "Can't restart all tasks when a task name is provided");

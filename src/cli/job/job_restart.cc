@@ -349,10 +349,12 @@ private:
             ));
         };
         const auto call = [&](const std::string& task) -> std::optional<Problem> {
+            Value::Map body{{"TaskName", task}, {"AllTasks", context_.on("all-tasks")}};
+            if (context_.on("no-shutdown-delay")) {
+                body["NoShutdownDelay"] = true;
+            }
             const auto answer = api_.put(
-                {"client", "allocation", alloc["ID"].text(), "restart"},
-                {},
-                Value::Map{{"TaskName", task}, {"AllTasks", context_.on("all-tasks")}}
+                {"client", "allocation", alloc["ID"].text(), "restart"}, {}, std::move(body)
             );
             return answer ? std::nullopt : std::optional(problem_of(answer.error()));
         };

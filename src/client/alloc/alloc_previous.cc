@@ -98,11 +98,23 @@ void AllocRunner::on_previous(RunnerContext& c, const protocol::WatchUpdate& upd
         }
     }
     handover_.replaced_data = std::move(response.replaced_data);
-    handover_.disk_from = response.disk_from;
-    if (response.disk_from.is_nil()) {
+    if (!response.disk_from.is_nil()) {
+        transfer_disk(c, response.disk_from, is_local);
+    } else if (!handover_.replaced_data.empty() || !adopt_orphaned_disk(c)) {
         finish_handover(c);
-        return;
     }
+}
+
+bool AllocRunner::adopt_orphaned_disk(RunnerContext& c) {
+    if (handover_.orphan.is_nil() || std::exchange(handover_.is_adopting, true)) {
+        return false;
+    }
+    transfer_disk(c, handover_.orphan, true);
+    return true;
+}
+
+void AllocRunner::transfer_disk(RunnerContext& c, const Uuid& from, bool is_local) {
+    handover_.disk_from = from;
     std::vector<std::string> tasks;
     for (const model::Task& task : group_->tasks) {
         tasks.push_back(task.name);
@@ -111,9 +123,7 @@ void AllocRunner::on_previous(RunnerContext& c, const protocol::WatchUpdate& upd
     handover_.transfer = ticket;
     handover_.stage = is_local ? Handover::Stage::Moving : Handover::Stage::Fetching;
     if (is_local) {
-        c.out.files.push_back(
-            {ticket, env::MoveAllocData{response.disk_from, alloc_->id, std::move(tasks)}}
-        );
+        c.out.files.push_back({ticket, env::MoveAllocData{from, alloc_->id, std::move(tasks)}});
         return;
     }
     if (handover_.failed_fetches == 0) {
@@ -123,11 +133,12 @@ void AllocRunner::on_previous(RunnerContext& c, const protocol::WatchUpdate& upd
     const auto max_bytes =
         static_cast<std::uint64_t>(std::max<std::int64_t>(0, size_mb) * kMegabyte);
     c.out.files.push_back(
-        {ticket, env::FetchAllocData{response.disk_from, alloc_->id, std::move(tasks), max_bytes}}
+        {ticket, env::FetchAllocData{from, alloc_->id, std::move(tasks), max_bytes}}
     );
 }
 
-void AllocRunner::on_disk_transferred(RunnerContext& c, const Result<void>& result) {
+void AllocRunner::on_disk_transferred(RunnerContext& c, const env::FileDone& done) {
+    const Result<void>& result = done.result;
     handover_.transfer.reset();
     const bool was_fetched = handover_.stage == Handover::Stage::Fetching;
     if (terminal()) {
@@ -140,6 +151,22 @@ void AllocRunner::on_disk_transferred(RunnerContext& c, const Result<void>& resu
             model::kDiskEvent,
             fmt::format("Took over the sticky disk of allocation {}", handover_.disk_from)
         );
+        // Only a system job's instance cannot have run on another node in the meantime.
+        if (handover_.is_adopting && alloc_->job->type != "system") {
+            handover_.replaced_data.push_back(fmt::format(
+                "Starting on data that may be out of date: the sticky disk comes from allocation "
+                "{}, which the servers no longer know",
+                handover_.disk_from
+            ));
+        }
+        if (!done.data.empty()) {
+            handover_.replaced_data.push_back(fmt::format(
+                "Starting with an empty local directory for {}: the sticky disk has one only for "
+                "a task that was renamed or removed, and keeps it in {}",
+                done.data,
+                env::kFormerTasksDir
+            ));
+        }
         finish_handover(c);
         return;
     }
@@ -147,6 +174,9 @@ void AllocRunner::on_disk_transferred(RunnerContext& c, const Result<void>& resu
     const bool is_transient = error.code != ErrorCode::TooLarge &&
                               error.code != ErrorCode::InvalidArgument && was_fetched;
     if (error.code == ErrorCode::NotFound) {
+        if (adopt_orphaned_disk(c)) {
+            return;
+        }
         handover_.replaced_data.push_back(
             "Starting without the sticky disk's data: its node no longer has it: " + error.message
         );
@@ -174,13 +204,42 @@ void AllocRunner::on_disk_transferred(RunnerContext& c, const Result<void>& resu
 void AllocRunner::finish_handover(RunnerContext& c) {
     handover_.stage = Handover::Stage::Done;
     handover_.reason_due = Instant::max();
+    if (handover_.has_lost_files && handover_.replaced_data.empty() && !handover_.is_adopting) {
+        handover_.replaced_data.emplace_back(
+            "Starting on data that may be missing or out of date: this allocation has run before, "
+            "but its node no longer has a record of it"
+        );
+    }
     for (std::string& message : std::exchange(handover_.replaced_data, {})) {
         c.out.log.push_back(fmt::format("allocation {}: {}", alloc_->id, message));
         report_handover(c, model::kDataReplacedEvent, std::move(message));
     }
 }
 
+void AllocRunner::orphan(RunnerContext& c) {
+    if (!model::has_sticky_disk(*group_) || !has_started() || !keeps_disk() || destroyed_) {
+        destroy(c);
+        return;
+    }
+    if (!is_orphan()) {
+        orphaned_at_ = c.now.wall;
+        record_changed_ = true;
+        c.out.log.push_back(fmt::format(
+            "allocation {}: unknown to the servers; keeping its sticky disk for {}",
+            alloc_->id,
+            to_string(kOrphanedDiskKept)
+        ));
+    }
+    const Duration left = orphaned_at_ + kOrphanedDiskKept - c.now.wall;
+    orphan_due_ = c.now.instant + std::clamp(left, Duration{}, kOrphanedDiskKept);
+    stop(c);
+}
+
 void AllocRunner::coordinate_handover(RunnerContext& c) {
+    if (c.now.instant >= orphan_due_) {
+        orphan_due_ = Instant::max();
+        destroyed_ = true;
+    }
     if (stopping_ || terminal()) {
         close_watch(c, handover_.watch);
         handover_.retry_due = Instant::max();

@@ -140,7 +140,10 @@ void AllocRunner::restart_with_files(RunnerContext& c) {
             continue;
         }
         if (runner->serving() && runner->has_files()) {
-            static_cast<void>(runner->restart(c, "Files with change_mode rollout changed"));
+            // The rollout has waited for the shutdown delay already.
+            static_cast<void>(runner->restart(
+                c, "Files with change_mode rollout changed", TaskRunner::RestartKind::Wanted, true
+            ));
         }
         ++at;
     }

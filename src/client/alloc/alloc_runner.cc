@@ -56,6 +56,9 @@ AllocRunner::AllocRunner(
         handover_.stage = Handover::Stage::Done;
     }
     network_phase_ = needs_namespace(*group_) ? Network::Wanted : Network::None;
+    orphaned_at_ = restored_ ? restored->orphaned_at : WallTime{};
+    handover_.has_lost_files = !restored_ && model::has_sticky_disk(*group_) &&
+                               alloc_->client_status == model::AllocClientStatus::Running;
 }
 
 AllocRunner::Role AllocRunner::role_of(const model::Task& task) {
@@ -98,7 +101,8 @@ bool AllocRunner::terminal() const {
 void AllocRunner::start(RunnerContext& c, bool previous_ran_here) {
     const InProgress marker(WorkKind::Allocation, alloc_->id);
     begun_ = true;
-    stopping_ = stopping_ || alloc_->desired_status != model::AllocDesiredStatus::Run;
+    stopping_ =
+        stopping_ || is_orphan() || alloc_->desired_status != model::AllocDesiredStatus::Run;
     if (restored_) {
         for (const auto& runner : tasks_) {
             runner->recover(c);
@@ -128,6 +132,12 @@ void AllocRunner::release_directory(RunnerContext& c) {
 
 void AllocRunner::update(RunnerContext& c, std::shared_ptr<const model::Allocation> alloc) {
     const InProgress marker(WorkKind::Allocation, alloc_->id);
+    if (is_orphan()) {
+        // The servers know it again, and decide when its disk is released.
+        orphaned_at_ = {};
+        orphan_due_ = Instant::max();
+        record_changed_ = true;
+    }
     // The servers did not know what became of it while the node was away.
     const bool was_unknown = alloc->client_status == model::AllocClientStatus::Unknown;
     if (was_unknown && !said_reconnected_) {
@@ -206,7 +216,7 @@ void AllocRunner::on_files(RunnerContext& c, const env::FileDone& done) {
             fail_all(c, done.result.error().message);
         }
     } else if (handover_.transfer == done.ticket) {
-        on_disk_transferred(c, done.result);
+        on_disk_transferred(c, done);
     } else if (release_ticket_ == done.ticket) {
         release_ticket_.reset();
     } else if (values_ticket_ == done.ticket) {
@@ -367,7 +377,7 @@ Instant AllocRunner::deadline() const {
     for (const auto& runner : tasks_) {
         at = std::min(at, runner->deadline());
     }
-    at = std::min({at, handover_.retry_due, handover_.reason_due});
+    at = std::min({at, handover_.retry_due, handover_.reason_due, orphan_due_});
     at = std::min({at, stop_due_, services_.checks().deadline(), limits_.deadline()});
     if (has_outputs_to_keep() && !has_values_to_read()) {
         at = std::min(at, outputs_.deadline());
@@ -475,6 +485,9 @@ void AllocRunner::coordinate(RunnerContext& c) {
                      ? runner.get()
                      : failed;
     }
+    // After a restart of all tasks, none begins while an old instance of another still runs.
+    const bool is_starting_over =
+        std::ranges::any_of(tasks_, [](const auto& runner) { return runner->is_starting_over(); });
     if (stopping_) {
         stop_in_order(c);
     } else if (failed != nullptr) {
@@ -490,7 +503,8 @@ void AllocRunner::coordinate(RunnerContext& c) {
         // Sidecars have nobody left to serve.
         const model::TaskEvent reason = events::main_tasks_dead();
         kill_all_but_poststop(c, &reason, {});
-    } else if (directory_ready_ && is_handed_over() && network_ready && has_csi_ready(c)) {
+    } else if (directory_ready_ && is_handed_over() && network_ready && has_csi_ready(c) &&
+               !is_starting_over) {
         begin(Role::Prestart);
         begin(Role::PrestartSidecar);
         if (every(Role::Prestart, dead) && every(Role::PrestartSidecar, up)) {
@@ -510,6 +524,7 @@ void AllocRunner::coordinate(RunnerContext& c) {
     } else if (others_dead && directory_ready_ && network_ready) {
         begin_poststop(c);
     }
+    restart_in_order(c);
     coordinate_handover(c);
     read_values(c);
     keep_outputs(c);
@@ -611,14 +626,18 @@ void AllocRunner::sync_services(RunnerContext& c) {
     }
 }
 
-Result<void> AllocRunner::restart(RunnerContext& c, const std::string& task, bool all) {
+Result<void> AllocRunner::restart(
+    RunnerContext& c, const std::string& task, bool all, bool skip_delay
+) {
     const InProgress marker(WorkKind::Allocation, alloc_->id);
     if (!task.empty()) {
         TaskRunner* runner = find(task);
         if (runner == nullptr) {
             return fail(ErrorCode::NotFound, "Could not find task runner for task: {}", task);
         }
-        return runner->restart_on_request(c, "User requested task to restart");
+        NL_TRY_VOID(runner->restart_on_request(c, "User requested task to restart", skip_delay));
+        coordinate(c);
+        return {};
     }
     if (terminal() || stopping_) {
         return fail(ErrorCode::FailedPrecondition, "restart of an alloc that should not run");
@@ -627,13 +646,14 @@ Result<void> AllocRunner::restart(RunnerContext& c, const std::string& task, boo
         if (!all) {
             // One that has ended is none of the running ones.
             static_cast<void>(
-                runner->restart_on_request(c, "User requested running tasks to restart")
+                runner->restart_on_request(c, "User requested running tasks to restart", skip_delay)
             );
         } else if (!runner->start_now(c, "User requested tasks to restart") &&
                    role_of(runner->task()) != Role::Poststop) {
-            runner->start_over(c, "User requested all tasks to restart");
+            runner->start_over(c, "User requested all tasks to restart", skip_delay);
         }
     }
+    coordinate(c);
     return {};
 }
 
@@ -688,7 +708,8 @@ bool AllocRunner::flush(RunnerContext& c) {
              why_ended_,
              rollout_.report(),
              rollout_.to_restart,
-             unhealthy_checks_}
+             unhealthy_checks_,
+             orphaned_at_}
         ));
     }
     for (const auto& runner : tasks_) {

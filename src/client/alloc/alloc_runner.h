@@ -35,6 +35,9 @@ struct CsiAlloc;
 struct CsiNotification;
 struct TaskSummary;
 
+/// How long a node keeps a sticky disk that the servers have forgotten without releasing it.
+inline constexpr Duration kOrphanedDiskKept = hours(24);
+
 class AllocRunner {
 public:
     /// `alloc->job` must be set and hold the group. `restored` is what the local state held, if
@@ -54,9 +57,15 @@ public:
     void stop(RunnerContext& c);
     /// The servers forgot it: end it, then remove it.
     void destroy(RunnerContext& c);
+    /// The servers do not list it, but have not released its sticky disk either, as after an outage
+    /// or a snapshot restore. Stops it, and keeps the disk for kOrphanedDiskKept.
+    void orphan(RunnerContext& c);
+    bool is_orphan() const { return !orphaned_at_.is_zero(); }
+    /// Names the orphan whose disk this allocation may take over. Call it before start().
+    void offer_orphaned_disk(const Uuid& orphan) { handover_.orphan = orphan; }
     /// `task` empty: every main task, or all that run if `all`. Errors: NotFound,
     /// FailedPrecondition.
-    Result<void> restart(RunnerContext& c, const std::string& task, bool all);
+    Result<void> restart(RunnerContext& c, const std::string& task, bool all, bool skip_delay);
     Result<void> signal(RunnerContext& c, const std::string& task, int number);
     /// `state` as TaskRunner::pause takes it. Errors: as there, and NotFound (no such task).
     Result<void> pause(RunnerContext& c, const std::string& task, std::string_view state);
@@ -150,7 +159,10 @@ private:
     // alloc_previous.cc
     void follow_previous(RunnerContext& c, bool previous_ran_here);
     void on_previous(RunnerContext& c, const protocol::WatchUpdate& update);
-    void on_disk_transferred(RunnerContext& c, const Result<void>& result);
+    /// Starts to take over the orphan's disk. Returns false if there is none left to try.
+    bool adopt_orphaned_disk(RunnerContext& c);
+    void transfer_disk(RunnerContext& c, const Uuid& from, bool is_local);
+    void on_disk_transferred(RunnerContext& c, const env::FileDone& done);
     void finish_handover(RunnerContext& c);
     void report_handover(RunnerContext& c, std::string_view type, std::string message);
     /// Acts on the handover's timers, and on the end of the allocation.
@@ -170,6 +182,8 @@ private:
         const std::string& except
     );
     void stop_in_order(RunnerContext& c);
+    /// Signals the tasks that are being restarted: the sidecars after the others have exited.
+    void restart_in_order(RunnerContext& c);
     HealthWatch::Seen seen_health(const RunnerContext& c) const;
     std::string why_unhealthy(const HealthWatch& watch) const;
     void watch_health(RunnerContext& c);
@@ -218,6 +232,9 @@ private:
     std::shared_ptr<const NetworkState> network_;
     bool stopping_ = false;
     bool destroyed_ = false;
+    /// Zero unless orphan() was called, in this agent or an earlier one.
+    WallTime orphaned_at_;
+    Instant orphan_due_{Instant::max()};
     bool begun_ = false;
     bool said_reconnected_ = false;
     /// What it had mounted was given back.

@@ -31,6 +31,12 @@ struct Handover {
     std::uint64_t watch{0};
     std::optional<Ticket> transfer;
     Uuid disk_from;
+    /// An allocation of the same instance on this node that the servers no longer know. Its disk is
+    /// taken over if the servers know of no other.
+    Uuid orphan;
+    bool is_adopting{false};
+    /// The servers had seen this allocation run before the node received it, so its files are gone.
+    bool has_lost_files{false};
     int failed_fetches{0};
     Instant retry_due{Instant::max()};
     /// Messages about data that the allocation starts without, reported when the handover is done.

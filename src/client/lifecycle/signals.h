@@ -8,6 +8,7 @@
 
 namespace nl::client {
 
+inline constexpr int kSigKill = 9;
 inline constexpr int kSigInt = 2;
 
 /// "SIGTERM", "TERM" or "sigterm" -> 15. Errors: InvalidArgument, `invalid signal "x"`.

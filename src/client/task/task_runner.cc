@@ -285,8 +285,7 @@ void TaskRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
         add_event(c, events::driver_message(message->message));
     } else if (const auto* done = std::get_if<CallDone>(&event.what)) {
         if (answer && !done->result && phase_ == Phase::Stopping) {
-            // It could not be asked politely: end it now instead of waiting for the grace.
-            deadline_ = c.now.instant;
+            on_stop_failed(c, done->result.error());
         }
     }
 }
@@ -380,6 +379,7 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
     const bool stopping = phase_ == Phase::Stopping || phase_ == Phase::ShutdownDelay;
     deadline_ = Instant::max();
     leaves_network_ = false;
+    is_restart_signal_due_ = false;
     const bool is_complete =
         RestartTracker(restarts_).after_exit(result, c.now.wall, c.rng).verdict ==
         RestartVerdict::Complete;
@@ -484,36 +484,35 @@ void TaskRunner::tick(RunnerContext& c) {
     } else if (phase_ == Phase::ShutdownDelay) {
         stop_now(c);
     } else if (phase_ == Phase::Stopping) {
-        call(c, CallDestroy{});
-        handle_.reset();
-        model::TaskEvent event = events::killed();
-        event.kill_error = "the task did not exit after its kill signal and was destroyed";
-        event.details["kill_error"] = event.kill_error;
-        add_event(c, std::move(event));
-        die(c, kill_fails_);
+        force_stop(c);
     }
 }
 
-Result<void> TaskRunner::restart(RunnerContext& c, std::string reason, RestartKind kind) {
+Result<void> TaskRunner::restart(
+    RunnerContext& c, std::string reason, RestartKind kind, bool skip_shutdown_delay
+) {
     if (phase_ != Phase::Running || restart_wanted_) {
         return fail(ErrorCode::FailedPrecondition, "Task not running");
     }
     add_event(c, events::restart_signaled(std::move(reason)));
-    end_instance(c, kind);
+    end_instance(c, kind, skip_shutdown_delay);
     return {};
 }
 
-Result<void> TaskRunner::restart_on_request(RunnerContext& c, std::string reason) {
+Result<void> TaskRunner::restart_on_request(
+    RunnerContext& c, std::string reason, bool skip_shutdown_delay
+) {
     if (start_now(c, reason)) {
         return {};
     }
     const bool comes_up = restart_wanted_ || phase_ == Phase::Waiting || phase_ == Phase::Setup ||
                           phase_ == Phase::Starting || phase_ == Phase::Recovering;
     if (!comes_up || kill_wanted_) {
-        return restart(c, std::move(reason));
+        return restart(c, std::move(reason), RestartKind::Wanted, skip_shutdown_delay);
     }
     if (!state_.started_at.is_zero()) {
         next_restart_ = std::move(reason);
+        next_restart_skips_delay_ = skip_shutdown_delay;
     }
     return {};
 }
@@ -522,7 +521,9 @@ void TaskRunner::do_as_requested(RunnerContext& c) {
     if (std::exchange(kill_wanted_, false)) {
         kill(c, std::nullopt, skip_shutdown_delay_);
     } else if (!next_restart_.empty()) {
-        static_cast<void>(restart(c, std::exchange(next_restart_, {})));
+        static_cast<void>(restart(
+            c, std::exchange(next_restart_, {}), RestartKind::Wanted, next_restart_skips_delay_
+        ));
     }
 }
 
@@ -536,10 +537,10 @@ bool TaskRunner::start_now(RunnerContext& c, std::string reason) {
     return true;
 }
 
-void TaskRunner::start_over(RunnerContext& c, std::string reason) {
+void TaskRunner::start_over(RunnerContext& c, std::string reason, bool skip_shutdown_delay) {
     if (phase_ == Phase::Running && !restart_wanted_) {
         add_event(c, events::restart_signaled(std::move(reason)));
-        end_instance(c, RestartKind::Anew);
+        end_instance(c, RestartKind::Anew, skip_shutdown_delay);
     } else if (phase_ == Phase::Dead) {
         add_event(c, events::restart_signaled(std::move(reason)));
         // Those that ended with it follow nothing any more.
@@ -559,13 +560,6 @@ void TaskRunner::wait_again(RunnerContext& c) {
     restart_again_ = true;
     add_event(c, events::restarting("", {}));
     phase_ = Phase::Waiting;
-}
-
-void TaskRunner::end_instance(RunnerContext& c, RestartKind kind) {
-    restart_wanted_ = true;
-    restart_kind_ = kind;
-    const Duration timeout = kill_timeout(c);
-    call(c, CallStop{stop_signal(), timeout});
 }
 
 Result<void> TaskRunner::signal(RunnerContext& c, int number) {

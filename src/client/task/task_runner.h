@@ -30,6 +30,7 @@
 namespace nl::client {
 
 /// After signal, timeout and this long without an end, the driver is told to destroy what is left.
+/// A task that may write lasting data is instead killed at this interval until its exit is known.
 inline constexpr Duration kStopGrace = seconds(10);
 
 class TaskRunner final : private TaskControl {
@@ -73,21 +74,29 @@ public:
     void kill_because(RunnerContext& c, std::string reason);
     /// Ends it for good, as failed.
     void kill_as_failed(RunnerContext& c, model::TaskEvent reason, std::string kill_reason);
-    /// What a restart counts as.
+    /// What a restart counts as. Only Wanted and Anew wait for the task's shutdown delay.
     enum class RestartKind : unsigned char { Wanted, Failure, Pause, Anew };
     /// Ends the instance and starts the next one, at once or as the restart policy says. Errors:
     /// FailedPrecondition if it is not running.
     Result<void> restart(
-        RunnerContext& c, std::string reason, RestartKind kind = RestartKind::Wanted
+        RunnerContext& c, std::string reason, RestartKind kind = RestartKind::Wanted, bool skip_shutdown_delay = false
     );
     /// Somebody asks for a restart: it comes at once, without the delay that a failure has, and
     /// once the task is up where it is just being restarted. One that has yet to begin only begins.
     /// Errors: FailedPrecondition if it has ended, or is about to.
-    Result<void> restart_on_request(RunnerContext& c, std::string reason);
+    Result<void> restart_on_request(RunnerContext& c, std::string reason, bool skip_shutdown_delay);
+    /// Returns true while a restart waits for the old instance to exit.
+    bool is_ending_for_restart() const { return phase_ == Phase::Running && restart_wanted_; }
+    /// Returns true if that restart is one of all tasks, in life-cycle order.
+    bool is_starting_over() const {
+        return is_ending_for_restart() && restart_kind_ == RestartKind::Anew;
+    }
+    /// Sends the kill signal of a restart, if it has not been sent and the shutdown delay is over.
+    void continue_restart(RunnerContext& c);
     /// Ends the delay before its next start. False if it does not wait for one.
     bool start_now(RunnerContext& c, std::string reason);
     /// Back to Waiting, from where its life-cycle lets it begin: also if it has ended.
-    void start_over(RunnerContext& c, std::string reason);
+    void start_over(RunnerContext& c, std::string reason, bool skip_shutdown_delay);
     Result<void> signal(RunnerContext& c, int number);
     /// Somebody wants it to rest ("pause"), to run whatever its schedule says ("run"), or to follow
     /// its schedule again ("scheduled"; without one it runs). Stays so when the agent starts again.
@@ -221,10 +230,14 @@ private:
     void follow_schedule(RunnerContext& c);
     bool has_schedule() const { return task_->schedule || !state_.paused.empty(); }
     /// Ends the instance; what comes after is told by `kind`.
-    void end_instance(RunnerContext& c, RestartKind kind);
+    void end_instance(RunnerContext& c, RestartKind kind, bool skip_shutdown_delay = false);
     /// The job's kill_signal, else what tasks of the driver are used to.
     int stop_signal() const;
     void stop_now(RunnerContext& c);
+    /// Handles an instance whose exit the driver has not reported within kStopGrace.
+    void force_stop(RunnerContext& c);
+    void on_stop_failed(RunnerContext& c, const Error& error);
+    void destroy_instance(RunnerContext& c);
     void die(RunnerContext& c, bool failed);
     void add_event(RunnerContext& c, model::TaskEvent event);
     void call(RunnerContext& c, decltype(DriverCall::what) what);
@@ -267,8 +280,11 @@ private:
     bool kill_wanted_ = false;
     bool restart_wanted_ = false;
     RestartKind restart_kind_{};
+    bool is_restart_signal_due_ = false;
+    bool awaits_exit_confirmation_ = false;
     /// Why it is to be restarted once it is up; "" if it is not.
     std::string next_restart_;
+    bool next_restart_skips_delay_ = false;
     bool kill_fails_ = false;
     std::string kill_reason_;
     std::vector<std::string> hooks_done_;

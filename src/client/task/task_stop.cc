@@ -2,10 +2,20 @@
 #include "client/lifecycle/signals.h"
 #include "client/lifecycle/task_events.h"
 #include "client/task/task_runner.h"
+#include "model/allocation/instance_data.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace nl::client {
+namespace {
+
+bool writes_lasting_data(const model::TaskGroup& group) {
+    return model::has_sticky_disk(group) ||
+           std::ranges::any_of(group.volumes, [](const auto& v) { return !v.second.read_only; });
+}
+
+}  // namespace
 
 void TaskRunner::kill(
     RunnerContext& c, std::optional<model::TaskEvent> reason, bool skip_shutdown_delay
@@ -99,6 +109,74 @@ void TaskRunner::stop_now(RunnerContext& c) {
     phase_ = Phase::Stopping;
     deadline_ = c.now.instant + timeout + kStopGrace;
     call(c, CallStop{stop_signal(), timeout});
+}
+
+void TaskRunner::on_stop_failed(RunnerContext& c, const Error& error) {
+    if (error.code == ErrorCode::NotFound) {
+        // The driver knows of no such instance, so no exit will be reported.
+        destroy_instance(c);
+    } else if (!awaits_exit_confirmation_) {
+        // The kill signal was not sent, so there is no reason to wait for its timeout.
+        deadline_ = c.now.instant;
+    }
+}
+
+void TaskRunner::force_stop(RunnerContext& c) {
+    // Without data to protect, a broken container engine must not hold up the successor.
+    if (!writes_lasting_data(*group_)) {
+        destroy_instance(c);
+        return;
+    }
+    if (!std::exchange(awaits_exit_confirmation_, true)) {
+        add_event(
+            c,
+            events::said(
+                "Waiting",
+                fmt::format(
+                    "Waiting for the {} driver to confirm that the task has exited, because it may "
+                    "still write to its volume or sticky disk",
+                    task_->driver
+                )
+            )
+        );
+    }
+    deadline_ = c.now.instant + kStopGrace;
+    call(c, CallStop{kSigKill, Duration{}});
+}
+
+void TaskRunner::destroy_instance(RunnerContext& c) {
+    call(c, CallDestroy{});
+    handle_.reset();
+    model::TaskEvent event = events::killed();
+    event.kill_error = "the task did not exit after its kill signal and was destroyed";
+    event.details["kill_error"] = event.kill_error;
+    add_event(c, std::move(event));
+    die(c, kill_fails_);
+}
+
+void TaskRunner::end_instance(RunnerContext& c, RestartKind kind, bool skip_shutdown_delay) {
+    restart_wanted_ = true;
+    restart_kind_ = kind;
+    is_restart_signal_due_ = true;
+    const bool is_planned = kind == RestartKind::Wanted || kind == RestartKind::Anew;
+    const Duration delay = is_planned && !skip_shutdown_delay ? task_->shutdown_delay : Duration{};
+    deadline_ = c.now.instant + delay;
+    if (delay.ns > 0) {
+        add_event(c, events::shutdown_delay(delay));
+    }
+    // The allocation decides when a sidecar is signaled, because the main tasks still need it.
+    if (!is_planned || !task_->lifecycle || !task_->lifecycle->sidecar) {
+        continue_restart(c);
+    }
+}
+
+void TaskRunner::continue_restart(RunnerContext& c) {
+    // tick() clears a deadline that has passed.
+    const bool is_delayed = deadline_ != Instant::max() && deadline_ > c.now.instant;
+    if (is_ending_for_restart() && !is_delayed && std::exchange(is_restart_signal_due_, false)) {
+        deadline_ = Instant::max();
+        call(c, CallStop{stop_signal(), kill_timeout(c)});
+    }
 }
 
 }  // namespace nl::client

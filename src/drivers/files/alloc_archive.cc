@@ -2,6 +2,8 @@
 
 #include "drivers/files/confined_open.h"
 #include "drivers/files/task_paths.h"
+#include "env/task_files.h"
+#include "io/files.h"
 #include "io/unique_fd.h"
 
 #include <archive.h>
@@ -257,43 +259,88 @@ private:
     std::unique_ptr<archive, int (*)(archive*)> archive_{archive_read_new(), archive_read_free};
 };
 
+/// Returns true if `path` is a directory and neither it nor its parent is a link, which a task may
+/// have put in the place of either.
+bool is_plain_directory(const std::string& path) {
+    std::error_code ignored;
+    const std::filesystem::path own(path);
+    return std::filesystem::is_directory(std::filesystem::symlink_status(own.parent_path(), ignored)
+           ) &&
+           std::filesystem::is_directory(std::filesystem::symlink_status(own, ignored));
+}
+
+/// Moves the directory `leaf` from `source` to `target`, if there is one.
+Result<void> move_directory(
+    const std::string& source, const std::string& target, const char* leaf
+) {
+    // A task may have put a link in the place of either directory, which is not carried over.
+    const io::UniqueFd parent(open(source.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
+    );
+    struct stat what{};
+    if (!parent || fstatat(parent.get(), leaf, &what, AT_SYMLINK_NOFOLLOW) != 0 ||
+        !S_ISDIR(what.st_mode)) {
+        return {};
+    }
+    // An earlier attempt may have left files there. No task has run yet.
+    const std::string path = target + "/" + leaf;
+    std::error_code ignored;
+    std::filesystem::remove_all(path, ignored);
+    if (renameat(parent.get(), leaf, AT_FDCWD, path.c_str()) != 0) {
+        return from_errno(source + "/" + leaf, errno);
+    }
+    return {};
+}
+
+/// Moves the local directories in `source` that belong to none of `tasks` and have files into
+/// `target`. Returns true if there was one.
+Result<bool> set_aside(
+    const std::string& source, const std::string& target, const std::vector<std::string>& tasks
+) {
+    bool has_moved = false;
+    for (const std::string& name :
+         io::list_directory(source).value_or(std::vector<std::string>{})) {
+        const std::string local = fmt::format("{}/{}/local", source, name);
+        std::error_code ignored;
+        if (!is_task_name(name) || std::ranges::count(tasks, name) > 0 ||
+            !is_plain_directory(local) || std::filesystem::is_empty(local, ignored)) {
+            continue;
+        }
+        NL_TRY_VOID(make_dir(target, 0755));
+        NL_TRY_VOID(make_dir(target + "/" + name, 0755));
+        NL_TRY_VOID(move_directory(source + "/" + name, target + "/" + name, "local"));
+        has_moved = true;
+    }
+    return has_moved;
+}
+
 }  // namespace
 
-Result<void> move_alloc_data(
+Result<std::string> move_alloc_data(
     const std::string& from, const std::string& to, const std::vector<std::string>& tasks
 ) {
-    const auto move = [&](const std::string& owner, const char* leaf) -> Result<void> {
-        const std::string source = from + "/" + owner;
-        const std::string target = to + "/" + owner + "/" + leaf;
-        // A task may have put a link in the place of either directory, which is not carried over.
-        const io::UniqueFd parent(
-            open(source.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)
-        );
-        struct stat what{};
-        if (!parent || fstatat(parent.get(), leaf, &what, AT_SYMLINK_NOFOLLOW) != 0 ||
-            !S_ISDIR(what.st_mode)) {
-            return {};
-        }
-        // An earlier attempt may have left files there. No task has run yet.
-        std::error_code ignored;
-        std::filesystem::remove_all(target, ignored);
-        if (renameat(parent.get(), leaf, AT_FDCWD, target.c_str()) != 0) {
-            return from_errno(source + "/" + leaf, errno);
-        }
-        return {};
-    };
+    const std::string former_from = fmt::format("{}/{}", from, env::kFormerTasksDir);
+    const std::string former_to = fmt::format("{}/{}", to, env::kFormerTasksDir);
+    std::string empty_tasks;
     for (const std::string& task : tasks) {
         if (!is_task_name(task)) {
             return bad_task(task);
         }
-        NL_TRY_VOID(make_dir(to + "/" + task, 0755));
-        NL_TRY_VOID(move(task, "local"));
+        const std::string target = to + "/" + task;
+        NL_TRY_VOID(make_dir(target, 0755));
+        NL_TRY_VOID(move_directory(former_from + "/" + task, target, "local"));
+        NL_TRY_VOID(move_directory(from + "/" + task, target, "local"));
+        if (!is_plain_directory(target + "/local")) {
+            empty_tasks += fmt::format("{}\"{}\"", empty_tasks.empty() ? "" : ", ", task);
+        }
     }
+    NL_TRY_VOID(set_aside(former_from, former_to, tasks));
+    NL_TRY(const bool has_lost_task, set_aside(from, former_to, tasks));
     NL_TRY_VOID(make_parents(to, "alloc/data", -1, -1));
-    return move("alloc", "data");
+    NL_TRY_VOID(move_directory(from + "/alloc", to + "/alloc", "data"));
+    return has_lost_task ? empty_tasks : "";
 }
 
-Result<void> unpack_alloc_archive(
+Result<std::string> unpack_alloc_archive(
     const std::string& file,
     const std::string& alloc_dir,
     const std::vector<std::string>& tasks,
@@ -303,9 +350,11 @@ Result<void> unpack_alloc_archive(
     const std::string staging = alloc_dir + "/.migrating";
     std::error_code ignored;
     std::filesystem::remove_all(staging, ignored);
-    Result<void> result = make_dir(staging, 0700);
-    result = result ? DiskUnpacker(staging, max_bytes).unpack(file) : result;
-    result = result ? move_alloc_data(staging, alloc_dir, tasks) : result;
+    Result<std::string> result = [&]() -> Result<std::string> {
+        NL_TRY_VOID(make_dir(staging, 0700));
+        NL_TRY_VOID(DiskUnpacker(staging, max_bytes).unpack(file));
+        return move_alloc_data(staging, alloc_dir, tasks);
+    }();
     std::filesystem::remove_all(staging, ignored);
     if (!result) {
         // To the caller, NotFound means that the other node no longer has the disk.
@@ -318,7 +367,7 @@ Result<void> unpack_alloc_archive(
     if (!directory || syncfs(directory.get()) != 0) {
         return from_errno(alloc_dir, errno);
     }
-    return {};
+    return result;
 }
 
 }  // namespace nl::drivers

@@ -17,16 +17,18 @@ namespace nl::drivers {
 inline constexpr std::size_t kArchiveFilesMax = 1'000'000;
 
 /// Moves alloc/data and <task>/local of these tasks from one allocation's directory to another's.
-/// What `from` lacks is skipped, so the call can be repeated.
-Result<void> move_alloc_data(
+/// What `from` lacks is skipped, so the call can be repeated. The directories of other tasks go to
+/// env::kFormerTasksDir, and come back from there. Returns the answer of env::MoveAllocData.
+Result<std::string> move_alloc_data(
     const std::string& from, const std::string& to, const std::vector<std::string>& tasks
 );
 
-/// Unpacks alloc/data and <task>/local of these tasks below the allocation's directory, and nothing
+/// Unpacks alloc/data and <task>/local below the allocation's directory, and nothing
 /// else, and syncs them. Owners, modes, times, holes and hard links are kept, except for the setuid
 /// and setgid bits of root's files. `max_bytes`: what they may come to; 0 is without limit.
+/// Other tasks' directories and the result are as for move_alloc_data.
 /// Errors: TooLarge, InvalidArgument (a hostile archive), others from the file system.
-Result<void> unpack_alloc_archive(
+Result<std::string> unpack_alloc_archive(
     const std::string& file,
     const std::string& alloc_dir,
     const std::vector<std::string>& tasks,

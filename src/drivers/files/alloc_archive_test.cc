@@ -85,6 +85,22 @@ std::string tar(const std::vector<TarEntry>& entries) {
     return out + std::string(1024, '\0');
 }
 
+TEST(AllocArchive, KeepsTheFilesOfARenamedTaskUntilItReturns) {
+    const Folder first;
+    const Folder renamed;
+    const Folder rescheduled;
+    const Folder reverted;
+    first.write("alloc/data/shared", "s");
+    first.write("app/local/file", "f");
+    EXPECT_EQ(move_alloc_data(first.path, renamed.path, {"web"}).value_or("?"), "\"web\"");
+    renamed.write("web/local/file", "other");
+    EXPECT_EQ(move_alloc_data(renamed.path, rescheduled.path, {"web"}).value_or("?"), "");
+    EXPECT_EQ(move_alloc_data(rescheduled.path, reverted.path, {"app"}).value_or("?"), "");
+    EXPECT_EQ(reverted.read("app/local/file"), "f");
+    EXPECT_EQ(reverted.read(".former-tasks/web/local/file"), "other");
+    EXPECT_EQ(reverted.read("alloc/data/shared"), "s");
+}
+
 TEST(AllocArchive, CarriesDataAndLocalAndNothingElse) {
     const Folder from;
     from.write("alloc/data/shared", "s");

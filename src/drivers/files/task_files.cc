@@ -240,11 +240,15 @@ void DiskTaskFiles::fetch_alloc(const Ticket& ticket, const env::FetchAllocData&
         }
         living->files->slow_.must_post(
             [self = living->files, ticket, work, directory, file, r = std::move(result)]() mutable {
+                Bytes empty_tasks;
                 if (r) {
-                    r = unpack_alloc_archive(file, directory, work.tasks, work.max_bytes);
+                    auto unpacked =
+                        unpack_alloc_archive(file, directory, work.tasks, work.max_bytes);
+                    r = unpacked ? Result<void>() : std::unexpected(unpacked.error());
+                    empty_tasks = std::move(unpacked).value_or("");
                 }
                 unlink(file.c_str());
-                self->on_done_({ticket, std::move(r), {}});
+                self->on_done_({ticket, std::move(r), std::move(empty_tasks)});
             }
         );
     };
@@ -469,8 +473,7 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MoveAllocData& work) {
     if (!is_repeated && !io::exists(from + "/alloc/data")) {
         return fail(ErrorCode::NotFound, "the files of allocation {} were removed", work.from);
     }
-    NL_TRY_VOID(move_alloc_data(from, to, work.tasks));
-    return Bytes{};
+    return move_alloc_data(from, to, work.tasks);
 }
 
 }  // namespace nl::drivers

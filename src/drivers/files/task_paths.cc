@@ -2,6 +2,7 @@
 
 #include "drivers/files/confined_open.h"
 #include "drivers/users.h"
+#include "env/task_files.h"
 #include "io/unique_fd.h"
 #include "supervisor/log_times.h"
 
@@ -38,7 +39,7 @@ std::unexpected<Error> from_errno(const std::string& what, int error) {
 
 bool is_task_name(const std::string& task) {
     return !task.empty() && task != "." && task != ".." && task != "alloc" &&
-           task != supervisor::kLogTimesDir &&
+           task != supervisor::kLogTimesDir && task != env::kFormerTasksDir &&
            task.find('/') == std::string::npos && task.find('\0') == std::string::npos;
 }
 

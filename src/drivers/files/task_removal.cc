@@ -37,8 +37,10 @@ std::int64_t measure(
 ) {
     std::int64_t bytes = 0;
     for_each_entry(directory, [&](std::string_view name) {
-        // Logs that wait for their receiver are the node's matter, not the task's.
-        if ((depth == 0 && (name == supervisor::kUnsentDir || name == supervisor::kLogTimesDir)) ||
+        // Logs that wait for their receiver are the node's matter, not the task's. So are the
+        // files of former tasks, which would otherwise make a renamed task exceed its limit.
+        if ((depth == 0 && (name == supervisor::kUnsentDir || name == supervisor::kLogTimesDir ||
+                            name == env::kFormerTasksDir)) ||
             ++entries > kMaxEntries) {
             return;
         }
