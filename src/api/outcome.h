@@ -67,6 +67,9 @@ struct Applied {
     /// The state's refusal, if it refused.
     Result<void> result;
     Index conflict_index;
+    /// The state directly after the command. It is set for commands::VariableApply, unless
+    /// the command was forwarded to another server or repeated, as during a change of leader.
+    state::Snapshot state_after{};
 };
 /// Errors: NotLeader (no leader known), ResourceExhausted (the queue is full), Timeout (outcome
 /// unknown), Unavailable.

@@ -19,6 +19,12 @@ constexpr std::size_t kSnapshotsKept = 2;
 /// Entries that are applied on the thread which brought the news that they are committed.
 constexpr std::size_t kAppliedAtOnceMax = 8;
 
+/// Returns true if the response shows rows that later entries of the same batch may change. Other
+/// commands get no snapshot of their own, because each one makes the next write copy index pages.
+bool response_reads_state(const state::Effects& effects) {
+    return effects.command == state::CommandType::VariableApply;
+}
+
 }  // namespace
 
 ApplierHost::ApplierHost(
@@ -110,13 +116,15 @@ void ApplierHost::apply(std::vector<server::Committed> entries) {
             break;
         }
         if (entry->ticket && entry->kind == raft::EntryKind::Command) {
+            const bool needs_state = applied->effects && response_reads_state(*applied->effects);
             outcomes.emplace_back(
                 *entry->ticket,
                 Outcome{
                     .index = applied->index,
                     .result = std::move(applied->result),
                     .conflict_index = applied->conflict_index,
-                    .snapshot = {}
+                    .snapshot = {},
+                    .state_after = needs_state ? machine_.store().snapshot() : state::Snapshot{}
                 }
             );
         }

@@ -32,6 +32,8 @@ struct Outcome {
     Result<void> result;
     Index conflict_index;
     state::Snapshot snapshot;
+    /// See api::Applied::state_after.
+    state::Snapshot state_after{};
 };
 
 class ApplierHost {

@@ -21,7 +21,8 @@ std::function<void(Result<Outcome>)> adapt_applied_callback(
         callback(api::Applied{
             .index = outcome->index,
             .result = outcome->result,
-            .conflict_index = outcome->conflict_index
+            .conflict_index = outcome->conflict_index,
+            .state_after = std::move(outcome->state_after)
         });
     };
 }

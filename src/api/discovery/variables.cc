@@ -193,6 +193,13 @@ Response with_index(Response response, Index index) {
     return response;
 }
 
+/// Returns the variable as the command left it, which later commands may have changed.
+const state::VariableRow* variable_after(
+    const Context& c, const Applied& applied, const std::string& ns, const std::string& path
+) {
+    return (applied.state_after ? applied.state_after : c.state).variable(ns, path);
+}
+
 /// What a check-and-set met instead: the variable as it stands, for its writer to compare. Of one
 /// whose lock somebody else holds no more than its name is told.
 Response conflict_response(
@@ -202,7 +209,11 @@ Response conflict_response(
     shown.namespace_ = ns;
     shown.path = path;
     const bool is_locked = applied.result.error().message == commands::kVariableLocked;
-    if (const auto* row = is_locked ? nullptr : c.state.variable(ns, path)) {
+    // Without the state at the command, the index is all that is known of a variable that has
+    // changed since.
+    shown.modify_index = applied.conflict_index;
+    const auto* row = is_locked ? nullptr : variable_after(c, applied, ns, path);
+    if (row != nullptr && row->meta.modify_index == applied.conflict_index) {
         model::VariableMetadata meta = row->meta;
         hide_lock(meta, c);
         shown = with_meta(meta);
@@ -285,7 +296,7 @@ Outcome propose_write(Write write, const Context& context) {
         command,
         context,
         [write = std::move(write)](const Context& c, const Applied& applied) -> Outcome {
-            const auto* stored = c.state.variable(write.ns, write.path);
+            const auto* stored = variable_after(c, applied, write.ns, write.path);
             model::VariableDecrypted shown;
             if (stored != nullptr && stored->meta.modify_index == applied.index) {
                 shown = with_meta(stored->meta);

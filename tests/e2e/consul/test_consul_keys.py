@@ -3,11 +3,12 @@ import base64
 import json
 import os
 import time
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 from consul_client import CONSUL_API, Consul
 from dns_client import ask
-from harness import Cluster, until
+from harness import ApiError, Cluster, until
 
 LOCK_FLAGS = 3304740253564472344
 
@@ -180,3 +181,24 @@ def test_a_node_admits_and_records_with_acls(tmp_path):
     with open(log, encoding="utf-8") as f:
         recorded = f.read()
     assert "consul:/v1/kv/a" in recorded and root not in recorded
+
+
+def test_a_refused_create_shows_the_variable_that_it_met(agent):
+    """Deletions that are applied in the same batch as the refusal must not change its response."""
+    def work(creates):
+        api, shown = agent.api(), []
+        for _ in range(100):
+            try:
+                if creates:
+                    api.put("/v1/var/contested?cas=0", {"Items": {"a": "b"}})
+                else:
+                    api.delete("/v1/var/contested")
+            except ApiError as refusal:
+                assert refusal.status == 409
+                shown.append(json.loads(refusal.text))
+        return shown
+
+    with ThreadPoolExecutor(8) as pool:
+        refusals = [one for shown in pool.map(work, [False] * 2 + [True] * 6) for one in shown]
+    assert refusals
+    assert [one for one in refusals if not one["ModifyIndex"] or one["Items"] != {"a": "b"}] == []
