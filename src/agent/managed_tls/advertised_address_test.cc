@@ -24,6 +24,8 @@ TEST(OwnAddress, AnInterfaceIsNamedWhereTheAgentCouldChooseAnother) {
     EXPECT_EQ(interface_to_advertise(usual, "10.0.0.5"), "");
     const auto rented = machine_with({{"eth0", "5.6.7.8"}, {"docker0", "172.17.0.1"}});
     EXPECT_EQ(interface_to_advertise(rented, ""), "eth0");
+    const auto linked = machine_with({{"eth0", "5.6.7.8"}, {"nomad-net", "10.73.0.2"}});
+    EXPECT_EQ(reachable_addresses(linked), std::vector<std::string>{"5.6.7.8"});
     const auto two = machine_with({{"eth0", "10.0.2.15"}, {"eth1", "192.168.56.2"}});
     EXPECT_EQ(interface_to_advertise(two, "192.168.56.2"), "eth1");
     EXPECT_EQ(interface_to_advertise(machine_with({{"lo", "127.0.0.1"}}), "127.0.0.1"), "");

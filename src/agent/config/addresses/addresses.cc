@@ -2,6 +2,7 @@
 
 #include "agent/config/addresses/address_template.h"
 #include "agent/config/addresses/reachable.h"
+#include "drivers/overlay/host_survey.h"
 
 #include <algorithm>
 
@@ -181,8 +182,12 @@ private:
             });
         }
         // A bridge is the last resort: at least its own guests can reach it.
+        HostInterfaces with_bridges = host_;
+        std::erase_if(with_bridges.addresses, [](const InterfaceAddress& one) {
+            return one.interface == drivers::kHostInterface;
+        });
         for (const std::string& address :
-             {private_address(real), public_address(real), private_address(host_)}) {
+             {private_address(real), public_address(real), private_address(with_bridges)}) {
             if (!address.empty()) {
                 return join_host(address, own);
             }

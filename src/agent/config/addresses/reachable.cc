@@ -1,5 +1,7 @@
 #include "agent/config/addresses/reachable.h"
 
+#include "drivers/overlay/host_survey.h"
+
 #include <algorithm>
 #include <array>
 
@@ -14,7 +16,7 @@ bool is_guest_interface(std::string_view name) {
     const bool is_docker_network =
         name.starts_with("br-") && name.size() > 4 &&
         name.find_first_not_of("0123456789abcdef", 3) == std::string_view::npos;
-    return name == "nomad" || is_docker_network ||
+    return name == "nomad" || name == drivers::kHostInterface || is_docker_network ||
            std::ranges::any_of(kPrefixes, [&](std::string_view prefix) {
                return name.starts_with(prefix);
            });
