@@ -398,6 +398,9 @@ struct ContainerConfig {
     std::string work_dir;
     bool advertise_ipv6_address{};
     std::int64_t container_exists_attempts{};
+    /// Maps the destination of a volume that the job creates to a directory in the task's
+    /// directory. While the volume is empty, it is populated from there instead of from the image.
+    StringMap populate_volumes;
     // Podman's option names. read_container_config maps them to Docker's where equivalents exist.
     std::string working_dir;
     std::string userns;
@@ -490,7 +493,8 @@ struct ContainerConfig {
         (71, os),
         (72, variant),
         (73, static_ips),
-        (74, static_mac)
+        (74, static_mac),
+        (75, populate_volumes)
     )
     static constexpr std::array<std::string_view, 1> kRequired{"image"};
     static constexpr std::array<std::string_view, 3> kManyForms{

@@ -6,6 +6,7 @@
 #include "drivers/containerd/exec.h"
 #include "drivers/containerd/image_user.h"
 #include "drivers/containerd/images.h"
+#include "drivers/oci/new_volumes.h"
 #include "drivers/oci/oci_files.h"
 #include "drivers/oci/shim.h"
 #include "io/clock.h"
@@ -275,6 +276,12 @@ Result<std::shared_ptr<ContainerdTasks::Task>> ContainerdTasks::make(const clien
         const TaskUser user,
         find_image_user(layers, plan.user.empty() ? image.config.user : plan.user)
     );
+    for (const client::TaskMount& mount : spec.mounts) {
+        if (!mount.created_volume.empty() && !mount.read_only &&
+            volume_needs_owner(mount.host_path)) {
+            give_volume_to(mount.host_path, user);
+        }
+    }
     NL_TRY(OciInput in, finish_plan(plan, image.config, user));
     NL_TRY_VOID(create_and_start(spec, container, files, image.name, std::move(in)));
     task->kept.image = image.name;

@@ -361,6 +361,7 @@ Result<ContainerdPlan> plan_containerd(
             c.cap_drop
         )
     );
+    in.user_capabilities = requested_capabilities(in.capabilities, c.privileged ? all : c.cap_add);
     in.privileged = c.privileged;
     in.seccomp = c.seccomp;
     if (!c.seccomp_profile.empty()) {

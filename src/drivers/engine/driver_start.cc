@@ -86,17 +86,14 @@ Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::Tas
         tell({{}, id, client::DriverMessage{message}});
     };
     NL_TRY(const std::string image, images_.acquire(plan, spec.id.str(), notify, stop_));
-    if (policy_.engine == Engine::Docker) {
-        NL_TRY_VOID(prepare_created_volumes(
-            {engine_, containers_, policy_.call_timeout, stop_, notify}, spec, plan
-        ));
-    }
     if (policy_.engine == Engine::Podman) {
         // Podman's Docker-compatible API may resolve the name to a different image.
         Value::Map body = *plan.create.as_map();
         body["Image"] = image;
         plan.create = std::move(body);
     }
+    const CreatedVolumeSetup volumes{engine_, containers_, policy, stop_, notify};
+    NL_TRY_VOID(prepare_created_volumes(volumes, spec, plan));
     const bool in_tasks_network = plan.config.network_mode == kTasksNetwork &&
                                   !joins_allocation(policy.engine, spec, plan.config);
     if (in_tasks_network) {
@@ -113,7 +110,8 @@ Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::Tas
         return failed(std::move(created.error()));
     }
     const std::string container = std::move(*created);
-    auto started = start_container(container);
+    const auto finished = finish_created_volumes(volumes, spec, plan, container);
+    auto started = finished ? start_container(container) : std::unexpected(finished.error());
     if (!started) {
         if (!stop_.cancelled()) {
             containers_.remove(container);

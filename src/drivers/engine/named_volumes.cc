@@ -1,7 +1,11 @@
 #include "drivers/engine/named_volumes.h"
 
+#include "base/bytes.h"
 #include "base/percent_encoding.h"
 #include "base/value_access.h"
+#include "drivers/files/memory_tar.h"
+#include "drivers/oci/image_accounts.h"
+#include "drivers/oci/new_volumes.h"
 #include "model/docker_volumes.h"
 
 #include <algorithm>
@@ -14,6 +18,9 @@ namespace {
 
 constexpr Duration kVolumeListTimeout = seconds(2);
 constexpr std::size_t kReportedVolumesMax = 2000;
+
+/// A task that shares a volume must not start while it is being filled.
+std::mutex volume_filling_mutex;
 
 bool is_anonymous_volume(std::string_view name) {
     constexpr std::size_t kAnonymousNameLength = 64;
@@ -46,34 +53,114 @@ void mount_by_name(ContainerPlan& plan, const client::TaskMount& mount) {
     }
 }
 
-/// Docker copies from the image when it creates a container with an empty volume, but not for a
-/// bind mount. So a container that is never started gets the directory as an anonymous volume.
-Result<void> fill_from_image(
+Value::Map bind_volume_options(const client::TaskMount& mount) {
+    return {{"type", "none"}, {"o", "bind"}, {"device", mount.host_path}};
+}
+
+/// Engines copy from the image into an empty volume, but not into a bind mount. This creates a
+/// container that has the directory as a volume, and that is never started.
+Result<std::string> create_filler(
+    const CreatedVolumeSetup& setup,
+    const client::TaskSpec& task,
+    const ContainerPlan& plan,
+    const Value::Map& volume
+) {
+    Value::Map body{
+        {"Entrypoint", Value::List{Value("true")}},
+        {"HostConfig", Value::Map{{"NetworkMode", "none"}, {"Mounts", Value::List{Value(volume)}}}}
+    };
+    for (const char* key : {"Image", "Labels", "User"}) {
+        if (const Value* value = value_at(plan.create, {key})) {
+            body[key] = *value;
+        }
+    }
+    ContainerPlan filler;
+    filler.name = plan.name + "-volume";
+    filler.create = std::move(body);
+    return setup.containers.create(filler, task.id, setup.stop);
+}
+
+/// Docker copies the files when it creates the container.
+Result<void> fill_with_docker(
     const CreatedVolumeSetup& setup,
     const client::TaskSpec& task,
     const ContainerPlan& plan,
     const client::TaskMount& mount
 ) {
-    const Value::Map options{{"type", "none"}, {"o", "bind"}, {"device", mount.host_path}};
-    const Value::Map driver{{"Name", "local"}, {"Options", options}};
+    const Value::Map driver{{"Name", "local"}, {"Options", bind_volume_options(mount)}};
     const Value::Map volume{
         {"Type", "volume"},
         {"Target", mount.task_path},
         {"VolumeOptions", Value::Map{{"DriverConfig", driver}}}
     };
-    Value::Map body{
-        {"Image", text_at(plan.create, {"Image"})},
-        {"Entrypoint", Value::List{Value("true")}},
-        {"HostConfig", Value::Map{{"NetworkMode", "none"}, {"Mounts", Value::List{Value(volume)}}}}
-    };
-    if (const Value* labels = value_at(plan.create, {"Labels"})) {
-        body["Labels"] = *labels;
-    }
-    ContainerPlan filler;
-    filler.name = plan.name + "-volume";
-    filler.create = std::move(body);
-    NL_TRY(const std::string container, setup.containers.create(filler, task.id, setup.stop));
+    NL_TRY(const std::string container, create_filler(setup, task, plan, volume));
     setup.containers.remove(container);
+    return {};
+}
+
+/// Podman ignores the options of an anonymous volume, and copies the files only when it initializes
+/// the container.
+Result<void> fill_with_podman(
+    const CreatedVolumeSetup& setup,
+    const client::TaskSpec& task,
+    const ContainerPlan& plan,
+    const client::TaskMount& mount
+) {
+    const std::string name = fmt::format("{}-{:08x}", plan.name, crc32c(mount.host_path));
+    const auto call = [&](const char* method, const std::string& target, const Value& body) {
+        return setup.engine.call(method, target, body, setup.policy.call_timeout, &setup.stop);
+    };
+    // Podman unmounts the volume before it removes it, so the directory keeps its files.
+    const auto remove_volume = [&] {
+        static_cast<void>(call("DELETE", "/volumes/" + percent_encode(name) + "?force=true", {}));
+    };
+    remove_volume();
+    NL_TRY_VOID(call(
+        "POST",
+        "/volumes/create",
+        Value::Map{{"Name", name}, {"Driver", "local"}, {"DriverOpts", bind_volume_options(mount)}}
+    ));
+    const auto container = create_filler(
+        setup, task, plan, {{"Type", "volume"}, {"Source", name}, {"Target", mount.task_path}}
+    );
+    if (container) {
+        // This fails after the copy if the image has no `true`.
+        static_cast<void>(call("POST", "/v4.0.0/libpod/containers/" + *container + "/init", {}));
+        setup.containers.remove(*container);
+    }
+    remove_volume();
+    return container ? Result<void>() : std::unexpected(container.error());
+}
+
+Result<TaskUser> user_of_container(const CreatedVolumeSetup& setup, const std::string& container) {
+    const std::string path = "/containers/" + container;
+    const Duration timeout = setup.policy.call_timeout;
+    NL_TRY(const Value details, setup.engine.call("GET", path + "/json", {}, timeout, &setup.stop));
+    const std::string user = text_at(details, {"Config", "User"});
+    const auto read_file = [&](const char* file) {
+        EngineRequest request;
+        request.target = path + "/archive?path=" + file;
+        const auto response = setup.engine.send(request, timeout, &setup.stop);
+        return response && response->status == 200 ? first_file_in_tar(response->body) : "";
+    };
+    return user.empty()
+               ? TaskUser()
+               : resolve_image_user(user, read_file("/etc/passwd"), read_file("/etc/group"));
+}
+
+Result<void> check_populated_volumes(const client::TaskSpec& task, const ContainerPlan& plan) {
+    for (const auto& entry : plan.config.populate_volumes) {
+        if (std::ranges::none_of(task.mounts, [&](const client::TaskMount& mount) {
+                return mount.task_path == entry.first && !mount.created_volume.empty();
+            })) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "config: populate_volumes names {}, but no volume with create = true is mounted "
+                "there",
+                entry.first
+            );
+        }
+    }
     return {};
 }
 
@@ -108,36 +195,73 @@ void add_docker_volume_attributes(
 Result<void> prepare_created_volumes(
     const CreatedVolumeSetup& setup, const client::TaskSpec& task, ContainerPlan& plan
 ) {
-    // A task that shares the volume must not start while it is being filled.
-    static std::mutex filling;
+    NL_TRY_VOID(check_populated_volumes(task, plan));
+    const bool is_docker = setup.policy.engine == Engine::Docker;
     for (const client::TaskMount& mount : task.mounts) {
-        if (mount.created_volume.empty()) {
+        // A rootless podman cannot write to the agent's directories.
+        if (mount.created_volume.empty() || (!is_docker && setup.policy.rootless)) {
             continue;
         }
         const auto named = setup.engine.call(
             "GET",
             "/volumes/" + percent_encode(mount.created_volume),
             {},
-            setup.timeout,
+            setup.policy.call_timeout,
             &setup.stop
         );
         if (named && text_at(*named, {"Mountpoint"}) == mount.host_path) {
             mount_by_name(plan, mount);
             continue;
         }
-        const std::scoped_lock lock(filling);
+        const std::scoped_lock lock(volume_filling_mutex);
         std::error_code unreadable;
-        if (!std::filesystem::is_empty(mount.host_path, unreadable)) {
+        if (plan.config.populate_volumes.contains(mount.task_path) ||
+            !std::filesystem::is_empty(mount.host_path, unreadable)) {
             continue;
         }
         if (named) {
             setup.notify(fmt::format(
-                "The host volume {} starts empty. Docker's volume of that name, in {}, is not used",
+                "The host volume {} starts empty. {}'s volume of that name, in {}, is not used",
                 mount.created_volume,
+                is_docker ? "Docker" : "Podman",
                 text_at(*named, {"Mountpoint"})
             ));
         }
-        NL_TRY_VOID(fill_from_image(setup, task, plan, mount));
+        NL_TRY_VOID((is_docker ? fill_with_docker : fill_with_podman)(setup, task, plan, mount));
+    }
+    return {};
+}
+
+Result<void> finish_created_volumes(
+    const CreatedVolumeSetup& setup,
+    const client::TaskSpec& task,
+    const ContainerPlan& plan,
+    const std::string& container
+) {
+    for (const client::TaskMount& mount : task.mounts) {
+        if (mount.created_volume.empty()) {
+            continue;
+        }
+        const std::scoped_lock lock(volume_filling_mutex);
+        const auto source = plan.config.populate_volumes.find(mount.task_path);
+        if (source != plan.config.populate_volumes.end() && volume_needs_files(mount.host_path)) {
+            NL_TRY(const TaskUser user, user_of_container(setup, container));
+            if (auto copied = populate_volume(mount.host_path, task.task_dir, source->second, user);
+                !copied) {
+                return fail(
+                    copied.error().code,
+                    "cannot populate the volume {} from {}: {}",
+                    mount.created_volume,
+                    source->second,
+                    copied.error().message
+                );
+            }
+        } else if (!mount.read_only && volume_needs_owner(mount.host_path)) {
+            // The engine reports an unknown user when it starts the container.
+            give_volume_to(
+                mount.host_path, user_of_container(setup, container).value_or(TaskUser())
+            );
+        }
     }
     return {};
 }

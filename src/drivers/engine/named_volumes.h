@@ -17,7 +17,7 @@ void add_docker_volume_attributes(
 struct CreatedVolumeSetup {
     const EngineClient& engine;
     Containers& containers;
-    Duration timeout;
+    const EnginePolicy& policy;
     const EngineCancel& stop;
     /// Adds an event to the task.
     std::function<void(const std::string&)> notify;
@@ -28,6 +28,15 @@ struct CreatedVolumeSetup {
 /// by name instead, which keeps `docker volume prune` from removing it.
 Result<void> prepare_created_volumes(
     const CreatedVolumeSetup& setup, const client::TaskSpec& task, ContainerPlan& plan
+);
+
+/// Gives new volumes to the user of the created container, which must not have started yet, and
+/// applies the option `populate_volumes`.
+Result<void> finish_created_volumes(
+    const CreatedVolumeSetup& setup,
+    const client::TaskSpec& task,
+    const ContainerPlan& plan,
+    const std::string& container
 );
 
 }  // namespace nl::drivers

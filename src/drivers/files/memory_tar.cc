@@ -41,4 +41,20 @@ std::string MemoryTar::take() {
     return std::exchange(out_, {});
 }
 
+std::string first_file_in_tar(std::string_view tar) {
+    const std::unique_ptr<::archive, int (*)(::archive*)> reader(
+        archive_read_new(), archive_read_free
+    );
+    archive_read_support_format_tar(reader.get());
+    archive_entry* entry = nullptr;
+    if (archive_read_open_memory(reader.get(), tar.data(), tar.size()) != ARCHIVE_OK ||
+        archive_read_next_header(reader.get(), &entry) < ARCHIVE_WARN) {
+        return "";
+    }
+    std::string out(tar.size(), '\0');
+    const la_ssize_t size = archive_read_data(reader.get(), out.data(), out.size());
+    out.resize(size < 0 ? 0 : static_cast<std::size_t>(size));
+    return out;
+}
+
 }  // namespace nl::drivers

@@ -31,4 +31,7 @@ private:
     std::unique_ptr<::archive, int (*)(::archive*)> writer_;
 };
 
+/// Returns the contents of the archive's first entry; empty unless that is a regular file.
+std::string first_file_in_tar(std::string_view tar);
+
 }  // namespace nl::drivers

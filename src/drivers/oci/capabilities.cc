@@ -58,6 +58,9 @@ constexpr std::array<std::string_view, 41> kAll{
     "checkpoint_restore"
 };
 
+/// The number of capabilities that Linux had before 5.8.
+constexpr std::size_t kBeforePerfmon = 38;
+
 std::set<std::string> names(const std::vector<std::string>& list) {
     std::set<std::string> out;
     for (const std::string& one : list) {
@@ -76,7 +79,6 @@ std::vector<std::string> default_capabilities() {
 }
 
 std::vector<std::string> capabilities_of_root() {
-    constexpr std::size_t kBeforePerfmon = 38;
     std::vector<std::string> out;
     for (std::size_t i = 0; i < kBeforePerfmon; ++i) {
         // In a container the agent may lack some, and can give none of those.
@@ -139,6 +141,28 @@ Result<std::vector<std::string>> resolve_capabilities(
     std::vector<std::string> out;
     for (const std::string& one : have) {
         out.push_back("CAP_" + upper_case(one));
+    }
+    return out;
+}
+
+std::vector<std::string> requested_capabilities(
+    const std::vector<std::string>& resolved, const std::vector<std::string>& add
+) {
+    const std::set<std::string> requested = names(add);
+    std::vector<std::string> out = resolved;
+    std::erase_if(out, [&](const std::string& one) {
+        return !requested.contains(capability_name(one));
+    });
+    return out;
+}
+
+std::vector<std::string> withheld_capabilities(const std::vector<std::string>& resolved) {
+    const std::set<std::string> granted = names(resolved);
+    std::vector<std::string> out;
+    for (std::size_t i = 0; i < kBeforePerfmon; ++i) {
+        if (!granted.contains(std::string(kAll[i]))) {
+            out.push_back("CAP_" + upper_case(kAll[i]));
+        }
     }
     return out;
 }

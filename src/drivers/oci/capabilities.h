@@ -31,6 +31,14 @@ Result<std::vector<std::string>> resolve_capabilities(
     const std::vector<std::string>& drop
 );
 
+/// Returns those of the resolved capabilities that `add` asks for. A user other than root gets only
+/// these.
+std::vector<std::string> requested_capabilities(
+    const std::vector<std::string>& resolved, const std::vector<std::string>& add
+);
+/// Returns the "CAP_..." names that `resolved` lacks, except those that old kernels do not know.
+std::vector<std::string> withheld_capabilities(const std::vector<std::string>& resolved);
+
 /// What tasks of exec and java have on a node.
 struct TaskRights {
     /// What jobs may ask for with cap_add.

@@ -305,9 +305,10 @@ Value oci_process(const OciInput& in, bool terminal) {
     for (const std::uint32_t gid : in.user.groups) {
         groups.push_back(std::int64_t{gid});
     }
-    const Value caps = strings(in.capabilities);
     // A user that is not root keeps only ambient capabilities over an exec.
     const bool root = in.user.uid == 0;
+    const Value caps =
+        strings(root ? in.capabilities : in.user_capabilities.value_or(in.capabilities));
     Value::Map process{
         {"terminal", terminal},
         {"user",
@@ -321,7 +322,7 @@ Value oci_process(const OciInput& in, bool terminal) {
         {"cwd", in.cwd},
         {"capabilities",
          Value::Map{
-             {"bounding", caps},
+             {"bounding", strings(in.capabilities)},
              {"effective", caps},
              {"permitted", caps},
              {"inheritable", root ? Value(Value::List{}) : caps},

@@ -8,6 +8,7 @@
 #include "client/driver.h"
 #include "drivers/users.h"
 
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -49,6 +50,8 @@ struct OciInput {
     TaskUser user;
     /// "CAP_..."
     std::vector<std::string> capabilities;
+    /// If set, a user other than root gets only these, and `capabilities` is only the bounding set.
+    std::optional<std::vector<std::string>> user_capabilities;
     bool no_new_privileges{true};
     bool seccomp{true};
     bool host_pid{};

@@ -160,6 +160,14 @@ def test_what_the_container_is_told(place):
     purge(agent, name)
 
 
+def test_a_user_has_only_added_capabilities_and_owns_a_new_volume(place):
+    _, agent = place
+    volume = {"Volumes": {"new": {"Name": "new", "Type": "host", "Source": "ctr-new", "Create": True}}}
+    block = config("grep CapEff /proc/self/status; touch /data/file && echo written", cap_add=["net_bind_service"])
+    text = said(agent, "ctr-user", "", block, user="worker", group=volume, VolumeMounts=[{"Volume": "new", "Destination": "/data"}])
+    assert text == "CapEff:\t0000000000000400\nwritten\n"
+
+
 def test_the_images_own_command_and_arguments(place):
     _, agent = place
     assert said(agent, "ctr-own", "", {"image": IMAGE}) == "from the image\n"

@@ -270,6 +270,18 @@ def test_mounts_of_the_allocation_are_allowed(place):
     purge(agent, f"{driver}-mounts")
 
 
+def test_a_user_has_no_capabilities_and_owns_a_new_volume(place):
+    engine, agent, driver, config = place
+    volumes = {name: {"Name": name, "Type": "host", "Source": f"{driver}-{name}", "Create": True} for name in ("new", "filled")}
+    mounts = [{"Volume": "new", "Destination": "/data"}, {"Volume": "filled", "Destination": "/bin"}]
+    script = "grep CapEff /proc/self/status; touch /data/file && echo written; touch /bin/file || echo refused"
+    name = run(agent, job(f"{driver}-user", driver, config(script), user="1000:1000", group={"Volumes": volumes}, VolumeMounts=mounts))
+    alloc, state = finished(agent, name)
+    assert output(agent, alloc["ID"]) == "CapEff:\t0000000000000000\nwritten\nrefused\n", state
+    assert not engine.call("GET", "/volumes")["Volumes"]
+    purge(agent, name)
+
+
 def test_memory_is_a_wall(place):
     _, agent, driver, config = place
     alloc, state = finished(agent, run(agent, job(f"{driver}-oom", driver, config("a=xxxxxxxx; while true; do a=$a$a; done"), Resources={"CPU": 50, "MemoryMB": 16})))

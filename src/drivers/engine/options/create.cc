@@ -6,6 +6,7 @@
 #include "drivers/engine/options/mounts.h"
 #include "drivers/engine/options/privileges.h"
 #include "drivers/engine/options/task_config.h"
+#include "drivers/oci/capabilities.h"
 #include "io/files.h"
 #include "wire/value_json.h"
 
@@ -221,10 +222,18 @@ Result<void> add_capabilities(
         host["CapAdd"] = Value::List{Value("ALL")};
         return {};
     }
+    if (policy.engine == Engine::Podman) {
+        // Podman gives added capabilities to every user, so its defaults must not be added back.
+        const auto added = requested_capabilities(caps, c.cap_add);
+        const auto dropped = withheld_capabilities(caps);
+        host["CapAdd"] = Value::List(added.begin(), added.end());
+        host["CapDrop"] = Value::List(dropped.begin(), dropped.end());
+        return {};
+    }
     host["CapDrop"] = Value::List{Value("ALL")};
     Value::List names;
     for (const std::string& cap : caps) {
-        names.push_back(policy.engine == Engine::Docker ? cap.substr(4) : cap);
+        names.push_back(cap.substr(4));
     }
     host["CapAdd"] = std::move(names);
     return {};
