@@ -20,6 +20,7 @@
 #include <algorithm>
 #include <cerrno>
 #include <cstring>
+#include <filesystem>
 #include <mutex>
 
 namespace nl::cli {
@@ -188,7 +189,12 @@ private:
             parameter.value = parameter.name == "namespace" ? client_.namespace_ : parameter.value;
         }
         const bool writes = request.method == "PUT";
-        const bool is_manifest = writes && request.path.contains("/manifest/");
+        const bool is_manifest = request.path.contains("/manifest/");
+        // Docker's containerd image store skips a manifest that the registry already has, and the
+        // relay would not learn the image's digest.
+        if (is_manifest && !writes) {
+            return api::Response{404, {}, "manifest not found"};
+        }
         const std::string manifest = is_manifest ? request.body : "";
         const std::string last = request.path.substr(request.path.rfind('/') + 1);
         const std::int64_t size = std::ssize(request.body);
@@ -329,6 +335,12 @@ Result<agent::ManifestResponse> build_and_send(
         print_progress(context, "");
         if (!relay.last_error.empty()) {
             return failure("{}", relay.last_error);
+        }
+        if (end_of_log(log, 1).contains("507 Insufficient Storage")) {
+            return failure(
+                "{} has no space for the image's layers: set TMPDIR to a directory with more",
+                std::filesystem::path(scratch.path()).parent_path().string()
+            );
         }
         return failure(
             "{} could not push the image to this command's temporary registry, which it must reach "
