@@ -83,6 +83,8 @@ private:
             for (Value::Map* publish : objects_in(*service, "Publish")) {
                 if (uses_preview_host(*publish)) {
                     (*publish)["Hosts"] = Value::List{Value(host_)};
+                    // These are the main job's names too.
+                    publish->erase("RedirectFrom");
                     kept.emplace_back(*publish);
                 }
             }
