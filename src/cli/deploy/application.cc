@@ -62,6 +62,13 @@ std::string server_source_in(const SourceTree& tree, const std::string& prefix) 
     return "";
 }
 
+/// Returns the arguments of the COPY instruction for a built site. The project chooses `output`.
+std::string site_copy_paths(const std::string& output) {
+    return expr::contains_match(output, R"(\A[\w./-]*\z)")
+               ? fmt::format("/app/{} /", output)
+               : write_json(Value::List{"/app/" + output, "/"}, JsonStyle::Compact);
+}
+
 std::string render_dockerfile(
     const SourceTree& tree, const StackPlan& plan, const DeployOptions& options
 ) {
@@ -91,10 +98,11 @@ std::string render_dockerfile(
                                : id == "netrc" ? "ARG NETRC=/run/secrets/netrc\n"
                                                : "";
     }
-    values["finish"] =
-        plan.site_output.empty()
-            ? command_instruction(plan.command)
-            : fill_placeholders(deploy_template("site.Dockerfile"), {{"output", plan.site_output}});
+    values["finish"] = plan.site_output.empty() ? command_instruction(plan.command)
+                                                : fill_placeholders(
+                                                      deploy_template("site.Dockerfile"),
+                                                      {{"paths", site_copy_paths(plan.site_output)}}
+                                                  );
     // The plan's steps contain placeholders too, whereas the user's values must stay as they are.
     return std::string(kDockerfileHeader) +
            fill_placeholders(
@@ -282,6 +290,14 @@ private:
         const bool has_postgres = std::ranges::count(options_.databases, "postgres") > 0;
         if (has_postgres && tree_.has("artisan")) {
             out_.environment = {{"DB_CONNECTION", "pgsql"}};
+        }
+        if (has_postgres && !plan.ignores_database_url.empty()) {
+            out_.notes.push_back(fmt::format(
+                "{} does not read DATABASE_URL, so the application will not use PostgreSQL, and an "
+                "SQLite database is lost with each version. Configure the database from that "
+                "variable.",
+                plan.ignores_database_url
+            ));
         }
         if (has_postgres || !options_.volumes.empty()) {
             out_.release = plan.migration;

@@ -100,6 +100,8 @@ TEST(DeployDetection, Python) {
         {"manage.py", "os.environ.setdefault('DJANGO_SETTINGS_MODULE', 'shop.settings')\n"},
         {"shop/wsgi.py", "application = get_wsgi_application()\n"},
         {"shop/settings.py", "DEBUG = True\nSTATIC_ROOT = 's'\nSECRET_KEY = os.environ['SECRET_KEY']\n"}};
+    StringMap configured = django;
+    configured["shop/database.py"] = "DATABASES = {'default': env.db()}\n";
     check_layouts({
         {django, {"FROM python:3.10\n", "shop.wsgi:application", "collectstatic", "DEBUG = True", "No database", "!deploy_release"}},
         {django, {"= \"python manage.py migrate", "= \"SECRET_KEY\"", "nomadService"}, {.databases = {"postgres"}}},
@@ -116,6 +118,9 @@ TEST(DeployDetection, Python) {
         {{{"requirements.txt", "psycopg2-binary==2.9.10\n"}, {"app.py", ""}}, {"python:3.13-slim"}},
         {{{"requirements.txt", "-r base.txt\n"}, {"app.py", ""}}, {". .\nRUN pip install -r"}},
         {{{"requirements.txt", "flask\nvendor/own\n"}, {"app.py", ""}}, {". .\nRUN pip install -r"}},
+        {{{"pyproject.toml", "[project]\n  requires-python = \"==3.11.*\"\n"}, {".python-version", "venv312\n"}, {"app.py", ""}}, {"python:3.11-slim"}},
+        {django, {"shop/settings.py does not read DATABASE_URL", "DATABASE_URL=postgres://build@localhost:5432/build"}, {.databases = {"postgres"}}},
+        {configured, {"!does not read"}, {.databases = {"postgres"}}},
         {{{"pyproject.toml", "[project]\n[build-system]\n"}, {"app.py", ""}}, {". .\nRUN pip install .\n"}},
     });
 }
@@ -132,6 +137,9 @@ TEST(DeployDetection, NodeAndSites) {
         {{{"package.json", R"({"scripts": {"start": "x", "postinstall": "y"}})"}}, {". .\nRUN npm install"}},
         {{{"package.json", "{}"}, {"index.js", "app.listen(3000)\n"}, {"index.html", ""}}, {"node index.js"}},
         {{{"package.json", "{}"}, {"index.js", "alert(1)\n"}, {"index.html", ""}}, {"A static site (index.html)"}},
+        {{{"package.json", server}, {"yarn.lock", ""}, {".nvmrc", "lts/-1\n"}}, {"node:22", "--frozen-lockfile && yarn cache clean\n", "npm_config_script_shell"}},
+        {{{"package.json", R"({"scripts": {"build": "ng build"}, "dependencies": {"@angular/core": "16"}})"},
+          {"angular.json", R"({"projects": {"a": {"architect": {"build": {"options": {"outputPath": "My App\nRUN x"}}}}}})"}}, {R"(["/app/My App\nRUN x","/"])", "!\nRUN x"}},
         {{{"package.json", "{,"}, {"index.html", ""}}, {"error: cannot parse package.json"}},
         {{{"package.json", vite}, {"index.html", ""}, {".env", "VITE_API=/api\nTOKEN=hunter2\n"}}, {"/app/dist /", "ARG VITE_API", "!TOKEN", "  fallback =", "deploy_dockerfile"}},
         {{{"package.json", vite}, {"vite.config.ts", "build: { outDir: 'www' }\n"}}, {"/app/www /"}},
@@ -203,6 +211,7 @@ TEST(DeployDetection, VersionConstraints) {
         {">=16 <21", "20"},
         {">22", "24"},
         {">22.1", "22"},
+        {">24", "25"},
         {"14.x", "14"},
         {"latest", "22"}
     };

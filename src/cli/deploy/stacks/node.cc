@@ -34,6 +34,8 @@ struct NodePackageManager {
     std::string install;
     /// The Dockerfile step that installs the package manager itself.
     std::string setup{};
+    /// Appended to `install`, so that downloaded packages do not stay in the image.
+    std::string cleanup{};
 };
 
 NodePackageManager node_package_manager(const SourceTree& tree, const NodePackage& package) {
@@ -66,7 +68,7 @@ NodePackageManager node_package_manager(const SourceTree& tree, const NodePackag
                 "yarn", locked ? "yarn install --immutable" : "yarn install", setup("corepack")
             };
         }
-        return {"yarn", "yarn install --frozen-lockfile", setup("yarn@1")};
+        return {"yarn", "yarn install --frozen-lockfile", setup("yarn@1"), " && yarn cache clean"};
     }
     if (chosen("bun", tree.has("bun.lock") || tree.has("bun.lockb"))) {
         return {
@@ -75,7 +77,9 @@ NodePackageManager node_package_manager(const SourceTree& tree, const NodePackag
     }
     return {
         "npm",
-        tree.has("package-lock.json") || tree.has("npm-shrinkwrap.json") ? "npm ci" : "npm install"
+        tree.has("package-lock.json") || tree.has("npm-shrinkwrap.json") ? "npm ci" : "npm install",
+        "",
+        " && npm cache clean --force"
     };
 }
 
@@ -90,8 +94,13 @@ std::string node_runtime_version(
     );
     // The code names of long-term releases are also image tags.
     const std::string name = expr::first_capture(wanted, "^lts/([a-z]+)$");
-    return name.empty() ? choose_runtime_version(wanted, {"22", "24", "20", "18", "16"}, plan)
-                        : name;
+    if (!name.empty()) {
+        return name;
+    }
+    // In nvm, lts/-1 is the long-term release before the newest.
+    return choose_runtime_version(
+        wanted.starts_with("lts/-") ? "lts" : wanted, {"22", "24", "20", "18", "16"}, plan
+    );
 }
 
 std::string node_tool_config(const SourceTree& tree, const std::string& tool) {
@@ -225,7 +234,7 @@ void add_node_assets(const SourceTree& tree, StackPlan& plan) {
         deploy_template("assets.Dockerfile"),
         {{"version", node_runtime_version(tree, package, plan)},
          {"tools", manager.setup},
-         {"install", manager.install},
+         {"install", manager.install + manager.cleanup},
          {"build", manager.program + " run " + script}}
     );
 }
@@ -288,7 +297,7 @@ DetectedStack detect_node(const SourceTree& tree, const std::string& command) {
          "yarn.lock",
          "bun.lock",
          "bun.lockb"},
-        manager.install,
+        manager.install + manager.cleanup,
         reads_source,
         "node"
     );

@@ -210,16 +210,40 @@ std::string python_start_command(const SourceTree& tree) {
     return script.empty() ? "" : "python3 " + script;
 }
 
+/// `path` is that of the settings module, which may import the files next to it.
+bool django_reads_database_url(const SourceTree& tree, const std::string& path) {
+    for (const std::string& directory : {path + "/", path.substr(0, path.rfind('/') + 1)}) {
+        for (const std::string& name : tree.list(directory)) {
+            if (name.ends_with(".py") &&
+                expr::contains_match(
+                    tree.text(directory + name),
+                    R"((?i)database_?url|\.(dj_)?db(_url)?\(|django_(on_)?heroku)"
+                )) {
+                return true;
+            }
+        }
+    }
+    return false;
+}
+
 void add_django_steps(const SourceTree& tree, StackPlan& plan) {
     const std::string path = strings::replace_all(django_settings_module(tree), ".", "/");
     const std::string settings = tree.text(path + ".py") + tree.text(path + "/base.py") +
                                  tree.text(path.substr(0, path.rfind('/')) + "/base.py");
     plan.migration = "python manage.py migrate --noinput";
+    if (!settings.empty() && !django_reads_database_url(tree, path)) {
+        plan.ignores_database_url = tree.has(path + ".py") ? path + ".py" : path;
+    }
     if (settings.contains("STATIC_ROOT") && !plan.command.contains("collectstatic")) {
-        plan.values["build"] =
+        // Django loads the database's driver at startup, but does not connect.
+        plan.values["build"] = fmt::format(
             "# Secrets are not available here. Add a placeholder for each one that the settings "
-            "require.\nRUN SECRET_KEY=build DJANGO_SECRET_KEY=build DATABASE_URL=sqlite://:memory: "
-            "python manage.py collectstatic --noinput";
+            "require.\nRUN SECRET_KEY=build DJANGO_SECRET_KEY=build DATABASE_URL={} "
+            "python manage.py collectstatic --noinput",
+            python_requires(tree, R"(psycopg2?(-binary)?)")
+                ? "postgres://build@localhost:5432/build"
+                : "sqlite:////tmp/build.sqlite3"
+        );
     }
     if (const std::string key =
             expr::first_capture(settings, R"(["']((?:DJANGO_)?SECRET_KEY)["'])");
@@ -244,11 +268,12 @@ StackPlan python_environment(const SourceTree& tree, const std::string& extra) {
     StackPlan plan{.base = "python", .ignored = ".venv\nvenv\n**/__pycache__\n"};
     const std::string version = choose_runtime_version(
         first_nonempty(
-            {tree.find(".python-version", R"(^\s*([^#\s]+))"),
+            // pyenv also accepts the name of an environment, which is not a version.
+            {tree.find(".python-version", R"(^\s*((?:[a-z]+[-@]?)?\d\.\d[^#\s]*))"),
              tree.find("runtime.txt", R"((\d[\d.]*))"),
              pinned_tool_version(tree, "python"),
-             tree.find("Pipfile", R"(^python_(?:full_)?version\s*=\s*["']([^"']+))"),
-             tree.find("pyproject.toml", R"(^(?:requires-)?python\s*=\s*["']([^"']+))"),
+             tree.find("Pipfile", R"(^[ \t]*python_(?:full_)?version\s*=\s*["']([^"']+))"),
+             tree.find("pyproject.toml", R"(^[ \t]*(?:requires-)?python\s*=\s*["']([^"']+))"),
              implied_python_version(tree)}
         ),
         {"3.13", "3.12", "3.11", "3.10", "3.9", "3.14"},

@@ -140,6 +140,10 @@ std::string choose_runtime_version(
         }
     }
     own.resize(std::min(own.size(), version_numbers(*preferred.begin()).size()));
+    if (const std::string lower = expr::first_capture(constraint, R"(\A(>\s*v?\d[\d.]*))");
+        !lower.empty() && !series_satisfies(own, lower)) {
+        ++own.back();
+    }
     return fmt::format("{}", fmt::join(own, "."));
 }
 

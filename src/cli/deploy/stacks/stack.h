@@ -26,6 +26,8 @@ struct StackPlan {
     /// The framework's command for database migrations, and its health check path.
     std::string migration{};
     std::string health{};
+    /// The settings file of a framework, if it is known not to use DATABASE_URL.
+    std::string ignores_database_url{};
     std::int64_t memory_mb{512};
     /// Environment variables that need a random secret value.
     std::vector<std::string> generated_secrets{};
