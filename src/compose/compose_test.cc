@@ -3,13 +3,14 @@
 //   case NAME
 //   file PATH, program PATH           followed by its text and a line with a dot
 //   env NAME=VALUE
-//   import [profile=P] [once=S] [name=N] [spread] [host=H] FILE...
+//   import [profile=P] [once=S] [name=N] [spread] [host=H [port=N]] FILE...
 //   job, notes, error                 the expected output, ending with a dot
 //
 // Every generated job is also parsed and validated. NL_REWRITE=1 updates the expected output;
 // review the diff afterwards. NL_TESTDATA selects another directory.
 
 #include "base/rng.h"
+#include "base/strings.h"
 #include "base/testing/source_dir.h"
 #include "compose/import.h"
 #include "compose/reading/env_file.h"
@@ -86,7 +87,15 @@ struct FakeFiles final : hcl::FileAccess {
 
 /// Parses a job and runs all server-side and local validation.
 Result<model::Job> checked(const std::string& text, const FakeFiles& files) {
-    NL_TRY(jobspec::ParseOutput parsed, jobspec::parse({.source = text, .files = &files}));
+    // `deploy` sets the image variables.
+    std::string source;
+    for (const std::string_view line : strings::split(text, "\n")) {
+        source += line.starts_with("variable \"image")
+                      ? strings::replace_all(line, "{}", "{ default = \"built:1\" }")
+                      : std::string(line);
+        source += "\n";
+    }
+    NL_TRY(jobspec::ParseOutput parsed, jobspec::parse({.source = source, .files = &files}));
     parsed.job.region = "global";
     parsed.job.namespace_ = "default";
     parsed.job.priority = 50;
@@ -172,7 +181,9 @@ private:
             } else if (word == "spread") {
                 request.spread = true;
             } else if (word.starts_with("host=")) {
-                request.deploy = {{value}, "", std::nullopt, "/"};
+                request.deploy = {{value}, "", std::nullopt, "/", {80, 443}};
+            } else if (word.starts_with("port=")) {
+                request.deploy->port = std::stoi(value);
             } else {
                 request.files.push_back(word);
             }

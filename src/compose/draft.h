@@ -52,6 +52,10 @@ struct Draft {
     std::map<std::string, CreatedVolume> volumes{};
     /// See Request::spread.
     bool spread{};
+    /// Null unless the import is for `deploy`.
+    const Deployment* deployment{};
+    /// The job variables for the images that hold the first files of volumes.
+    std::set<std::string> file_variables{};
 
     template <class... Args>
     void note(const Node& node, fmt::format_string<Args...> format, Args&&... args) {

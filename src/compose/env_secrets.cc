@@ -12,6 +12,8 @@ namespace {
 constexpr std::size_t kVariableItemsBytesMax = 64 << 10;
 /// Shorter values occur in commands by coincidence.
 constexpr std::size_t kArgumentSecretBytesMin = 4;
+/// The number of copied secrets that are named for one service.
+constexpr std::size_t kSecretNotesMax = 20;
 
 std::string as_item_name(std::string name) {
     std::ranges::replace_if(
@@ -77,6 +79,40 @@ Result<void> add_env_template(
     return {};
 }
 
+/// Recognizes the environment values of a service that are not written in the compose file.
+class ExternalValues {
+public:
+    ExternalValues(const Draft& draft, const Node& service) : project_(draft.project) {
+        if (const Node* own = service.find("environment")) {
+            for (const Node& one : own->items) {
+                written_.emplace(one.name, one.text);
+            }
+        }
+    }
+
+    bool contains(const std::string& name, const std::string& value) const {
+        return !written_.contains({name, value}) ||
+               std::ranges::any_of(project_.substitutions, [&](const auto& used) {
+                   return value.contains(used.second);
+               });
+    }
+
+private:
+    const Project& project_;
+    std::set<std::pair<std::string_view, std::string_view>> written_;
+};
+
+void note_copied_secret(Draft& draft, const Node& service, const std::string& name) {
+    draft.note(
+        service,
+        "{}: the job file contains the value of {}, which may be a secret; move it to the job's "
+        "variable before you commit the file{}",
+        service.name,
+        name,
+        draft.builds ? "" : ", or let `nomad-lite deploy` do that"
+    );
+}
+
 }  // namespace
 
 bool looks_secret(std::string_view name, std::string_view value) {
@@ -90,21 +126,25 @@ bool looks_secret(std::string_view name, std::string_view value) {
 Result<EnvPairs> move_env_to_variable(
     Draft& draft, const Node& service, EnvPairs pairs, HclBody& task
 ) {
+    const ExternalValues external(draft, service);
     if (!draft.builds) {
+        std::size_t noted = 0;
+        for (const auto& [name, value] : pairs) {
+            if (noted < kSecretNotesMax && !value.empty() && looks_secret(name, value) &&
+                external.contains(name, value)) {
+                note_copied_secret(draft, service, name);
+                ++noted;
+            }
+        }
         return pairs;
     }
-    const Node* own = service.find("environment");
     EnvPairs moved;
     EnvPairs plain;
     for (auto& pair : pairs) {
         const std::string& name = pair.first;
         const std::string& value = pair.second;
-        const bool is_external =
-            own == nullptr || own->text_at(name) != value ||
-            std::ranges::any_of(draft.project.substitutions, [&](const auto& used) {
-                return value.contains(used.second);
-            });
-        bool moves = !value.empty() && (is_external || looks_secret(name, value));
+        bool moves =
+            !value.empty() && (looks_secret(name, value) || external.contains(name, value));
         if (moves && as_item_name(name) != strings::replace_all(name, ".", "_")) {
             draft.note(
                 service,
@@ -123,23 +163,21 @@ Result<EnvPairs> move_env_to_variable(
 
 Result<void> move_arguments_to_variable(Draft& draft, const Node& service, HclBody& task) {
     EnvPairs moved;
+    std::size_t noted = 0;
     for (const auto& [name, value] : draft.project.substitutions) {
-        if (!draft.builds || value.size() < kArgumentSecretBytesMin || !looks_secret(name, value)) {
+        if (value.size() < kArgumentSecretBytesMin || !looks_secret(name, value)) {
             continue;
         }
         const std::string literal = hcl_text(value);
         const std::string escaped = literal.substr(1, literal.size() - 2);
         // Nodes expand the task's environment variables in these attributes.
-        if (task.replace_in_lists({"args", "entrypoint"}, escaped, "$${" + name + "}")) {
+        if (draft.builds &&
+            task.replace_in_lists({"args", "entrypoint"}, escaped, "$${" + name + "}")) {
             moved.emplace_back(name, value);
         }
-        if (task.str().contains(escaped)) {
-            draft.note(
-                service,
-                "{}: the job file contains the value of {}; check it before you commit the file",
-                service.name,
-                name
-            );
+        if (noted < kSecretNotesMax && task.str().contains(escaped)) {
+            note_copied_secret(draft, service, name);
+            ++noted;
         }
     }
     return add_env_template(draft, service, moved, "secrets/arguments.env", task);

@@ -20,8 +20,8 @@ using EnvPairs = std::vector<std::pair<std::string, std::string>>;
 bool looks_secret(std::string_view name, std::string_view value);
 
 /// Adds a template to `task` for the variables whose values look secret or come from outside the
-/// compose file, and returns the remaining variables. Does nothing unless the import is for
-/// `deploy`.
+/// compose file, and returns the remaining variables. Unless the import is for `deploy`, it
+/// only adds a note for each secret from outside the compose file.
 Result<EnvPairs> move_env_to_variable(
     Draft& draft, const Node& service, EnvPairs pairs, HclBody& task
 );

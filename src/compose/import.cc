@@ -8,10 +8,10 @@
 #include "compose/services/order.h"
 #include "compose/services/service.h"
 #include "compose/services/spread.h"
+#include "compose/web_port.h"
 #include "jobspec/capabilities.h"
 
 #include <algorithm>
-#include <array>
 #include <set>
 
 namespace nl::compose {
@@ -82,42 +82,25 @@ void add_policies(const Draft& draft, bool ends, bool may_overlap, HclBody& grou
     }
 }
 
-/// Returns the port that serves web traffic; null if the project has none.
-Result<PublishedPort*> web_port(Draft& draft, const Deployment& wanted) {
-    constexpr std::array<std::int64_t, 9> kWebPorts{
-        80, 8080, 8000, 3000, 5000, 4000, 8081, 8888, 9000
-    };
-    const auto likelihood = [&](const PublishedPort& port) {
-        if (wanted.port) {
-            return port.inside == *wanted.port                  ? 2
-                   : port.host == *wanted.port && port.host > 0 ? 1
-                                                                : 0;
+/// The load balancer has taken over the role of the project's own proxy, and its ports.
+void free_balancer_ports(Draft& draft, const Deployment& wanted) {
+    for (PublishedPort& port : draft.ports) {
+        if (std::ranges::count(wanted.balancer_ports, port.host) > 0) {
+            draft.notes.add(
+                {},
+                "{}: port {} gets a dynamic host port, because the load balancer listens on {}",
+                port.service,
+                port.inside,
+                std::exchange(port.host, 0)
+            );
         }
-        const bool is_built = std::ranges::count(*draft.builds, port.service, &Build::service) > 0;
-        const bool is_usual =
-            std::ranges::count(kWebPorts, port.inside) + std::ranges::count(kWebPorts, port.host) >
-            0;
-        return (port.host == kWebPorts.front() ? 4 : 0) + (is_usual ? 2 : 0) + (is_built ? 1 : 0);
-    };
-    const auto best = std::ranges::max_element(draft.ports, {}, likelihood);
-    if (best != draft.ports.end() && likelihood(*best) > 0) {
-        return &*best;
     }
-    if (wanted.port.value_or(0) > 0 || !wanted.hosts.empty()) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "{}: cannot determine which service serves HTTP; give that service a ports entry, and "
-            "pass its container port with -port",
-            draft.project.sources.front().name
-        );
-    }
-    return nullptr;
 }
 
 /// Must run before the group's ports are written, because a published port need not be static.
 Result<HclBody> web_service(Draft& draft, const Deployment& wanted) {
     HclBody out;
-    NL_TRY(PublishedPort* const port, web_port(draft, wanted));
+    NL_TRY(PublishedPort* const port, choose_web_port(draft, wanted));
     if (port == nullptr) {
         return out;
     }
@@ -129,6 +112,14 @@ Result<HclBody> web_service(Draft& draft, const Deployment& wanted) {
     if (!hosts.empty()) {
         port->host = 0;
         port->loopback = false;
+        draft.notes.add(
+            {},
+            "Publishing port {} of the service {} as {}.",
+            port->inside,
+            port->service,
+            hosts.front()
+        );
+        free_balancer_ports(draft, wanted);
     }
     add_web_service(out, name, port->label, hosts, wanted.health);
     return out;
@@ -146,6 +137,7 @@ std::string describe_builds(const Draft& draft, const std::vector<Step>& steps, 
     for (const Build& build : out.builds) {
         variables.push_back(build.variable);
     }
+    variables.insert(variables.end(), draft.file_variables.begin(), draft.file_variables.end());
     return image_variables_text(variables);
 }
 
@@ -283,7 +275,7 @@ Result<void> add_separate_groups(
     note_needs(draft);
     std::map<std::string, HclBody> web_services;
     if (web != nullptr) {
-        NL_TRY(const PublishedPort* port, web_port(draft, *web));
+        NL_TRY(const PublishedPort* port, choose_web_port(draft, *web));
         NL_TRY(web_services[port != nullptr ? port->service : ""], web_service(draft, *web));
     }
     std::map<std::string, std::vector<PublishedPort>> ports;
@@ -350,7 +342,8 @@ Result<Import> import_project(const Request& request, const World& world) {
         .log_megabytes = 0,
         .secrets = {},
         .builds = request.deploy ? std::optional(std::vector<Build>()) : std::nullopt,
-        .spread = request.spread
+        .spread = request.spread,
+        .deployment = request.deploy ? &*request.deploy : nullptr
     };
     NL_TRY_VOID(check_names(draft));
     const std::set<std::string, std::less<>> once(request.once.begin(), request.once.end());

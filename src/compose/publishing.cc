@@ -38,11 +38,13 @@ void add_web_service(
         service.block("publish").set_list("hosts", hosts);
     }
     HclBody& check = service.block("check");
-    check.set_text("type", "http");
-    check.set_text("path", health);
+    check.set_text("type", health.empty() ? "tcp" : "http");
+    if (!health.empty()) {
+        check.set_text("path", health);
+    }
     check.set_text("interval", "2s");
     check.set_text("timeout", "2s");
-    if (!hosts.empty()) {
+    if (!hosts.empty() && !health.empty()) {
         // Applications reject other host names, and redirect plain HTTP.
         HclBody& header = check.block("header");
         header.set_list("Host", {strings::replace_all(hosts.front(), "*", "www")});

@@ -12,8 +12,8 @@ namespace nl::compose {
 /// sets.
 std::string image_variables_text(const std::vector<std::string>& variables);
 
-/// Adds a service on the group's `port` with an HTTP check of the path `health`. The service is
-/// published under `hosts`.
+/// Adds a service on the group's `port` with an HTTP check of the path `health`, or with a TCP
+/// check if that is empty. The service is published under `hosts`.
 void add_web_service(
     HclBody& group,
     const std::string& name,

@@ -234,6 +234,17 @@ std::string publishing_domain(Api& api) {
     return Doc(api.get({"services", "publishing"}).value_or(Value()))["Domain"].text();
 }
 
+std::vector<std::int64_t> balancer_ports(Api& api) {
+    const Value ports = api.get({"services", "published"}).value_or(Value());
+    std::vector<std::int64_t> out;
+    for (const char* protocol : {"HTTP", "HTTPS"}) {
+        for (const Doc port : Doc(ports)[protocol].list()) {
+            out.push_back(port.integer());
+        }
+    }
+    return out;
+}
+
 bool has_certificate(const Context& context, Api& api, Doc job) {
     const std::string host = published_endpoint(job).host;
     return !host.empty() && is_certified(context, publishing_of(api, host));

@@ -12,6 +12,7 @@
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/project_files.h"
+#include "cli/deploy/project_mounts.h"
 #include "cli/deploy/provenance.h"
 #include "cli/deploy/rollout.h"
 #include "cli/deploy/run_once.h"
@@ -99,6 +100,11 @@ bool mounts_path(Doc job, const std::string& path) {
     });
 }
 
+std::string first_check_type(Doc job) {
+    const std::vector<Doc> services = services_of_job(job);
+    return services.empty() ? "" : services.front()["Checks"].at(0)["Type"].text();
+}
+
 class Deploy {
 public:
     Deploy(Context& context, Api& api, std::string directory)
@@ -135,6 +141,9 @@ public:
                 id_
             );
         }
+        if (generated_ && !before_.is_null() && running_version(api_, id_)) {
+            running_check_ = first_check_type(before_);
+        }
         if (stops_preview()) {
             return stop_preview();
         }
@@ -148,6 +157,7 @@ public:
             NL_TRY_VOID(write_project(context_, directory_, *generated_));
         }
         print_notes(draft);
+        NL_TRY_VOID(check_mounts_outlive_push(context_, directory_, planned));
         auto deployed = deploy(draft, placeholders);
         if (deployed) {
             return 0;
@@ -349,8 +359,13 @@ private:
         return is_current ? Result<void>() : run_release_command(context_, api_, job);
     }
 
-    Result<void> deploy(Doc draft, const StringMap& placeholders) {
-        NL_TRY(const StringMap images, images_for(draft, placeholders));
+    Result<void> deploy(Doc draft, StringMap placeholders) {
+        NL_TRY(
+            StringMap files,
+            pack_volume_files(context_, api_, directory_, id_, draft, before_, placeholders)
+        );
+        NL_TRY(StringMap images, images_for(draft, placeholders));
+        images.merge(files);
         const bool is_built = !context_.flags().given("image") && !context_.on("no-build");
         if (generated_ && is_built &&
             generated_->application.kind == Application::Kind::Container &&
@@ -360,10 +375,12 @@ private:
             );
             file_ = generated_->file;
         }
-        NL_TRY(Value job, read_job_file(images));
-        label_with_commit(
-            job, images, is_built ? current_commit(context_, directory_) : "", before_
-        );
+        if (running_check_ == "tcp" && is_health_assumed()) {
+            NL_TRY_VOID(check_only_the_port(context_, *generated_));
+            file_ = generated_->file;
+        }
+        const std::string commit = is_built ? current_commit(context_, directory_) : "";
+        NL_TRY(Value job, job_with_images(images, commit));
         if (const std::string why = downtime_reason(job); generated_ && !why.empty()) {
             print_progress(
                 context_,
@@ -379,6 +396,34 @@ private:
         }
         NL_TRY(job, as_deployed(std::move(job)));
         NL_TRY_VOID(prepare(job));
+        auto released = release(std::move(job), images);
+        if (released || !registered_ || released.error().code != ErrorCode::Unimplemented ||
+            !is_health_assumed()) {
+            return released;
+        }
+        NL_TRY_VOID(check_only_the_port(context_, *generated_));
+        file_ = generated_->file;
+        NL_TRY(job, job_with_images(images, commit));
+        NL_TRY(job, as_deployed(std::move(job)));
+        return release(std::move(job), images);
+    }
+
+    Result<Value> job_with_images(const StringMap& images, const std::string& commit) {
+        NL_TRY(Value job, read_job_file(images));
+        label_with_commit(job, images, commit, before_);
+        return job;
+    }
+
+    /// Returns true if this command chose to check "/" of a new application. For one that already
+    /// runs, a missing page more likely means a broken version.
+    bool is_health_assumed() const {
+        return generated_ && !generated_->imported && generated_->options.health.empty() &&
+               generated_->application.health == "/" &&
+               generated_->application.kind != Application::Kind::Site && running_check_ != "http";
+    }
+
+    /// Registers the job, waits for it and prints its URL.
+    Result<void> release(Value job, const StringMap& images) {
         Value::Map request;
         // A preview omits the source, because resubmitting it would replace the main job.
         if (!is_preview()) {
@@ -558,6 +603,8 @@ private:
     std::string id_;
     /// The job before this deployment; null if it is new.
     Value before_;
+    /// The type of the check of the running version, if the job file was generated again.
+    std::string running_check_;
     std::optional<DeployedVersion> registered_;
 };
 

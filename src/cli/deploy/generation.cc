@@ -5,6 +5,7 @@
 #include "cli/deploy/databases.h"
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/project_files.h"
+#include "cli/deploy/project_mounts.h"
 #include "cli/deploy/provenance.h"
 #include "cli/job/job_import_compose.h"
 #include "expr/capture_adapter.h"
@@ -103,6 +104,12 @@ Result<DeployOptions> read_deploy_options(const Context& context, const std::str
     return out;
 }
 
+Result<void> rewrite_job_file(GeneratedProject& project) {
+    NL_TRY(project.file.text, job_file_text(project.application, project.options));
+    project.file.text += project.comment;
+    return io::write_file_atomic(project.path, project.file.text, kProjectFileMode);
+}
+
 }  // namespace
 
 Result<GeneratedProject> generate_project(
@@ -128,8 +135,25 @@ Result<GeneratedProject> generate_project(
     }
     if (out.application.kind == Application::Kind::Compose) {
         compose::Request request{.name = context.text("name"), .spread = context.on("spread")};
-        request.deploy = {options.hosts, domain, options.port, out.application.health};
-        NL_TRY(out.imported, import_for_deploy(context, directory, std::move(request)));
+        request.deploy = {
+            options.hosts, domain, options.port, out.application.health, balancer_ports(api)
+        };
+        request.deploy->inspect_directory =
+            [&](const std::string& job, const std::string& below, const std::string& volume) {
+                const auto registered = api.get({"job", job});
+                if (!registered && registered.error().code != ErrorCode::NotFound &&
+                    !context.on("output")) {
+                    return compose::DirectoryUse{.obstacle = "the registered job cannot be read"};
+                }
+                return inspect_mounted_directory(
+                    directory, below, volume, registered.value_or(Value())
+                );
+            };
+        auto imported = import_for_deploy(context, directory, std::move(request));
+        if (!imported && is_git_push(context) && imported.error().message.contains("-port")) {
+            imported.error().message += ", and commit the job file that deploy -output prints";
+        }
+        NL_TRY(out.imported, std::move(imported));
         options.name = out.imported->name;
         out.application.description =
             fmt::format("A compose project: {}", fmt::join(out.imported->services, ", "));
@@ -232,15 +256,23 @@ Result<void> adopt_image_settings(
     }
     application.port = image.port;
     application.port_source = "EXPOSE in the base image";
-    NL_TRY(project.file.text, job_file_text(application, project.options));
-    project.file.text += project.comment;
     print_progress(
         context,
         fmt::format(
             "The base image exposes port {}, so {} now uses it.", image.port, project.file.name
         )
     );
-    return io::write_file_atomic(project.path, project.file.text, kProjectFileMode);
+    return rewrite_job_file(project);
+}
+
+Result<void> check_only_the_port(const Context& context, GeneratedProject& project) {
+    project.application.health.clear();
+    context.ui().warn(fmt::format(
+        "The application responds, but has no public page at /, so {} now checks only its port. "
+        "An HTTP check of a path such as /healthz would also notice a broken version.",
+        project.file.name
+    ));
+    return rewrite_job_file(project);
 }
 
 }  // namespace nl::cli

@@ -34,5 +34,7 @@ Result<void> write_project(
 Result<void> adopt_image_settings(
     const Context& context, const DockerfileInfo& image, GeneratedProject& project
 );
+/// Rewrites the new job file with a TCP check. Must not be called for a compose project.
+Result<void> check_only_the_port(const Context& context, GeneratedProject& project);
 
 }  // namespace nl::cli

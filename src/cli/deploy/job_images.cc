@@ -48,21 +48,6 @@ std::optional<ImageUse> use_of_image(Doc job, const std::string& image) {
     return at == uses.end() ? std::nullopt : std::optional(*at);
 }
 
-agent::ImageClient image_client(Api& api) {
-    const auto ask = [&api](api::Request request) -> Result<api::Response> {
-        Query query;
-        for (api::NameValue& parameter : request.query) {
-            query.emplace_back(std::move(parameter.name), std::move(parameter.value));
-        }
-        NL_TRY(
-            HttpReply reply,
-            api.exchange(request.method, request.path, std::move(query), std::move(request.body))
-        );
-        return api::Response{reply.status, {}, std::move(reply.body)};
-    };
-    return {ask, "/v1", api.settings().namespace_.empty() ? "default" : api.settings().namespace_};
-}
-
 /// Packs and uploads the directory. For a static site, only the served subdirectory is included.
 Result<agent::ManifestResponse> upload_directory(
     const Context& context,
@@ -231,6 +216,21 @@ Result<void> check_architecture(
 }
 
 }  // namespace
+
+agent::ImageClient image_client(Api& api) {
+    const auto ask = [&api](api::Request request) -> Result<api::Response> {
+        Query query;
+        for (api::NameValue& parameter : request.query) {
+            query.emplace_back(std::move(parameter.name), std::move(parameter.value));
+        }
+        NL_TRY(
+            HttpReply reply,
+            api.exchange(request.method, request.path, std::move(query), std::move(request.body))
+        );
+        return api::Response{reply.status, {}, std::move(reply.body)};
+    };
+    return {ask, "/v1", api.settings().namespace_.empty() ? "default" : api.settings().namespace_};
+}
 
 StringMap image_placeholders(const JobFile& file) {
     StringMap out;

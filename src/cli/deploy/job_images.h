@@ -2,6 +2,7 @@
 // Produces the values of a job file's `image` and `image_SERVICE` variables. An image used as an
 // artifact is packed from the directory's files; a container image is built.
 
+#include "agent/images/image_client.h"
 #include "cli/context.h"
 #include "cli/deploy/deploy_output.h"
 #include "cli/deploy/dockerfile.h"
@@ -12,6 +13,9 @@
 #include <vector>
 
 namespace nl::cli {
+
+/// Returns a client for the images of the namespace that `api` uses. It refers to `api`.
+agent::ImageClient image_client(Api& api);
 
 /// Maps each image variable that the file declares to a placeholder that marks where it is used.
 StringMap image_placeholders(const JobFile& file);

@@ -98,6 +98,7 @@ public:
         read_outer_git_files(below);
         NL_TRY_VOID(add_directory(below));
         if (!excluded_.empty()) {
+            out_.has_secrets = true;
             out_.notes.push_back(fmt::format(
                 "Not uploaded, because they may be secret: {}. Pass secrets with nomad-lite var "
                 "set, or include a file with !PATH in .dockerignore.",
@@ -359,16 +360,29 @@ Result<void> copy_entries(
             fs::copy_file(from, copy, error);
         }
         if (error) {
-            return failure("cannot copy {} to {}: {}", entry.path, to, error.message());
+            return failure(
+                "cannot copy {} to {}: {}; if that file system is full, set TMPDIR to a directory "
+                "with more space",
+                entry.path,
+                to,
+                error.message()
+            );
         }
     }
     return {};
 }
 
 Result<ScratchDirectory> ScratchDirectory::make() {
-    std::error_code error;
-    const std::string base = std::filesystem::temp_directory_path(error);
-    std::string path = (error ? "/tmp" : base) + "/nomad-lite-deploy.XXXXXX";
+    // /tmp is often in memory, and too small for a build context and its layers.
+    const char* const chosen = std::getenv("TMPDIR");  // NOLINT(concurrency-mt-unsafe): only read
+    std::string path = "/tmp";
+    for (const char* base : {chosen, "/var/tmp"}) {
+        if (base != nullptr && ::access(base, W_OK | X_OK) == 0) {
+            path = base;
+            break;
+        }
+    }
+    path += "/nomad-lite-deploy.XXXXXX";
     if (::mkdtemp(path.data()) == nullptr) {
         return failure("cannot create the temporary directory {}: {}", path, std::strerror(errno));
     }

@@ -58,6 +58,8 @@ struct ProjectListing {
     std::vector<ProjectEntry> entries;
     /// Warnings about files that were excluded, or included although git ignores them.
     std::vector<std::string> notes;
+    /// True if files were excluded because they may be secret.
+    bool has_secrets{};
 };
 
 /// Recursively lists the subdirectory `below`. Fails if it finds a private key, an unreadable file,
@@ -71,7 +73,8 @@ Result<void> copy_entries(
     const std::string& directory, const std::vector<ProjectEntry>& entries, const std::string& to
 );
 
-/// A private temporary directory that is deleted when this object is destroyed.
+/// A private directory in TMPDIR, or else in /var/tmp, that is deleted when this object is
+/// destroyed.
 class ScratchDirectory {
 public:
     static Result<ScratchDirectory> make();

@@ -34,14 +34,6 @@ std::string registered_project_id(Api& api, Doc job) {
     return "";
 }
 
-std::vector<Doc> tasks_of_job(Doc job) {
-    std::vector<Doc> out;
-    for (const Doc group : job["TaskGroups"].list()) {
-        out.insert(out.end(), group["Tasks"].list().begin(), group["Tasks"].list().end());
-    }
-    return out;
-}
-
 bool publishes_any_host(Doc job, const std::vector<std::string>& hosts) {
     const std::vector<std::string> own = published_hosts(job);
     return std::ranges::find_first_of(own, hosts) != own.end();
@@ -177,6 +169,14 @@ Result<void> check_hosts_are_free(Api& api, Doc job) {
         }
     }
     return {};
+}
+
+std::vector<Doc> tasks_of_job(Doc job) {
+    std::vector<Doc> out;
+    for (const Doc group : job["TaskGroups"].list()) {
+        out.insert(out.end(), group["Tasks"].list().begin(), group["Tasks"].list().end());
+    }
+    return out;
 }
 
 std::string current_commit(const Context& context, const std::string& directory) {

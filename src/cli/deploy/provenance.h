@@ -35,4 +35,7 @@ void label_with_commit(
     Value& job, const StringMap& images, const std::string& commit, Doc registered
 );
 
+/// Returns the tasks of all groups.
+std::vector<Doc> tasks_of_job(Doc job);
+
 }  // namespace nl::cli

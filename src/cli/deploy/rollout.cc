@@ -257,7 +257,7 @@ private:
         if (Doc(deployment_)["Status"].text() == "running") {
             static_cast<void>(api_.put({"deployment", "fail", Doc(deployment_)["ID"].text()}));
         }
-        return failure("{}", problem);
+        return fail(lacks_page_ ? ErrorCode::Unimplemented : ErrorCode::Internal, "{}", problem);
     }
 
     // ---- Allocation diagnosis. An empty string means that no problem has been found yet.
@@ -386,6 +386,8 @@ private:
             for (const auto& [task, state] : alloc["TaskStates"].map()) {
                 print_log_tail(id, task);
             }
+            // 400 and 403 are also what applications return for a host name that they reject.
+            lacks_page_ = code == 401 || code == 404 || code == 405;
             return is_wrong_path
                        ? message + (code < 400 ? ": " : ". ") + advice_for_status(code, check)
                        : message;
@@ -528,6 +530,7 @@ private:
     Value::List allocs_;
     Map<WallTime> since_;
     std::set<std::string> printed_;
+    bool lacks_page_{};
 };
 
 }  // namespace

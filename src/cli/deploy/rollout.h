@@ -31,6 +31,7 @@ Result<void> check_still_running(Api& api, Doc job);
 
 /// Waits for the version to become healthy and prints the result. Errors: ResourceExhausted if it
 /// is still waiting for placement; any other error means that the deployment failed.
+/// Unimplemented: it failed because the application has no public page at the path of its check.
 Result<void> follow_version(
     const Context& context, Api& api, const JobFile& file, const DeployedVersion& deployed
 );

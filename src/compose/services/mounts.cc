@@ -3,6 +3,7 @@
 #include "base/strings.h"
 #include "compose/reading/merge.h"
 #include "compose/services/order.h"
+#include "compose/services/project_volumes.h"
 #include "compose/value_parsers.h"
 #include "hcl/text.h"
 
@@ -50,8 +51,11 @@ Mount mount_of_text(const Node& node) {
     };
     const std::string& text = node.text;
     if (text.size() > out.target.size()) {
-        const std::size_t from =
-            text.find(":" + out.target, is_path(text) && text[1] == ':' ? 2 : 0);
+        // In "C:/data:/data" the first colon belongs to a drive, but not in ".:/data".
+        const std::size_t later = text.find(":" + out.target, 2);
+        const std::size_t from = is_path(text) && text[1] == ':' && later != std::string::npos
+                                     ? later
+                                     : text.find(":" + out.target);
         out.source = text.substr(0, from);
         const std::string rest = text.substr(std::min(text.size(), from + 1 + out.target.size()));
         for (const std::string_view option : split(rest.substr(rest.empty() ? 0 : 1), ',')) {
@@ -106,6 +110,21 @@ bool has_docker_mount_options(const Node& services, const std::string& source) {
     return false;
 }
 
+std::vector<BindUse> project_bind_uses(const Draft& draft) {
+    std::vector<BindUse> out;
+    for (const Node& service : draft.project.root.find("services")->items) {
+        const Node* volumes = service.find("volumes");
+        for (std::size_t i = 0; volumes != nullptr && i < volumes->items.size(); ++i) {
+            const Node& one = volumes->items[i];
+            const Mount mount = one.kind == Node::Kind::Map ? mount_of(one) : mount_of_text(one);
+            if (mount.type == "bind") {
+                out.push_back({&service, draft.path(one, mount.source), mount.read_only});
+            }
+        }
+    }
+    return out;
+}
+
 /// Returns template delimiters that do not occur in `text`, or nullopt if all candidates do.
 std::optional<std::pair<std::string_view, std::string_view>> delimiters_for(std::string_view text) {
     constexpr std::array<std::pair<std::string_view, std::string_view>, 4> kMarks{
@@ -146,6 +165,9 @@ public:
             config_.set_list("tmpfs", places);
         }
         config_.set_list("volumes", volumes_);
+        if (!populated_.empty()) {
+            config_.set("populate_volumes", hcl_map(populated_));
+        }
         config_.append(std::move(mounts_));
     }
 
@@ -323,6 +345,32 @@ private:
         }
     }
 
+    /// Returns false if the directory stays a bind mount.
+    bool add_project_volume(const Mount& mount, const std::string& path) {
+        if (draft_.deployment == nullptr) {
+            return false;
+        }
+        if (!bind_uses_) {
+            bind_uses_ = project_bind_uses(draft_);
+        }
+        const auto volume = volume_for_directory(draft_, *mount.node, path, *bind_uses_);
+        if (!volume) {
+            return false;
+        }
+        draft_.volumes[volume->label] = {draft_.project.name + "_" + volume->label};
+        add_volume_mount(task_, volume->label, mount.target, mount.read_only);
+        if (volume->has_files) {
+            const std::string variable = "image_" + strings::replace_all(volume->label, "-", "_");
+            const std::string local = place_for(volume->label, "local");
+            draft_.file_variables.insert(variable);
+            HclBody& artifact = task_.block("artifact");
+            artifact.set("source", fmt::format("\"image::${{var.{}}}\"", variable));
+            artifact.set_text("destination", local);
+            populated_.emplace_back(mount.target, local + "/" + path);
+        }
+        return true;
+    }
+
     void add_bind(const Mount& mount) {
         const std::string path = draft_.path(*mount.node, mount.source);
         // "${PWD}/nginx.conf" is a file of the project, too.
@@ -331,6 +379,18 @@ private:
         const PathKind kind = is_own ? draft_.world.inspect(path) : PathKind::Other;
         if ((kind == PathKind::File || kind == PathKind::Program) &&
             embed_file(mount, path, kind)) {
+            if (!mount.read_only) {
+                draft_.note(
+                    *mount.node,
+                    "{}: each version gets a new copy of {}, and what the container writes to it "
+                    "is lost; mount its directory to keep that, or add :ro",
+                    service_.name,
+                    path
+                );
+            }
+            return;
+        }
+        if (add_project_volume(mount, path)) {
             return;
         }
         // Only read-only directories are embedded, because written data must outlive the job.
@@ -637,6 +697,9 @@ private:
     HclBody& config_;
     std::vector<std::string> volumes_;
     HclBody mounts_;
+    /// The value of the option `populate_volumes`.
+    std::vector<std::pair<std::string, std::string>> populated_;
+    std::optional<std::vector<BindUse>> bind_uses_;
     std::set<std::string, std::less<>> taken_;
 };
 

@@ -119,8 +119,8 @@ private:
             return;
         }
         // Compose files publish these ports for a developer's tools, but a node is a server.
-        const bool is_closed = written.address.empty() && inside->count() == 1 &&
-                               std::ranges::count(kDatabasePorts, inside->first) > 0;
+        const bool is_closed =
+            written.address.empty() && inside->count() == 1 && is_database_port(inside->first);
         if (is_closed) {
             draft_.note(
                 node,
@@ -175,6 +175,10 @@ private:
 };
 
 }  // namespace
+
+bool is_database_port(std::int64_t port) {
+    return std::ranges::count(kDatabasePorts, port) > 0;
+}
 
 std::vector<std::string> publish_ports(Draft& draft, const Node& service) {
     return Publisher(draft, service).publish();

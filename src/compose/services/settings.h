@@ -8,11 +8,20 @@
 #include "compose/reading/world.h"
 
 #include <cstdint>
+#include <functional>
 #include <optional>
 #include <string>
 #include <vector>
 
 namespace nl::compose {
+
+/// The facts about a mounted directory that only `deploy` knows.
+struct DirectoryUse {
+    /// True if the registered job already keeps the directory's data in the volume.
+    bool has_volume{};
+    /// Why the directory cannot populate a volume; empty if it can.
+    std::string obstacle{};
+};
 
 /// Additional options for `nomad-lite deploy`, which turns built images into job variables, and
 /// adds a health check to the web service and publishes it.
@@ -25,6 +34,13 @@ struct Deployment {
     /// port is used.
     std::optional<std::int64_t> port{};
     std::string health{"/"};
+    /// The ports on which the nodes' load balancers listen.
+    std::vector<std::int64_t> balancer_ports{};
+    /// Looks up a writable directory, given relative to the project, and the volume that would
+    /// replace it. Without this function, every directory may become a volume.
+    std::function<
+        DirectoryUse(const std::string& job, const std::string& path, const std::string& volume)>
+        inspect_directory{};
 };
 
 struct Request {

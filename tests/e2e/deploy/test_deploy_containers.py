@@ -8,7 +8,7 @@ import types
 
 import pytest
 from deploy.test_deploy_docker import SERVE, BridgedEngine
-from deploy_support import deploy, edit, last_line, visit, write
+from deploy_support import commit, deploy, edit, git, last_line, visit, write
 from drivers.test_driver_docker import IMAGE, usable
 from harness import Cluster, unmount_leftovers, until
 from volumes.test_compose_data import POSTGRES_IMAGE, PROGRAMS
@@ -105,6 +105,33 @@ def test_the_values_of_env_files_reach_the_container_but_not_the_job_file(world,
     (alloc,) = api.get("/v1/job/blog/allocations")
     assert until("the output", lambda: api.logs(alloc["ID"], "db")) == 'sk "live" <$1> db://account-7 plain hunter2\n'
     assert "STRIPE keeps its stored value" in world.deploy(write(blog, {"db.env": "STRIPE=development"})).stderr
+
+
+def test_what_a_pushed_compose_project_writes_survives_the_next_push(world, tmp_path):
+    compose = f"""services:
+  web:
+    image: {IMAGE}
+    user: "1000"
+    stop_signal: SIGKILL
+    command: [sh, -c, "echo one >> /data/inner/log && echo >> /empty/log && exec httpd -f -p 8080 -h /data"]
+    ports: ["8080"]
+    volumes: ["./state/data:/data", "./missing:/empty"]
+"""
+    notes = write(tmp_path / "notes", {"compose.yaml": compose, "state/data/index.html": "first", "state/data/inner/log": "zero\n"})
+    git(tmp_path, "init", "-q", "--bare", "notes.git")
+    world.deploy(tmp_path, "-hook", "notes.git")
+    git(notes, "init", "-q")
+
+    def push(files):
+        commit(write(notes, files))
+        return git(notes, "push", str(tmp_path / "notes.git"), "main").stderr
+
+    assert "state/data becomes the volume notes_dir-state-data" in push({})
+    output = push({"compose.yaml": compose.replace("one", "two"), "state/data/index.html": "second"})
+    assert "state/data has changed, but its volume keeps" in output
+    url = output.split("remote: http")[-1].split()[0]
+    assert [visit("http" + url + path)[1] for path in ("", "inner/log")] == [b"first", b"zero\none\ntwo\n"]
+    assert "the pushed files are deleted" in push({"compose.yaml": compose.replace("./missing:/empty", "./missing:/empty:ro")})
 
 
 def test_a_site_is_built_with_its_arguments_and_only_the_output_is_served(world, tmp_path):

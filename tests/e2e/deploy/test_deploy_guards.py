@@ -1,6 +1,7 @@
 """`deploy` reports no false success, leaks no secret and replaces no other project. No test here needs a container engine."""
 
 import os
+import sys
 
 import pytest
 from deploy_support import commit, deploy, edit, git, last_line, visit, write
@@ -8,6 +9,23 @@ from driver_support import wait_driver
 from harness import Cluster, free_port, until
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="the exec driver requires root")
+
+
+# Pushes like Docker's containerd image store, which skips what the registry already has.
+CONTAINERD_STORE = """import hashlib, http.client, json, sys
+if sys.argv[1] == "push":
+    host, name = sys.argv[2].split("/", 1)
+    def status(method, path, body=None):
+        connection = http.client.HTTPConnection(host)
+        connection.request(method, f"/v2/{name}/{path}", body)
+        return connection.getresponse().status
+    config, kind = b'{"os": "linux"}', "application/vnd.oci.image."
+    digest = "sha256:" + hashlib.sha256(config).hexdigest()
+    assert status("POST", "blobs/uploads/?digest=" + digest, config) == 201
+    manifest = {"schemaVersion": 2, "mediaType": kind + "manifest.v1+json", "layers": [],
+                "config": {"mediaType": kind + "config.v1+json", "digest": digest, "size": len(config)}}
+    assert status("HEAD", "manifests/latest") == 200 or status("PUT", "manifests/latest", json.dumps(manifest)) == 201
+"""
 
 
 @pytest.fixture(scope="module")
@@ -70,6 +88,38 @@ def test_the_check_looks_like_a_visitor_and_follows_redirects_on_the_instance(ag
     assert "works only once that name has a certificate" in deploy(agent, app, "-host", "strict.localhost").stderr
     edit(app / "app.py", '"https")', '"never")')
     assert "keeps redirecting to https://strict.localhost/login" in last_line(deploy(agent, app, code=1))
+
+
+def test_an_api_needs_no_front_page(agent, tmp_path):
+    app = write(tmp_path / "items", {"app.py": server('(200 if self.path == "/items" else 404), "items"')})
+    done = deploy(agent, app)
+    assert body(done.stdout.strip() + "items") == "items" and "now checks only its port" in done.stderr
+    assert "Nothing has changed" in deploy(agent, app).stderr
+
+
+def test_a_preview_takes_no_name_of_its_site(agent, tmp_path):
+    site = write(tmp_path / "aliased", {"index.html": "one"})
+    write(site, {"aliased.nomad.hcl": deploy(agent, site, "-output").stdout.replace("publish {", 'publish {\nredirect_from = ["old.test"]')})
+    deploy(agent, site, "-preview=draft", "-detach")
+    assert not agent.api().get("/v1/job/aliased-draft")["TaskGroups"][0]["Services"][0]["Publish"][0].get("RedirectFrom")
+
+
+def test_a_new_job_file_keeps_the_data_where_the_registered_job_has_it(agent, tmp_path):
+    compose = 'services:\n  db:\n    image: db:1\n    volumes: ["./data:/data", "./keys:/keys", "./new:/new", "./moved:/moved"]\n'
+    app = write(tmp_path / "kept", {"compose.yaml": compose, "data/rows": "1", "keys/.env": "A=1", "moved/.env": "A=1"})
+    volumes = {"moved": {"Name": "moved", "Type": "host", "Source": "kept_dir-moved"}}
+    task = {"Name": "db", "Driver": "docker", "Config": {"image": "db:1", "volumes": [f"{app}/data:/data"]}}
+    agent.api().put("/v1/jobs", {"Job": {"ID": "kept", "TaskGroups": [{"Name": "kept", "Count": 0, "Volumes": volumes, "Tasks": [task]}]}})
+    text = deploy(agent, app, "-output").stdout
+    assert f"{app}/data:/data" in text and f"{app}/keys:/keys" in text and '"kept_dir-new"' in text and '"kept_dir-moved"' in text
+
+
+def test_an_unchanged_image_is_found_although_the_builder_skips_its_manifest(agent, tmp_path):
+    docker = write(tmp_path / "bin", {"docker": f"#!{sys.executable}\n{CONTAINERD_STORE}"}) / "docker"
+    docker.chmod(0o755)
+    app = write(tmp_path / "same", {"Dockerfile": "FROM scratch\n"})
+    deploy(agent, app, "-schedule", "@yearly", PATH=str(docker.parent))
+    assert "Nothing has changed" in deploy(agent, app, PATH=str(docker.parent)).stderr
 
 
 @pytest.mark.parametrize(

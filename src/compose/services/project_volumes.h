@@ -1,0 +1,34 @@
+#pragma once
+// Decides which writable directories of a project `deploy` turns into volumes. A volume outlives
+// the checkout that was deployed, and can be backed up and moved.
+
+#include "compose/draft.h"
+
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace nl::compose {
+
+/// A service's bind mount.
+struct BindUse {
+    const Node* service{};
+    /// The source, as returned by Draft::path().
+    std::string path;
+    bool read_only{};
+};
+
+struct ProjectVolume {
+    /// The label of the group's volume.
+    std::string label;
+    /// True if the directory has files with which the volume is populated.
+    bool has_files{};
+};
+
+/// Returns the volume that replaces the directory `path`, or nullopt if it stays a bind mount.
+/// `uses` lists the bind mounts of all services. Adds a note at `mount` that explains the result.
+std::optional<ProjectVolume> volume_for_directory(
+    Draft& draft, const Node& mount, const std::string& path, const std::vector<BindUse>& uses
+);
+
+}  // namespace nl::compose
