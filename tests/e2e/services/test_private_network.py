@@ -53,6 +53,12 @@ def test_a_task_calls_a_name_over_an_encrypted_link(site):
     assert len(packets) > 2400 and b"confidential" not in packets
 
 
+def test_service_names_precede_other_search_domains(site):
+    site.submit(site.job("searching", "a").replace("network {", 'network {\ndns {\nsearches = ["corp.example"]\n}'))
+    [alloc] = site.allocs("searching")
+    assert site.server.api(f"/v1/allocation/{alloc.id}")["NetworkStatus"]["DNS"]["Searches"] == ["virtual.nomad", "corp.example"]
+
+
 def test_the_host_network_calls_and_is_called(site):
     alloc = site.run("plain", "b", "", mode="host", bind="10.9.0.2")
     for caller in (site.caller, site.web, *site.hosts):

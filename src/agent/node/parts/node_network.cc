@@ -1,5 +1,6 @@
 #include "agent/node/parts/node_network.h"
 
+#include "agent/config/addresses/addresses.h"
 #include "io/clock.h"
 #include "io/dns/forwarder.h"
 #include "io/files.h"
@@ -15,7 +16,8 @@ constexpr Duration kPrivateAddressTimeout = seconds(60);
 /// Limits the rate of saving the directory to 200 kB per second.
 constexpr Duration kSaveDelayPerByte{5'000};
 
-/// The virtual domain goes last, so that names that already resolve keep their meaning.
+/// The virtual domain goes first, because a wildcard record in another search domain would
+/// otherwise send the calls of a service, and their credentials, to another host.
 void use_private_resolver(Box<model::DNSConfig>& dns, const std::string& address) {
     if (!dns) {
         const io::ResolverFile machine = io::machine_resolvers();
@@ -26,7 +28,8 @@ void use_private_resolver(Box<model::DNSConfig>& dns, const std::string& address
     // Either would keep musl from trying the virtual domain.
     std::erase(dns->searches, ".");
     std::erase(dns->options, "ndots:0");
-    dns->searches.emplace_back("virtual.nomad");
+    std::erase(dns->searches, "virtual.nomad");
+    dns->searches.insert(dns->searches.begin(), "virtual.nomad");
 }
 
 }  // namespace
@@ -55,10 +58,17 @@ Result<void> NodeNetwork::open(Handlers handlers) {
     if (const auto saved = io::read_file(directory_path() + "/directory")) {
         // If the file is damaged, the servers send everything again.
         directory_.apply(decode<overlay::Update>(*saved).value_or(overlay::Update{}));
+        // At another address this may be a copy of the machine, whose tunnel would take over the
+        // original's. It waits until the servers have accepted it.
+        syncing_ = io::read_file(directory_path() + "/host").value_or(own_host()) != own_host();
         reconcile();
         start();
     }
     return {};
+}
+
+std::string NodeNetwork::own_host() const {
+    return host_of(setup_->options.http_address);
 }
 
 void NodeNetwork::start() {
@@ -126,6 +136,8 @@ void NodeNetwork::receive(const overlay::Update& update) {
     }
     if (update.complete) {
         syncing_ = false;
+        // The first save records the address at which the servers have accepted this node.
+        unsaved_ = unsaved_ || (!has_synced_ && !directory_.entries().empty());
         has_synced_ = true;
     } else if (update.resync) {
         syncing_ = true;
@@ -307,6 +319,9 @@ void NodeNetwork::save() {
     const Bytes content = encode(overlay::Update{.entries = directory_.entries()});
     save_at_ = io::now() + kSaveDelayPerByte * static_cast<std::int64_t>(content.size());
     Result<void> saved = io::make_directories(directory_path(), 0700);
+    if (saved && has_synced_ && io::read_file(directory_path() + "/host") != own_host()) {
+        saved = io::write_file_atomic(directory_path() + "/host", own_host());
+    }
     if (saved) {
         saved = content.empty() ? io::remove_file(path) : io::write_file_atomic(path, content);
     }
