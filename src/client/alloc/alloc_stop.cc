@@ -50,6 +50,10 @@ void AllocRunner::kill_roles(
 }
 
 void AllocRunner::restart_in_order(RunnerContext& c) {
+    if (stopping_) {
+        // The stop takes over, in its own order.
+        return;
+    }
     const auto is_sidecar = [](const TaskRunner& runner) {
         const Role role = role_of(runner.task());
         return role == Role::PrestartSidecar || role == Role::PoststartSidecar;
