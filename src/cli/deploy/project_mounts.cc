@@ -151,7 +151,7 @@ Result<StringMap> pack_volume_files(
         const std::string variable = placeholders.extract(entry).key();
         const std::string& before = running[path];
         const auto files = list_volume_files(directory, path);
-        // The volume has its files already, so the state of the local directory is no obstacle.
+        // The volume has its files already, so the state of the local directory does not matter.
         if (!before.empty() && (!files || files->size() == 1 || context.on("no-build"))) {
             out[variable] = before;
             continue;
