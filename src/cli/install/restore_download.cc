@@ -60,11 +60,13 @@ Result<RestoreSource> open_restore_source(const Context& context) {
     config.secret_access_key = field("SecretAccessKey");
     config.session_token = field("SessionToken");
     config.addressing = field("Addressing");
-    // This first request is not retried for long, so that a mistake in the file is reported at
-    // once.
+    // The first request is retried only briefly, so that a mistake in the file shows at once.
     NL_TRY(auto store, agent::open_s3_store(config, {}));
     NL_TRY(const auto present, store->list(agent::kClusterBackupDirectory));
-    if (present.empty()) {
+    const auto is_backup = [](const io::S3Object& object) {
+        return object.name.starts_with(agent::kClusterBackupDirectory);
+    };
+    if (std::ranges::none_of(present, is_backup)) {
         config.prefix = agent::normalized_store_prefix(config.prefix);
     }
     NL_TRY(store, agent::open_s3_store(config, {}, agent::kBackupTransferRetry));
