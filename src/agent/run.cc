@@ -159,6 +159,9 @@ int wait_and_leave(Agent& agent, const Config& config, const std::function<void(
 /// The process stays, because a service manager would start it again.
 int run_rejected(Agent::Options options, const std::string& reason) {
     io::log_error("agent", "{}", reason);
+    // `install` waits for this file. It is empty because the agent has no API.
+    const std::string addresses = cluster_files(options.config).address();
+    static_cast<void>(io::write_file_atomic(addresses, "", 0644));
     notify_service_manager(ServiceState::Ready);
     if (const auto stopped = shut_down_rejected_node(std::move(options)); !stopped) {
         return say(stopped.error());
@@ -168,6 +171,7 @@ int run_rejected(Agent::Options options, const std::string& reason) {
     for (int number = 0; number != SIGINT && number != SIGTERM;) {
         sigwait(&set, &number);
     }
+    static_cast<void>(io::remove_file(addresses));
     return 0;
 }
 

@@ -70,14 +70,14 @@ class Machine(Process):
         assert line.startswith("nomad-lite install -join ")
         return line.split()[1:]
 
-    def start(self, wait=True):
+    def start(self):
         command = re.search(r"^ExecStart=(.*)$", (self.root / "etc/systemd/system/nomad-lite.service").read_text(), re.M)[1]
         (self.files / "address").unlink(missing_ok=True)
         with open(self.log_path, "ab") as log:
             self.popen = subprocess.Popen([*self.before, *command.split()], env=self.environment, stdout=log, stderr=log, stdin=subprocess.DEVNULL)
         if self not in self.cluster.servers:
             self.cluster.servers.append(self)
-        until(f"{self.name} to answer", lambda: not wait or (self.files / "address").exists() or not self.alive())
+        until(f"{self.name} to answer", lambda: (self.files / "address").exists() or not self.alive())
         assert self.alive(), self.log()[-3000:]
         return self
 

@@ -89,8 +89,7 @@ Result<void> start_agent(
     const bool was_running = service.is_running();
     Result<void> started = service.restart();
     const WallTime end = context.env().now() + kAgentReadyTimeout;
-    while (started && config.managed_tls && agent::stored_rejection(config).empty() &&
-           !io::exists(agent::cluster_files(config).address())) {
+    while (started && config.managed_tls && !io::exists(agent::cluster_files(config).address())) {
         started = context.env().now() < end ? started
                                             : failure("timed out waiting for it to become ready");
         context.env().sleep(kAgentReadyPoll);

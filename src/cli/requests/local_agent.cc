@@ -18,7 +18,7 @@ agent::ClusterFiles installed_files(const Environment& env) {
 void use_local_agent(const Environment& env, Connection& to) {
     const agent::ClusterFiles files = installed_files(env);
     const auto addresses = env.read_file(files.address());
-    if (!addresses) {
+    if (!addresses || addresses->empty()) {
         return;
     }
     HttpOptions& http = to.http;

@@ -1,5 +1,6 @@
 """Installed machines that are removed, copied or lost, and restores from a backup that is out of date."""
 
+import json
 import os
 import shutil
 from pathlib import Path
@@ -22,6 +23,10 @@ def fixed_ports():
 
 def voters(server):
     return sorted(one["Node"].split(".")[0] for one in (server.get("/v1/operator/raft/configuration") or {}).get("Servers", []) if one["Voter"])
+
+
+def put(server, path, body):
+    return json.loads(server.cli("operator", "api", "-X", "PUT", path, given=json.dumps(body)).stdout or "null")
 
 
 def node_id(server, name):
@@ -71,9 +76,9 @@ def test_a_removed_node_and_a_copy_stop_and_keep_their_data():
 
         node.kill()
         server.cli("node", "remove", "-yes", "-force", "node")
-        node.start(wait=False)
+        node.start()
         until("the removed node to stop", lambda: STOPPED in node.log())
-        assert not os.path.exists(f"/proc/{process}") and not (node.files / "address").exists()
+        assert not os.path.exists(f"/proc/{process}") and (node.files / "address").read_text() == ""
         assert rows.read_text() == "kept" and os.listdir(node.files.parent / "alloc")
         assert node.terminate() == 0
         node.cli("uninstall", "-purge", "-yes")
@@ -92,10 +97,10 @@ def test_removed_servers_do_not_form_a_second_cluster():
         until("a leader", lambda: voters(first) == ["first"])
         # This is what `node remove` does to servers that it finds through their nodes.
         for one in ids:
-            first.cli("operator", "api", "-X", "PUT", "/v1/cluster/revoke", given=f'{{"ID": "{one}"}}')
+            put(first, "/v1/cluster/revoke", {"ID": one})
         first.cli("cluster", "rotate-ca")
         for server in lost:
-            server.start(wait=False)
+            server.start()
         until("the removed servers to stop", lambda: all(STOPPED in server.log() for server in lost))
         assert voters(first) == ["first"] and STOPPED not in first.log()
 
@@ -145,7 +150,13 @@ def test_a_restore_finds_what_happened_after_the_cluster_backup(tmp_path):
         new = Machine(cluster, "new", ports)
         restore = ("install", "-restore", str(tmp_path / "store"), "-key", str(tmp_path / "key"))
         new.install(*restore).cli(*restore)
-        new.cli("node", "remove", "-yes", "-restore-to", "new", "lost")
+        # This is what an interrupted command leaves: the restore job finishes, and the old volume remains.
+        body = {"Replace": True, "BackupID": volume(new, "replaced")["ID"]}
+        spec = {"Volume": {"Name": "replaced", "PluginID": "mkdir", "NodeID": node_id(new, "new")}, "ForRestore": True}
+        created = put(new, "/v1/volume/host/create", spec)["Volume"]["ID"]
+        put(new, f"/v1/volume/restore/{created}", body)
+        until("the restore job", lambda: new.get(f"/v1/volume/host/{created}")["State"] == "ready", TIMEOUT)
+        assert "is already restored" in new.cli("node", "remove", "-yes", "-restore-to", "new", "lost").stdout
         until("the moved volume to be found", lambda: volume(new, "moved")["NodeID"] == node_id(new, "target"))
         assert [rows_of(new, name).read_text() for name in ("replaced", "moved", "late")] == ["newer"] * 3
         assert new.get("/v1/volume/backup/moved")["Schedule"] == "0 3 1 1 *"

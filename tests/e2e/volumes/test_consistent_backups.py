@@ -7,7 +7,7 @@ import subprocess
 
 import pytest
 from backup_support import TIMEOUT, backup_agent, shell
-from harness import Cluster, until
+from harness import BINARY, Cluster, earlier_release, until
 from marks import needs_exec
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0 or not shutil.which("restic"), reason="needs root and restic")
@@ -79,6 +79,24 @@ def test_postgresql_under_writes_is_restored_intact(tmp_path):
         assert "Paused the volume's writers" in said and re.search(r" consistent$", said, re.M), said
         assert "Warning" not in said + restore
         assert os.listdir(os.path.join(agent.data_dir, "client/backups/copies")) == []
+
+
+@pytest.mark.skipif(not earlier_release("c9a159a"), reason="NL_OLD_BINARY does not name c9a159a")
+def test_an_unchecked_backup_of_an_earlier_release_is_restored_with_a_warning(tmp_path):
+    with Cluster(earlier_release("c9a159a")) as cluster:
+        agent = backup_agent(cluster, shared=tmp_path / "shared", db=tmp_path / "db")
+        (dump := tmp_path / "db/dump.sql").write_text("saved")
+        shell(agent, "nomad-lite volume backup -schedule '0 3 1 1 *' db; nomad-lite volume backup db")
+        agent.terminate()
+        agent.arguments[0] = BINARY
+        agent.start()
+        agent.api().wait_leader()
+        dump.write_text("lost")
+        until("the node", lambda: agent.cli("volume", "backup", "-detach", "-list", "db", check=False).returncode == 0)
+        said = shell(agent, "nomad-lite volume restore -replace db")
+        assert dump.read_text() == "saved" and re.search(r"Warning: backup \w+ was not checked.* Load the restored dump.sql", said), said
+        shell(agent, "nomad-lite volume backup db")
+        assert [one["Consistency"] for one in agent.api().get("/v1/volume/backup/db")["Backups"]] == ["", "consistent"]
 
 
 def test_a_writer_that_cannot_be_paused_is_reported_everywhere(tmp_path):
