@@ -44,6 +44,10 @@ public:
         }
         life_.end_faults();
         life_.step(minutes(5));
+        // A reschedule delay lasts longer if the calendar was set back during it.
+        for (int round = 0; round < kSettlingRounds && has_pending_evaluation(); ++round) {
+            life_.step(seconds(30));
+        }
         // A failed system allocation waits for an operator.
         if (force_reschedule("agent")) {
             life_.step(minutes(2));
@@ -69,6 +73,13 @@ private:
             what,
             picture(cluster().snapshot(), job)
         ));
+    }
+
+    bool has_pending_evaluation() {
+        const state::Snapshot snapshot = cluster().snapshot();
+        return std::ranges::any_of(snapshot.evals(), [](const model::Evaluation& eval) {
+            return eval.status == model::EvalStatus::Pending;
+        });
     }
 
     void set_up() {
