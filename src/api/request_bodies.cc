@@ -49,7 +49,7 @@ constexpr DescribedBody kDescribedBodies[] = {
     {"/v1/client/allocation/{alloc}/gc", kNoBody},
     {"/v1/client/allocation/{alloc}/keep", kNoBody},
     {"/v1/client/allocation/{alloc}/pause", "{Task:string ScheduleState:string}"},
-    {"/v1/client/allocation/{alloc}/restart", "?{TaskName:string AllTasks:boolean}"},
+    {"/v1/client/allocation/{alloc}/restart", "?{TaskName:string AllTasks:boolean NoShutdownDelay:boolean}"},
     {"/v1/client/allocation/{alloc}/signal", "{Task:string Signal:string}"},
     {"/v1/client/gc", kNoBody},
     {"/v1/client/identity/renew", "?{NodeID:string}"},
@@ -119,8 +119,9 @@ constexpr DescribedBody kDescribedBodies[] = {
     {"/v1/operator/snapshot", "bytes"},
     {"/v1/operator/store",
      "{Kind:string Volume:string Endpoint:string Bucket:string Region:string Prefix:string "
-     "AccessKeyID:string SecretAccessKey:string}"},
+     "AccessKeyID:string SecretAccessKey:string SessionToken:string Addressing:string}"},
     {"/v1/operator/store/key", "?{Import:[]string}"},
+    {"/v1/operator/store/test", kNoBody},
     {"/v1/operator/utilization", kNoBody},
     {"/v1/quota", "QuotaSpec"},
     {"/v1/quota/{name}", "QuotaSpec"},
@@ -134,14 +135,14 @@ constexpr DescribedBody kDescribedBodies[] = {
     {"/v1/var/{path}", "{Namespace:string Path:string Items:strings Lock:VariableLock}"},
     {"/v1/volume/backup-task/report",
      "{Error:string Series:string BackupID:string SizeBytes:integer AddedBytes:integer "
-     "Listed:boolean Backups:[]object}"},
+     "Listed:boolean Backups:[]object Warning:string Restored:object}"},
     {"/v1/volume/backup/{name}",
      "?{Schedule:string TimeZone:string Keep:integer Before:[]string After:[]string "
-     "Task:string Timeout:integer}"},
+     "Task:string Timeout:integer MaxPause:integer}"},
     {"/v1/volume/backup/{name}/list", kNoBody},
     {"/v1/volume/backup/{name}/schedule",
      "{Schedule:string TimeZone:string Keep:integer Before:[]string After:[]string Task:string"
-     " Timeout:integer}"},
+     " Timeout:integer MaxPause:integer}"},
     {"/v1/volume/backup/{name}/verify", kNoBody},
     {"/v1/volume/csi/{id}", "{Volumes:[]CSIVolume PolicyOverride:boolean}"},
     {"/v1/volume/csi/{id}/create", "{Volumes:[]CSIVolume PolicyOverride:boolean}"},
