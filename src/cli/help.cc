@@ -61,6 +61,7 @@ constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_v
     {"operator root keyring", "List, rotate and remove root keys"},
     {"operator scheduler", "Read and change the scheduler's settings"},
     {"operator snapshot", "Save, restore and inspect snapshots of the server state"},
+    {"operator store", "Configure the storage for backups, images and outputs"},
     {"plugin", "Inspect CSI plugins"},
     {"quota", "Work with quotas"},
     {"recommendation", "Nomad Enterprise recommendations (not supported)"},
