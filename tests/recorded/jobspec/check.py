@@ -34,7 +34,7 @@ PLACE = re.compile(r"(?:Failed to parse job: )?(?:unable to parse var content: )
 
 
 def ask(addr, path, body):
-    """Returns the status, the decoded answer (None if it is no JSON) and the text. Status 0: no answer at all."""
+    """Returns the status, the decoded answer (None if it is not JSON) and the text. Status 0: no answer at all."""
     request = urllib.request.Request(addr + path, method="POST", data=json.dumps(body).encode())
     request.add_header("Content-Type", "application/json")
     try:
