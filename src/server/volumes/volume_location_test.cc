@@ -10,7 +10,7 @@ namespace nl::server {
 namespace {
 
 /// The volume "data" is recorded on node 1, which offers it.
-class VolumeLocation : public testing::Test {
+class VolumeLocation : public ::testing::Test {
 protected:
     VolumeLocation() {
         volume_.namespace_ = "default";
