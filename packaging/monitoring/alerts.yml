@@ -123,8 +123,9 @@ groups:
         annotations:
           summary: "Notifications from {{ $labels.instance }} are not being delivered"
           description: "`nomad-lite operator notify status` shows the receiver and the error."
+      # The counter appears with the first failure, which is no increase.
       - alert: NomadInternalError
-        expr: increase(nomad_runtime_contained_failures[30m]) > 0
+        expr: increase(nomad_runtime_contained_failures[30m]) > 0 or (nomad_runtime_contained_failures unless nomad_runtime_contained_failures offset 30m)
         labels: {severity: warning}
         annotations:
           summary: "A bug in nomad-lite failed work of the kind {{ $labels.scope }} on {{ $labels.instance }}"

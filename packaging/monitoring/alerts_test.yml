@@ -56,7 +56,7 @@ tests:
       - {series: 'nomad_client_logs_up{instance="n", receiver="loki"}', values: "0x60"}
       - {series: 'nomad_client_logs_dropped_bytes{instance="n", receiver="loki"}', values: "0+9000x60"}
       - {series: 'nomad_notifications_failed{instance="a"}', values: "0+1x60"}
-      - {series: 'nomad_runtime_contained_failures{instance="a", scope="request"}', values: "0x50 1x10"}
+      - {series: 'nomad_runtime_contained_failures{instance="a", scope="request"}', values: "_x50 1x10"}
     promql_expr_test:
       - expr: 'sort(count by (alertname) (ALERTS{alertstate="firing"}))'
         eval_time: 60m

@@ -12,12 +12,6 @@
 namespace nl::agent {
 namespace {
 
-telemetry::Counter& contained_failures(std::string_view scope) {
-    return telemetry::registry().counter(
-        "nomad.runtime.contained_failures", {{"scope", std::string(scope)}}
-    );
-}
-
 void report_contained_failure(
     std::string_view scope, std::string_view message, std::span<const std::uintptr_t> backtrace
 ) {
@@ -29,7 +23,9 @@ void report_contained_failure(
         revision(),
         io::format_backtrace(backtrace)
     );
-    contained_failures(scope).add();
+    telemetry::registry()
+        .counter("nomad.runtime.contained_failures", {{"scope", std::string(scope)}})
+        .add();
 }
 
 }  // namespace
@@ -38,10 +34,6 @@ Result<void> set_up_crash_handling(const std::string& data_dir) {
     const char* fatal = std::getenv("NOMAD_LITE_ABORT_ON_INTERNAL_ERROR");
     const bool aborts = fatal != nullptr && std::string_view(fatal) == "1";
     set_contained_failure_handler(aborts ? nullptr : report_contained_failure);
-    // Prometheus sees the first failure as an increase only if the series was there before.
-    for (const char* scope : {"request", "evaluation", "status", "leader"}) {
-        contained_failures(scope);
-    }
     if (const char* fault = std::getenv("NOMAD_LITE_INJECT_FAULT")) {
         NL_TRY_VOID(inject_fault(fault));
         io::log_warn(

@@ -171,7 +171,8 @@ def watched_cluster():
         yield cluster, api
 
 
-def test_every_panel_and_alert_has_data(tmp_path):
+def test_every_panel_and_alert_has_data(tmp_path, monkeypatch, planted_faults):
+    monkeypatch.setenv("NOMAD_LITE_INJECT_FAULT", "request:assert:poison")
     with open(os.path.join(MONITORING, "grafana-dashboard.json"), encoding="utf-8") as f:
         panels = json.load(f)["panels"]
     wanted = {target["expr"].replace("$scrape", ".+"): panel["title"] for panel in panels for target in panel.get("targets", [])}
@@ -189,8 +190,9 @@ def test_every_panel_and_alert_has_data(tmp_path):
             """Generates activity, so that rates have data."""
             api.put("/v1/jobs", job("serving", "while sleep 0.2; do echo line; done"))
             api.put("/v1/jobs", job(f"more{len(wanted)}", "true", "batch"))
-            with contextlib.suppress(Exception):
-                api.get("/v1/job/nobody")
+            for name in ("nobody", "poison"):
+                with contextlib.suppress(Exception):
+                    api.get(f"/v1/job/{name}")
             for expression in [one for one in wanted if ask(one)]:
                 del wanted[expression]
             return not wanted
