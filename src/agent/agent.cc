@@ -216,9 +216,9 @@ bool Agent::is_rejected() const {
     return rejection_ && rejection_->is_rejected();
 }
 
-void Agent::end_tasks(Duration patience) {
+void Agent::end_tasks(Duration timeout) {
     if (client_) {
-        client_->end_tasks(patience);
+        client_->end_tasks(timeout);
     }
 }
 

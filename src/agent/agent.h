@@ -79,8 +79,8 @@ public:
     bool has_new_settings() const;
     /// The servers have rejected this machine for good (agent/managed_tls/rejection.h).
     bool is_rejected() const;
-    /// Stops all tasks. Returns when they have ended, or after `patience`.
-    void end_tasks(Duration patience);
+    /// Stops all tasks. Returns when they have ended, or after `timeout`.
+    void end_tasks(Duration timeout);
 
     const std::vector<std::string>& http_addresses() const { return http_addresses_; }
     std::string rpc_address() const;
