@@ -21,6 +21,8 @@
 //        starts have distinct IDs; a bootstrap token can be replaced
 //     8  the private network; options of published services; transactions of Consul keys;
 //        cluster settings; revoked certificates
+//     9  records of stopped allocations and sticky disks; operations that the leader carries out;
+//        continuous archiving and restore tests; gangs and paused parents; planned replacements
 
 #include "state/snapshot.h"
 
@@ -30,7 +32,7 @@
 namespace nl::state {
 
 /// The highest level that this binary supports.
-inline constexpr std::uint64_t kFeatureLevel = 8;
+inline constexpr std::uint64_t kFeatureLevel = 9;
 /// From this level on, writes that exceed a storage quota are rejected.
 inline constexpr std::uint64_t kStorageQuotaLevel = 4;
 
@@ -132,6 +134,31 @@ inline bool has_internal_records(const Snapshot& snapshot) {
 /// A quota may limit the storage of a node pool.
 inline bool has_pool_storage_quotas(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 8;
+}
+
+/// The servers record that an allocation has stopped, and who owns each sticky disk.
+inline bool has_stop_and_disk_records(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 9;
+}
+
+/// A restart or a changed secret may replace allocations, with the successor started first.
+inline bool has_planned_replacements(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 9;
+}
+
+/// The leader may carry out moves, removals and restores.
+inline bool has_operations(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 9;
+}
+
+/// A volume may archive a database's log continuously, and its backups may be tested.
+inline bool has_continuous_backups(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 9;
+}
+
+/// Jobs may be gangs, and a parent's children may be paused.
+inline bool has_queue_controls(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 9;
 }
 
 }  // namespace nl::state
