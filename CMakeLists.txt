@@ -81,6 +81,7 @@ endif()
 enable_testing()
 list(APPEND CMAKE_MODULE_PATH ${CMAKE_SOURCE_DIR}/cmake)
 include(NlModule)
+include(NlTemplates)
 include(NlIncludes)
 include(NlFast)
 

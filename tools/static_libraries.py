@@ -37,6 +37,7 @@ LIBRARIES = (
     Library("libc6-dev", "LGPL-2.1-or-later"),
     Library("libstdc++-12-dev", "GPL-3.0-or-later WITH GCC-exception-3.1"),
     Library("libboost1.81-dev", "BSL-1.0"),
+    Library("libtomlplusplus-dev", "MIT"),
     Library("tzdata", "public domain"),
     Library("ca-certificates", "MPL-2.0"),
     Library("libabsl-dev", "Apache-2.0", ("absl_*",)),

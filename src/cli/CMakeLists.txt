@@ -1,10 +1,10 @@
 # gRPC and Beast stay behind io's headers; the commands are plain C++.
 nl_module(cli os BRIEF_OPTIMISING PRECOMPILE cli/context.h filesystem
-  DEPS base hcl expr model wire jobspec compose io agent install
+  DEPS base hcl expr model wire jobspec compose detect io agent install
   LIBS nl_io_http
   TEST_DEPS)
 
-include(deploy/templates.cmake)
+nl_templates(cli deploy_template ${CMAKE_CURRENT_SOURCE_DIR}/deploy/templates)
 
 if(NOT NL_CLI_NO_BINARY)
   add_executable(nomad-lite main_main.cc)

@@ -1,13 +1,14 @@
 #include "cli/deploy/databases.h"
 
 #include "base/strings.h"
-#include "cli/deploy/application.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/rollout.h"
 #include "cli/deploy/secrets.h"
-#include "cli/deploy/stacks/stack.h"
 #include "compose/hcl_text.h"
+#include "detect/application.h"
+#include "detect/database_url.h"
+#include "detect/templates.h"
 #include "io/files.h"
 
 #include <algorithm>
@@ -20,13 +21,6 @@ constexpr std::int64_t kDatabaseBackupsRetained = 14;
 
 struct DatabaseKind {
     std::string_view name;
-    const char* port;
-    const char* url_variable;
-    /// The parts of the URL before the password and after the address.
-    const char* url_start;
-    const char* url_end;
-    /// The item of the application's variable that holds a copy of the password.
-    const char* password_item;
     const char* check;
     /// Writes a consistent copy of the data to the volume.
     const char* dump;
@@ -34,21 +28,9 @@ struct DatabaseKind {
 
 constexpr DatabaseKind kDatabaseKinds[] = {
     {"postgres",
-     "5432",
-     "DATABASE_URL",
-     "postgresql://app:",
-     "/app",
-     "POSTGRES_PASSWORD",
      "pg_isready -h 127.0.0.1 -U app",
      "pg_dump -U app --clean --if-exists -f /var/lib/postgresql/data/dump.sql app"},
-    {"redis",
-     "6379",
-     "REDIS_URL",
-     "redis://:",
-     "/0",
-     "REDIS_PASSWORD",
-     "redis-cli ping | grep -q PONG",
-     "redis-cli save | grep -q OK"},
+    {"redis", "redis-cli ping | grep -q PONG", "redis-cli save | grep -q OK"},
 };
 
 const DatabaseKind* find_database_kind(std::string_view name) {
@@ -62,6 +44,7 @@ public:
         : context_(context),
           api_(api),
           kind_(kind),
+          url_(detect::database_url(kind.name)),
           application_(application),
           owner_(application["ID"].text()),
           id_(fmt::format("{}-{}", owner_, kind.name)) {}
@@ -119,7 +102,8 @@ private:
     Result<void> store_password() {
         NL_TRY(StringMap own, read_job_secrets(api_, id_));
         NL_TRY(StringMap shared, read_job_secrets(api_, owner_));
-        const std::string known = first_nonempty({own["password"], shared[kind_.password_item]});
+        const std::string known =
+            detect::first_nonempty({own["password"], shared[url_.password_item]});
         if (known.empty() && has_data()) {
             return failure(
                 "the database {0} has data, but its password was deleted. Restore it with: "
@@ -130,25 +114,27 @@ private:
         NL_TRY(
             own,
             add_job_secrets(
-                context_, api_, id_, {{"password", first_nonempty({known, generate_secret()})}}
+                context_,
+                api_,
+                id_,
+                {{"password", detect::first_nonempty({known, generate_secret()})}}
             )
         );
         NL_TRY(
-            shared,
-            add_job_secrets(context_, api_, owner_, {{kind_.password_item, own["password"]}})
+            shared, add_job_secrets(context_, api_, owner_, {{url_.password_item, own["password"]}})
         );
-        if (shared[kind_.password_item] != own["password"]) {
+        if (shared[url_.password_item] != own["password"]) {
             return failure(
                 "{} in nomad/jobs/{} differs from the password in nomad/jobs/{}: correct one of "
                 "them with nomad-lite var set",
-                kind_.password_item,
+                url_.password_item,
                 owner_,
                 id_
             );
         }
-        if (shared.contains(kind_.url_variable)) {
+        if (shared.contains(url_.variable)) {
             context_.ui().warn(fmt::format(
-                "{} in nomad/jobs/{} overrides the address of {}.", kind_.url_variable, owner_, id_
+                "{} in nomad/jobs/{} overrides the address of {}.", url_.variable, owner_, id_
             ));
         }
         return {};
@@ -171,7 +157,7 @@ private:
                 fmt::format(
                     "Wrote {}. The application receives {}.{}",
                     file_.name,
-                    kind_.url_variable,
+                    url_.variable,
                     is_private() ? ""
                                  : " Without the private network, the database listens on a port "
                                    "of its node, protected by its password."
@@ -300,6 +286,7 @@ private:
     const Context& context_;
     Api& api_;
     const DatabaseKind& kind_;
+    const detect::DatabaseUrl url_;
     Doc application_;
     /// The job IDs of the application and of the database.
     std::string owner_;
@@ -329,48 +316,22 @@ Result<std::string> database_job_text(
     StringMap values{
         {"owner", application},
         {"job", fmt::format("{}-{}", application, kind)},
-        {"port", database.port},
+        {"port", detect::database_url(kind).port},
         {"check", database.check},
         {"mode", is_private ? "mode = \"bridge\"" : ""},
         {"allow", is_private ? "allow = [\"job:" + application + "\"]" : ""}
     };
-    values["task"] = fill_placeholders(deploy_template(fmt::format("{}.hcl", kind)), values);
+    values["task"] =
+        detect::fill_placeholders(deploy_template(fmt::format("{}.hcl", kind)), values);
     return compose::formatted_job_file(
-        fill_placeholders(deploy_template("database.hcl"), values), application
-    );
-}
-
-std::string database_url_template(std::string_view kind, bool is_private, bool for_laravel) {
-    const DatabaseKind& database = *find_database_kind(kind);
-    std::string out = fmt::format("{{{{ $db := printf \"%s-{}\" @job@ }}}}", kind);
-    // The URL is set even while the database is down, because many programs default to SQLite.
-    out +=
-        is_private
-            ? fmt::format("{{{{ $address := printf \"%s:{}\" $db }}}}\n", database.port)
-            : R"({{ $address := "database-is-down.invalid" }})"
-              "\n"
-              R"({{ range nomadService $db }}{{ $address = printf (or (and (.Address | regexMatch ":") "[%s]:%d") "%s:%d") .Address .Port }}{{ end }})"
-              "\n";
-    out += "{{ with nomadVar (printf \"nomad/jobs/%s\" @job@) }}\n";
-    const std::string url = fmt::format(
-        "{}{{{{ .{}.Value | urlquery }}}}@{{{{ $address }}}}{}\n",
-        database.url_start,
-        database.password_item,
-        database.url_end
-    );
-    return fmt::format(
-        "{}{}={}{}{{{{ end }}}}",
-        out,
-        database.url_variable,
-        url,
-        for_laravel && kind == "postgres" ? "DB_URL=" + url : ""
+        detect::fill_placeholders(deploy_template("database.hcl"), values), application
     );
 }
 
 Result<void> start_databases(
     const Context& context, Api& api, const std::string& directory, const std::string& name, Doc job
 ) {
-    for (const std::string& kind : comma_list(job["Meta"][kDatabasesMeta].text())) {
+    for (const std::string& kind : comma_list(job["Meta"][detect::kDatabasesMeta].text())) {
         NL_TRY_VOID(check_database_kind(kind));
         NL_TRY_VOID(
             DatabaseStarter(context, api, *find_database_kind(kind), job).start(directory, name)
@@ -380,7 +341,7 @@ Result<void> start_databases(
 }
 
 Result<void> stop_preview_databases(Api& api, Doc preview) {
-    for (const std::string& kind : comma_list(preview["Meta"][kDatabasesMeta].text())) {
+    for (const std::string& kind : comma_list(preview["Meta"][detect::kDatabasesMeta].text())) {
         const std::string id = preview["ID"].text() + "-" + kind;
         NL_TRY_VOID_OR(api.remove({"job", id}), "failed to stop the database {}", id);
     }

@@ -17,9 +17,8 @@ bool is_database_job_file(std::string_view text);
 Result<std::string> database_job_text(
     const std::string& application, std::string_view kind, bool is_private
 );
-/// Returns a template that sets the connection URL, in which @job@ stands for the application's job
-/// ID. `for_laravel` also sets DB_URL. `kind` must be valid.
-std::string database_url_template(std::string_view kind, bool is_private, bool for_laravel);
+/// Returns the contents of a file in templates/. The build generates this function.
+std::string_view deploy_template(std::string_view name);
 
 /// Starts the databases that the `meta` block of `job` lists, and waits until they are healthy.
 /// `name` is the application's name in its job file, which differs from the ID for a preview.

@@ -3,9 +3,7 @@
 
 #include "base/strings.h"
 #include "cli/deploy/address.h"
-#include "cli/deploy/application.h"
 #include "cli/deploy/databases.h"
-#include "cli/deploy/dockerfile.h"
 #include "cli/deploy/file_flags.h"
 #include "cli/deploy/generation.h"
 #include "cli/deploy/hook.h"
@@ -19,6 +17,9 @@
 #include "cli/deploy/secrets.h"
 #include "cli/job/job_changed.h"
 #include "cli/text_file.h"
+#include "detect/application.h"
+#include "detect/dockerfile.h"
+#include "detect/label.h"
 #include "io/files.h"
 
 #include <algorithm>
@@ -233,7 +234,7 @@ private:
         if (branch.empty()) {
             branch = git_output(directory_, {"symbolic-ref", "--short", "HEAD"});
         }
-        if (as_label(branch).empty()) {
+        if (detect::as_label(branch).empty()) {
             return failure(
                 "cannot name the preview because there is no current git branch; use -preview=NAME"
             );
@@ -268,7 +269,7 @@ private:
             const bool is_built = entry.first == "image"
                                       ? !dockerfile_of(context_, tree_, draft).empty() ||
                                             context_.flags().given("image")
-                                      : !compose_file_in(tree_).empty();
+                                      : !detect::compose_file_in(tree_).empty();
             return !is_built && !file_.text.contains("image::") &&
                    read_job_file(others).has_value();
         });
@@ -303,7 +304,7 @@ private:
     /// variable.
     Result<void> store_secrets(Doc job) {
         StringMap imported;
-        if (file_.text.contains(".Value | toJSON") && !compose_file_in(tree_).empty()) {
+        if (file_.text.contains(".Value | toJSON") && !detect::compose_file_in(tree_).empty()) {
             // The env files are missing in other checkouts, which use the stored values.
             const auto project = import_for_deploy(context_, directory_, {.name = name_});
             for (const compose::Secret& secret :
@@ -314,7 +315,8 @@ private:
             }
         }
         StringMap items = imported;
-        for (const std::string& name : comma_list(job["Meta"][kGeneratedSecretsMeta].text())) {
+        for (const std::string& name :
+             comma_list(job["Meta"][detect::kGeneratedSecretsMeta].text())) {
             items[name] = generate_secret();
         }
         if (items.empty()) {
@@ -344,7 +346,7 @@ private:
     Result<void> prepare(Doc job) {
         NL_TRY_VOID(store_secrets(job));
         NL_TRY_VOID(start_databases(context_, api_, directory_, name_, job));
-        if (job["Meta"][kReleaseMeta].text().empty()) {
+        if (job["Meta"][detect::kReleaseMeta].text().empty()) {
             return {};
         }
         // The plan also rejects an invalid job before the release command changes any data.
@@ -368,7 +370,7 @@ private:
         images.merge(files);
         const bool is_built = !context_.flags().given("image") && !context_.on("no-build");
         if (generated_ && is_built &&
-            generated_->application.kind == Application::Kind::Container &&
+            generated_->application.kind == detect::Application::Kind::Container &&
             images.contains("image")) {
             NL_TRY_VOID(
                 adopt_image_settings(context_, inspect_image(api_, images.at("image")), *generated_)
@@ -419,7 +421,8 @@ private:
     bool is_health_assumed() const {
         return generated_ && !generated_->imported && generated_->options.health.empty() &&
                generated_->application.health == "/" &&
-               generated_->application.kind != Application::Kind::Site && running_check_ != "http";
+               generated_->application.kind != detect::Application::Kind::Site &&
+               running_check_ != "http";
     }
 
     /// Registers the job, waits for it and prints its URL.
@@ -471,7 +474,7 @@ private:
     /// The job file may be older than the Dockerfile's VOLUME.
     void warn_of_unmounted_volumes(Doc job) const {
         const std::string dockerfile = dockerfile_of(context_, tree_, job);
-        const DockerfileInfo facts = read_dockerfile(tree_.text(dockerfile));
+        const detect::DockerfileInfo facts = detect::read_dockerfile(tree_.text(dockerfile));
         std::vector<std::string> paths = facts.volumes;
         std::erase_if(paths, [&](const std::string& path) { return mounts_path(job, path); });
         if (generated_) {
@@ -594,7 +597,7 @@ private:
     Context& context_;
     Api& api_;
     const std::string directory_;
-    const SourceTree tree_;
+    const detect::SourceTree tree_;
     JobFile file_;
     /// Set if the directory had no job file.
     std::optional<GeneratedProject> generated_;

@@ -1,7 +1,6 @@
 #include "cli/deploy/deploy_output.h"
 
 #include "base/calendar.h"
-#include "base/letters.h"
 #include "base/strings.h"
 #include "expr/capture_adapter.h"
 
@@ -57,18 +56,6 @@ std::string last_lines(std::string_view text, std::size_t count) {
         }
     }
     return out;
-}
-
-std::string as_label(std::string_view text, std::size_t most) {
-    std::string out;
-    for (const char c : lower_case(text)) {
-        if ((c >= 'a' && c <= 'z') || (c >= '0' && c <= '9')) {
-            out += c;
-        } else if (!out.empty() && out.back() != '-') {
-            out += '-';
-        }
-    }
-    return std::string(strings::trim_right(std::string_view(out).substr(0, most), "-"));
 }
 
 std::string JobFile::location_of(std::string_view key, std::string_view with) const {

@@ -21,10 +21,6 @@ std::string format_day_and_month(WallTime time);
 /// Returns the last `count` lines of a program's output, without terminal control sequences.
 std::string last_lines(std::string_view text, std::size_t count);
 
-/// Converts `text` to lower-case letters, digits and single dashes, which is valid as a job,
-/// service, image or host name.
-std::string as_label(std::string_view text, std::size_t most = 63);
-
 struct JobFile {
     /// The file name to use in messages.
     std::string name;

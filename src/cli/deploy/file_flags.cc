@@ -1,8 +1,8 @@
 #include "cli/deploy/file_flags.h"
 
 #include "base/strings.h"
-#include "cli/deploy/application.h"
 #include "cli/result.h"
+#include "detect/application.h"
 
 #include <algorithm>
 #include <array>
@@ -20,7 +20,7 @@ constexpr std::pair<const char*, std::array<const char*, 3>> kJobFileFlags[] = {
     {"health", {"path", "check", "service"}},
     {"schedule", {"crons", "cron", "job"}},
     {"command", {"command", "args", "config"}},
-    {"release", {kReleaseMeta, kReleaseMeta, kReleaseMeta}},
+    {"release", {detect::kReleaseMeta, detect::kReleaseMeta, detect::kReleaseMeta}},
     {"static", {"root", "root", "root"}},
     {"with", {}},
     {"volume", {}},
@@ -49,8 +49,8 @@ FileSettings settings_of_file(Doc job) {
     for (const Doc schedule : job["Periodic"]["Specs"].list()) {
         out.emplace("schedule", schedule.text());
     }
-    out.emplace("release", job["Meta"][kReleaseMeta].text());
-    for (const std::string& kind : comma_list(job["Meta"][kDatabasesMeta].text())) {
+    out.emplace("release", job["Meta"][detect::kReleaseMeta].text());
+    for (const std::string& kind : comma_list(job["Meta"][detect::kDatabasesMeta].text())) {
         out.emplace("with", kind);
     }
     // A compose project has this network mode only if it is spread.
@@ -92,7 +92,7 @@ bool runs_command(Doc job, std::string_view dockerfile, const std::string& line)
             for (const Doc word : task["Config"]["args"].list()) {
                 args.push_back(strings::replace_all(word.text(), "$${", "${"));
             }
-            if (args == command_argv(line, task["Driver"].text() == "exec")) {
+            if (args == detect::command_argv(line, task["Driver"].text() == "exec")) {
                 return true;
             }
         }
@@ -176,18 +176,18 @@ Result<void> check_file_flags(
 }
 
 void warn_of_procfile_changes(
-    const Context& context, const JobFile& file, Doc job, const SourceTree& tree
+    const Context& context, const JobFile& file, Doc job, const detect::SourceTree& tree
 ) {
     if (!file.text.contains("nomad-lite deploy") || !job["Periodic"].is_null()) {
         return;
     }
-    const std::string dockerfile = tree.text(dockerfile_in(tree));
-    for (const auto& [name, command] : read_procfile(tree).value_or(StringMap())) {
+    const std::string dockerfile = tree.text(detect::dockerfile_in(tree));
+    for (const auto& [name, command] : detect::read_procfile(tree).value_or(StringMap())) {
         // The first deployment has reported these.
         const bool is_unused =
             name == "console" || name == "rake" || command.contains("heroku-php-") ||
             (name == "web" && !dockerfile.empty() && !dockerfile.contains("nomad-lite deploy"));
-        if (!is_unused && command != job["Meta"][kReleaseMeta].text() &&
+        if (!is_unused && command != job["Meta"][detect::kReleaseMeta].text() &&
             !runs_command(job, dockerfile, command)) {
             context.ui().warn(fmt::format(
                 "The Procfile's {} command is ignored, because the Procfile is read only on the "

@@ -3,7 +3,7 @@
 
 #include "cli/context.h"
 #include "cli/deploy/deploy_output.h"
-#include "cli/deploy/stacks/source_tree.h"
+#include "detect/source_tree.h"
 
 #include <string>
 #include <vector>
@@ -22,7 +22,7 @@ Result<void> check_file_flags(
 
 /// Warns of commands in the Procfile that an existing, generated job file does not run.
 void warn_of_procfile_changes(
-    const Context& context, const JobFile& file, Doc job, const SourceTree& tree
+    const Context& context, const JobFile& file, Doc job, const detect::SourceTree& tree
 );
 
 }  // namespace nl::cli

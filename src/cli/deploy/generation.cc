@@ -8,6 +8,7 @@
 #include "cli/deploy/project_mounts.h"
 #include "cli/deploy/provenance.h"
 #include "cli/job/job_import_compose.h"
+#include "detect/label.h"
 #include "expr/capture_adapter.h"
 #include "expr/cron.h"
 #include "io/files.h"
@@ -21,7 +22,7 @@ namespace {
 constexpr std::int64_t kHighestPort = 65'535;
 constexpr unsigned kProjectFileMode = 0644;
 
-Result<void> read_repeated_flags(const Context& context, DeployOptions& out) {
+Result<void> read_repeated_flags(const Context& context, detect::DeployOptions& out) {
     for (const std::string& host : context.flags().list("host")) {
         if (!expr::contains_match(host, R"(\A[a-z0-9*-]+(\.[a-z0-9*-]+)*\z)")) {
             return failure(
@@ -57,8 +58,10 @@ Result<void> read_repeated_flags(const Context& context, DeployOptions& out) {
     return {};
 }
 
-Result<DeployOptions> read_deploy_options(const Context& context, const std::string& directory) {
-    DeployOptions out{
+Result<detect::DeployOptions> read_deploy_options(
+    const Context& context, const std::string& directory
+) {
+    detect::DeployOptions out{
         .name = context.text("name"),
 
         .port = context.flags().given("port") ? std::optional(context.flags().integer("port"))
@@ -73,14 +76,14 @@ Result<DeployOptions> read_deploy_options(const Context& context, const std::str
         .compose = context.on("compose"),
         .has_image = context.flags().given("image")
     };
-    if (out.name != as_label(out.name)) {
+    if (out.name != detect::as_label(out.name)) {
         return failure(
             "-name must be at most 63 lower-case letters, digits and dashes, such as \"{}\"",
-            as_label(out.name)
+            detect::as_label(out.name)
         );
     }
     if (out.name.empty()) {
-        out.name = as_label(std::filesystem::path(directory).filename().string());
+        out.name = detect::as_label(std::filesystem::path(directory).filename().string());
         out.name = out.name.empty() ? "app" : out.name;
     }
     NL_TRY_VOID(read_repeated_flags(context, out));
@@ -105,7 +108,7 @@ Result<DeployOptions> read_deploy_options(const Context& context, const std::str
 }
 
 Result<void> rewrite_job_file(GeneratedProject& project) {
-    NL_TRY(project.file.text, job_file_text(project.application, project.options));
+    NL_TRY(project.file.text, detect::job_file_text(project.application, project.options));
     project.file.text += project.comment;
     return io::write_file_atomic(project.path, project.file.text, kProjectFileMode);
 }
@@ -116,16 +119,16 @@ Result<GeneratedProject> generate_project(
     const Context& context, Api& api, const std::string& directory, const std::string& path
 ) {
     GeneratedProject out;
-    DeployOptions& options = out.options;
+    detect::DeployOptions& options = out.options;
     NL_TRY(options, read_deploy_options(context, directory));
-    NL_TRY(out.application, detect_application(source_tree_of(directory), options));
+    NL_TRY(out.application, detect::detect_application(source_tree_of(directory), options));
     if (!context.on("output")) {
         // The file is written only once, so fail now rather than omit the cluster's settings.
         NL_TRY_VOID_OR(api.get({"status", "leader"}), "cannot reach the cluster");
     }
     const std::string domain = publishing_domain(api);
     const Value network = api.get({"network"}).value_or(Value());
-    if (context.on("spread") && out.application.kind != Application::Kind::Compose) {
+    if (context.on("spread") && out.application.kind != detect::Application::Kind::Compose) {
         return failure(
             "-spread applies only to compose projects; add -compose to use a compose file"
         );
@@ -133,7 +136,7 @@ Result<GeneratedProject> generate_project(
     if (context.on("spread") && !context.on("output") && !Doc(network)["Enabled"].flag()) {
         return failure("-spread requires the private network; run `nomad-lite network enable`");
     }
-    if (out.application.kind == Application::Kind::Compose) {
+    if (out.application.kind == detect::Application::Kind::Compose) {
         compose::Request request{.name = context.text("name"), .spread = context.on("spread")};
         request.deploy = {
             options.hosts, domain, options.port, out.application.health, balancer_ports(api)
@@ -164,10 +167,10 @@ Result<GeneratedProject> generate_project(
             options.hosts = {options.name + "." + domain};
         }
         options.has_private_network = Doc(network)["Ready"].flag();
-        NL_TRY(out.file.text, job_file_text(out.application, options));
+        NL_TRY(out.file.text, detect::job_file_text(out.application, options));
     }
     for (const std::string& argument : options.build_arguments) {
-        if (out.imported || !is_public_assignment(argument)) {
+        if (out.imported || !detect::is_public_assignment(argument)) {
             out.application.notes.push_back(fmt::format(
                 "-build-arg {} is not stored in the job file, so pass it to every deployment. "
                 "Images reveal their build arguments: use -build-secret for secrets.",
@@ -199,7 +202,7 @@ Result<void> write_project(
         }
         NL_TRY_VOID(store_compose_secrets(context, located));
     }
-    const Application& application = project.application;
+    const detect::Application& application = project.application;
     std::vector<std::string> others;
     for (const auto& [name, text] :
          {std::pair("Dockerfile", &application.dockerfile),
@@ -237,9 +240,9 @@ Result<void> write_project(
 }
 
 Result<void> adopt_image_settings(
-    const Context& context, const DockerfileInfo& image, GeneratedProject& project
+    const Context& context, const detect::DockerfileInfo& image, GeneratedProject& project
 ) {
-    Application& application = project.application;
+    detect::Application& application = project.application;
     // A volume would also preserve code that the Dockerfile copies there, so the user decides.
     for (const std::string& path : image.volumes) {
         if (std::ranges::count(application.volumes, path) == 0) {

@@ -2,10 +2,10 @@
 // The first run of `deploy`: reads the flags, and generates and writes the project's files.
 
 #include "cli/context.h"
-#include "cli/deploy/application.h"
 #include "cli/deploy/deploy_output.h"
-#include "cli/deploy/dockerfile.h"
 #include "compose/import.h"
+#include "detect/application.h"
+#include "detect/dockerfile.h"
 
 #include <optional>
 #include <string>
@@ -13,8 +13,8 @@
 namespace nl::cli {
 
 struct GeneratedProject {
-    DeployOptions options{};
-    Application application{};
+    detect::DeployOptions options{};
+    detect::Application application{};
     std::optional<compose::Import> imported{};
     /// The job file's path and contents, and its last line.
     std::string path{};
@@ -32,7 +32,7 @@ Result<void> write_project(
 );
 /// Rewrites the new job file if the built image inherits a port, and warns of inherited volumes.
 Result<void> adopt_image_settings(
-    const Context& context, const DockerfileInfo& image, GeneratedProject& project
+    const Context& context, const detect::DockerfileInfo& image, GeneratedProject& project
 );
 /// Rewrites the new job file with a TCP check. Must not be called for a compose project.
 Result<void> check_only_the_port(const Context& context, GeneratedProject& project);

@@ -3,6 +3,7 @@
 #include "cli/deploy/deploy_output.h"
 #include "cli/requests/connection.h"
 #include "compose/value_parsers.h"
+#include "detect/label.h"
 #include "io/files.h"
 
 #include <filesystem>
@@ -110,7 +111,7 @@ Result<void> write_hook(const Context& context, const std::string& repository) {
         "deploy() {{ (cd \"$work/$name\" && \"$program\" deploy{}{} \"$@\"); }}\n{}",
         kHookMark,
         compose::shell_word(std::filesystem::read_symlink("/proc/self/exe", ignored).string()),
-        compose::shell_word(as_label(name).empty() ? "app" : as_label(name)),
+        compose::shell_word(detect::as_label(name).empty() ? "app" : detect::as_label(name)),
         to_string(context.flags().duration("ttl")),
         job_file.empty() ? "" : " -file " + compose::shell_word(job_file),
         context.on("compose") ? " -compose" : "",

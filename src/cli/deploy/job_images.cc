@@ -1,10 +1,11 @@
 #include "cli/deploy/job_images.h"
 
 #include "base/strings.h"
-#include "cli/deploy/application.h"
 #include "cli/deploy/image_builder.h"
 #include "cli/deploy/image_packer.h"
 #include "cli/job/job_import_compose.h"
+#include "detect/application.h"
+#include "detect/label.h"
 #include "drivers/artifacts/extract.h"
 #include "expr/capture_adapter.h"
 #include "io/files.h"
@@ -116,16 +117,16 @@ Result<agent::ManifestResponse> repack_site(
 
 /// Returns the builder's flags for the arguments in .env files and in the job file.
 std::vector<std::string> stored_build_flags(
-    const SourceTree& tree, const std::string& dockerfile, Doc job
+    const detect::SourceTree& tree, const std::string& dockerfile, Doc job
 ) {
-    StringMap arguments = public_build_variables(tree);
+    StringMap arguments = detect::public_build_variables(tree);
     const std::string text = tree.text(dockerfile);
     std::erase_if(arguments, [&](const auto& entry) {
         return !text.contains("ARG " + entry.first + "\n");
     });
     for (const auto& [key, value] : job["Meta"].map()) {
-        if (key.starts_with(kBuildArgumentMetaPrefix)) {
-            arguments[key.substr(kBuildArgumentMetaPrefix.size())] = Doc(value).text();
+        if (key.starts_with(detect::kBuildArgumentMetaPrefix)) {
+            arguments[key.substr(detect::kBuildArgumentMetaPrefix.size())] = Doc(value).text();
         }
     }
     std::vector<std::string> out;
@@ -139,7 +140,7 @@ std::vector<std::string> stored_build_flags(
 Result<compose::Build> build_for(
     const Context& context, const std::string& directory, const std::string& variable, Doc job
 ) {
-    const SourceTree tree = source_tree_of(directory);
+    const detect::SourceTree tree = source_tree_of(directory);
     if (const std::string dockerfile = dockerfile_of(context, tree, job);
         variable == "image" && !dockerfile.empty() && !context.on("compose")) {
         if (!tree.has(dockerfile)) {
@@ -155,7 +156,7 @@ Result<compose::Build> build_for(
         };
     }
     std::vector<compose::Build> builds;
-    if (!compose_file_in(tree).empty()) {
+    if (!detect::compose_file_in(tree).empty()) {
         NL_TRY(compose::Import project, import_for_deploy(context, directory, {}));
         builds = std::move(project.builds);
     }
@@ -255,9 +256,11 @@ Result<compose::Import> import_for_deploy(
     return compose::import_project(request, compose_world(context.env()));
 }
 
-std::string dockerfile_of(const Context& context, const SourceTree& tree, Doc job) {
-    return first_nonempty(
-        {context.text("dockerfile"), job["Meta"][kDockerfileMeta].text(), dockerfile_in(tree)}
+std::string dockerfile_of(const Context& context, const detect::SourceTree& tree, Doc job) {
+    return detect::first_nonempty(
+        {context.text("dockerfile"),
+         job["Meta"][detect::kDockerfileMeta].text(),
+         detect::dockerfile_in(tree)}
     );
 }
 
@@ -293,7 +296,7 @@ Result<std::vector<std::string>> build_flags_of(const Context& context) {
     return out;
 }
 
-DockerfileInfo inspect_image(Api& api, const std::string& image) {
+detect::DockerfileInfo inspect_image(Api& api, const std::string& image) {
     const agent::ImageClient client = image_client(api);
     const auto response =
         client.manifest(expr::first_capture(image, "([^/]+)@"), image.substr(image.find('@') + 1));
@@ -311,7 +314,7 @@ DockerfileInfo inspect_image(Api& api, const std::string& image) {
         ));
     }
     const Value config = parse_json(text).value_or(Value());
-    DockerfileInfo out;
+    detect::DockerfileInfo out;
     for (const auto& [name, unused] : Doc(config)["config"]["ExposedPorts"].map()) {
         // Of several ports, the lowest is usually the one for plain HTTP.
         const std::int64_t port =
@@ -345,11 +348,11 @@ Result<StringMap> make_images(
         // token.
         NL_TRY_VOID_OR(client.begin_upload(), "cannot upload images to the servers");
         const std::string repository =
-            as_label(name + variable.substr(std::string_view("image").size()));
+            detect::as_label(name + variable.substr(std::string_view("image").size()));
         agent::ManifestResponse manifest;
         NL_TRY(const std::vector<std::string> flags, build_flags_of(context));
-        const bool is_built_site =
-            use->task["Driver"].text() == "static" && !job["Meta"][kDockerfileMeta].text().empty();
+        const bool is_built_site = use->task["Driver"].text() == "static" &&
+                                   !job["Meta"][detect::kDockerfileMeta].text().empty();
         if (use->artifact.is_null() || is_built_site) {
             NL_TRY(compose::Build build, build_for(context, directory, variable, job));
             build.flags.insert(build.flags.end(), flags.begin(), flags.end());

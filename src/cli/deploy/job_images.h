@@ -5,9 +5,9 @@
 #include "agent/images/image_client.h"
 #include "cli/context.h"
 #include "cli/deploy/deploy_output.h"
-#include "cli/deploy/dockerfile.h"
-#include "cli/deploy/stacks/source_tree.h"
 #include "compose/import.h"
+#include "detect/dockerfile.h"
+#include "detect/source_tree.h"
 
 #include <string>
 #include <vector>
@@ -27,11 +27,11 @@ Result<compose::Import> import_for_deploy(
 
 /// Returns the Dockerfile that -dockerfile, the job or the directory selects; empty if there is
 /// none.
-std::string dockerfile_of(const Context& context, const SourceTree& tree, Doc job);
+std::string dockerfile_of(const Context& context, const detect::SourceTree& tree, Doc job);
 /// Validates -build-arg and -build-secret, and converts them to the builder's flags.
 Result<std::vector<std::string>> build_flags_of(const Context& context);
 /// Returns the port and the volumes of an uploaded image; neither if it cannot be read.
-DockerfileInfo inspect_image(Api& api, const std::string& image);
+detect::DockerfileInfo inspect_image(Api& api, const std::string& image);
 
 /// Builds the images, uploads them as `name` and returns the variables' values. `job` must have
 /// been parsed with `placeholders`.

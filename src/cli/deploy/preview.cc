@@ -3,6 +3,7 @@
 #include "base/bytes.h"
 #include "base/strings.h"
 #include "cli/deploy/deploy_output.h"
+#include "detect/label.h"
 
 #include <algorithm>
 
@@ -66,7 +67,7 @@ private:
             // Empty names and names containing ${JOB} already derive from the job's name.
             if (!name.empty() && !name.contains("${JOB}") && !name.contains("${BASE}")) {
                 // On the private network, the name "db" resolves to the service "JOB-db".
-                const std::string prefix = as_label(job_);
+                const std::string prefix = detect::as_label(job_);
                 const std::string whole = name == job_ ? id_
                                           : is_private && name.starts_with(prefix + "-")
                                               ? id_ + name.substr(prefix.size())
@@ -75,7 +76,7 @@ private:
                     whole.size() <= kHostLabelMax
                         ? whole
                         : fmt::format(
-                              "{}-{:08x}", as_label(whole, kHostLabelMax - 9), crc32c(whole)
+                              "{}-{:08x}", detect::as_label(whole, kHostLabelMax - 9), crc32c(whole)
                           );
                 (*service)["Name"] = services_[name];
             }
@@ -214,7 +215,7 @@ private:
 
     /// Returns a directory in the allocation, relative to the task's directory.
     static std::string private_directory(std::string_view name) {
-        return "../alloc/data/" + as_label(name);
+        return "../alloc/data/" + detect::as_label(name);
     }
 
     void change_container_volumes(Value::Map& config) const {
@@ -229,7 +230,7 @@ private:
                 } else if (type == "bind" && source.starts_with('/') &&
                            !field_of(*mount, "readonly").flag()) {
                     (*mount)["type"] = "volume";
-                    (*mount)["source"] = id_ + "_" + as_label(source);
+                    (*mount)["source"] = id_ + "_" + detect::as_label(source);
                     mount->erase("bind_options");
                 }
             }
@@ -293,7 +294,7 @@ private:
 }  // namespace
 
 std::string preview_id(std::string_view job, std::string_view branch) {
-    return as_label(fmt::format("{}-{}", job, branch), kPreviewIdMax);
+    return detect::as_label(fmt::format("{}-{}", job, branch), kPreviewIdMax);
 }
 
 Result<Value> preview_job(
@@ -308,7 +309,7 @@ Result<Value> preview_job(
     fields["Name"] = id;
     fields["TTL"] = ttl.ns;
     PreviewMaker maker(
-        original, id, domain.empty() ? "" : as_label(id, kHostLabelMax) + "." + domain
+        original, id, domain.empty() ? "" : detect::as_label(id, kHostLabelMax) + "." + domain
     );
     NL_TRY_VOID(maker.change(fields));
     return job;

@@ -2,8 +2,8 @@
 
 #include "agent/images/layer_files.h"
 #include "base/strings.h"
-#include "cli/deploy/application.h"
 #include "cli/result.h"
+#include "detect/application.h"
 #include "expr/capture_adapter.h"
 #include "io/files.h"
 
@@ -60,7 +60,7 @@ bool is_local_secret(std::string_view name, std::string_view head) {
         return name.ends_with(".local") ||
                std::ranges::any_of(
                    expr::all_captures(head, R"(^(?:\xEF\xBB\xBF|export )?(\w+=\S+))"),
-                   [](const std::string& line) { return !is_public_assignment(line); }
+                   [](const std::string& line) { return !detect::is_public_assignment(line); }
                );
     }
     return name == ".env" || name == ".netrc" || name == ".git-credentials" ||
@@ -323,7 +323,7 @@ Result<ProjectListing> list_project_files(
     return ProjectLister(directory, rules).list(below);
 }
 
-SourceTree source_tree_of(const std::string& directory) {
+detect::SourceTree source_tree_of(const std::string& directory) {
     const auto at = [directory](const std::string& path) {
         return (std::filesystem::path(directory) / path).string();
     };

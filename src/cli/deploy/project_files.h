@@ -3,7 +3,7 @@
 // matched by .dockerignore. Source: Docker's manual, "Build context".
 
 #include "base/error.h"
-#include "cli/deploy/stacks/source_tree.h"
+#include "detect/source_tree.h"
 
 #include <cstdint>
 #include <string>
@@ -67,7 +67,7 @@ struct ProjectListing {
 Result<ProjectListing> list_project_files(
     const std::string& directory, const std::string& below, const IgnoreRules& rules
 );
-SourceTree source_tree_of(const std::string& directory);
+detect::SourceTree source_tree_of(const std::string& directory);
 /// Copies `entries` into the existing directory `to`.
 Result<void> copy_entries(
     const std::string& directory, const std::vector<ProjectEntry>& entries, const std::string& to

@@ -5,6 +5,7 @@
 #include "cli/deploy/job_images.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/provenance.h"
+#include "detect/label.h"
 #include "io/files.h"
 
 #include <algorithm>
@@ -161,7 +162,7 @@ Result<StringMap> pack_volume_files(
                 "cannot populate a volume from {}, because {}", path, files.error().message
             );
         }
-        const std::string repository = as_label(name + "-" + path);
+        const std::string repository = detect::as_label(name + "-" + path);
         NL_TRY(const SentImage sent, pack_and_send(directory, *files, false, repository, client));
         out[variable] = api::ImageRef{client.namespace_, repository, sent.manifest.digest}.str();
         if (!before.empty() && before != out[variable]) {

@@ -2,9 +2,9 @@
 
 #include "base/bytes.h"
 #include "base/strings.h"
-#include "cli/deploy/application.h"
 #include "cli/deploy/deploy_output.h"
 #include "cli/follow/failure.h"
+#include "detect/application.h"
 #include "io/entropy.h"
 
 #include <algorithm>
@@ -375,7 +375,7 @@ private:
 };
 
 std::vector<std::string> one_off_argv(const GroupTask& source, const std::string& line) {
-    return command_argv(
+    return detect::command_argv(
         line,
         source.task["Driver"].text() == "exec" &&
             source.task["Config"]["work_dir"].text() == "/local"
@@ -406,7 +406,7 @@ Result<int> run_job_once(Context& context, Api& api) {
 }  // namespace
 
 Result<void> run_release_command(const Context& context, Api& api, Doc job) {
-    const std::string command = job["Meta"][kReleaseMeta].text();
+    const std::string command = job["Meta"][detect::kReleaseMeta].text();
     if (command.empty()) {
         return {};
     }

@@ -2,15 +2,14 @@
 
 #include "base/format.h"
 #include "base/strings.h"
-#include "cli/deploy/stacks/stack.h"
-#include "cli/requests/json.h"
+#include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
 
-namespace nl::cli {
+namespace nl::detect {
 namespace {
 
 /// Installs the database drivers, and the required extensions that the base image lacks.
-std::string php_extension_steps(Doc required, StackPlan& plan) {
+std::string php_extension_steps(const Value::Map& required, StackPlan& plan) {
     const StringMap libraries{
         {"gd", " libpng-dev"},
         {"intl", " libicu-dev"},
@@ -25,7 +24,7 @@ std::string php_extension_steps(Doc required, StackPlan& plan) {
     };
     std::string packages = "unzip libpq-dev";
     std::string extensions = "pdo_pgsql pdo_mysql mysqli";
-    for (const auto& [package, version] : required.map()) {
+    for (const auto& [package, version] : required) {
         const std::string name = expr::first_capture(package, R"(^ext-(\w+))");
         if (const auto known = libraries.find(name); known != libraries.end()) {
             packages += known->second;
@@ -79,8 +78,8 @@ DetectedStack detect_php(const SourceTree& tree, const std::string& command) {
         first_nonempty(
             {tree.text(".php-version"),
              pinned_tool_version(tree, "php"),
-             Doc(composer)["config"]["platform"]["php"].text(),
-             Doc(composer)["require"]["php"].text()}
+             text_at(composer, {"config", "platform", "php"}),
+             text_at(composer, {"require", "php"})}
         ),
         {"8.4", "8.3", "8.2", "8.1", "7.4"},
         plan
@@ -92,7 +91,7 @@ DetectedStack detect_php(const SourceTree& tree, const std::string& command) {
         {"root", root},
         {"hidden", root.empty() && tree.has("composer.json") ? "|^/(vendor|node_modules)/" : ""},
         {"environment", is_symfony ? "prod" : "production"},
-        {"tools", php_extension_steps(Doc(composer)["require"], plan)},
+        {"tools", php_extension_steps(members_at(composer, {"require"}), plan)},
         {"install", "COPY --chown=app . ."}
     };
     if (tree.has("composer.json")) {
@@ -102,7 +101,7 @@ DetectedStack detect_php(const SourceTree& tree, const std::string& command) {
             tree,
             {"composer.json", "composer.lock"},
             "composer install --no-dev --no-scripts --no-autoloader",
-            !Doc(composer)["repositories"].is_null()
+            !value_or_null_at(composer, {"repositories"}).is_null()
         );
         // Symfony does not start without a .env file.
         plan.values["build"] = fmt::format(
@@ -120,4 +119,4 @@ DetectedStack detect_php(const SourceTree& tree, const std::string& command) {
     return plan;
 }
 
-}  // namespace nl::cli
+}  // namespace nl::detect

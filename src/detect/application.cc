@@ -1,21 +1,20 @@
-#include "cli/deploy/application.h"
+#include "detect/application.h"
 
 #include "base/strings.h"
-#include "cli/deploy/dockerfile.h"
-#include "cli/deploy/stacks/stack.h"
-#include "cli/requests/json.h"
-#include "cli/result.h"
 #include "compose/env_secrets.h"
 #include "compose/reading/env_file.h"
 #include "compose/value_parsers.h"
+#include "detect/dockerfile.h"
+#include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
+#include "wire/value_json.h"
 
 #include <fmt/ranges.h>
 
 #include <algorithm>
 #include <utility>
 
-namespace nl::cli {
+namespace nl::detect {
 namespace {
 
 /// The default port, which the container receives in PORT.
@@ -66,7 +65,7 @@ std::string server_source_in(const SourceTree& tree, const std::string& prefix) 
 std::string site_copy_paths(const std::string& output) {
     return expr::contains_match(output, R"(\A[\w./-]*\z)")
                ? fmt::format("/app/{} /", output)
-               : write_json(Value::List{"/app/" + output, "/"}, JsonStyle::Compact);
+               : wire::write_json(Value::List{"/app/" + output, "/"}, wire::Layout::Compact);
 }
 
 std::string render_dockerfile(
@@ -100,13 +99,13 @@ std::string render_dockerfile(
     }
     values["finish"] = plan.site_output.empty() ? command_instruction(plan.command)
                                                 : fill_placeholders(
-                                                      deploy_template("site.Dockerfile"),
+                                                      template_text("site.Dockerfile"),
                                                       {{"paths", site_copy_paths(plan.site_output)}}
                                                   );
     // The plan's steps contain placeholders too, whereas the user's values must stay as they are.
     return std::string(kDockerfileHeader) +
            fill_placeholders(
-               fill_placeholders(deploy_template(plan.base + ".Dockerfile"), plan.values), values
+               fill_placeholders(template_text(plan.base + ".Dockerfile"), plan.values), values
            );
 }
 
@@ -121,7 +120,8 @@ public:
         if (out_.kind == Application::Kind::Container || out_.kind == Application::Kind::Program) {
             add_processes();
         } else if (!options_.volumes.empty() || !options_.databases.empty() || options_.release) {
-            return failure(
+            return fail(
+                ErrorCode::InvalidArgument,
                 "-volume, -with and -release cannot be used with {}",
                 out_.kind == Application::Kind::Site
                     ? "a static site"
@@ -148,7 +148,8 @@ private:
         const std::string compose_file = compose_file_in(tree_);
         if (!options_.static_root.empty()) {
             if (has_command || options_.compose || !options_.dockerfile.empty()) {
-                return failure(
+                return fail(
+                    ErrorCode::InvalidArgument,
                     "-static cannot be used with -command, -schedule, -compose or -dockerfile"
                 );
             }
@@ -156,7 +157,8 @@ private:
         }
         if (options_.compose) {
             if (has_command || compose_file.empty() || !options_.dockerfile.empty()) {
-                return failure(
+                return fail(
+                    ErrorCode::InvalidArgument,
                     "-compose requires a compose file in the directory and cannot be used with "
                     "-command, -schedule or -dockerfile"
                 );
@@ -211,7 +213,9 @@ private:
 
     Result<void> use_dockerfile(const std::string& file, const std::string& command) {
         if (!tree_.has(file)) {
-            return failure("-dockerfile: {} does not exist in the directory", file);
+            return fail(
+                ErrorCode::InvalidArgument, "-dockerfile: {} does not exist in the directory", file
+            );
         }
         const std::string text = tree_.text(file);
         const DockerfileInfo info = read_dockerfile(text);
@@ -246,7 +250,8 @@ private:
         if (plan.site_output.empty()) {
             use_container(fmt::format("A {} application ({})", plan.title, plan.command), 0);
         } else if (!options_.schedule.empty()) {
-            return failure(
+            return fail(
+                ErrorCode::InvalidArgument,
                 "-schedule requires -command, because this directory builds a static site"
             );
         } else {
@@ -338,7 +343,8 @@ private:
              tree_.first_of({"Procfile"})}
         );
         if (!source.empty()) {
-            return failure(
+            return fail(
+                ErrorCode::InvalidArgument,
                 "found {}, but cannot detect how to start this application: add a Dockerfile, or "
                 "specify -command \"...\"{}{}",
                 source,
@@ -347,7 +353,8 @@ private:
             );
         }
         if (index.empty() || !options_.schedule.empty()) {
-            return failure(
+            return fail(
+                ErrorCode::InvalidArgument,
                 "cannot detect how to run this directory: found no Dockerfile, compose file, "
                 "index.html or program. Specify a command: nomad-lite deploy -command \"...\""
             );
@@ -355,7 +362,8 @@ private:
         if (expr::contains_match(
                 tree_.text(index), R"(<script[^>]*type="module"[^>]*\.(jsx|tsx?)\b|%PUBLIC_URL%)"
             )) {
-            return failure(
+            return fail(
+                ErrorCode::InvalidArgument,
                 "{} is a source file that must be built: add a build script to package.json, or "
                 "build the site and use -static DIRECTORY",
                 index
@@ -366,7 +374,9 @@ private:
 
     Result<void> use_site(const std::string& index) {
         if (index.starts_with('/') || index.starts_with("../") || !tree_.has(index)) {
-            return failure("-static: {} does not exist inside the directory", index);
+            return fail(
+                ErrorCode::InvalidArgument, "-static: {} does not exist inside the directory", index
+            );
         }
         out_.kind = Application::Kind::Site;
         out_.description = fmt::format("A static site ({})", index);
@@ -465,7 +475,8 @@ Result<StringMap> read_procfile(const SourceTree& tree) {
         }
         const std::string name = expr::first_capture(line, R"(^([\w-]+)\s*:\s*\S)");
         if (name.empty()) {
-            return failure(
+            return fail(
+                ErrorCode::InvalidArgument,
                 "Procfile, line {}: expected a name and a command, such as \"web: ./server\"",
                 number
             );
@@ -527,11 +538,11 @@ std::vector<std::string> command_argv(const std::string& line, bool in_local) {
 std::string command_instruction(const std::string& line) {
     const bool is_plain = !expr::contains_match(line, R"([;&|\n]|^\s*(\w+=|\(|exec ))");
     const Value::List args{"/bin/sh", "-c", is_plain ? "exec " + line : line};
-    return fmt::format("CMD {}\n", write_json(args, JsonStyle::Compact));
+    return fmt::format("CMD {}\n", wire::write_json(args, wire::Layout::Compact));
 }
 
 Result<Application> detect_application(const SourceTree& tree, const DeployOptions& options) {
     return ApplicationDetector(tree, options).detect();
 }
 
-}  // namespace nl::cli
+}  // namespace nl::detect

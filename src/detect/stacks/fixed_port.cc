@@ -1,13 +1,13 @@
 // Many small servers ignore PORT and listen on a number that is written in their source.
 
 #include "base/format.h"
-#include "cli/deploy/stacks/stack.h"
+#include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
 
 #include <cstdlib>
 #include <set>
 
-namespace nl::cli {
+namespace nl::detect {
 namespace {
 
 struct ListenPattern {
@@ -59,4 +59,4 @@ std::int64_t fixed_port_in_source(const SourceTree& tree, const StackPlan& plan)
     return port <= UINT16_MAX ? port : 0;
 }
 
-}  // namespace nl::cli
+}  // namespace nl::detect

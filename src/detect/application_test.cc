@@ -1,14 +1,14 @@
-#include "cli/deploy/application.h"
+#include "detect/application.h"
 
 #include "base/strings.h"
-#include "cli/deploy/stacks/stack.h"
+#include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
 
 #include <gtest/gtest.h>
 
 #include <set>
 
-namespace nl::cli {
+namespace nl::detect {
 namespace {
 
 SourceTree tree_in_memory(const StringMap& files) {
@@ -224,4 +224,4 @@ TEST(DeployDetection, VersionConstraints) {
 }
 
 }  // namespace
-}  // namespace nl::cli
+}  // namespace nl::detect

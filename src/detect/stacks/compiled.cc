@@ -1,9 +1,8 @@
 // Go, Rust and Java, which are compiled in one image and run in a smaller one.
 
 #include "base/format.h"
-#include "cli/deploy/stacks/stack.h"
-#include "cli/result.h"
 #include "compose/value_parsers.h"
+#include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
 
 #include <fmt/ranges.h>
@@ -11,7 +10,7 @@
 #include <algorithm>
 #include <set>
 
-namespace nl::cli {
+namespace nl::detect {
 namespace {
 
 bool is_go_program(const SourceTree& tree, const std::string& prefix) {
@@ -32,7 +31,8 @@ Result<std::string> choose_server_program(const std::vector<std::string>& names)
             return name;
         }
     }
-    return failure(
+    return fail(
+        ErrorCode::InvalidArgument,
         "the project builds several programs ({}): choose one with -command NAME",
         fmt::join(names, ", ")
     );
@@ -305,4 +305,4 @@ DetectedStack detect_java(const SourceTree& tree, const std::string& command) {
     return plan;
 }
 
-}  // namespace nl::cli
+}  // namespace nl::detect

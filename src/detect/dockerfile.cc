@@ -1,14 +1,14 @@
-#include "cli/deploy/dockerfile.h"
+#include "detect/dockerfile.h"
 
 #include "base/letters.h"
 #include "base/strings.h"
-#include "cli/requests/json.h"
 #include "compose/value_parsers.h"
+#include "wire/value_json.h"
 
 #include <algorithm>
 #include <map>
 
-namespace nl::cli {
+namespace nl::detect {
 namespace {
 
 using BuildVariables = std::map<std::string, std::string, std::less<>>;
@@ -87,11 +87,11 @@ void add_declared_volumes(
     DockerfileInfo& out
 ) {
     args.erase(args.begin());
-    const auto json = parse_json(line.substr(std::min(line.find('['), line.size())));
+    const auto json = wire::parse_json(line.substr(std::min(line.find('['), line.size())));
     if (json && json->as_list() != nullptr) {
         args.clear();
-        for (const Doc path : *json->as_list()) {
-            args.push_back(path.text());
+        for (const Value& path : *json->as_list()) {
+            args.push_back(path.as_string() == nullptr ? "" : *path.as_string());
         }
     }
     for (const std::string& word : args) {
@@ -141,4 +141,4 @@ DockerfileInfo read_dockerfile(std::string_view text) {
     return out;
 }
 
-}  // namespace nl::cli
+}  // namespace nl::detect

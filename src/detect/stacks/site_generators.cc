@@ -1,9 +1,9 @@
 // Static site generators outside of Node: MkDocs, Hugo and Jekyll.
 
-#include "cli/deploy/stacks/stack.h"
+#include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
 
-namespace nl::cli {
+namespace nl::detect {
 
 DetectedStack detect_site_generator(const SourceTree& tree, const std::string& command) {
     if (!command.empty()) {
@@ -56,4 +56,4 @@ DetectedStack detect_site_generator(const SourceTree& tree, const std::string& c
     return std::nullopt;
 }
 
-}  // namespace nl::cli
+}  // namespace nl::detect

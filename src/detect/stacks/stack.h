@@ -3,14 +3,15 @@
 // chooses a Dockerfile template from ../templates and the values of its placeholders.
 
 #include "base/error.h"
-#include "cli/deploy/stacks/source_tree.h"
+#include "detect/source_tree.h"
+#include "detect/templates.h"
 
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
-namespace nl::cli {
+namespace nl::detect {
 
 struct StackPlan {
     /// The language or tool, such as "Python 3.12".
@@ -79,9 +80,4 @@ std::string choose_runtime_version(
     std::string_view constraint, std::initializer_list<const char*> preferred, StackPlan& plan
 );
 
-/// Returns the contents of a file in ../templates. The build generates this function.
-std::string_view deploy_template(std::string_view name);
-/// Replaces each @name@ that `values` defines, and drops lines that become blank as a result.
-std::string fill_placeholders(std::string_view text, const StringMap& values);
-
-}  // namespace nl::cli
+}  // namespace nl::detect

@@ -6,7 +6,7 @@
 #include <string_view>
 #include <vector>
 
-namespace nl::cli {
+namespace nl::detect {
 
 /// Settings of the final build stage, including those inherited from earlier stages.
 struct DockerfileInfo {
@@ -24,4 +24,4 @@ struct DockerfileInfo {
 
 DockerfileInfo read_dockerfile(std::string_view text);
 
-}  // namespace nl::cli
+}  // namespace nl::detect

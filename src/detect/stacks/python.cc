@@ -2,10 +2,10 @@
 
 #include "base/format.h"
 #include "base/strings.h"
-#include "cli/deploy/stacks/stack.h"
+#include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
 
-namespace nl::cli {
+namespace nl::detect {
 namespace {
 
 bool python_requires(const SourceTree& tree, std::string_view package) {
@@ -316,4 +316,4 @@ DetectedStack detect_python(const SourceTree& tree, const std::string& command) 
     return plan;
 }
 
-}  // namespace nl::cli
+}  // namespace nl::detect

@@ -2,7 +2,7 @@
 // A read-only view of an application's directory. Detection reads files only through it, so it
 // performs no I/O of its own.
 
-#include "base/value.h"
+#include "base/value_access.h"
 
 #include <functional>
 #include <initializer_list>
@@ -10,7 +10,7 @@
 #include <string_view>
 #include <vector>
 
-namespace nl::cli {
+namespace nl::detect {
 
 /// Paths are relative to the application's directory, which is "".
 struct SourceTree {
@@ -32,7 +32,10 @@ struct SourceTree {
     std::string find(const std::string& path, std::string_view pattern) const;
 };
 
+/// Returns the members of an object in a parsed file; empty if it is missing or not an object.
+const Value::Map& members_at(const Value& root, ValuePath path);
+
 /// Returns the first string that is not empty.
 std::string first_nonempty(std::initializer_list<std::string> candidates);
 
-}  // namespace nl::cli
+}  // namespace nl::detect

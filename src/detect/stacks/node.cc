@@ -2,15 +2,14 @@
 
 #include "base/format.h"
 #include "base/strings.h"
-#include "cli/deploy/stacks/stack.h"
-#include "cli/requests/json.h"
-#include "cli/result.h"
 #include "compose/value_parsers.h"
+#include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
+#include "wire/value_json.h"
 
 #include <algorithm>
 
-namespace nl::cli {
+namespace nl::detect {
 namespace {
 
 /// Matches a `start` script that only previews a front end.
@@ -22,10 +21,10 @@ constexpr const char* kDevelopmentServers =
 struct NodePackage {
     Value json;
 
-    std::string script(std::string_view name) const { return Doc(json)["scripts"][name].text(); }
+    std::string script(std::string_view name) const { return text_at(json, {"scripts", name}); }
     bool uses(std::string_view name) const {
-        return !Doc(json)["dependencies"][name].is_null() ||
-               !Doc(json)["devDependencies"][name].is_null();
+        return !value_or_null_at(json, {"dependencies", name}).is_null() ||
+               !value_or_null_at(json, {"devDependencies", name}).is_null();
     }
 };
 
@@ -39,7 +38,7 @@ struct NodePackageManager {
 };
 
 NodePackageManager node_package_manager(const SourceTree& tree, const NodePackage& package) {
-    const std::string declared = Doc(package.json)["packageManager"].text();
+    const std::string declared = text_at(package.json, {"packageManager"});
     const std::string version = expr::first_capture(declared, R"(@([\d.]+))");
     const auto chosen = [&](const char* name, bool has_lock) {
         return declared.empty() ? has_lock : declared.starts_with(name);
@@ -89,8 +88,8 @@ std::string node_runtime_version(
     const std::string wanted = first_nonempty(
         {tree.find(tree.first_of({".nvmrc", ".node-version"}), R"(^\s*([^#\s]+))"),
          pinned_tool_version(tree, "node|nodejs"),
-         Doc(package.json)["volta"]["node"].text(),
-         Doc(package.json)["engines"]["node"].text()}
+         text_at(package.json, {"volta", "node"}),
+         text_at(package.json, {"engines", "node"})}
     );
     // The code names of long-term releases are also image tags.
     const std::string name = expr::first_capture(wanted, "^lts/([a-z]+)$");
@@ -147,7 +146,7 @@ std::string node_start_command(
         }
     }
     const std::string runtime = manager == "bun" ? "bun " : "node ";
-    const std::string main = Doc(package.json)["main"].text();
+    const std::string main = text_at(package.json, {"main"});
     // An index.js next to an index.html is as likely to be a browser's script.
     for (const char* file :
          {main.c_str(),
@@ -169,12 +168,15 @@ std::string node_start_command(
 
 std::string angular_output(const SourceTree& tree) {
     const Value workspace = tree.json("angular.json");
-    for (const auto& [name, project] : Doc(workspace)["projects"].map()) {
-        if (Doc(project)["projectType"].text() != "library") {
-            const Doc build = Doc(project)["architect"]["build"];
-            const Doc path = build["options"]["outputPath"];
-            return (path.map().empty() ? path : path["base"]).text_or("dist/" + name) +
-                   (build["builder"].text().ends_with(":application") ? "/browser" : "");
+    for (const auto& [name, project] : members_at(workspace, {"projects"})) {
+        if (text_at(project, {"projectType"}) != "library") {
+            const Value& build = value_or_null_at(project, {"architect", "build"});
+            return first_nonempty(
+                       {text_at(build, {"options", "outputPath"}),
+                        text_at(build, {"options", "outputPath", "base"}),
+                        "dist/" + name}
+                   ) +
+                   (text_at(build, {"builder"}).ends_with(":application") ? "/browser" : "");
         }
     }
     return "dist";
@@ -231,7 +233,7 @@ void add_node_assets(const SourceTree& tree, StackPlan& plan) {
     }
     const NodePackageManager manager = node_package_manager(tree, package);
     plan.values["assets"] = fill_placeholders(
-        deploy_template("assets.Dockerfile"),
+        template_text("assets.Dockerfile"),
         {{"version", node_runtime_version(tree, package, plan)},
          {"tools", manager.setup},
          {"install", manager.install + manager.cleanup},
@@ -244,8 +246,13 @@ DetectedStack detect_node(const SourceTree& tree, const std::string& command) {
         return std::nullopt;
     }
     const std::string text = tree.text("package.json");
-    NL_TRY_OR(Value json, parse_json(text), "cannot parse package.json");
-    const NodePackage package{std::move(json)};
+    auto json = wire::parse_json(text);
+    if (!json) {
+        return fail(
+            ErrorCode::InvalidArgument, "cannot parse package.json: {}", json.error().message
+        );
+    }
+    const NodePackage package{std::move(*json)};
     const NodePackageManager manager = node_package_manager(tree, package);
     const std::string build = !package.script("heroku-postbuild").empty() ? "heroku-postbuild"
                               : package.script("build").empty() && package.uses("vitepress")
@@ -255,7 +262,8 @@ DetectedStack detect_node(const SourceTree& tree, const std::string& command) {
     plan.command = command.empty() ? node_start_command(tree, package, manager.program) : command;
     if (plan.command.empty()) {
         if (package.script(build).empty() && !package.script("start").empty()) {
-            return failure(
+            return fail(
+                ErrorCode::InvalidArgument,
                 "the start script in package.json runs a development server: add a build script, "
                 "or specify a production server with -command"
             );
@@ -265,7 +273,8 @@ DetectedStack detect_node(const SourceTree& tree, const std::string& command) {
             return std::nullopt;
         }
         if (package.uses("@sveltejs/kit") && !package.uses("@sveltejs/adapter-static")) {
-            return failure(
+            return fail(
+                ErrorCode::InvalidArgument,
                 "this SvelteKit project has no adapter for your own servers: install "
                 "@sveltejs/adapter-node, and select it in svelte.config.js"
             );
@@ -307,4 +316,4 @@ DetectedStack detect_node(const SourceTree& tree, const std::string& command) {
     return plan;
 }
 
-}  // namespace nl::cli
+}  // namespace nl::detect

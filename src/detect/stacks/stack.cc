@@ -1,4 +1,4 @@
-#include "cli/deploy/stacks/stack.h"
+#include "detect/stacks/stack.h"
 
 #include "base/format.h"
 #include "base/strings.h"
@@ -10,7 +10,7 @@
 #include <array>
 #include <cstdlib>
 
-namespace nl::cli {
+namespace nl::detect {
 namespace {
 
 struct StackDetector {
@@ -147,26 +147,4 @@ std::string choose_runtime_version(
     return fmt::format("{}", fmt::join(own, "."));
 }
 
-std::string fill_placeholders(std::string_view text, const StringMap& values) {
-    std::string out;
-    for (const std::string_view line : strings::split(strings::trim_right(text), "\n")) {
-        const auto parts = strings::split(line, "@");
-        std::string filled(parts.front());
-        for (std::size_t i = 1; i < parts.size(); ++i) {
-            const auto value = i + 1 < parts.size() ? values.find(parts[i]) : values.end();
-            if (value == values.end()) {
-                filled += '@';
-            } else {
-                filled += strings::trim_right(value->second, "\n");
-                ++i;
-            }
-            filled += parts[i];
-        }
-        if (line.empty() || !strings::trim(filled).empty()) {
-            out += filled + "\n";
-        }
-    }
-    return out;
-}
-
-}  // namespace nl::cli
+}  // namespace nl::detect

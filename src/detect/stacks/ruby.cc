@@ -1,9 +1,9 @@
 // Rails, Sinatra and other Rack applications.
 
-#include "cli/deploy/stacks/stack.h"
+#include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
 
-namespace nl::cli {
+namespace nl::detect {
 
 StackPlan ruby_environment(const SourceTree& tree) {
     StackPlan plan{
@@ -76,4 +76,4 @@ DetectedStack detect_ruby(const SourceTree& tree, const std::string& command) {
     return plan;
 }
 
-}  // namespace nl::cli
+}  // namespace nl::detect

@@ -2,17 +2,17 @@
 
 #include "base/bytes.h"
 #include "base/strings.h"
-#include "cli/deploy/application.h"
-#include "cli/deploy/databases.h"
-#include "cli/deploy/deploy_output.h"
-#include "cli/deploy/stacks/stack.h"
 #include "compose/created_volumes.h"
 #include "compose/hcl_text.h"
 #include "compose/publishing.h"
+#include "detect/application.h"
+#include "detect/database_url.h"
+#include "detect/label.h"
+#include "detect/stacks/stack.h"
 
 #include <set>
 
-namespace nl::cli {
+namespace nl::detect {
 namespace {
 
 using compose::HclBody;
@@ -255,4 +255,4 @@ Result<std::string> job_file_text(const Application& application, const DeployOp
     );
 }
 
-}  // namespace nl::cli
+}  // namespace nl::detect

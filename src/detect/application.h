@@ -3,14 +3,14 @@
 // its first run: the job file and, for source code, a Dockerfile. Performs no I/O.
 
 #include "base/error.h"
-#include "cli/deploy/stacks/source_tree.h"
+#include "detect/source_tree.h"
 
 #include <cstdint>
 #include <optional>
 #include <string>
 #include <vector>
 
-namespace nl::cli {
+namespace nl::detect {
 
 // Keys of a job's `meta` block that every run of `deploy` reads. Lists are separated by commas.
 inline constexpr const char* kReleaseMeta = "deploy_release";
@@ -103,4 +103,4 @@ Result<Application> detect_application(const SourceTree& tree, const DeployOptio
 /// Generates the job file. Must not be called for a compose project.
 Result<std::string> job_file_text(const Application& application, const DeployOptions& options);
 
-}  // namespace nl::cli
+}  // namespace nl::detect
