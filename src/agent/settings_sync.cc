@@ -55,7 +55,7 @@ SettingsSync::SettingsSync(Config local, std::function<Result<void>()> check_fil
 Result<Config> SettingsSync::combined(const ValueMap& sections) const {
     Config out = local_;
     if (!sections.empty()) {
-        NL_TRY(const Config shared, config_of_settings(sections));
+        NL_TRY(const Config shared, config_of_settings(without_mistyped_settings(sections)));
         out = merge(shared, local_);
     }
     if (is_node_ && !wanted_.empty()) {

@@ -41,7 +41,6 @@ TEST(AutoscalerSettings, SaysWhatIsWrong) {
         std::string json;
         std::string error;
     } cases[] = {
-        {R"({"enable": true})", "autoscaler: enable is unknown; valid keys: enabled"},
         {R"({"apm": {"prometheus": {}}})", "apm \"prometheus\": address must be set"},
         {R"({"apm": {"datadog": {"config": {}}}})", "driver \"datadog\" is not supported"},
         {R"({"policy": {"default_cooldown": "never"}})", "default_cooldown = \"never\""},

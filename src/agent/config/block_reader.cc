@@ -57,38 +57,31 @@ BlockReader::BlockReader(BlockReader& outer, ValueMap block, std::string where)
 
 BlockReader::~BlockReader() = default;
 
-const ValueMap& BlockReader::asked_for(std::string_view key) {
-    if (std::ranges::find(requested_, key) == requested_.end()) {
-        requested_.emplace_back(key);
-    }
-    return block_;
-}
-
 const Value* BlockReader::value(std::string_view key) {
-    const auto found = asked_for(key).find(key);
+    const auto found = block_.find(key);
     return found == block_.end() ? nullptr : &found->second;
 }
 
 std::string BlockReader::text(std::string_view key) {
-    return text_option(asked_for(key), key);
+    return text_option(block_, key);
 }
 
 bool BlockReader::flag(std::string_view key, bool otherwise) {
-    return flag_option(asked_for(key), key, otherwise);
+    return flag_option(block_, key, otherwise);
 }
 
 std::int64_t BlockReader::number(std::string_view key, std::int64_t otherwise) {
-    return number_option(asked_for(key), key, otherwise);
+    return number_option(block_, key, otherwise);
 }
 
 std::uint64_t BlockReader::size(std::string_view key, std::uint64_t otherwise) {
-    return size_option(asked_for(key), key, otherwise);
+    return size_option(block_, key, otherwise);
 }
 
 std::vector<std::string> BlockReader::list(
     std::string_view key, std::vector<std::string> otherwise
 ) {
-    return list_option(asked_for(key), key).value_or(std::move(otherwise));
+    return list_option(block_, key).value_or(std::move(otherwise));
 }
 
 std::vector<std::string> BlockReader::texts(std::string_view key) {
@@ -97,7 +90,7 @@ std::vector<std::string> BlockReader::texts(std::string_view key) {
 }
 
 ValueMap BlockReader::block(std::string_view key) {
-    return block_option(asked_for(key), key);
+    return block_option(block_, key);
 }
 
 std::vector<BlockReader::Labelled> BlockReader::labelled(

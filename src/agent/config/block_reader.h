@@ -1,7 +1,7 @@
 #pragma once
-// Parses and validates a free-form configuration block (dns, logs, publish, audit, notify,
-// autoscaler). It records the first error and continues, so each setting takes one line to read. It
-// also records the requested keys, so reading an empty block yields the list of valid keys.
+// Converts a free-form configuration block (dns, logs, publish, audit, notify, autoscaler) to the
+// options of its feature, and checks what the kinds in settings.def cannot express. It records the
+// first error and continues, so each setting takes one line to read.
 
 #include "base/error.h"
 #include "base/time.h"
@@ -82,16 +82,12 @@ public:
 
     /// Returns the first recorded error, if any, as InvalidArgument.
     Result<void> verdict() const;
-    /// Returns the keys that were read, in order of first use.
-    const std::vector<std::string>& asked_keys() const { return requested_; }
 
 private:
     void note(const std::string& message);
-    const ValueMap& asked_for(std::string_view key);
 
     std::string where_;
     ValueMap block_;
-    std::vector<std::string> requested_;
     BlockReader& outermost_;
     /// The first recorded error, or unset if there is none. Only the outermost reader stores it.
     std::optional<Error> first_error_;

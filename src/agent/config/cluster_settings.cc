@@ -1,39 +1,30 @@
 #include "agent/config/cluster_settings.h"
 
+#include "agent/config/config_reader.h"
 #include "agent/config/value_options.h"
 
 #include <algorithm>
 
 namespace nl::agent {
-namespace {
 
-/// The parser of `publish` skips addresses that are not strings, which would close the listener.
-Result<void> check_listener_types(const ValueMap& publish) {
-    for (const auto& [key, value] : publish) {
-        const Value::List items =
-            value.as_list() != nullptr ? *value.as_list() : Value::List(1, value);
-        if ((key == "http" || key == "https" || key == "tcp") &&
-            std::ranges::any_of(items, [](const Value& one) {
-                return one.as_string() == nullptr;
-            })) {
-            return fail(
-                ErrorCode::InvalidArgument,
-                "publish.{} must be an address such as 0.0.0.0:80, or a list of addresses",
-                key
-            );
-        }
+ValueMap without_mistyped_settings(ValueMap sections) {
+    const auto publish = sections.find("publish");
+    if (publish != sections.end() && publish->second.as_map() != nullptr) {
+        const SettingTable client = find_setting(config_settings(), "client")->inner.settings;
+        std::erase_if(*publish->second.as_map(), [&](const auto& entry) {
+            const Setting* key =
+                find_setting(find_setting(client, "publish")->notes.keys, entry.first);
+            return key != nullptr && !type_mismatch(key->kind, entry.second).empty();
+        });
     }
-    return {};
+    return sections;
 }
-
-}  // namespace
 
 Result<Config> config_of_settings(const ValueMap& sections) {
     ValueMap root;
     for (const auto& [name, section] : sections) {
         const ValueMap* keys = section.as_map();
         if (keys != nullptr && name == "publish") {
-            NL_TRY_VOID(check_listener_types(*keys));
             root["client"] = ValueMap{{name, section}};
         } else if (keys != nullptr && name == "notify") {
             root[name] = section;

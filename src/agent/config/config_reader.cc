@@ -211,9 +211,14 @@ private:
             out.try_emplace("name", std::string("default"));
         }
         // For backward compatibility, a block name with capitals accepts any key.
-        const auto known = path == lower_case(path) ? setting.known_keys() : TextList();
+        const auto known = path == lower_case(path) ? keys_of(setting.notes.keys) : TextList();
         for (const auto& [key, item] : map) {
             if (std::ranges::find(known, lower_case(key)) != known.end()) {
+                const SettingKind kind = find_setting(setting.notes.keys, key)->kind;
+                if (const std::string_view wanted = type_mismatch(kind, item);
+                    setting.notes.typed && !wanted.empty()) {
+                    return wrong(path + "." + key, wanted);
+                }
                 out[lower_case(key)] = item;
                 continue;
             }
@@ -302,6 +307,28 @@ private:
 };
 
 }  // namespace
+
+std::string_view type_mismatch(SettingKind kind, const Value& value) {
+    TextList texts;
+    const bool is_text = value.as_string() != nullptr;
+    if (kind == SettingKind::Flag && value.as_bool() == nullptr && value != Value("true") &&
+        value != Value("false")) {
+        return "true or false";
+    }
+    if (kind == SettingKind::Whole && value.as_int() == nullptr) {
+        return "a whole number";
+    }
+    if (kind == SettingKind::Text && !is_text) {
+        return "a string";
+    }
+    if (kind == SettingKind::List && !is_text && !append_texts(value, texts)) {
+        return "a string or a list of strings";
+    }
+    if (kind == SettingKind::FreeForm && value.as_map() == nullptr && value.as_list() == nullptr) {
+        return "a block";
+    }
+    return "";
+}
 
 Result<Config> read_config(const Value& root, const KeyPlaces& places, TextList& warnings) {
     Config config;

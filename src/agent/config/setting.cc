@@ -1,9 +1,5 @@
 #include "agent/config/setting.h"
 
-#include "agent/config/features/audit_settings.h"
-#include "agent/config/features/dns_settings.h"
-#include "agent/config/features/log_forwarding_settings.h"
-#include "agent/config/features/publish_settings.h"
 #include "base/letters.h"
 
 #include <type_traits>
@@ -152,10 +148,6 @@ bool Setting::is_set(const void* block) const {
             break;
     }
     return false;
-}
-
-TextList Setting::known_keys() const {
-    return notes.asked_keys != nullptr ? notes.asked_keys() : keys_of(notes.keys);
 }
 
 }  // namespace nl::agent

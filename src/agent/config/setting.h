@@ -45,10 +45,10 @@ struct SettingNotes {
     bool shown_as_text = false;
     /// Whether the value is a secret, which is displayed as "<redacted>".
     bool secret = false;
-    /// The valid keys of a free-form block. Without this or `asked_keys`, any key is valid.
+    /// The valid keys of a free-form block. Without this, any key is valid.
     SettingTable keys;
-    /// Returns the valid keys of a block that is parsed with a BlockReader.
-    TextList (*asked_keys)() = nullptr;
+    /// A value that does not have its key's kind is an error. Nomad's own blocks are more lenient.
+    bool typed = false;
     /// Unknown keys cause only a warning unless they look like typos, because Nomad ignores them in
     /// this block.
     bool tolerant = false;
@@ -90,8 +90,6 @@ struct Setting {
 
     /// Returns true if `block` sets this setting.
     bool is_set(const void* block) const;
-    /// Returns the valid keys of a free-form block. Empty means that any key is valid.
-    TextList known_keys() const;
 };
 
 /// Returns the table of settings that describes the fields of Config.

@@ -1,5 +1,7 @@
 // What the configuration sets, in the forms that the parts of the agent take.
 #include "agent/config/block_reader.h"
+#include "agent/config/cluster_settings.h"
+#include "agent/config/setting.h"
 #include "agent/config/client_options.h"
 #include "agent/config/config_view.h"
 #include "agent/config/server_settings.h"
@@ -138,7 +140,40 @@ TEST(BlockReader, TellsTheFirstMistakeAlsoOfAnInnerBlock) {
     BlockReader(in, in.block("inner"), "inner").allow_only({"y", "z"}, "no key ", " here");
     in.word("kind", {"a", "b"});
     EXPECT_EQ(in.verdict().error().message, "inner: no key x here; valid keys: y, z");
-    EXPECT_THAT(in.asked_keys(), ElementsAre("wait", "inner", "kind"));
+}
+
+TEST(SettingsTable, AValueOfTheWrongTypeInATypedBlockIsRejected) {
+    int checked = 0;
+    const auto check = [&](SettingTable table, const std::string& parent) {
+        for (const Setting& block : table) {
+            for (const Setting& key : block.notes.typed ? block.notes.keys : SettingTable()) {
+                if (key.kind == SettingKind::Any) {
+                    continue;
+                }
+                // No kind accepts a fraction.
+                Value root(ValueMap{{std::string(key.key), Value(0.5)}});
+                root = Value(ValueMap{{std::string(block.key), root}});
+                if (!parent.empty()) {
+                    root = Value(ValueMap{{parent, root}});
+                }
+                const auto read = config_from_value(root, {});
+                ASSERT_FALSE(read) << block.key << "." << key.key;
+                EXPECT_TRUE(read.error().message.contains(fmt::format("{}\" must be", key.key)));
+                ++checked;
+            }
+        }
+    };
+    check(config_settings(), "");
+    check(find_setting(config_settings(), "client")->inner.settings, "client");
+    EXPECT_GT(checked, 30);
+}
+
+TEST(SettingsTable, StoredClusterSettingsOfTheWrongTypeAreSkipped) {
+    const ValueMap stored{{"publish", ValueMap{{"http", "0.0.0.0:80"}, {"redirect", "no"}}}};
+    EXPECT_FALSE(config_of_settings(stored));
+    const auto read = config_of_settings(without_mistyped_settings(stored));
+    ASSERT_TRUE(read);
+    EXPECT_EQ(read->client->publish, (ValueMap{{"http", "0.0.0.0:80"}}));
 }
 
 TEST(ConfigView, FollowsTheNotesOfEachSetting) {

@@ -17,7 +17,7 @@ void tell_no_effect(const std::string& path, const char* why, TextList& lines) {
 void find_unused_keys(
     const Setting& setting, const ValueMap& block, const std::string& path, TextList& lines
 ) {
-    const TextList known = setting.known_keys();
+    const TextList known = keys_of(setting.notes.keys);
     for (const auto& [key, value] : block) {
         if (!known.empty() && std::ranges::find(known, key) == known.end()) {
             tell_no_effect(path + "." + key, "unknown setting", lines);

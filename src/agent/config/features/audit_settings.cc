@@ -153,10 +153,4 @@ Result<std::optional<AuditSettings>> audit_settings(const Config& config) {
     return out;
 }
 
-std::vector<std::string> audit_keys() {
-    BlockReader in("", {});
-    read_audit(in);
-    return in.asked_keys();
-}
-
 }  // namespace nl::agent

@@ -28,7 +28,5 @@ struct AuditSettings {
 
 /// Parses the block. Returns nullopt if auditing is disabled. Errors: InvalidArgument.
 Result<std::optional<AuditSettings>> audit_settings(const Config& config);
-/// Returns the valid keys of the block.
-std::vector<std::string> audit_keys();
 
 }  // namespace nl::agent

@@ -118,7 +118,6 @@ void read_apm(BlockReader& autoscaler, const jobspec::LabelledBlock& apm, Autosc
 Result<AutoscalerSettings> autoscaler_settings(const ValueMap& block) {
     BlockReader in("autoscaler", block);
     AutoscalerSettings out;
-    allow_scaling_keys(in, {"enabled", "dry_run", "apm", "policy"});
     out.options.enabled = read_scaling_flag(in, "enabled");
     out.options.dry_run = read_scaling_flag(in, "dry_run");
     for (const jobspec::LabelledBlock& apm : jobspec::labelled_blocks(in.value("apm"))) {

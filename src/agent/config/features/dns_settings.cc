@@ -11,17 +11,6 @@ namespace {
 constexpr std::size_t kMaxDnsAddresses = 16;
 constexpr std::size_t kMaxRecursors = 3;
 
-std::optional<bool> read_switch(BlockReader& in, std::string_view key) {
-    const Value* given = in.value(key);
-    if (given == nullptr) {
-        return std::nullopt;
-    }
-    if (given->as_bool() == nullptr) {
-        in.refuse("{} must be true or false", key);
-    }
-    return *given == Value(true);
-}
-
 std::string read_domain(BlockReader& in, std::string_view key) {
     std::string name = lower_case(in.text(key));
     if (name.ends_with('.')) {
@@ -54,7 +43,9 @@ bool is_recursor(const std::string& address) {
 }
 
 void read_dns_addresses(BlockReader& in, DnsSettings& out) {
-    out.addresses = in.list("addresses", out.addresses);
+    if (in.has("addresses")) {
+        out.addresses = in.texts("addresses");
+    }
     for (const std::string& address : out.addresses) {
         if (dns::address_bytes(address).empty()) {
             in.refuse("addresses: \"{}\" is not an IP address", address);
@@ -63,7 +54,7 @@ void read_dns_addresses(BlockReader& in, DnsSettings& out) {
     if (out.addresses.size() > kMaxDnsAddresses) {
         in.refuse("addresses: at most {} are allowed", kMaxDnsAddresses);
     }
-    out.recursors = in.list("recursors");
+    out.recursors = in.texts("recursors");
     for (const std::string& address : out.recursors) {
         if (!is_recursor(address)) {
             in.refuse(
@@ -79,10 +70,12 @@ void read_dns_addresses(BlockReader& in, DnsSettings& out) {
 
 DnsSettings read_dns(BlockReader& in) {
     DnsSettings out;
-    out.enabled = read_switch(in, "enabled").value_or(out.enabled);
-    out.bridge = read_switch(in, "bridge").value_or(out.bridge);
-    out.forward = read_switch(in, "forward").value_or(out.forward);
-    out.all_namespaces = read_switch(in, "all_namespaces");
+    out.enabled = in.flag("enabled", out.enabled);
+    out.bridge = in.flag("bridge", out.bridge);
+    out.forward = in.flag("forward", out.forward);
+    if (in.has("all_namespaces")) {
+        out.all_namespaces = in.flag("all_namespaces", false);
+    }
     if (in.has("domain")) {
         out.domains.front() = read_domain(in, "domain");
     }
@@ -109,12 +102,6 @@ Result<DnsSettings> dns_settings(const ValueMap& dns) {
     DnsSettings out = read_dns(in);
     NL_TRY_VOID(in.verdict());
     return out;
-}
-
-std::vector<std::string> dns_keys() {
-    BlockReader in("", {});
-    read_dns(in);
-    return in.asked_keys();
 }
 
 }  // namespace nl::agent

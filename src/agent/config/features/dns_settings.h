@@ -36,7 +36,5 @@ struct DnsSettings {
 
 /// Parses the client { dns } block. Errors: InvalidArgument, naming the setting.
 Result<DnsSettings> dns_settings(const ValueMap& dns);
-/// Returns the valid keys of the block.
-std::vector<std::string> dns_keys();
 
 }  // namespace nl::agent

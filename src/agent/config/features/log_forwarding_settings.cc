@@ -219,10 +219,4 @@ Result<LogSettings> log_settings(const ValueMap& logs) {
     return out;
 }
 
-std::vector<std::string> log_keys() {
-    BlockReader in("", {});
-    read_logs(in);
-    return in.asked_keys();
-}
-
 }  // namespace nl::agent

@@ -52,7 +52,5 @@ struct LogSettings {
 
 /// Parses the client { logs } block. Errors: InvalidArgument, naming the setting.
 Result<LogSettings> log_settings(const ValueMap& logs);
-/// Returns the valid keys of the block.
-std::vector<std::string> log_keys();
 
 }  // namespace nl::agent

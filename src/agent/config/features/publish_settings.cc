@@ -135,10 +135,4 @@ Result<PublishSettings> publish_settings(const ValueMap& publish) {
     return out;
 }
 
-std::vector<std::string> publish_keys() {
-    BlockReader in("", {});
-    read_publish(in);
-    return in.asked_keys();
-}
-
 }  // namespace nl::agent

@@ -37,7 +37,5 @@ struct PublishSettings {
 
 /// Parses the client { publish } block. Errors: InvalidArgument, naming the setting.
 Result<PublishSettings> publish_settings(const ValueMap& publish);
-/// Returns the valid keys of the block.
-std::vector<std::string> publish_keys();
 
 }  // namespace nl::agent
