@@ -17,6 +17,7 @@
 #include <cstdint>
 #include <map>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -39,6 +40,8 @@ struct AllocRecord {
     std::vector<std::string> unhealthy_checks;
     /// When the servers stopped listing it without releasing its sticky disk; otherwise zero.
     WallTime orphaned_at{};
+    /// model::AllocStatus::disk_generation.
+    std::uint64_t disk_generation{};
     NL_FIELDS(
         AllocRecord,
         (1, alloc),
@@ -48,7 +51,8 @@ struct AllocRecord {
         (5, rollout),
         (6, to_restart),
         (7, unhealthy_checks),
-        (8, orphaned_at)
+        (8, orphaned_at),
+        (9, disk_generation)
     )
 };
 
@@ -96,6 +100,7 @@ struct RestoredAlloc {
     Map<std::uint64_t> to_restart;
     std::vector<std::string> unhealthy_checks;
     WallTime orphaned_at{};
+    std::uint64_t disk_generation{};
     std::map<std::string, TaskRecord, std::less<>> tasks;
 };
 
@@ -103,6 +108,8 @@ struct RestoredState {
     std::map<Uuid, RestoredAlloc> allocs;
     std::vector<MountRecord> mounts;
     std::vector<model::AllocStatus> reports;
+    /// The last contact to the servers, if an allocation has `stop_on_client_after`.
+    std::optional<Instant> last_contact;
     /// Keys that could not be read, for the log.
     std::vector<std::string> damaged;
 };
@@ -112,6 +119,8 @@ RestoredState restore(const env::BlobsLoaded& loaded);
 StateWrite save_alloc(const AllocRecord& record);
 StateWrite save_task(const Uuid& alloc, const std::string& task, const TaskRecord& record);
 StateWrite save_report(const model::AllocStatus& report);
+/// Stores RestoredState::last_contact under the key "contact", or erases it.
+StateWrite save_contact(std::optional<Instant> at);
 StateWrite erase_alloc(const Uuid& alloc);
 StateWrite erase_task(const Uuid& alloc, const std::string& task);
 StateWrite erase_report(const Uuid& alloc);

@@ -535,7 +535,7 @@ Instant Node::disconnect_deadline() const {
     }
     Instant at = Instant::max();
     for (const auto& [id, r] : runners_) {
-        const auto after = r->stop_after_disconnect();
+        const auto after = std::optional(model::stop_on_client_after(r->group()));
         if (after && after->ns > 0 && !r->stopping() && !r->terminal()) {
             at = std::min(at, last_heard_ + *after);
         }
@@ -549,7 +549,7 @@ void Node::stop_disconnected(Effects& out) {
     }
     std::vector<Uuid> due;
     for (const auto& [id, r] : runners_) {
-        const auto after = r->stop_after_disconnect();
+        const auto after = std::optional(model::stop_on_client_after(r->group()));
         if (after && after->ns > 0 && !r->stopping() && !r->terminal() &&
             last_heard_ + *after <= now_.instant) {
             due.push_back(id);

@@ -189,6 +189,9 @@ private:
     void stop_disconnected(Effects& out);
     void stop_runners(const std::vector<Uuid>& ids, Effects& out);
     Instant disconnect_deadline() const;
+    /// Returns when the runner has to be stopped or killed if the servers stay out of reach.
+    Instant lease_deadline(const AllocRunner& r) const;
+    void store_contact(Effects& out);
     void drop_orphans(Effects& out);
     void go_on_after_restore(Effects& out);
     void answer(std::uint64_t call, Bytes item, Effects& out);
@@ -258,8 +261,14 @@ private:
     ServiceCatalogue catalogue_;
     /// Never null.
     std::unique_ptr<CsiNode> csi_;
-    /// When a server was heard last; a start counts.
+    /// When a server was heard last, by this agent or the previous one.
     Instant last_heard_;
+    /// Live allocations with `stop_on_client_after`.
+    std::set<Uuid> leased_;
+    /// None of those is stopped before this time, so that a restarted agent can reconnect.
+    Instant leases_enforced_from_;
+    /// When last_heard_ is stored next; Instant::max() if it is not in the local state.
+    Instant contact_due_{Instant::max()};
     Instant disk_due_{Instant::max()};
     /// Drivers that have not been fingerprinted yet: the node says hello when none is left.
     std::set<std::string, std::less<>> fingerprints_due_;

@@ -23,6 +23,8 @@ namespace nl::env {
 struct MakeAllocDir {
     Uuid alloc;
 };
+/// What MakeAllocDir answers if alloc/data did not exist. Otherwise its answer is empty.
+inline constexpr std::string_view kMadeAllocData = "data";
 
 /// The task's directory with local/, secrets/ (in memory where the system lets us, mode 0700) and
 /// tmp/, owned by `user` ("" is the agent's user).

@@ -119,6 +119,8 @@ struct AllocAnswer {
     /// disk, and one is waiting for it now.
     bool disk_needed{};
     bool disk_awaited{};
+    /// With those: the generation of the sticky disk that the instance continues with.
+    std::uint64_t disk_generation{};
     NL_FIELDS(
         AllocAnswer,
         (1, found),
@@ -129,7 +131,8 @@ struct AllocAnswer {
         (6, disk_from),
         (7, replaced_data),
         (8, disk_needed),
-        (9, disk_awaited)
+        (9, disk_awaited),
+        (10, disk_generation)
     )
 };
 /// A signed identity. `expires_at` is zero for one without an end. The token is a secret.

@@ -282,6 +282,7 @@ model::Allocation AllocView::for_node() const {
 model::Allocation AllocView::expand() const {
     model::Allocation alloc = for_node();
     alloc.job = job_ptr();
+    alloc.replacement = details().replacement;
     // The forms of old clients: one Resources for the whole, one for each task.
     const ResourceSum sum = takes();
     model::Resources& total = alloc.resources.ensure();
@@ -339,6 +340,7 @@ model::AllocListStub AllocView::stub() const {
     stub.create_time = create_time();
     stub.modify_time = modify_time();
     stub.rollout = more.rollout;
+    stub.replacement = more.replacement;
     return stub;
 }
 

@@ -82,6 +82,7 @@ struct AllocDetails {
     Uuid preempted_by_allocation{};
     std::string signing_key_id{};
     Box<model::AllocRollout> rollout{};
+    Box<model::AllocReplacement> replacement{};
 
     NL_FIELDS(
         AllocDetails,
@@ -99,7 +100,8 @@ struct AllocDetails {
         (12, preempted_allocations),
         (13, preempted_by_allocation),
         (14, signing_key_id),
-        (15, rollout)
+        (15, rollout),
+        (16, replacement)
     )
 };
 
@@ -112,6 +114,17 @@ struct Origin {
     std::shared_ptr<const model::AllocMetric> metrics;
     Index create_index;
     std::int64_t create_time{};
+};
+
+/// How the servers know that all of an allocation's processes have ended. Numbers are stored.
+enum class StopProof : std::uint8_t {
+    None = 0,
+    /// Its node has reported the exit of every task.
+    Driver = 1,
+    /// Its node has missed its heartbeats for as long as the group's `disconnect` block allows.
+    Lease = 2,
+    /// An operator has given it up while its node was unreachable.
+    Operator = 3,
 };
 
 struct AllocRow {
@@ -135,6 +148,8 @@ struct AllocRow {
     /// Positions in the table of common descriptions; 0 with text in the details for any other.
     std::uint8_t desired_description{};
     std::uint8_t client_description{};
+    /// Set only in state/apply/stop_proofs.cc.
+    StopProof stop_proof{};
 };
 
 /// The details with the deployment status, to be changed and stored again.
@@ -178,6 +193,9 @@ public:
     bool terminal() const { return server_terminal() || client_terminal(); }
     /// What it takes from its node is its own until its tasks have ended, whatever is desired.
     bool holds_resources() const { return !client_terminal(); }
+    /// Returns true if its processes count as ended. Waits use this, because a status proves
+    /// nothing: a failed allocation may still have running tasks.
+    bool has_stopped() const { return row_->stop_proof != StopProof::None; }
 
     Index create_index() const { return row_->origin->create_index; }
     Index modify_index() const { return row_->modify_index; }

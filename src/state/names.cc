@@ -135,6 +135,7 @@ constexpr std::array kNames{
     Name{CommandType::RunControl, "run control", "RunUpdated"},
     Name{CommandType::RunsReap, "runs reap", "RunDeleted"},
     Name{CommandType::RolloutTurns, "rollout turns", "AllocationUpdateDesiredStatus"},
+    Name{CommandType::ReplacementsEnd, "replacements end", "AllocationUpdateDesiredStatus"},
     Name{CommandType::RebalanceConfigSet, "rebalance config", ""},
     Name{CommandType::RebalanceProgressSet, "rebalance progress", ""},
     Name{CommandType::RebalanceRunSet, "rebalance run", ""},

@@ -15,6 +15,7 @@
 #include "state/commands/quota.h"
 #include "state/commands/rebalance.h"
 #include "state/commands/region_job.h"
+#include "state/commands/replacement.h"
 #include "state/commands/rollout.h"
 #include "state/commands/run.h"
 #include "state/commands/sentinel.h"
@@ -169,6 +170,7 @@ using AllCommands = CommandList<
     commands::RunControl,
     commands::RunsReap,
     commands::RolloutTurns,
+    commands::ReplacementsEnd,
     commands::RunOutputsAt,
     commands::NodeRegister,
     commands::NodeDeregister,

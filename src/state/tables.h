@@ -22,6 +22,7 @@
 #include "state/containers/table.h"
 #include "state/effects.h"
 #include "state/rows.h"
+#include "state/sticky_disk.h"
 #include "state/uses.h"
 
 #include <array>
@@ -285,6 +286,13 @@ using StepValuesTable = Table<model::StepValues, ValuesByCopy>;
 using NetworkByKey = ByText<NetworkRow, &NetworkRow::key>;
 using NetworkTable = Table<NetworkRow, NetworkByKey>;
 
+using StickyDiskByOwner = ById<StickyDisk, &StickyDisk::owner>;
+struct StickyDiskByInstance {
+    using Key = TextKey;
+    static Key key(const StickyDisk& row) { return {row.namespace_, row.job_id, row.instance}; }
+};
+using StickyDiskTable = Table<StickyDisk, StickyDiskByOwner, StickyDiskByInstance>;
+
 using ServerTable = Table<ServerRow, ByText<ServerRow, &ServerRow::name>>;
 
 /// Quotas and admission policies are stored under these numbers for ever, but share the index,
@@ -297,6 +305,8 @@ inline constexpr auto kRegionJobTable = static_cast<TableId>(140);
 inline constexpr auto kRebalancingTable = static_cast<TableId>(134);
 /// Shares those of the autopilot's configuration.
 inline constexpr auto kNetworkTable = static_cast<TableId>(180);
+/// Changes only together with the allocations.
+inline constexpr auto kStickyDiskTable = static_cast<TableId>(165);
 
 /// Tables of one row.
 template <class Row>
@@ -359,6 +369,7 @@ struct Tables {
     RegionJobTable region_jobs;
     RebalancingTable rebalancing;
     NetworkTable network;
+    StickyDiskTable sticky_disks;
 
     /// Made from the rows above, never stored.
     Columns columns;
@@ -409,6 +420,7 @@ void visit_tables(AnyTables& t, Visitor&& visitor) {
     visitor(kRegionJobTable, t.region_jobs);
     visitor(kRebalancingTable, t.rebalancing);
     visitor(kNetworkTable, t.network);
+    visitor(kStickyDiskTable, t.sticky_disks);
 }
 
 /// What a published state is: its tables, and how many handles of it are held.

@@ -68,6 +68,7 @@ using Field = std::pair<std::string_view, std::string_view>;
 constexpr auto kOmitEmpty = std::to_array<Field>({
     {"Allocation", ""},
     {"AllocRollout", ""},
+    {"AllocReplacement", ""},
     {"Evaluation", ""},
     {"NetworkResource", ""},
     {"Port", ""},
@@ -160,6 +161,8 @@ constexpr auto kAddition = std::to_array<Field>({
     {"CheckQueryResult", "history"},
     {"Allocation", "rollout"},
     {"AllocListStub", "rollout"},
+    {"Allocation", "replacement"},
+    {"AllocListStub", "replacement"},
 });
 
 constexpr auto kInternal = std::to_array<Field>({

@@ -334,13 +334,6 @@ TaskEnv AllocRunner::env_of(const RunnerContext& c, const model::Task& task) con
     );
 }
 
-std::optional<Duration> AllocRunner::stop_after_disconnect() const {
-    if (group_->disconnect && group_->disconnect->stop_on_client_after) {
-        return group_->disconnect->stop_on_client_after;
-    }
-    return group_->stop_after_client_disconnect;
-}
-
 void AllocRunner::add_instances(std::set<std::string>& to) const {
     for (const auto& runner : tasks_) {
         // The next attempt may be on its way to the driver already.

@@ -55,6 +55,9 @@ public:
     void update(RunnerContext& c, std::shared_ptr<const model::Allocation> alloc);
     /// Ends every task, in order.
     void stop(RunnerContext& c);
+    /// Kills every task but the poststop tasks at once, because the servers may replace it now.
+    void end_lease(RunnerContext& c);
+    bool has_lease_ended() const { return has_lease_ended_; }
     /// The servers forgot it: end it, then remove it.
     void destroy(RunnerContext& c);
     /// The servers do not list it, but have not released its sticky disk either, as after an outage
@@ -123,8 +126,6 @@ public:
     std::vector<model::CheckQueryResult> check_results() const {
         return services_.checks().results(true);
     }
-    /// How long it may run without hearing from a server; nullopt for ever.
-    std::optional<Duration> stop_after_disconnect() const;
     /// Writes what changed to the local state. True if the servers are to be told.
     bool flush(RunnerContext& c);
 
@@ -232,6 +233,7 @@ private:
     std::shared_ptr<const NetworkState> network_;
     bool stopping_ = false;
     bool destroyed_ = false;
+    bool has_lease_ended_ = false;
     /// Zero unless orphan() was called, in this agent or an earlier one.
     WallTime orphaned_at_;
     Instant orphan_due_{Instant::max()};

@@ -49,6 +49,8 @@ struct Handover {
     enum class Disk : unsigned char { InUse, Awaited, Needed, Released };
     Disk disk{Disk::InUse};
     std::uint64_t disk_watch{0};
+    /// model::AllocStatus::disk_generation.
+    std::uint64_t disk_generation{0};
 };
 
 }  // namespace nl::client

@@ -72,6 +72,8 @@ public:
     );
     /// The same; the reason is told with its killing.
     void kill_because(RunnerContext& c, std::string reason);
+    /// Ends it for good with SIGKILL, also if it is already being stopped.
+    void kill_at_once(RunnerContext& c);
     /// Ends it for good, as failed.
     void kill_as_failed(RunnerContext& c, model::TaskEvent reason, std::string kill_reason);
     /// What a restart counts as. Only Wanted and Anew wait for the task's shutdown delay.
@@ -282,6 +284,7 @@ private:
     RestartKind restart_kind_{};
     bool is_restart_signal_due_ = false;
     bool awaits_exit_confirmation_ = false;
+    bool is_killed_at_once_ = false;
     /// Why it is to be restarted once it is up; "" if it is not.
     std::string next_restart_;
     bool next_restart_skips_delay_ = false;

@@ -44,6 +44,7 @@ struct AllocListStub {
     std::int64_t create_time{};
     std::int64_t modify_time{};
     Box<AllocRollout> rollout{};
+    Box<AllocReplacement> replacement{};
 
     NL_FIELDS(
         AllocListStub,
@@ -74,7 +75,8 @@ struct AllocListStub {
         (25, modify_index),
         (26, create_time),
         (27, modify_time),
-        (28, rollout)
+        (28, rollout),
+        (29, replacement)
     )
 };
 

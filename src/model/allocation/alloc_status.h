@@ -29,6 +29,9 @@ struct AllocStatus {
     /// The allocation's rollout state, with only the fields that the node sets. Null unless a task
     /// uses change_mode "rollout".
     Box<AllocRollout> rollout{};
+    /// The newest generation of the instance's sticky disk that the servers have told the node of.
+    /// After a snapshot restore, it may be higher than the one that they know.
+    std::uint64_t disk_generation{};
 
     NL_FIELDS(
         AllocStatus,
@@ -40,7 +43,8 @@ struct AllocStatus {
         (6, network_status),
         (7, modify_time),
         (8, values),
-        (9, rollout)
+        (9, rollout),
+        (10, disk_generation)
     )
 };
 

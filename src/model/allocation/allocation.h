@@ -6,6 +6,7 @@
 
 #include "base/codec.h"
 #include "model/allocation/alloc_metric.h"
+#include "model/allocation/replacement.h"
 #include "model/allocation/rollout.h"
 #include "model/allocation/task_state.h"
 #include "model/enums.h"
@@ -200,6 +201,8 @@ struct Allocation {
     /// Steps whose results are those of an earlier run, with that run's name among kept outputs
     /// (output_run_is).
     StringMap run_outputs{};
+    /// Null unless a successor was requested that starts first.
+    Box<AllocReplacement> replacement{};
 
     NL_FIELDS(
         Allocation,
@@ -242,7 +245,8 @@ struct Allocation {
         (37, run_values),
         (38, run_item),
         (39, rollout),
-        (40, run_outputs)
+        (40, run_outputs),
+        (41, replacement)
     )
 };
 

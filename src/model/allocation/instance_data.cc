@@ -43,6 +43,41 @@ bool has_instance_data(const Job& job, const TaskGroup& group) {
            });
 }
 
+bool has_single_writer_data(const TaskGroup& group) {
+    return has_sticky_disk(group) || std::ranges::any_of(group.volumes, [](const auto& entry) {
+               const VolumeRequest& request = entry.second;
+               const bool writes_csi_alone = request.type == "csi" && !request.read_only &&
+                                             request.access_mode != "multi-node-multi-writer";
+               return is_only_writer(request) || writes_csi_alone;
+           });
+}
+
+bool starts_successor_first(const Job& job, const TaskGroup& group) {
+    return job.type == "service" && !runs_to_completion(job, group) && group.update &&
+           group.update->canary > 0 && !has_single_writer_data(group);
+}
+
+Duration stop_on_client_after(const TaskGroup& group) {
+    if (group.disconnect && group.disconnect->stop_on_client_after) {
+        return *group.disconnect->stop_on_client_after;
+    }
+    return group.stop_after_client_disconnect.value_or(Duration{});
+}
+
+Duration lease_of(const TaskGroup& group) {
+    const Duration after = stop_on_client_after(group);
+    if (after.ns <= 0) {
+        return {};
+    }
+    // A node's status time has one-second resolution, and services are deregistered first.
+    Duration stopping = seconds(2) + group.shutdown_delay.value_or(Duration{});
+    // Leaders, main tasks and sidecars stop in sequence.
+    for (const Task& task : group.tasks) {
+        stopping = stopping + task.shutdown_delay + task.kill_timeout;
+    }
+    return after + stopping;
+}
+
 bool has_started(const TaskState& task) {
     // Only the newest events are stored, but a task with more than that has started or restarted.
     return !task.started_at.is_zero() || task.restarts > 0 ||

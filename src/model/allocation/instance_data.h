@@ -32,6 +32,16 @@ bool stores_service_data(const Job& job, const TaskGroup& group, const VolumeReq
 bool stores_instance_data(const Job& job, const TaskGroup& group, const VolumeRequest& request);
 /// Returns true if the group has a sticky disk, or a volume that stores instance data.
 bool has_instance_data(const Job& job, const TaskGroup& group);
+/// Returns true if a second allocation of an instance cannot share the data of the first.
+bool has_single_writer_data(const TaskGroup& group);
+/// Returns true if a planned replacement starts the successor before it stops the old allocation.
+bool starts_successor_first(const Job& job, const TaskGroup& group);
+
+/// Returns how long a node lets the group run without contact to the servers; zero for no limit.
+Duration stop_on_client_after(const TaskGroup& group);
+/// Returns how long after its last contact to the servers a node has ended the group's tasks, or
+/// zero if they keep running. The node enforces this lease, and the servers wait for it.
+Duration lease_of(const TaskGroup& group);
 
 /// Returns true if the task shows that its allocation has finished waiting for its predecessors.
 /// From then on the allocation holds the instance's data.

@@ -52,6 +52,8 @@ struct Placement {
     Box<RescheduleTracker> reschedule_tracker{};
     /// Allocations evicted for this one; each is also in Plan::preemptions.
     std::vector<Uuid> preempted_allocations{};
+    /// It starts next to `previous_allocation` (model/allocation/replacement.h).
+    bool starts_first{};
 
     NL_FIELDS(
         Placement,
@@ -64,7 +66,8 @@ struct Placement {
         (7, resources),
         (8, previous_allocation),
         (9, reschedule_tracker),
-        (10, preempted_allocations)
+        (10, preempted_allocations),
+        (11, starts_first)
     )
 };
 

@@ -123,6 +123,30 @@ public:
         settle();
     }
 
+    /// Runs `operator snapshot save`.
+    Bytes save() {
+        Bytes out;
+        const auto saved = state::Store::save(store_.snapshot(), [&](BytesView chunk) {
+            out += chunk;
+            return Result<void>();
+        });
+        NL_ASSERT(saved.has_value());
+        return out;
+    }
+    /// Runs `operator snapshot restore`.
+    void restore(BytesView saved) {
+        lose_leader();
+        auto loaded = state::Store::load([&](std::size_t max) -> Result<Bytes> {
+            const Bytes chunk(saved.substr(0, max));
+            saved.remove_prefix(chunk.size());
+            return chunk;
+        });
+        NL_ASSERT(loaded.has_value());
+        store_ = std::move(*loaded);
+        store_.replaced(++index_);
+        fail_over();
+    }
+
     FakeNode& add_node(const model::Node& node) {
         FakeNode& fake = nodes_[node.id];
         fake.node = node;

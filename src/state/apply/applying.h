@@ -15,6 +15,7 @@
 #include <string>
 #include <string_view>
 #include <utility>
+#include <vector>
 
 namespace nl::state {
 
@@ -143,6 +144,8 @@ private:
     AllocJob alloc_job_;
     std::map<JobName, model::JobSummary> summaries_;
     std::map<Uuid, model::Deployment> deployments_;
+    /// Allocations with a sticky disk that this command has changed.
+    std::vector<Uuid> sticky_allocs_;
 };
 
 }  // namespace nl::state

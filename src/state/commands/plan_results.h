@@ -31,6 +31,7 @@ struct AcceptedPlacement {
     Uuid previous_allocation{};
     Box<model::RescheduleTracker> reschedule_tracker{};
     std::vector<Uuid> preempted_allocations{};
+    bool starts_first{};
 
     NL_FIELDS(
         AcceptedPlacement,
@@ -43,7 +44,8 @@ struct AcceptedPlacement {
         (7, resources),
         (8, previous_allocation),
         (9, reschedule_tracker),
-        (10, preempted_allocations)
+        (10, preempted_allocations),
+        (11, starts_first)
     )
 };
 

@@ -75,6 +75,8 @@ struct Alloc {
     double score{};
     model::AllocDesiredStatus desired{};
     model::AllocClientStatus client{};
+    /// From feature level 9 on.
+    StopProof stop_proof{};
 
     NL_FIELDS(
         Alloc,
@@ -96,7 +98,8 @@ struct Alloc {
         (16, name_index),
         (17, score),
         (18, desired),
-        (19, client)
+        (19, client),
+        (20, stop_proof)
     )
 };
 

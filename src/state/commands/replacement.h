@@ -1,0 +1,38 @@
+#pragma once
+// The command that ends replacements whose successor started first
+// (model/allocation/replacement.h). It requires feature level 9 (state/features.h).
+
+#include "base/uuid.h"
+#include "model/allocation/evaluation.h"
+#include "state/command.h"
+
+#include <string>
+#include <vector>
+
+namespace nl::state {
+class Applying;
+}
+
+namespace nl::state::commands {
+
+struct ReplacementEnd {
+    Uuid alloc_id{};
+    Uuid successor{};
+    /// If empty, the allocation stops. Otherwise the successor does.
+    std::string failure{};
+
+    NL_FIELDS(ReplacementEnd, (1, alloc_id), (2, successor), (3, failure))
+};
+
+/// Skips replacements that are over or have another successor by now.
+struct ReplacementsEnd {
+    static constexpr CommandType kType = CommandType::ReplacementsEnd;
+    std::vector<ReplacementEnd> items{};
+    std::vector<model::Evaluation> evals{};
+
+    NL_FIELDS(ReplacementsEnd, (1, items), (2, evals))
+};
+
+Result<void> apply(Applying& a, const ReplacementsEnd& command);
+
+}  // namespace nl::state::commands
