@@ -20,7 +20,7 @@ namespace nl::model {
 inline constexpr std::string_view kVolumeReady = "ready";
 /// Its users are stopped for the last pass of a move.
 inline constexpr std::string_view kVolumeMoving = "moving";
-/// Created for a restore that has not succeeded yet.
+/// A restore into it has not succeeded yet.
 inline constexpr std::string_view kVolumeRestoring = "restoring";
 
 struct HostVolumeCapability {
@@ -54,6 +54,8 @@ struct HostVolume {
     std::string move_node_id{};
     /// After a finished or cancelled move: the node whose obsolete copy is yet to be removed.
     std::string stale_node_id{};
+    /// The nodes that were lost with the volume. Their copies are never used, and never deleted.
+    std::vector<std::string> superseded_node_ids{};
 
     NL_FIELDS(
         HostVolume,
@@ -77,7 +79,8 @@ struct HostVolume {
         (18, modify_time),
         (19, allocations),
         (20, move_node_id),
-        (21, stale_node_id)
+        (21, stale_node_id),
+        (22, superseded_node_ids)
     )
 };
 

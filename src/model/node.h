@@ -248,8 +248,10 @@ struct ClientHostVolumeConfig {
     std::string path{};
     bool read_only{};
     std::string id{};
+    /// The directory was made for a restore that has not finished.
+    bool restoring{};
 
-    NL_FIELDS(ClientHostVolumeConfig, (1, name), (2, path), (3, read_only), (4, id))
+    NL_FIELDS(ClientHostVolumeConfig, (1, name), (2, path), (3, read_only), (4, id), (5, restoring))
 };
 
 struct ClientHostNetworkConfig {

@@ -112,6 +112,8 @@ constexpr auto kOmitEmpty = std::to_array<Field>({
 constexpr auto kAddition = std::to_array<Field>({
     {"HostVolume", "move_node_id"},
     {"HostVolume", "stale_node_id"},
+    {"HostVolume", "superseded_node_ids"},
+    {"ClientHostVolumeConfig", "restoring"},
     {"VolumeRequest", "create"},
     {"Multiregion", "failover"},
     {"PeriodicConfig", "missed"},

@@ -37,6 +37,12 @@ enum class NoticeKind : unsigned char {
     JobUnhealthy,
     /// A node gets no new allocations because its disk is nearly full.
     NodeDiskFull,
+    /// A service has no instance that its callers can reach.
+    ServiceDown,
+    /// Two nodes cannot reach each other through the private network.
+    LinkBroken,
+    /// A move, restore or removal makes no progress.
+    OperationStalled,
 };
 
 struct NoticeKindName {
@@ -45,7 +51,7 @@ struct NoticeKindName {
     /// The plural description, as in "2 job failures".
     std::string_view many;
 };
-inline constexpr std::array<NoticeKindName, 10> kNoticeKinds{{
+inline constexpr std::array<NoticeKindName, 13> kNoticeKinds{{
     {NoticeKind::JobFailed, "job-failed", "job failures"},
     {NoticeKind::JobUnhealthy, "job-unhealthy", "reports of failing checks"},
     {NoticeKind::DeploymentFailed, "deployment-failed", "failed deployments"},
@@ -54,6 +60,9 @@ inline constexpr std::array<NoticeKindName, 10> kNoticeKinds{{
     {NoticeKind::NodeDown, "node-down", "nodes down"},
     {NoticeKind::NodeDisconnected, "node-disconnected", "disconnected nodes"},
     {NoticeKind::NodeDiskFull, "node-disk-full", "nodes with a full disk"},
+    {NoticeKind::ServiceDown, "service-down", "reports of unreachable services"},
+    {NoticeKind::LinkBroken, "link-broken", "reports of broken links"},
+    {NoticeKind::OperationStalled, "operation-stalled", "reports of stalled operations"},
     {NoticeKind::CertificateExpires, "certificate-expires", "expiring certificates"},
     {NoticeKind::Test, "test", "tests"},
 }};
@@ -76,6 +85,8 @@ struct Notice {
     /// (server/verdicts/verdicts.h); may be empty.
     std::string last_error{};
     std::string help{};
+    /// The notice reports that an earlier one no longer applies.
+    bool is_resolved{};
 };
 
 class NoticeFinder {
