@@ -1,6 +1,6 @@
 #pragma once
 // Volume backups (docs/guides/backups.md). Each backup, verification, listing and restore is a
-// batch job that the servers generate. Its single task fetches instructions from them and reports
+// batch job that the servers generate. Its first task fetches instructions from them and reports
 // the result. Times are nanoseconds since the Unix epoch, or 0 for never.
 
 #include "base/codec.h"
@@ -28,6 +28,18 @@ inline constexpr std::string_view kBackUp = "backup";
 inline constexpr std::string_view kVerifyBackups = "verify";
 inline constexpr std::string_view kListBackups = "list";
 inline constexpr std::string_view kRestoreBackup = "restore";
+/// Uploads PostgreSQL's write-ahead log (WAL) for as long as the database runs.
+inline constexpr std::string_view kArchiveWal = "archive";
+/// Restores into a scratch directory, and checks the result.
+inline constexpr std::string_view kTestRestore = "test";
+
+// Values of BackupPlan::database and BackupPermit::database.
+inline constexpr std::string_view kPostgres = "postgres";
+inline constexpr std::string_view kRedis = "redis";
+inline constexpr std::string_view kNoDatabase = "none";
+
+/// Nodes with this attribute can archive and replay WAL, and test restores.
+inline constexpr std::string_view kDatabaseBackupsAttribute = "driver.volume_backup.databases";
 
 // Values of VolumeBackup::consistency. It is empty for backups that were made without the check.
 /// The backup has the files as they were at one instant, as after a power cut.
@@ -55,6 +67,13 @@ struct BackupPlan {
     /// How long the volume's writers may be paused. 0 means never; the default is
     /// kBackupPauseDefault.
     std::optional<Duration> max_pause{};
+    /// kPostgres selects base backups and WAL archiving. If empty, the job that `deploy` generated
+    /// for the volume decides.
+    std::string database{};
+    /// A cron expression for restore tests; "" for none.
+    std::string test_schedule{};
+    /// The command that checks a restored copy. If empty, the database's own check is used.
+    std::vector<std::string> check{};
 
     NL_FIELDS(
         BackupPlan,
@@ -65,7 +84,10 @@ struct BackupPlan {
         (5, after),
         (6, task),
         (7, timeout),
-        (8, max_pause)
+        (8, max_pause),
+        (9, database),
+        (10, test_schedule),
+        (11, check)
     )
 };
 
@@ -91,6 +113,12 @@ struct BackupOrder {
     std::string backup_id{};
     /// If true, a restore may delete the volume's existing contents.
     bool replace{};
+    /// The time to restore to, or 0 for the latest point.
+    std::int64_t target_time{};
+    /// Restores the files unchanged, even those of a database that was in use.
+    bool as_is{};
+    /// True if the backup to restore is known to be consistent, so no dump has to be loaded.
+    bool is_consistent{};
 
     NL_FIELDS(
         BackupOrder,
@@ -104,7 +132,10 @@ struct BackupOrder {
         (8, from_type),
         (9, from_name),
         (10, backup_id),
-        (11, replace)
+        (11, replace),
+        (12, target_time),
+        (13, as_is),
+        (14, is_consistent)
     )
 };
 
@@ -140,6 +171,18 @@ struct BackupPermit {
     std::string continues{};
     /// Values of restic's `--option` that the store needs.
     std::vector<std::string> store_options{};
+    /// The directory of the WAL archives in the store.
+    std::string wal_directory{};
+    /// The "endpoint", "bucket", "region", "prefix" and "addressing" of an S3 store.
+    StringMap bucket{};
+    /// The database in the volume whose backups are accessed; empty if none is declared.
+    std::string database{};
+    /// True if the volume's WAL is to be archived.
+    bool archives{};
+    /// The task next to this one that has the database's programs; empty if there is none.
+    std::string helper_task{};
+    /// The size of the last backup.
+    std::int64_t size_bytes{};
 
     NL_FIELDS(
         BackupPermit,
@@ -156,7 +199,13 @@ struct BackupPermit {
         (11, command_task),
         (12, writers),
         (13, continues),
-        (14, store_options)
+        (14, store_options),
+        (15, wal_directory),
+        (16, bucket),
+        (17, database),
+        (18, archives),
+        (19, helper_task),
+        (20, size_bytes)
     )
 };
 
@@ -170,8 +219,24 @@ struct VolumeBackup {
     /// recreation.
     std::string series{};
     std::string consistency{};
+    /// For a base backup of PostgreSQL, the ID of the WAL archive that continues it.
+    std::string archive{};
 
-    NL_FIELDS(VolumeBackup, (1, id), (2, time), (3, node), (4, series), (5, consistency))
+    NL_FIELDS(
+        VolumeBackup, (1, id), (2, time), (3, node), (4, series), (5, consistency), (6, archive)
+    )
+};
+
+/// The progress of WAL archiving.
+struct ArchiveProgress {
+    /// The ID of the WAL archive; empty until it has begun.
+    std::string id{};
+    /// The backup from which the database was restored, if the archive continues it.
+    std::string base{};
+    /// All transactions that were confirmed before this time are in the store.
+    std::int64_t time{};
+
+    NL_FIELDS(ArchiveProgress, (1, id), (2, base), (3, time))
 };
 
 /// The result of a backup task.
@@ -191,6 +256,7 @@ struct BackupReport {
     std::string warning{};
     /// The backup that was restored.
     VolumeBackup restored{};
+    ArchiveProgress archive{};
 
     NL_FIELDS(
         BackupReport,
@@ -202,7 +268,8 @@ struct BackupReport {
         (6, listed),
         (7, backups),
         (8, warning),
-        (9, restored)
+        (9, restored),
+        (10, archive)
     )
 };
 
@@ -235,6 +302,15 @@ struct VolumeBackupStatus {
     std::string warning{};
     /// The ID of the lost volume that this one has replaced, if any.
     std::string replaces{};
+    /// The database whose own method backs up the volume; empty if its files are copied.
+    std::string database{};
+    /// True if the database's WAL is archived whenever it runs.
+    bool archives{};
+    /// The newest point to which the volume can be restored.
+    std::int64_t restorable_time{};
+    /// The time of the last restore test that passed.
+    std::int64_t last_test_time{};
+    std::string test_schedule{};
 
     NL_FIELDS(
         VolumeBackupStatus,
@@ -257,7 +333,12 @@ struct VolumeBackupStatus {
         (17, key_saved),
         (18, backups),
         (19, warning),
-        (20, replaces)
+        (20, replaces),
+        (21, database),
+        (22, archives),
+        (23, restorable_time),
+        (24, last_test_time),
+        (25, test_schedule)
     )
 };
 
