@@ -89,6 +89,8 @@ struct ServerLimits {
     std::string job_change_mode_default{};
     /// Allocations of one job; 0 for no bound.
     std::int64_t job_count_max = 50'000;
+    /// Batch jobs that may wait in one namespace; 0 for no bound.
+    std::int64_t job_queued_max = 200'000;
     /// Of a job's source that is kept with it, in bytes.
     std::size_t job_source_max = 1'000'000;
     bool fuzzy_search = true;

@@ -36,6 +36,11 @@
 #include <variant>
 #include <vector>
 
+namespace nl::server {
+struct QueueQuery;
+struct QueueReport;
+}  // namespace nl::server
+
 namespace nl::api {
 
 struct Context;
@@ -251,6 +256,10 @@ struct AskPublishing {
     /// Renew: also where the name has had several certificates this week.
     bool force = false;
 };
+/// Reads the leader's queue of waiting jobs. Errors: NotLeader.
+struct ReadQueue {
+    std::shared_ptr<const server::QueueQuery> query;
+};
 using AnyServerCall = std::variant<
     RemovePeer,
     TransferLeadership,
@@ -281,6 +290,7 @@ using AnyServerCall = std::variant<
     AskImages,
     AskRegions,
     AwaitRegions,
+    ReadQueue,
     AskAutoscaler>;
 struct ServerCall : AnyServerCall {
     using variant::variant;
@@ -325,6 +335,8 @@ struct ServerAnswered {
     std::vector<RegionAnswered> regions;
     /// SaveSnapshot: the file.
     DownloadSource download{};
+    /// ReadQueue.
+    std::shared_ptr<const server::QueueReport> queue{};
 };
 
 struct Wait : std::variant<WaitChange, WaitProposal, WaitNode, WaitServer> {

@@ -36,6 +36,8 @@ struct NodeTaken {
     NL_FIELDS(NodeTaken, (1, node), (2, cpu), (3, memory_mb), (4, disk_mb), (5, allocs))
 };
 
+struct Turn;
+
 struct Input {
     const model::Evaluation& eval;
     const state::Snapshot& snapshot;
@@ -54,6 +56,8 @@ struct Input {
     /// Steps of the job's run as they will stand when the plan is carried out, where the snapshot
     /// has them otherwise (server/runs/step_plans.h).
     std::span<const model::RunStep> steps{};
+    /// The claims of waiting jobs that this pass must respect (sched/turn.h). May be null.
+    const Turn* turn{nullptr};
 };
 
 /// Never fails: an evaluation that cannot be understood gives a plan that only ends it as failed.

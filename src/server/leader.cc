@@ -8,6 +8,7 @@
 #include "server/nodes/missed_heartbeats.h"
 #include "server/nodes/node_evals.h"
 #include "server/nodes/node_reachability.h"
+#include "server/runs/dispatcher.h"
 #include "server/runs/run_input.h"
 #include "server/runs/run_triggers.h"
 #include "server/runs/step_plans.h"

@@ -29,7 +29,6 @@
 #include "server/gc.h"
 #include "server/nodes/heartbeats.h"
 #include "server/nodes/node_streams.h"
-#include "server/runs/dispatcher.h"
 #include "server/runs/periodic.h"
 #include "server/updates/deployments.h"
 #include "server/updates/drainer.h"
@@ -47,6 +46,9 @@
 #include <vector>
 
 namespace nl::server {
+
+struct QueueQuery;
+struct QueueReport;
 
 struct LeaderOptions {
     BrokerOptions broker;
@@ -176,6 +178,8 @@ struct EvalWork {
     std::shared_ptr<const std::vector<Uuid>> unreachable;
     /// sched::Input::steps; null for most. Only this server knows them.
     std::shared_ptr<const std::vector<model::RunStep>> steps;
+    /// sched::Input::turn; null if no waiting job affects this one.
+    std::shared_ptr<const sched::Turn> turn{};
 };
 struct LeaderEffects {
     std::vector<LeaderProposal> propose;
@@ -214,6 +218,8 @@ public:
     /// When Tick is due if nothing happens before; Instant::max() for never.
     Instant next_deadline() const;
     LeaderStatus status() const;
+    /// Returns the waiting jobs, or null if this server is not the leader.
+    std::shared_ptr<const QueueReport> queue(const QueueQuery& query) const;
 
 private:
     struct Duties;

@@ -91,6 +91,7 @@ enum class CommandType : std::uint32_t {
     CsiVolumePut = 150,
     CsiVolumeRemove = 151,
     CsiClaimsChange = 152,
+    ChildrenControl = 160,
     ReplacementsEnd = 165,
     NetworkWrite = 180,
 };

@@ -140,6 +140,7 @@ constexpr std::array kNames{
     Name{CommandType::RebalanceProgressSet, "rebalance progress", ""},
     Name{CommandType::RebalanceRunSet, "rebalance run", ""},
     Name{CommandType::RunOutputsAt, "run outputs at", ""},
+    Name{CommandType::ChildrenControl, "children control", ""},
 };
 
 }  // namespace

@@ -5,6 +5,7 @@
 #include "state/commands/alloc.h"
 #include "state/commands/apply_job.h"
 #include "state/commands/apply_records.h"
+#include "state/commands/children.h"
 #include "state/commands/csi.h"
 #include "state/commands/deployment.h"
 #include "state/commands/eval.h"
@@ -172,6 +173,7 @@ using AllCommands = CommandList<
     commands::RolloutTurns,
     commands::ReplacementsEnd,
     commands::RunOutputsAt,
+    commands::ChildrenControl,
     commands::NodeRegister,
     commands::NodeDeregister,
     commands::NodeStatusUpdate,

@@ -179,6 +179,9 @@ void UseKeeper::device(const Uuid& node, std::uint64_t device, std::int64_t perc
 }
 
 void UseKeeper::job(const model::Job& job, int sign) {
+    if (job.type == "batch" && job.status == "pending") {
+        of_namespace(job.namespace_).pending_jobs += sign;
+    }
     if (!asks_for_devices(job)) {
         return;
     }
@@ -193,7 +196,7 @@ void UseKeeper::job(const model::Job& job, int sign) {
 
 void UseKeeper::flush() {
     for (const auto& [name, more] : namespaces_) {
-        if (more.held == HeldResources{} && more.storage == HeldStorage{}) {
+        if (more.held == HeldResources{} && more.storage == HeldStorage{} && more.pending_jobs == 0) {
             continue;
         }
         const NamespaceUse* old =
@@ -201,7 +204,9 @@ void UseKeeper::flush() {
         NamespaceUse use = old == nullptr ? NamespaceUse{.name = name} : *old;
         use.held.add(more.held, 1);
         use.storage.add(more.storage);
-        const bool empty = use.held == HeldResources{} && use.storage == HeldStorage{};
+        use.pending_jobs += more.pending_jobs;
+        const bool empty =
+            use.held == HeldResources{} && use.storage == HeldStorage{} && use.pending_jobs == 0;
         keep_use(heap_, tables_.namespace_uses, std::move(use), empty);
     }
     for (auto& [shape, demand] : demands_) {

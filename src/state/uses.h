@@ -47,6 +47,8 @@ struct NamespaceUse {
     std::string name{};
     HeldResources held{};
     HeldStorage storage{};
+    /// Batch jobs with the status "pending".
+    std::int64_t pending_jobs{};
 };
 
 /// The devices of one node, those that are free left out.

@@ -126,6 +126,8 @@ constexpr auto kAddition = std::to_array<Field>({
     {"Job", "after"},
     {"Job", "on_failure"},
     {"Job", "backfill_parallel"},
+    {"Job", "gang"},
+    {"JobSummary", "paused"},
     {"TaskGroup", "after"},
     {"TaskGroup", "type"},
     {"TaskGroup", "when"},
@@ -168,6 +170,7 @@ constexpr auto kAddition = std::to_array<Field>({
 });
 
 constexpr auto kInternal = std::to_array<Field>({
+    {"Allocation", "gang_env"},
     {"CSIVolume", "kept"},
     {"TaskState", "trouble"},
     {"ServiceRegistration", "routing"},

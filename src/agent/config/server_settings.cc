@@ -84,6 +84,7 @@ api::ServerLimits server_limits(const Config& config) {
         out.job_priority_max = *s.job_max_priority;
     }
     take(s.job_max_count, out.job_count_max);
+    take(s.job_max_queued, out.job_queued_max);
     if (const auto size = parse_size(s.job_max_source_size.value_or(""))) {
         out.job_source_max = *size;
     }

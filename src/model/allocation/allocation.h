@@ -201,6 +201,8 @@ struct Allocation {
     /// Steps whose results are those of an earlier run, with that run's name among kept outputs
     /// (output_run_is).
     StringMap run_outputs{};
+    /// Of a gang's member, on its node: the variables that hold its rank and its peers' addresses.
+    StringMap gang_env{};
     /// Null unless a successor was requested that starts first.
     Box<AllocReplacement> replacement{};
 
@@ -246,7 +248,8 @@ struct Allocation {
         (38, run_item),
         (39, rollout),
         (40, run_outputs),
-        (41, replacement)
+        (41, gang_env),
+        (42, replacement)
     )
 };
 

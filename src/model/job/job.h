@@ -394,6 +394,8 @@ struct JobOf {
     std::string on_failure{};
     /// Of a child that `job backfill` made: so many of them run at once, the others wait.
     std::int64_t backfill_parallel{};
+    /// All allocations are placed together or not at all, and restart together.
+    bool gang{};
 
     NL_FIELDS(
         JobOf,
@@ -441,7 +443,8 @@ struct JobOf {
         (42, scheduler_algorithm),
         (43, after),
         (44, on_failure),
-        (45, backfill_parallel)
+        (45, backfill_parallel),
+        (46, gang)
     )
 };
 using Job = JobOf<Set>;

@@ -49,6 +49,8 @@ struct JobSummary {
     Box<JobChildrenSummary> children{};
     Index create_index{};
     Index modify_index{};
+    /// The job's children start no new allocations.
+    bool paused{};
 
     NL_FIELDS(
         JobSummary,
@@ -57,7 +59,8 @@ struct JobSummary {
         (3, summary),
         (4, children),
         (5, create_index),
-        (6, modify_index)
+        (6, modify_index),
+        (7, paused)
     )
 };
 

@@ -6,7 +6,7 @@
 
 namespace nl::server {
 
-void Broker::enqueue(EvalPtr eval, Instant now, WallTime wall) {
+void Broker::enqueue(EvalPtr eval, Instant now, WallTime wall, std::optional<QueueRank> rank) {
     NL_ASSERT(eval != nullptr);
     const Uuid id = eval->id;
     if (const auto at = entries_.find(id); at != entries_.end()) {
@@ -19,6 +19,12 @@ void Broker::enqueue(EvalPtr eval, Instant now, WallTime wall) {
         forget(id);
     }
     Entry& entry = entries_[id];
+    entry.rank = rank.value_or(QueueRank{
+        .urgency = -eval->priority,
+        .is_batch = eval->type == "batch",
+        .submitted = eval->create_index,
+        .eval = id
+    });
     entry.eval = std::move(eval);
     if (entry.eval->wait_until > wall) {
         wait(entry, now + (entry.eval->wait_until - wall));
@@ -32,7 +38,7 @@ void Broker::make_ready(Entry& entry) {
     if (job.current.is_nil()) {
         job.current = entry.eval->id;
         entry.place = Place::Ready;
-        ready_.insert(rank(*entry.eval));
+        ready_.insert(entry.rank);
     } else {
         entry.place = Place::Pending;
         job.pending[entry.eval->id] = entry.eval;
@@ -63,7 +69,7 @@ void Broker::forget(const Uuid& eval_id) {
             --pending_;
             break;
         case Place::Ready:
-            ready_.erase(rank(*entry.eval));
+            ready_.erase(entry.rank);
             release(job, eval_id);
             break;
         case Place::Out:
@@ -105,7 +111,7 @@ std::optional<Delivery> Broker::take(Instant now) {
     if (paused_ || ready_.empty()) {
         return std::nullopt;
     }
-    const Uuid id = ready_.begin()->id;
+    const Uuid id = ready_.begin()->eval;
     ready_.erase(ready_.begin());
     Entry& entry = entries_.at(id);
     NL_ASSERT(entry.place == Place::Ready);
@@ -155,9 +161,11 @@ bool Broker::nack(std::uint64_t token, Instant now) {
     }
     const int attempts = entry.attempts;
     const EvalPtr eval = entry.eval;
+    const QueueRank rank = entry.rank;
     forget(id);
     Entry& again = entries_[id];
     again.eval = eval;
+    again.rank = rank;
     again.attempts = attempts;
     wait(again, now + (attempts == 1 ? options_.first_retry_delay : options_.later_retry_delay));
     return true;

@@ -1,6 +1,6 @@
 #pragma once
-// The queue between evaluations and scheduler workers: highest priority first, oldest first among
-// equals, never two of one job at the same time, and of several that wait for one job only the
+// The queue between evaluations and scheduler workers: in the order of their ranks
+// (queue_rank.h), never two of one job at the same time, and of several that wait for one job only the
 // newest counts. A delivery ends in ack or nack; after kDeliveryLimit deliveries the evaluation has
 // failed and is handed out by take_failed. One with wait_until is held until then.
 //
@@ -11,6 +11,7 @@
 #include "base/time.h"
 #include "base/uuid.h"
 #include "model/allocation/evaluation.h"
+#include "server/evals/queue_rank.h"
 
 #include <cstdint>
 #include <map>
@@ -54,7 +55,8 @@ public:
 
     /// Takes in a pending evaluation (or a blocked one that was unblocked). One that is already
     /// here, by id, is replaced if it waits and kept for after the delivery if it is out.
-    void enqueue(EvalPtr eval, Instant now, WallTime wall);
+    /// Without a `rank`, it is ranked by its own priority and age.
+    void enqueue(EvalPtr eval, Instant now, WallTime wall, std::optional<QueueRank> rank = {});
     /// Forgets an evaluation that needs no more work (terminal, deleted).
     void forget(const Uuid& eval_id);
     /// Whether no evaluation of the job is worked on, or could be at once.
@@ -96,16 +98,6 @@ public:
     Status status() const;
 
 private:
-    struct Ready {
-        std::int64_t priority;
-        Index create_index;
-        Uuid id;
-        friend bool operator<(const Ready& a, const Ready& b) {
-            // Highest priority first.
-            return std::tie(b.priority, a.create_index, a.id) <
-                   std::tie(a.priority, b.create_index, b.id);
-        }
-    };
     struct Out {
         EvalPtr eval;
         Instant deadline;
@@ -123,12 +115,10 @@ private:
         int attempts{0};
         std::uint64_t token{0};
         Instant due;
+        QueueRank rank;
     };
 
     static JobKey key(const model::Evaluation& eval) { return {eval.namespace_, eval.job_id}; }
-    static Ready rank(const model::Evaluation& eval) {
-        return {eval.priority, eval.create_index, eval.id};
-    }
     void make_ready(Entry& entry);
     void release(const JobKey& job, const Uuid& id);
     void wait(Entry& entry, Instant until);
@@ -137,7 +127,7 @@ private:
     bool paused_{false};
     std::uint64_t next_token_{1};
     std::map<Uuid, Entry> entries_;
-    std::set<Ready> ready_;
+    std::set<QueueRank> ready_;
     std::map<JobKey, JobState> jobs_;
     /// In all of them.
     std::size_t pending_{0};

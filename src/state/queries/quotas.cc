@@ -59,6 +59,11 @@ std::int64_t held_devices(const HeldResources& held, std::string_view name) {
     return sum;
 }
 
+std::int64_t pending_batch_jobs(const Snapshot& snapshot, std::string_view ns) {
+    const NamespaceUse* use = snapshot.tables().namespace_uses.find<UseByName>({ns, {}, {}});
+    return use == nullptr ? 0 : use->pending_jobs;
+}
+
 const DeviceUse* device_use(const Snapshot& snapshot, const Uuid& node) {
     return snapshot.tables().device_uses.find<ById<DeviceUse, &DeviceUse::node>>({node});
 }

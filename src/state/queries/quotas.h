@@ -24,6 +24,9 @@ HeldResources held_under_quota(const Snapshot& snapshot, std::string_view quota)
 /// in percent of one.
 std::int64_t held_devices(const HeldResources& held, std::string_view name);
 
+/// Returns the number of the namespace's batch jobs that have the status "pending".
+std::int64_t pending_batch_jobs(const Snapshot& snapshot, std::string_view ns);
+
 /// What of the node's devices is taken; null if nothing is.
 const DeviceUse* device_use(const Snapshot& snapshot, const Uuid& node);
 /// The kinds of requests for devices that living jobs make.
