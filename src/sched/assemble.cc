@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "model/runs/steps.h"
+#include "sched/turn.h"
 
 #include <fmt/format.h>
 
@@ -33,7 +34,7 @@ Assembly::Assembly(const Input& input, std::shared_ptr<const model::Job> job, Rn
     plan_.job = job_;
     eval_.snapshot_index = in_.snapshot.index();
     if (job_ != nullptr) {
-        plan_.all_at_once = job_->all_at_once;
+        plan_.all_at_once = job_->all_at_once || job_->gang;
         is_sparse_ = in_.proposed == nullptr &&
                      (job_->type == "batch" || job_->type == "service") &&
                      model::is_workflow(*job_);
@@ -106,13 +107,26 @@ void Assembly::place(const PlaceRequest& request, Placed placed) {
 }
 
 void Assembly::fail(const PlaceRequest& request, Placer& placer) {
+    fail(
+        request,
+        has_failed(request.group) ? model::AllocMetric{}
+                                  : placer.explain(*request.job, request.group)
+    );
+}
+
+void Assembly::fail_more(const std::string& group, std::int64_t count) {
+    eval_.queued_allocations[group] += count;
+    eval_.failed_tg_allocs.at(group).coalesced_failures += count;
+}
+
+void Assembly::fail(const PlaceRequest& request, const model::AllocMetric& reason) {
     const std::string group(request.group);
     ++eval_.queued_allocations[group];
     const auto at = eval_.failed_tg_allocs.find(group);
     if (at != eval_.failed_tg_allocs.end()) {
         ++at->second.coalesced_failures;
     } else {
-        eval_.failed_tg_allocs.emplace(group, placer.explain(*request.job, request.group));
+        eval_.failed_tg_allocs.emplace(group, reason).first->second.coalesced_failures = 0;
     }
     const ExistingAlloc* previous = request.previous;
     if (request.is_reschedule && previous != nullptr &&
@@ -228,6 +242,9 @@ void Assembly::block(const Placer& placer) {
         eval.class_eligibility = placer.class_eligibility();
         eval.escaped_computed_class = placer.escaped();
         eval.quota_limit_reached = placer.quota_reached();
+        if (eval.quota_limit_reached.empty() && in_.turn != nullptr) {
+            eval.quota_limit_reached = in_.turn->quota;
+        }
         eval.snapshot_index = in_.snapshot.index();
         eval.failed_tg_allocs = eval_.failed_tg_allocs;
     };

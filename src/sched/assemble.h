@@ -29,6 +29,10 @@ public:
     void place(const PlaceRequest& request, Placed placed);
     /// The first of a group is explained; the others are counted.
     void fail(const PlaceRequest& request, Placer& placer);
+    /// The same, with a reason that the placer does not know.
+    void fail(const PlaceRequest& request, const model::AllocMetric& reason);
+    /// Counts further new allocations of a group that has failed.
+    void fail_more(const std::string& group, std::int64_t count);
     bool has_failed(std::string_view group) const { return eval_.failed_tg_allocs.contains(group); }
     void update_in_place(const ExistingAlloc& alloc, std::string_view group, bool in_deployment);
     /// Follow-up evaluations of delayed rescheduling; before the stops of their allocations.

@@ -1,12 +1,15 @@
 #include "sched/scheduler.h"
 
 #include "base/check.h"
+#include "model/allocation/instance_data.h"
 #include "model/runs/steps.h"
 #include "sched/assemble.h"
 #include "sched/place/placer.h"
 #include "sched/rebalance.h"
+#include "sched/reconcile/gang.h"
 #include "sched/reconcile/reconcile.h"
 #include "sched/system.h"
+#include "sched/turn.h"
 #include "state/queries/region_jobs.h"
 
 #include <fmt/format.h>
@@ -106,24 +109,80 @@ std::vector<const model::Job*> older_versions_placed(
     return out;
 }
 
+/// Returns why the request must wait for other jobs, or null if it may be placed.
+const model::AllocMetric* reason_to_wait(const Turn* turn, const PlaceRequest& request) {
+    const bool replaces_running =
+        request.stop_previous && !model::is_terminal(request.previous->client);
+    if (turn == nullptr || replaces_running) {
+        return nullptr;
+    }
+    auto at = turn->behind.find(request.group);
+    at = at == turn->behind.end() ? turn->behind.find("") : at;
+    return at == turn->behind.end() ? nullptr : &at->second;
+}
+
+/// Places all members or none.
+void place_gang(const Changes& changes, const Turn* turn, Placer& placer, Assembly& assembly) {
+    std::vector<const PlaceRequest*> requests;
+    for (const auto& [name, group] : changes.groups) {
+        for (const PlaceRequest& request : group.place) {
+            requests.push_back(&request);
+        }
+    }
+    std::vector<Placed> members;
+    for (const PlaceRequest* request : requests) {
+        const model::AllocMetric* waits = reason_to_wait(turn, *request);
+        auto placed = waits == nullptr ? placer.place(*request) : std::nullopt;
+        if (!placed) {
+            const model::AllocMetric reason =
+                waits == nullptr ? placer.explain(*request->job, request->group) : *waits;
+            for (const PlaceRequest* member : requests) {
+                assembly.fail(*member, reason);
+            }
+            return;
+        }
+        members.push_back(std::move(*placed));
+    }
+    for (std::size_t i = 0; i < requests.size(); ++i) {
+        assembly.place(*requests[i], std::move(members[i]));
+    }
+}
+
+/// Returns true if all requests are for new allocations that can go to the same nodes, so that the
+/// first failure stands for the rest.
+bool are_alike(const GroupChanges& changes) {
+    const model::TaskGroup* group = changes.group;
+    return group != nullptr && group->volumes.empty() && !model::has_sticky_disk(*group) &&
+           std::ranges::all_of(changes.place, [&](const PlaceRequest& request) {
+               return request.previous == nullptr && request.job == changes.place.front().job;
+           });
+}
+
 /// `placer`: null for a job that places nothing.
-void place_all(const Changes& changes, Placer* placer, Assembly& assembly) {
+void place_all(const Changes& changes, const Turn* turn, Placer* placer, Assembly& assembly) {
     std::size_t wanted = 0;
+    bool are_all_new = true;
     for (const auto& [name, group] : changes.groups) {
         wanted += group.place.size();
+        are_all_new = are_all_new && (group.place.empty() || are_alike(group));
     }
     NL_ASSERT(wanted == 0 || placer != nullptr);
     assembly.expect(wanted);
     std::vector<const PlaceRequest*> failed;
+    std::vector<std::pair<std::string, std::int64_t>> untried;
     bool freed_since = false;
     const auto place = [&](const PlaceRequest& request, bool last_try) {
+        if (const model::AllocMetric* reason = reason_to_wait(turn, request)) {
+            assembly.fail(request, *reason);
+            return false;
+        }
         if (request.stop_previous) {
             placer->release(*request.previous);
         }
         if (auto placed = placer->place(request)) {
             freed_since |= !failed.empty() && request.stop_previous.has_value();
             assembly.place(request, std::move(*placed));
-            return;
+            return true;
         }
         // One that was to move to a certain node is not missing: it runs on where it is.
         if (request.only_node.is_nil()) {
@@ -137,13 +196,23 @@ void place_all(const Changes& changes, Placer* placer, Assembly& assembly) {
         if (request.stop_previous) {
             placer->take_back(*request.previous);
         }
+        return false;
     };
     for (const auto& [name, group] : changes.groups) {
         for (const ExistingAlloc* alloc : group.in_place) {
             assembly.update_in_place(*alloc, name, group.in_deployment);
         }
+        std::int64_t left = std::ssize(group.place);
         for (const PlaceRequest& request : group.place) {
-            place(request, false);
+            --left;
+            const bool is_placed = place(request, false);
+            if (is_placed && turn != nullptr && turn->is_forecast) {
+                return;
+            }
+            if (!is_placed && are_all_new) {
+                untried.emplace_back(name, left);
+                break;
+            }
         }
     }
     // What was replaced after a failure may have left the room that was missing. Otherwise trying
@@ -153,6 +222,11 @@ void place_all(const Changes& changes, Placer* placer, Assembly& assembly) {
             place(*request, true);
         } else {
             assembly.fail(*request, *placer);
+        }
+    }
+    for (const auto& [group, count] : untried) {
+        if (assembly.has_failed(group)) {
+            assembly.fail_more(group, count);
         }
     }
 }
@@ -185,7 +259,8 @@ model::Plan schedule_by_count(const Input& in, std::shared_ptr<const model::Job>
     const auto step_of = [&steps](const model::Job& version, std::string_view group) {
         return steps.find(version, group);
     };
-    const Changes changes = reconcile(
+    const bool is_gang = placing && job->gang;
+    const Changes changes = (is_gang ? reconcile_gang : reconcile)(
         {.job = job.get(),
          .allocs = allocs,
          .deployment = deployment,
@@ -215,7 +290,11 @@ model::Plan schedule_by_count(const Input& in, std::shared_ptr<const model::Job>
             placer->release(*stop.alloc);
         }
     }
-    place_all(changes, placing ? &*placer : nullptr, assembly);
+    if (is_gang) {
+        place_gang(changes, in.turn, *placer, assembly);
+    } else {
+        place_all(changes, in.turn, placing ? &*placer : nullptr, assembly);
+    }
     assembly.annotate(changes);
     return assembly.finish(placing ? &*placer : nullptr);
 }
@@ -264,7 +343,8 @@ model::Plan schedule(Input input) {
     model::Plan plan = schedule_once(input);
     const bool lacks_room =
         !plan.preemptions.empty() || (plan.eval && !plan.eval->failed_tg_allocs.empty());
-    if (!lacks_room || input.taken.empty()) {
+    const bool only_waits = input.turn != nullptr && input.turn->behind.contains("");
+    if (!lacks_room || only_waits || input.taken.empty()) {
         return plan;
     }
     input.taken = {};

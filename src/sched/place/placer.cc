@@ -7,6 +7,7 @@
 #include "sched/feasible/operators.h"
 #include "sched/place/placer_pass.h"
 #include "sched/reconcile/update_kind.h"
+#include "sched/turn.h"
 
 #include <fmt/format.h>
 
@@ -68,6 +69,14 @@ Placer::Placer(
                 .cpu = taken.cpu, .memory_mb = taken.memory_mb, .disk_mb = taken.disk_mb
             };
             candidates_.use(*position, sum, 1, taken.allocs);
+        }
+    }
+    if (input.turn != nullptr) {
+        for (const Uuid& id : input.turn->ended) {
+            assume_ended(id);
+        }
+        for (const Reservation& reservation : input.turn->reservations) {
+            withhold(reservation);
         }
     }
     const auto note = [&](const std::vector<model::Constraint>& constraints,

@@ -37,6 +37,8 @@ inline constexpr double kBetterMin = 0.001;
 /// Nodes whose scores an AllocMetric shows.
 inline constexpr std::size_t kScoresShown = 5;
 
+struct Reservation;
+
 struct Placed {
     /// The candidate: its node's row is not read here, where each would be waited for.
     std::uint32_t position{0};
@@ -162,6 +164,13 @@ private:
     /// Returns the host volume that allows one writer and has one of this job there, or "".
     std::string volume_being_written(const Pass& pass, std::uint32_t position) const;
 
+    // placer_turn.cc
+
+    void assume_ended(const Uuid& id);
+    void withhold(const Reservation& reservation);
+    /// Returns the number of nodes that would have capacity for the group without reservations.
+    std::int64_t count_reserved(const Pass& pass) const;
+
     // placer_home.cc
 
     /// The node that has an instance's data.
@@ -230,6 +239,8 @@ private:
     /// What the plan has given by name, by candidate.
     std::map<std::uint32_t, std::vector<model::AllocatedResources>> assigned_;
     std::map<std::uint32_t, NodeUse> uses_;
+    /// What reservations withhold, by candidate.
+    std::map<std::uint32_t, state::ResourceSum> withheld_;
     /// The CSI volumes of the plan's placements, by candidate.
     std::map<std::uint32_t, CsiVolumes> planned_volumes_;
     DevicePacking packing_;

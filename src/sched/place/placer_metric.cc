@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "model/allocation/event_cause.h"
 #include "sched/place/placer_pass.h"
+#include "sched/turn.h"
 
 #include <fmt/format.h>
 
@@ -155,7 +156,12 @@ model::AllocMetric Placer::metric(Pass& pass) {
 }
 
 model::AllocMetric Placer::explain(const model::Job& job, std::string_view group) {
-    return metric(pass(job, group));
+    Pass& p = pass(job, group);
+    model::AllocMetric m = metric(p);
+    if (const std::int64_t reserved = m.nodes_exhausted > 0 ? count_reserved(p) : 0; reserved > 0) {
+        m.dimension_exhausted[std::string(kReservedDimension)] = reserved;
+    }
+    return m;
 }
 
 model::AllocMetric Placer::explain_placed(const model::Job& job, std::string_view group) {

@@ -1,0 +1,197 @@
+#include "sched/reconcile/gang.h"
+
+#include "sched/reconcile/reschedule.h"
+
+#include <algorithm>
+#include <map>
+#include <utility>
+
+namespace nl::sched {
+namespace {
+
+constexpr std::string_view kStoppedWithGang = "alloc is stopped because its gang lost a member";
+
+class GangReconciler {
+public:
+    explicit GangReconciler(const ReconcileInput& input) : in_(input), job_(*input.job) {
+        for (const ExistingAlloc& alloc : in_.allocs) {
+            const ExistingAlloc*& known = newest_[{alloc.group, alloc.name_index}];
+            if (known == nullptr || known->create_index < alloc.create_index) {
+                known = &alloc;
+            }
+            if (is_current(alloc)) {
+                attempt_ = std::max(attempt_, alloc.create_index);
+            }
+        }
+        for (const ExistingAlloc& alloc : in_.allocs) {
+            if (is_member(alloc)) {
+                members_.push_back(&alloc);
+            }
+        }
+        for (const model::TaskGroup& group : job_.task_groups) {
+            out_.groups[group.name].group = &group;
+            size_ += group.count;
+        }
+    }
+
+    Changes run() {
+        const bool is_intact =
+            std::ssize(members_) == size_ && std::ranges::all_of(members_, is_in_order);
+        for (const ExistingAlloc& alloc : in_.allocs) {
+            if (is_intact && is_member(alloc)) {
+                ++counts_of(alloc).ignore;
+            } else {
+                stop(alloc);
+            }
+        }
+        if (is_intact || std::ranges::any_of(members_, &ExistingAlloc::no_replacement)) {
+            return std::move(out_);
+        }
+        const ExistingAlloc* failed = first_failure();
+        if (failed == nullptr) {
+            place_all(members_.empty() ? nullptr : members_.front()->tracker);
+        } else if (const auto tracker = next_attempt(*failed)) {
+            place_all(&*tracker);
+        }
+        return std::move(out_);
+    }
+
+private:
+    using Status = model::AllocClientStatus;
+
+    static bool is_wanted(const ExistingAlloc& alloc) {
+        return alloc.desired == model::AllocDesiredStatus::Run;
+    }
+    static bool is_unreachable(const ExistingAlloc& alloc) {
+        return alloc.node == NodeCondition::Down || alloc.node == NodeCondition::Disconnected;
+    }
+    static bool is_in_order(const ExistingAlloc* alloc) {
+        if (model::is_terminal(alloc->client)) {
+            return is_wanted(*alloc) && alloc->client == Status::Complete;
+        }
+        return is_wanted(*alloc) && !is_unreachable(*alloc) && !alloc->migrate &&
+               !alloc->may_reschedule && !alloc->no_replacement;
+    }
+    bool is_current(const ExistingAlloc& alloc) const {
+        return alloc.job->version == job_.version && alloc.job->create_index == job_.create_index;
+    }
+    bool is_member(const ExistingAlloc& alloc) const {
+        return is_current(alloc) && alloc.create_index == attempt_;
+    }
+    model::DesiredUpdates& counts_of(const ExistingAlloc& alloc) {
+        return out_.groups[std::string(alloc.group)].counts;
+    }
+
+    void stop(const ExistingAlloc& alloc) {
+        if (model::is_terminal(alloc.client) || (!is_wanted(alloc) && !is_unreachable(alloc))) {
+            return;
+        }
+        StopRequest request{.alloc = &alloc, .description = kStoppedByUpdate};
+        if (is_unreachable(alloc)) {
+            request.description = kStoppedLost;
+            request.client_status = Status::Lost;
+        } else if (is_member(alloc)) {
+            request.description = kStoppedWithGang;
+        }
+        out_.stops.push_back(request);
+        ++counts_of(alloc).stop;
+    }
+
+    /// Returns the member that failed first. Its peers often fail right after it.
+    const ExistingAlloc* first_failure() const {
+        const ExistingAlloc* out = nullptr;
+        for (const ExistingAlloc* alloc : members_) {
+            if (alloc->client == Status::Failed && is_wanted(*alloc) &&
+                (out == nullptr || alloc->ended_at < out->ended_at)) {
+                out = alloc;
+            }
+        }
+        return out;
+    }
+
+    /// Returns the next attempt's tracker if the reschedule policy allows that attempt now.
+    std::optional<model::RescheduleTracker> next_attempt(const ExistingAlloc& failed) {
+        const model::TaskGroup* group = out_.groups[std::string(failed.group)].group;
+        const model::ReschedulePolicy policy = group != nullptr && group->reschedule_policy
+                                                   ? *group->reschedule_policy
+                                                   : model::ReschedulePolicy{};
+        if (!failed.reschedule) {
+            const auto at = next_reschedule_time(policy, failed.tracker, failed.ended_at);
+            if (!at) {
+                return std::nullopt;
+            }
+            const bool has_follow_up = !failed.followup_eval_id.is_nil();
+            const bool has_waited =
+                has_follow_up && (failed.followup_over || failed.followup_eval_id == in_.eval_id);
+            if (*at > in_.now + kRescheduleWindow && !has_waited) {
+                if (!has_follow_up) {
+                    out_.follow_ups.push_back({*at, "alloc-reschedule", {&failed}});
+                    ++counts_of(failed).reschedule_later;
+                }
+                return std::nullopt;
+            }
+        }
+        failed_ = &failed;
+        return extended_tracker(
+            policy,
+            failed.tracker,
+            {.reschedule_time = in_.now.unix_ns,
+             .prev_alloc_id = failed.id,
+             .prev_node_id = failed.node_id,
+             .delay = next_reschedule_delay(policy, failed.tracker, failed.ended_at)}
+        );
+    }
+
+    /// Every member carries the tracker, so that the policy counts the attempts of the whole gang.
+    void place_all(const model::RescheduleTracker* tracker) {
+        for (const model::TaskGroup& group : job_.task_groups) {
+            GroupChanges& changes = out_.groups[group.name];
+            for (std::uint32_t index = 0; index < group.count; ++index) {
+                PlaceRequest request{.group = group.name, .name_index = index, .job = &job_};
+                if (tracker != nullptr) {
+                    request.tracker = *tracker;
+                }
+                const auto previous = newest_.find({group.name, index});
+                if (previous != newest_.end() && (is_member(*previous->second) ||
+                                                  !model::is_terminal(previous->second->client))) {
+                    replace(*previous->second, request);
+                }
+                changes.place.push_back(std::move(request));
+                ++changes.counts.place;
+            }
+        }
+    }
+
+    void replace(const ExistingAlloc& previous, PlaceRequest& request) const {
+        request.previous = &previous;
+        request.is_reschedule = &previous == failed_;
+        // A member that had finished must no longer count for the job's outcome.
+        if (is_wanted(previous) && model::is_terminal(previous.client)) {
+            request.stop_previous = StopRequest{
+                .alloc = &previous,
+                .description = request.is_reschedule ? kStoppedRescheduled : kStoppedWithGang,
+                .rescheduled = request.is_reschedule
+            };
+        }
+    }
+
+    const ReconcileInput& in_;
+    const model::Job& job_;
+    Changes out_;
+    std::int64_t size_{0};
+    /// The create index of the latest attempt of the job's version.
+    Index attempt_;
+    std::vector<const ExistingAlloc*> members_;
+    /// The newest allocation of each group and name index.
+    std::map<std::pair<std::string_view, std::uint32_t>, const ExistingAlloc*> newest_;
+    /// The member whose failure the next attempt is for.
+    const ExistingAlloc* failed_{nullptr};
+};
+
+}  // namespace
+
+Changes reconcile_gang(const ReconcileInput& input) {
+    return GangReconciler(input).run();
+}
+
+}  // namespace nl::sched
