@@ -20,6 +20,8 @@ jobs:
             command: tools/setup sanitizers && cmake --preset asan && cmake --build --preset asan --target fuzz && tools/fuzz
           - name: stress
             command: NL_STRESS_SECONDS=300 NL_STRESS_SEED=${{ github.run_number }} ./test --all -R e2e/stress
+          - name: differential
+            command: NL_NOMAD=$(tools/install_nomad) NL_DIFFERENTIAL_SEEDS=${{ github.run_number }} ./test --all -R e2e/differential
           - name: long
             command: tools/setup test nghttp2-client && NL_LONG=1 ./test --all
     runs-on: ubuntu-24.04
