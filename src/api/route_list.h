@@ -59,6 +59,7 @@
     ROWS(backup_routes)           \
     ROWS(backup_task_routes)      \
     ROWS(backup_key_routes)       \
+    ROWS(operation_routes)        \
     ROWS(host_volume_routes)      \
     ROWS(volume_routes)           \
     ROWS(scaling_routes)          \

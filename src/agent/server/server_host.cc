@@ -175,6 +175,7 @@ Result<void> ServerHost::take_part(raft::Membership membership, bool invited, Ap
     regions_.open(pump);
     consensus_.set_running();
     regions_.start();
+    operations_ = std::make_unique<OperationHost>(pump);
     io::log_info("server", "cluster membership is known; server {} has started Raft", own_.id());
     return {};
 }
@@ -197,6 +198,7 @@ void ServerHost::stop() {
     // Nothing new comes. After the founding's end no part is opened any more.
     backend_.stop();
     joining_.stop();
+    operations_.reset();
     consensus_.stop_retries();
     listener_.stop();
     admission_->stop();

@@ -17,6 +17,7 @@
 #include "agent/membership/join_manager.h"
 #include "agent/membership/membership_manager.h"
 #include "agent/membership/local_member.h"
+#include "agent/operations/operation_host.h"
 #include "agent/regions/region_links.h"
 #include "agent/state_access/contexts.h"
 #include "agent/server/rpc_listener.h"
@@ -94,6 +95,8 @@ private:
     ServerCalls calls_;
     ServerBackend backend_;
     RpcListener listener_;
+    /// Null until take_part().
+    std::unique_ptr<OperationHost> operations_;
 };
 
 }  // namespace nl::agent

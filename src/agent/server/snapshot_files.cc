@@ -4,6 +4,7 @@
 #include "agent/consensus/snapshot_keys.h"
 #include "io/clock.h"
 #include "io/storage/snapshot_archive.h"
+#include "server/operations/operation_list.h"
 #include "server/replica/saved_state.h"
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
@@ -151,6 +152,17 @@ Result<void> keep_management_tokens(
     return amend(restored, upsert);
 }
 
+/// They may have ended since the snapshot was saved. Continuing a restore would then overwrite
+/// newer data.
+Result<void> drop_operations(state::Store& restored) {
+    state::commands::VariableApply command{.op = state::commands::VariableOp::Delete};
+    command.variable.meta.namespace_ = "default";
+    command.variable.meta.path = server::kOperationsPath;
+    const bool has_record =
+        restored.snapshot().variable("default", server::kOperationsPath) != nullptr;
+    return has_record ? amend(restored, command) : Result<void>();
+}
+
 }  // namespace
 
 void SnapshotFiles::stop() {
@@ -287,6 +299,7 @@ Result<state::Store> SnapshotFiles::prepare(
     }
     const state::Snapshot current = parts_.consensus.snapshot();
     NL_TRY_VOID(match_feature_level(store, current));
+    NL_TRY_VOID(drop_operations(store));
     NL_TRY(const auto given, keys_of_archive(*meta, call.key));
     const auto locked =
         parts_.keyring.adopt(store, given, parts_.keyring_manager.members(), io::wall_now());

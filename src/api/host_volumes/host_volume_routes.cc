@@ -6,7 +6,6 @@
 #include "api/handling/reading.h"
 #include "api/handling/task_messages.h"
 #include "api/handling/writing.h"
-#include "api/host_volumes/volume_moves.h"
 #include "api/status.h"
 #include "api/volumes/host_volumes.h"
 #include "api/volumes/volume_nodes.h"
@@ -201,21 +200,6 @@ constexpr Route kHostVolumesRoutes[] = {
     {{kPut, "/v1/volume/host/register", Where::Leader, "some-ns:host-volume-register", ""},
      "Register a host volume.",
      register_one},
-    {{kPut,
-      "/v1/volume/host/{id}/move",
-      Where::Leader,
-      "ns:host-volume-create&ns:host-volume-delete",
-      ""},
-     "Take the next step in moving a host volume to another node.",
-     move_host_volume,
-     {.body = "{NodeID:string Until:string Force:boolean}"}},
-    {{kDelete,
-      "/v1/volume/host/{id}/move",
-      Where::Leader,
-      "ns:host-volume-create&ns:host-volume-delete",
-      "until"},
-     "Cancel the move of a host volume.",
-     cancel_host_volume_move},
     {{kGet, "/v1/volume/host/{id}", Where::Server, "ns:host-volume-read", ""},
      "Read a host volume.",
      reads<get_host_volume>,

@@ -1,23 +1,29 @@
 #pragma once
-// Moving a dynamic host volume to another node. Each request makes one bounded step, and the client
-// repeats it until the response says Done. The volume's row records the phase:
-//
-//     state    node_id  move_node_id  stale_node_id
-//     ready    source   target                       copying while the job runs
-//     moving   source   target                       users stopped; last changes and verification
-//     ready    target                 source         moved; the source's copy is to be removed
-//     ready    source                 target         cancelled; the target's copy is to be removed
-//
-// The complete data is always on node_id, and only that node offers the volume to tasks.
+// Checks whether a dynamic host volume can move to another node. The leader carries the move out
+// (server/operations/move_operation.cc).
 
-#include "api/routes.h"
-#include "model/host_volume.h"
+#include "api/volumes/volume_users.h"
+
+#include <string>
+#include <vector>
 
 namespace nl::api {
 
-Outcome move_host_volume(const Request& request, const PathValues& path, const Context& context);
-Outcome cancel_host_volume_move(
-    const Request& request, const PathValues& path, const Context& context
+/// Calls `next` if the volumes can move to `target` and, unless `force` is set, their jobs can run
+/// there. Otherwise responds with status 400.
+Outcome check_volume_moves(
+    const std::vector<const model::HostVolume*>& volumes,
+    const model::Node& target,
+    bool force,
+    const Context& context,
+    NextVolumeStep next
+);
+
+/// Returns a warning for each volume whose scheduled backups would fail on `target`.
+std::vector<std::string> backup_warnings_for_move(
+    const std::vector<const model::HostVolume*>& volumes,
+    const model::Node& target,
+    const Context& context
 );
 
 /// Corrects the record of a volume that server::node_of_moved_volume() has found on `node`.

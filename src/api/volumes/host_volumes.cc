@@ -10,6 +10,7 @@
 #include "api/volumes/volume_nodes.h"
 #include "model/host_volume.h"
 #include "protocol/node_calls.h"
+#include "server/volumes/volume_location.h"
 #include "state/commands/records.h"
 #include "state/features.h"
 #include "state/queries/quota_pool_storage.h"
@@ -178,9 +179,9 @@ const model::HostVolume* namesake_of(const model::HostVolume& volume, const Cont
 std::string namesake_warning(const model::HostVolume& other, const Context& context) {
     const model::Node* node = node_by_id(context, other.node_id);
     return fmt::format(
-        "node \"{}\" has a volume \"{}\" too, and the two do not share data. A job that has "
-        "claimed that one stays with it until it is deleted (`volume delete -type host {}`); other "
-        "jobs may get either",
+        "node \"{}\" has a volume \"{}\" too, with the ID {}, and the two do not share data. A "
+        "job that has claimed that one stays with it until the claim is released (`volume claim "
+        "delete`); other jobs may get either",
         node == nullptr ? other.node_id : node->name,
         other.name,
         other.id
@@ -225,6 +226,7 @@ Result<const model::HostVolume*> complete(
     const model::HostVolume* known = nullptr;
     volume.move_node_id.clear();
     volume.stale_node_id.clear();
+    volume.superseded_node_ids.clear();
     if (!volume.id.empty()) {
         known = context.state.host_volume(volume.namespace_, volume.id);
         if (known == nullptr && !registering) {
@@ -247,6 +249,7 @@ Result<const model::HostVolume*> complete(
             );
         }
         volume.node_id = known->node_id;
+        volume.superseded_node_ids = known->superseded_node_ids;
         volume.constraints = known->constraints;
         volume.plugin_id = volume.plugin_id.empty() ? known->plugin_id : volume.plugin_id;
         volume.create_index = known->create_index;
@@ -411,7 +414,7 @@ Outcome write_host_volume(VolumeWrite write, const Context& context) {
         write.warnings.push_back(namesake_warning(*other, context));
     }
     // Registering an orphan under its own ID brings it back.
-    if (const auto* orphan = orphaned_volume(context, chosen, volume.name);
+    if (const auto* orphan = server::unrecorded_volume(context.state, volume.node_id, volume.name);
         orphan == nullptr || orphan->id == volume.id) {
         return make_on_node(std::move(write), *node);
     }

@@ -5,6 +5,7 @@
 #include "api/volumes/volume_nodes.h"
 #include "model/docker_volumes.h"
 #include "sched/feasible/docker_volume_nodes.h"
+#include "server/volumes/volume_location.h"
 #include "state/features.h"
 
 #include <algorithm>
@@ -159,7 +160,7 @@ Result<std::vector<std::string>> nodes_with_group_data(
 /// An empty volume would hide data that the servers have merely lost track of.
 Result<void> check_no_orphan(const std::string& name, const Context& context) {
     for (const model::Node& node : context.state.nodes()) {
-        const auto* orphan = orphaned_volume(context, node, name);
+        const auto* orphan = server::unrecorded_volume(context.state, node.id.str(), name);
         if (orphan != nullptr && node.status == model::NodeStatus::Ready) {
             return fail(
                 ErrorCode::InvalidArgument,

@@ -5,6 +5,7 @@
 #include "sched/feasible/operators.h"
 #include "sched/feasible/regex_adapter.h"
 #include "sched/scheduler.h"
+#include "server/volumes/volume_location.h"
 
 #include <algorithm>
 #include <optional>
@@ -134,7 +135,7 @@ Result<Uuid> node_of_trial(const model::Plan& plan) {
 }  // namespace
 
 const model::Node* node_by_id(const Context& context, const std::string& id) {
-    return context.state.node(Uuid::parse(id).value_or(Uuid()));
+    return server::node_with_id(context.state, id);
 }
 
 const model::Constraint* unmet_constraint(
@@ -189,52 +190,42 @@ Result<Uuid> choose_volume_node(
     return best->id;
 }
 
-const model::ClientHostVolumeConfig* orphaned_volume(
-    const Context& context, const model::Node& node, const std::string& name
-) {
-    const auto offered = node.host_volumes.find(name);
-    if (offered == node.host_volumes.end() || offered->second.id.empty() ||
-        nodes_with_volume_name(context, name, "").contains(node.id.str())) {
-        return nullptr;
-    }
-    return &offered->second;
-}
-
 Outcome set_orphan_aside(
     const Context& context,
     const Uuid& node_id,
     const std::string& name,
     std::function<Outcome(const Context&, const std::string& warning)> next
 ) {
-    const model::Node* node = context.state.node(node_id);
-    const auto* orphan = node == nullptr ? nullptr : orphaned_volume(context, *node, name);
+    const auto* orphan = server::unrecorded_volume(context.state, node_id.str(), name);
     if (orphan == nullptr) {
         return next(context, "");
     }
-    return call_volume_node(
+    protocol::CallRequest request;
+    request.method = protocol::kVolumeCall;
+    request.path = encode(
+        protocol::VolumeCall{.step = protocol::VolumeStep::Forget, .volume = {.id = orphan->id}}
+    );
+    return call_node_for_item(
         context,
         node_id.str(),
-        {.step = protocol::VolumeStep::Forget, .volume = {.id = orphan->id}},
+        std::move(request),
         [name,
-         node_name = node->name,
-         next = std::move(next)](const Context& c, const protocol::VolumeReply& reply) {
-            const std::string warning = fmt::format(
-                "node \"{}\" had an unregistered volume \"{}\". Its files remain in {}. They "
-                "may be the only copy of its data, so check them before you remove them",
-                node_name,
-                name,
-                reply.host_path
+         node_name = context.state.node(node_id)->name,
+         next = std::move(next)](const Context& c, const Bytes& item) -> Outcome {
+            NL_TRY(const auto reply, decode<protocol::VolumeReply>(item));
+            const std::string& path = reply.host_path;
+            return next(
+                c, path.empty() ? "" : server::unrecorded_volume_warning(node_name, name, path)
             );
-            return next(c, reply.host_path.empty() ? "" : warning);
         }
     );
 }
 
-Outcome call_volume_node(
+Outcome call_node_for_item(
     const Context& context,
     const std::string& node_id,
-    const protocol::VolumeCall& call,
-    std::function<Outcome(const Context&, protocol::VolumeReply)> next
+    protocol::CallRequest request,
+    std::function<Outcome(const Context&, Bytes)> next
 ) {
     const model::Node* node = node_by_id(context, node_id);
     if (node == nullptr) {
@@ -247,8 +238,7 @@ Outcome call_volume_node(
     }
     WaitNode wait;
     wait.node = node->id;
-    wait.request.method = protocol::kVolumeCall;
-    wait.request.path = encode(call);
+    wait.request = std::move(request);
     return ask_node(
         std::move(wait),
         [name = node->name,
@@ -265,8 +255,7 @@ Outcome call_volume_node(
             if (result.items->size() != 1) {
                 return text_response(503, fmt::format("node \"{}\" sent no response", name));
             }
-            NL_TRY(auto reply, decode<protocol::VolumeReply>(result.items->front()));
-            return next(c, std::move(reply));
+            return next(c, result.items->front());
         }
     );
 }

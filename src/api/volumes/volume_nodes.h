@@ -27,15 +27,8 @@ Result<Uuid> choose_volume_node(
     const Context& context, const model::HostVolume& volume, bool registering
 );
 
-/// The dynamic volume of this name that the node offers although the servers have no record of it
-/// there: it was deleted with -force while the node was unreachable, or the servers are new. Null
-/// if there is none.
-const model::ClientHostVolumeConfig* orphaned_volume(
-    const Context& context, const model::Node& node, const std::string& name
-);
-
-/// Frees the name on the node if an orphaned volume has it. Its files stay, and `next` gets a
-/// warning that says where; it is empty if there was no such volume.
+/// Frees the name on the node if server::unrecorded_volume() has it. Its files stay, and `next`
+/// gets a warning that says where; it is empty if there was no such volume.
 Outcome set_orphan_aside(
     const Context& context,
     const Uuid& node_id,
@@ -43,13 +36,13 @@ Outcome set_orphan_aside(
     std::function<Outcome(const Context&, const std::string& warning)> next
 );
 
-/// Calls the node and passes its reply to `next`. Failures produce status 400 if permanent,
-/// otherwise 503.
-Outcome call_volume_node(
+/// Calls the node and passes its only response item to `next`. Failures produce status 400 if
+/// permanent, otherwise 503.
+Outcome call_node_for_item(
     const Context& context,
     const std::string& node_id,
-    const protocol::VolumeCall& call,
-    std::function<Outcome(const Context&, protocol::VolumeReply)> next
+    protocol::CallRequest request,
+    std::function<Outcome(const Context&, Bytes)> next
 );
 
 /// A job with one instance of the group and without its CSI and dynamic host volumes, with which

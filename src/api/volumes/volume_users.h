@@ -23,9 +23,6 @@ struct VolumeUsers {
 /// Returns the non-terminal allocations that use the volume.
 VolumeUsers host_volume_users(const Context& context, const model::HostVolume& volume);
 
-/// Whether the request is for a host volume of this name, for any index if it is per_alloc.
-bool requests_host_volume(const model::VolumeRequest& request, std::string_view name);
-
 /// Evaluates the jobs that request a volume of this name. Blocked evaluations are woken by changes
 /// of nodes, not of volumes or claims.
 Outcome evaluate_volume_users(

@@ -3,6 +3,7 @@
 
 #include "cli/runs/job_result.h"
 #include "cli/volume/volume_move.h"
+#include "cli/volume/volume_restore.h"
 #include "expr/cron.h"
 #include "model/volume_backup.h"
 
@@ -232,8 +233,10 @@ Result<std::string> create_restore_volume(Context& context, Api& api) {
     if (existing || existing.error().code != ErrorCode::NotFound) {
         return failure(
             "{}",
-            existing ? "the volume already exists; omit -create, or select another node with -node"
-                     : existing.error().message
+            existing
+                ? "the volume already exists; omit -create, select another node with -node, or "
+                  "use -to if its node is lost"
+                : existing.error().message
         );
     }
     if (const std::string typed = context.text("node"); !typed.empty()) {
@@ -285,11 +288,15 @@ Result<int> run_volume_restore(Context& context, Api& api) {
             "-create supports only host volumes; create a CSI volume with `volume create` first"
         );
     }
-    if (context.on("create")) {
+    const bool is_lost = context.flags().given("to") || context.on("cancel");
+    if (context.on("create") && !is_lost) {
         NL_TRY_OR(name, create_restore_volume(context, api), "Error creating volume \"{}\"", name);
     }
     Value::Map body{{"Replace", context.on("replace")}};
     context.set_given(body, {{"from", "From"}, {"from-type", "FromType"}, {"backup", "BackupID"}});
+    if (is_lost) {
+        return restore_lost_volume(context, api, std::move(body));
+    }
     const auto started = api.put({"volume", "restore", name}, backup_query(context), body);
     if (!started) {
         return failure(
@@ -457,6 +464,8 @@ void add_backup_commands(Registry& registry) {
             "from-type",
             "The type of the -from volume, host or csi, if it differs from the target's."
         )
+        .text_flag("to", "Bring the host volume of a lost node back on this node, with its jobs.")
+        .bool_flag("cancel", "Cancel a restore that was started with -to.")
         .bool_flag("create", "Create the volume first, as a dynamic host volume.")
         .bool_flag(
             "replace", "Delete the volume's existing contents once the backup has been read."

@@ -2,9 +2,9 @@
 #include "agent/backups/backup_archive.h"
 #include "agent/backups/restore_files.h"
 #include "agent/config/features/managed_settings.h"
-#include "cli/backup/lost_volumes.h"
 #include "cli/install/local_server.h"
 #include "cli/install/restore.h"
+#include "cli/operations/follow_operation.h"
 #include "cli/operator/operator_store.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/retry.h"
@@ -12,6 +12,7 @@
 #include "io/files.h"
 #include "wire/json.h"
 
+#include <algorithm>
 #include <filesystem>
 
 namespace nl::cli {
@@ -81,41 +82,44 @@ Result<void> restore_server_volumes(
     Api& api,
     const agent::BackupManifest& manifest,
     const std::string& target,
-    BackupChoice choice
+    bool uses_recorded_backups
 ) {
-    std::size_t failures = 0;
-    for (const std::string& node : manifest.server_nodes) {
-        NL_TRY(const Value::List volumes, volumes_of_node(api, node));
-        for (const Doc volume : volumes) {
-            Result<void> done = fail(ErrorCode::FailedPrecondition, "this machine runs no node");
-            if (!target.empty()) {
-                NL_TRY_VOID(retry_for(local.env(), kRestoredAgentTimeout, [&] {
-                    return check_restore_node(api, target);
-                }));
-                done = check_replaceable(local, api, volume, target);
-            }
-            const bool is_hopeless = !done && done.error().code == ErrorCode::FailedPrecondition;
-            if (done) {
-                done = replace_lost_volume(local, api, volume, target, choice);
-            }
-            if (!done) {
-                failures += is_hopeless ? 0U : 1U;
-                local.error(
-                    "The volume \"{}\" was not restored: {}. Its jobs wait. Restore a backup "
-                    "from `volume backup -list` with `volume restore -create`, or create the "
-                    "volume if there is none. Then remove the lost one's record with `volume "
-                    "delete -type host -force {}`.",
-                    volume["Name"].text(),
-                    done.error().message,
-                    volume["ID"].text()
-                );
-            }
+    // An earlier run of this command may have been interrupted. What it fails to restore is
+    // retried.
+    NL_TRY(Value earlier, find_operation(api, is_running_operation));
+    NL_TRY_VOID(follow_operation(local, api, std::move(earlier)));
+    NL_TRY(const Value volumes, api.get({"volumes"}, {{"type", "host"}, {"namespace", "*"}}));
+    Value::List ids;
+    for (const Doc volume : Doc(volumes).list()) {
+        if (std::ranges::count(manifest.server_nodes, volume["NodeID"].text()) == 0) {
+            continue;
+        }
+        if (target.empty()) {
+            local.error(
+                "The volume \"{0}\" was not restored, because this machine runs no node. Its jobs "
+                "wait until you run `volume restore -namespace {1} -to NODE {0}`.",
+                volume["Name"].text(),
+                volume["Namespace"].text()
+            );
+        } else {
+            ids.push_back(volume["ID"].value());
         }
     }
-    if (failures > 0) {
-        return failure("some volumes could not be restored");
+    if (ids.empty()) {
+        return {};
     }
-    return {};
+    const Value body = Value::Map{
+        {"VolumeIDs", std::move(ids)},
+        {"NodeID", target},
+        {"RecordedBackups", uses_recorded_backups},
+        {"SkipMissing", true}
+    };
+    // This machine's node registers again with the restored state.
+    NL_TRY(Value started, retry_for(local.env(), kRestoredAgentTimeout, [&] {
+               return request_operation(api, "restore", body);
+           }));
+    NL_TRY(const Value ended, follow_operation(local, api, std::move(started)));
+    return operation_result(ended);
 }
 
 Result<void> print_steps_after_restore(
@@ -179,9 +183,9 @@ Result<void> restore_through_api(
         const std::string own_id,
         install::is_node(config) ? own_node_id(*api) : Result<std::string>()
     );
-    const auto choice =
-        context.text("backup").empty() ? BackupChoice::Newest : BackupChoice::Recorded;
-    NL_TRY_VOID(restore_server_volumes(local, *api, manifest, own_id, choice));
+    NL_TRY_VOID(
+        restore_server_volumes(local, *api, manifest, own_id, !context.text("backup").empty())
+    );
     NL_TRY_VOID(print_steps_after_restore(context, *api, own_id));
     NL_TRY_VOID(io::remove_file(data + agent::kRestoreManifestFile));
     return io::sync_directory(data + "/server");

@@ -1,7 +1,6 @@
-// `node remove` takes a machine out of the cluster for good. All checks come before the first
-// change, and the node's record is deleted late, so that an interrupted command can be repeated.
-#include "cli/backup/lost_volumes.h"
+// `node remove` starts the removal of a machine, which the leader carries out, and follows it.
 #include "cli/cluster/rotate_ca.h"
+#include "cli/operations/follow_operation.h"
 #include "cli/requests/lookup.h"
 #include "cli/requests/quorum.h"
 #include "cli/requests/retry.h"
@@ -17,16 +16,15 @@ namespace {
 
 /// How long a server may appear unhealthy before it blocks the removal of another one.
 constexpr Duration kQuorumCheckTimeout = seconds(5);
+/// A shorter argument is more likely another machine's name than the beginning of an ID.
+constexpr std::size_t kRemovedIdPrefixMin = 8;
 
 struct MachineRemoval {
     std::string name;
     /// Either ID is empty if the machine does not have that role.
     std::string node_id;
     std::string server_id;
-    bool drains{};
-    Value::List volumes;
-    /// The ID of the node that receives the volumes, if any.
-    std::string target;
+    bool is_ready{};
 };
 
 /// Strips the region from a member's name.
@@ -69,7 +67,7 @@ Result<MachineRemoval> find_machine(Context& context, Api& api) {
     }
     out.name = node["Name"].text();
     out.node_id = node["ID"].text();
-    out.drains = node["Status"].text() == "ready";
+    out.is_ready = node["Status"].text() == "ready";
     // A node sets its own metadata, which must not be able to cause another server's removal.
     const bool names_another = std::ranges::any_of(servers, [&](Doc server) {
         return server["ID"].text() == server_id && machine_name_of(server) != out.name;
@@ -78,24 +76,10 @@ Result<MachineRemoval> find_machine(Context& context, Api& api) {
     return out;
 }
 
-/// Returns the server that must take over leadership first, or "" if none has to. Fails if the
-/// other servers would lack quorum.
-Result<std::string> plan_vote_removal(const Value::List& servers, const std::string& id) {
-    for (const Doc server : servers) {
-        if (server["ID"].text() == id && server["Voter"].flag()) {
-            NL_TRY(const std::string successor, choose_successor(servers, id));
-            return server["Leader"].flag() ? successor : "";
-        }
-    }
-    return "";
-}
-
-Result<void> check_cluster_survives(
-    const Context& context, Api& api, const MachineRemoval& removal
-) {
+Result<void> check_connected_elsewhere(Api& api, const MachineRemoval& removal) {
     NL_TRY(const Value agent, api.get({"agent", "self"}));
-    const bool is_server = !removal.server_id.empty();
-    if ((is_server && Doc(agent)["member"]["Tags"]["id"].text() == removal.server_id) ||
+    if ((!removal.server_id.empty() &&
+         Doc(agent)["member"]["Tags"]["id"].text() == removal.server_id) ||
         (!removal.node_id.empty() &&
          Doc(agent)["stats"]["client"]["node_id"].text() == removal.node_id)) {
         return failure(
@@ -103,53 +87,6 @@ Result<void> check_cluster_survives(
             "-address to one",
             removal.name
         );
-    }
-    if (!is_server) {
-        return {};
-    }
-    context.env().sleep(kContactWindow);
-    return retry_for(context.env(), kQuorumCheckTimeout, [&]() -> Result<void> {
-        NL_TRY(const Value::List servers, servers_by_leader(api));
-        NL_TRY_VOID(plan_vote_removal(servers, removal.server_id));
-        return {};
-    });
-}
-
-Result<void> plan_volumes(Context& context, Api& api, MachineRemoval& removal) {
-    const bool restores = !context.text("restore-to").empty();
-    if (removal.drains && (restores || context.on("force"))) {
-        // A lost node is listed as ready until its heartbeat expires.
-        removal.drains = api.get({"client", "stats"}, {{"node_id", removal.node_id}}).has_value();
-    }
-    NL_TRY(removal.volumes, volumes_of_node(api, removal.node_id));
-    const std::string target = context.text(restores ? "restore-to" : "move-to");
-    if (removal.volumes.empty() || context.on("force")) {
-        return {};
-    }
-    if (target.empty() || restores == removal.drains) {
-        std::vector<std::string> names;
-        for (const Doc volume : removal.volumes) {
-            names.push_back(volume["Name"].text());
-        }
-        return failure(
-            "\"{}\" is {} and has volumes ({}). Use {}, or -force to leave them behind",
-            removal.name,
-            removal.drains ? "up" : "down",
-            join(names, ", "),
-            removal.drains ? "-move-to NODE to move them"
-                           : "-restore-to NODE to restore their backups"
-        );
-    }
-    NL_TRY(const Value node, find_node(context, api, target));
-    removal.target = Doc(node)["ID"].text();
-    if (removal.target == removal.node_id) {
-        return failure("the volumes must go to a different node");
-    }
-    if (restores) {
-        NL_TRY_VOID(check_restore_node(api, removal.target));
-        for (const Doc volume : removal.volumes) {
-            NL_TRY_VOID(check_replaceable(context, api, volume, removal.target));
-        }
     }
     return {};
 }
@@ -205,172 +142,103 @@ Result<void> warn_of_unmovable_data(const Context& context, Api& api, const std:
     return {};
 }
 
-Result<MachineRemoval> plan_removal(Context& context, Api& api) {
+/// Returns the body of the request that starts the removal.
+Result<Value::Map> removal_request(Context& context, Api& api) {
     NL_TRY_VOID(api.put({"cluster", "revoke"}, {}, Value::Map{{"DryRun", true}}));
-    NL_TRY(MachineRemoval removal, find_machine(context, api));
-    NL_TRY_VOID(check_cluster_survives(context, api, removal));
-    if (!removal.node_id.empty()) {
-        NL_TRY_VOID(plan_volumes(context, api, removal));
-        NL_TRY_VOID(warn_of_unmovable_data(context, api, removal.node_id));
-    }
-    return removal;
-}
-
-/// Runs another command with this one's connection flags. That command prints its own errors.
-Result<void> run_subcommand(
-    const Context& context, std::string_view path, const std::vector<std::string>& args
-) {
-    std::vector<std::string> all = context.general_words();
-    all.insert(all.end(), args.begin(), args.end());
-    NL_TRY(Context routed, context.routed(path, all));
-    if (routed.run() != 0) {
-        return failure("`{}` failed", path);
-    }
-    return {};
-}
-
-Result<void> evacuate_node(const Context& context, Api& api, const MachineRemoval& removal) {
-    // A group's volumes move together, so the list is read again after each move.
-    for (std::size_t moves = 0; !removal.target.empty() && moves < removal.volumes.size();
-         ++moves) {
-        NL_TRY(const Value::List left, volumes_of_node(api, removal.node_id));
-        if (left.empty()) {
-            break;
-        }
-        const Doc volume(left.front());
-        NL_TRY_VOID(run_subcommand(
-            context,
-            "volume move",
-            {"-namespace", volume["Namespace"].text(), volume["ID"].text(), removal.target}
-        ));
-    }
-    const std::string deadline = to_string(context.flags().duration("deadline"));
-    NL_TRY_VOID(run_subcommand(
-        context,
-        "node drain",
-        {"-enable", "-yes", "-m", "node remove", "-deadline", deadline, removal.node_id}
-    ));
-    NL_TRY(const Value node, api.get({"node", removal.node_id}));
-    if (Doc(node)["LastDrain"]["Status"].text() == "canceled") {
-        return failure("the drain was canceled");
-    }
-    NL_TRY(const Value::List left, volumes_of_node(api, removal.node_id));
-    if (!left.empty() && !context.on("force")) {
-        return failure(
-            "the volume \"{}\" was created on the node meanwhile", Doc(left.front())["Name"].text()
-        );
-    }
-    return {};
-}
-
-/// Returns the number of remaining servers.
-Result<std::size_t> remove_vote(Api& api, const std::string& id) {
-    NL_TRY(const Value::List servers, servers_by_leader(api));
-    NL_TRY(const std::string successor, plan_vote_removal(servers, id));
-    if (!successor.empty()) {
-        NL_TRY_VOID(api.put({"operator", "raft", "transfer-leadership"}, {{"id", successor}}));
-    }
-    // A running server would rejoin at once unless it is barred first.
-    NL_TRY_VOID(api.put({"cluster", "revoke"}, {}, Value::Map{{"ID", id}}));
-    if (std::ranges::none_of(servers, [&](Doc server) { return server["ID"].text() == id; })) {
-        return servers.size();
-    }
-    NL_TRY_VOID(api.remove({"operator", "raft", "peer"}, {{"id", id}}));
-    return servers.size() - 1;
-}
-
-/// Deletes the token that the server received when it joined, if that is certain to be its own.
-Result<void> delete_server_token(const Context& context, Api& api, const std::string& name) {
-    NL_TRY(const Value::List servers, servers_by_leader(api));
-    NL_TRY(const Value tokens, api.get({"acl", "tokens"}));
-    NL_TRY(const Value own, api.get({"acl", "token", "self"}));
-    const bool is_name_reused =
-        std::ranges::any_of(servers, [&](Doc server) { return machine_name_of(server) == name; });
-    bool has_deleted = false;
-    for (const Doc token : Doc(tokens).list()) {
-        const std::string accessor = token["AccessorID"].text();
-        if (!is_name_reused && token["Name"].text() == "Administrator of " + name &&
-            accessor != Doc(own)["AccessorID"].text()) {
-            NL_TRY_VOID(api.remove({"acl", "token", accessor}));
-            has_deleted = true;
+    NL_TRY(const MachineRemoval removal, find_machine(context, api));
+    NL_TRY_VOID(check_connected_elsewhere(api, removal));
+    // A lost node is listed as ready until its heartbeat expires.
+    const bool is_lost = removal.is_ready &&
+                         (!context.text("restore-to").empty() || context.on("force")) &&
+                         !api.get({"client", "stats"}, {{"node_id", removal.node_id}});
+    Value::Map body{
+        {"NodeID", removal.node_id},
+        {"ServerID", removal.server_id},
+        {"Force", context.on("force")},
+        {"Lost", is_lost},
+        {"Deadline", context.flags().duration("deadline").ns}
+    };
+    for (const auto& [flag, field] :
+         {std::pair("move-to", "MoveTo"), std::pair("restore-to", "RestoreTo")}) {
+        if (!context.text(flag).empty()) {
+            NL_TRY(const Value target, find_node(context, api, context.text(flag)));
+            body[field] = Doc(target)["ID"].value();
         }
     }
-    if (has_deleted) {
-        context.line("Deleted its administrator token");
-    } else {
-        context.ui().warn(
-            "Its administrator token was not deleted, because it may be in use elsewhere. Find it "
-            "with `acl token list` (the first server has the bootstrap token), and run `acl token "
-            "delete`."
-        );
-    }
-    return {};
+    return body;
 }
 
-/// Returns true if a CA rotation was started.
-Result<bool> expel_server(const Context& context, Api& api, const MachineRemoval& removal) {
-    const auto attempt = [&] { return remove_vote(api, removal.server_id); };
-    NL_TRY(const std::size_t left, retry_for(context.env(), kFailoverTimeout, attempt));
-    context.line("Removed its vote; servers left: {}", left);
-    if (left == 2) {
-        context.ui().warn("Two servers cannot tolerate a failure: add a third.");
+/// Returns the operation that the request would start.
+Result<Value> plan_removal(const Context& context, Api& api, Value::Map body) {
+    body["DryRun"] = true;
+    if (!Doc(body["ServerID"]).text().empty()) {
+        context.env().sleep(kContactWindow);
     }
-    const auto started = api.put({"cluster", "ca", "rotate"});
-    if (!started && started.error().code == ErrorCode::InvalidArgument) {
-        context.ui().warn(
-            "Its certificate, if it has one, remains valid: " + started.error().message
-        );
-        return false;
+    Result<Value> plan;
+    static_cast<void>(retry_for(context.env(), kQuorumCheckTimeout, [&] {
+        plan = request_operation(api, "remove", body);
+        return plan || plan.error().code != ErrorCode::Unavailable;
+    }));
+    if (plan && !Doc(*plan)["NodeID"].text().empty()) {
+        NL_TRY_VOID(warn_of_unmovable_data(context, api, Doc(*plan)["NodeID"].text()));
     }
-    NL_TRY_VOID(started);
-    context.line("Started a CA rotation, because every server has the CA's key");
-    NL_TRY_VOID(delete_server_token(context, api, removal.name));
-    return true;
+    return plan;
 }
 
-/// Returns false if a volume could not be restored.
-bool restore_volumes_of(Context& context, Api& api, const MachineRemoval& removal) {
-    bool is_complete = true;
-    for (const Doc volume : removal.volumes) {
-        if (const auto done =
-                replace_lost_volume(context, api, volume, removal.target, BackupChoice::Newest);
-            !done) {
-            context.error(
-                "Error restoring the volume \"{}\": {}\nRestore it with `volume restore`, and then "
-                "run `volume delete -type host -force {}`.",
-                volume["Name"].text(),
-                done.error().message,
-                volume["ID"].text()
-            );
-            is_complete = false;
-        }
-    }
-    return is_complete;
+std::string removal_question(Doc plan) {
+    return fmt::format(
+        "Permanently remove the {} \"{}\"{}?",
+        plan["ServerID"].text().empty() ? "node" : "server",
+        plan["MachineName"].text(),
+        plan["Force"].flag() ? ", and leave any volumes behind"
+        : plan["Volumes"].list().empty() || plan["Drain"].flag()
+            ? ""
+            : ", and lose what was written to its volumes since their last backup"
+    );
 }
 
-Result<int> remove_machine(Context& context, Api& api, const MachineRemoval& removal) {
-    if (removal.drains) {
-        NL_TRY_VOID(evacuate_node(context, api, removal));
+/// Returns the newest removal of the machine that the argument names, or null.
+Result<Value> earlier_removal(const Context& context, Api& api) {
+    const std::string typed = context.argument(0);
+    return find_operation(api, [&](Doc operation) {
+        const std::string name = operation["MachineName"].text();
+        return operation["Type"].text() == "remove" &&
+               (name == typed || typed.starts_with(name + ".") ||
+                (typed.size() >= kRemovedIdPrefixMin &&
+                 operation["NodeID"].text().starts_with(typed)));
+    });
+}
+
+/// A machine that was lost during its removal is removed again with other flags.
+bool follows_removal(const Context& context, Doc operation) {
+    const bool treats_as_lost =
+        !context.text("restore-to").empty() || (context.on("force") && !operation["Force"].flag());
+    return is_running_operation(operation) && !(treats_as_lost && operation["Drain"].flag());
+}
+
+Result<int> follow_removal(Context& context, Api& api, Value operation) {
+    if (context.on("detach")) {
+        context.line("The removal is in progress; run this command without -detach to follow it");
+        return 0;
     }
-    bool rotates = false;
-    if (!removal.server_id.empty()) {
-        NL_TRY(rotates, expel_server(context, api, removal));
-    }
-    if (!removal.node_id.empty()) {
-        NL_TRY_VOID(api.put({"cluster", "revoke"}, {}, Value::Map{{"ID", removal.node_id}}));
-        NL_TRY_VOID(api.put({"node", removal.node_id, "purge"}));
-    }
-    const bool is_complete =
-        removal.drains || removal.target.empty() || restore_volumes_of(context, api, removal);
-    if (rotates) {
+    NL_TRY(const Value ended, follow_operation(context, api, std::move(operation)));
+    if (Doc(ended)["RotationStarted"].flag()) {
         NL_TRY_VOID(follow_ca_rotation(context, api, false));
     }
-    context.line(
-        "Removed \"{}\", which cannot rejoin. To erase it, run `nomad-lite uninstall -purge "
-        "-force` on it.",
-        removal.name
+    NL_TRY_VOID_OR(
+        operation_result(ended), "Error removing \"{}\"", Doc(ended)["MachineName"].text()
     );
-    return is_complete ? 0 : 1;
+    return 0;
+}
+
+Result<int> cancel_removal(Context& context, Api& api) {
+    NL_TRY(const Value earlier, earlier_removal(context, api));
+    if (!is_running_operation(earlier)) {
+        return failure("\"{}\" is not being removed", context.argument(0));
+    }
+    NL_TRY_VOID_OR(cancel_operation(context, api, earlier), "Error cancelling the removal");
+    context.line("The removal has stopped. The steps above remain in effect.");
+    return 0;
 }
 
 Result<int> run_node_remove(Context& context, Api& api) {
@@ -385,24 +253,24 @@ Result<int> run_node_remove(Context& context, Api& api) {
     if (context.argument(0).empty()) {
         return context.usage_error("The machine's name must not be empty");
     }
-    NL_TRY_OR(const MachineRemoval removal, plan_removal(context, api), "Nothing was removed");
-    if (!context.on("yes")) {
-        const std::string question = fmt::format(
-            "Permanently remove the {} \"{}\"{}?",
-            removal.server_id.empty() ? "node" : "server",
-            removal.name,
-            removal.volumes.empty() || moves ? ""
-            : restores ? ", and lose what was written to its volumes since their last backup"
-                       : ", and leave its volumes behind"
-        );
-        if (context.declined(question, "Nothing was removed")) {
-            return 1;
-        }
+    if (context.on("cancel")) {
+        return cancel_removal(context, api);
     }
-    NL_TRY_OR(
-        const int code, remove_machine(context, api, removal), "Error removing \"{}\"", removal.name
-    );
-    return code;
+    const Value earlier = earlier_removal(context, api).value_or(Value());
+    if (follows_removal(context, earlier)) {
+        return follow_removal(context, api, earlier);
+    }
+    if (!earlier.is_null() && !find_machine(context, api)) {
+        // It has ended since the command was interrupted.
+        return follow_removal(context, api, earlier);
+    }
+    NL_TRY_OR(const Value::Map body, removal_request(context, api), "Nothing was removed");
+    NL_TRY_OR(const Value plan, plan_removal(context, api, body), "Nothing was removed");
+    if (!context.on("yes") && context.declined(removal_question(plan), "Nothing was removed")) {
+        return 1;
+    }
+    NL_TRY_OR(Value started, request_operation(api, "remove", body), "Nothing was removed");
+    return follow_removal(context, api, std::move(started));
 }
 
 }  // namespace
@@ -413,8 +281,9 @@ void add_node_remove_commands(Registry& registry) {
         .help(
             "Drains the machine, removes it from the cluster and revokes its certificate. A server "
             "also loses its vote and its administrator token, and the CA is rotated. The machine "
-            "may be down. The command fails if the other servers would lack quorum. Requires a "
-            "management token."
+            "may be down. The command fails if the other servers would lack quorum. The cluster "
+            "continues if the command is interrupted; run it again to follow the removal. Requires "
+            "a management token."
         )
         .example("node remove web3")
         .example("node remove -move-to db2 db1")
@@ -426,6 +295,8 @@ void add_node_remove_commands(Registry& registry) {
             "force", "Leave the machine's volumes behind, and skip the drain if it is unreachable."
         )
         .duration_flag("deadline", "The time limit for the drain.", "1h")
+        .bool_flag("detach", "Do not wait for the removal to finish.")
+        .bool_flag("cancel", "Cancel a removal that is in progress.")
         .bool_flag("yes", "Do not ask for confirmation.");
 }
 

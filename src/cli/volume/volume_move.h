@@ -7,6 +7,9 @@
 
 namespace nl::cli {
 
+/// Returns the dynamic host volume with this name or ID prefix, and selects its namespace in `api`.
+Result<Value> find_host_volume(Api& api, const std::string& typed);
+
 /// Returns the list entry of the node named `typed`, or else of the only node with that ID prefix.
 Result<Value> find_volume_node(Api& api, const std::string& typed);
 

@@ -4,7 +4,9 @@
 #include "drivers/volumes/volume_tree.h"
 #include "io/clock.h"
 #include "io/files.h"
+#include "io/log.h"
 
+#include <algorithm>
 #include <filesystem>
 #include <utility>
 
@@ -102,7 +104,8 @@ Result<std::string> HostVolumes::prepare_copy(const model::HostVolume& volume) {
         // Copying a directory onto itself and then removing the source would destroy the data.
         return fail(
             ErrorCode::FailedPrecondition,
-            "{} already exists; if nodes share host_volumes_dir, volumes cannot move between them",
+            "{} already exists. If it is an older copy, rename it; if nodes share "
+            "host_volumes_dir, volumes cannot move between them",
             path
         );
     }
@@ -172,6 +175,30 @@ Result<VolumeReply> HostVolumes::discard_copy(const std::string& id) {
     NL_TRY_VOID(run_remove(*own));
     NL_TRY_VOID(drop(id));
     return VolumeReply{own->plugin_id.empty() ? own->host_path : ""};
+}
+
+// That directory may have data that no backup has, and the restore would replace it.
+Result<void> HostVolumes::clear_for_restore(const model::HostVolume& volume) {
+    const std::optional<model::HostVolume> own = find(volume.id);
+    if (volume.state != model::kVolumeRestoring || !Uuid::parse(volume.id) ||
+        (own && own->modify_index == volume.modify_index)) {
+        return {};
+    }
+    MovePass& pass = passes_[volume.id];
+    pass = {.token = std::max(pass.token, volume.modify_index)};
+    const std::string path = options_.volumes_dir + "/" + volume.id;
+    std::error_code error;
+    if (volume.plugin_id != "mkdir" || !io::exists(path) ||
+        std::filesystem::is_empty(path, error)) {
+        return {};
+    }
+    const std::string kept = fmt::format("{}.before-{}", path, volume.modify_index);
+    std::filesystem::rename(path, kept, error);
+    if (error) {
+        return fail(ErrorCode::FailedPrecondition, "{}: {}", path, error.message());
+    }
+    io::log_warn("client", "kept an older copy of host volume \"{}\" in {}", volume.name, kept);
+    return io::sync_directory(options_.volumes_dir);
 }
 
 Result<VolumeReply> HostVolumes::forget_orphan(const std::string& id) {

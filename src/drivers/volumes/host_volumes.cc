@@ -80,7 +80,11 @@ Map<model::ClientHostVolumeConfig> HostVolumes::offered() const {
             continue;
         }
         out[volume.name] = {
-            .name = volume.name, .path = volume.host_path, .read_only = false, .id = id
+            .name = volume.name,
+            .path = volume.host_path,
+            .read_only = false,
+            .id = id,
+            .restoring = volume.state == model::kVolumeRestoring
         };
     }
     return out;
@@ -162,11 +166,20 @@ Result<void> HostVolumes::check_name_is_free(const model::HostVolume& volume) co
 
 void HostVolumes::create(model::HostVolume volume, OnDone done) {
     loop_.must_post([this, v = std::move(volume), d = std::move(done)]() mutable {
+        if (const auto cleared = clear_for_restore(v); !cleared) {
+            d(std::unexpected(cleared.error()));
+            return;
+        }
         auto made = run_create(v);
         if (made) {
             v.host_path = made->host_path;
             v.capacity_bytes = made->capacity_bytes;
             created_[v.id] = io::now();
+            // A repeated request must not undo the end of its restore.
+            const auto own = find(v.id);
+            if (v.state == model::kVolumeRestoring && own && own->modify_index == v.modify_index) {
+                v.state = own->state;
+            }
             if (auto kept = keep(v); !kept) {
                 made = std::unexpected(kept.error());
             }

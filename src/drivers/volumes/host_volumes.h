@@ -86,6 +86,8 @@ private:
     );
     Result<protocol::VolumeReply> discard_copy(const std::string& id);
     Result<protocol::VolumeReply> forget_orphan(const std::string& id);
+    /// Renames the directory that an earlier life of the volume has left, if a restore needs it.
+    Result<void> clear_for_restore(const model::HostVolume& volume);
     std::string link_directory(const std::string& id) const;
 
     Options options_;

@@ -1,0 +1,181 @@
+// The phases of a machine's removal. Everything that can be rejected comes first, and the node's
+// record is deleted late, so that a removal which has failed or was cancelled can be repeated.
+#include "server/nodes/node_evals.h"
+#include "server/operations/operation_machine.h"
+#include "server/volumes/volume_location.h"
+#include "server/volumes/volume_users.h"
+#include "state/commands/node.h"
+#include "state/commands/records.h"
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::server {
+namespace {
+
+/// How long after its drain a node may take to report that its allocations have stopped.
+constexpr Duration kDrainedNodeStopsWithin = minutes(5);
+
+bool runs_allocations(const state::Snapshot& snapshot, const Uuid& node) {
+    for (const state::AllocView alloc : snapshot.allocs_of_node(node)) {
+        if (!alloc.client_terminal()) {
+            return true;
+        }
+    }
+    return false;
+}
+
+}  // namespace
+
+const model::HostVolume* OperationMachine::volume_on_removed_node() const {
+    for (const model::HostVolume& volume : snapshot_->host_volumes()) {
+        if (!op_.force && volume.node_id == op_.node_id) {
+            return &volume;
+        }
+    }
+    return nullptr;
+}
+
+OperationStep OperationMachine::start_removal() {
+    namespace phase = model::operation_phase;
+    return enter(op_.server_id.empty() ? phase::kRevoking : phase::kRemovingVote);
+}
+
+OperationStep OperationMachine::evacuate() {
+    namespace status = model::operation_status;
+    if (is_stopping()) {
+        return finish(op_.error.empty() ? status::kCancelled : status::kFailed);
+    }
+    const model::Node* node = node_with_id(*snapshot_, op_.node_id);
+    if (!op_.drain || node == nullptr) {
+        return start_removal();
+    }
+    if (const model::HostVolume* first = volume_on_removed_node()) {
+        if (op_.target_id.empty()) {
+            return give_up(
+                fmt::format("the volume \"{}\" was created on the node meanwhile", first->name)
+            );
+        }
+        // The groups move one after the other, so that each is stopped only for its own data.
+        for (const auto* row : volumes_moving_together(*snapshot_, *first, op_.target_id)) {
+            std::erase_if(op_.volumes, [&](const model::OperationVolume& volume) {
+                return volume.original.id == row->id;
+            });
+            op_.volumes.push_back({.original = *row, .status = std::string(status::kRunning)});
+        }
+        return enter(model::operation_phase::kStarting);
+    }
+    state::commands::NodeDrain command{.node_id = node->id, .meta = {{"message", "node remove"}}};
+    command.strategy.ensure().deadline = op_.drain_deadline;
+    command.event = model::NodeEvent{
+        .message = "Node drain strategy set", .subsystem = "Drain", .timestamp = wall_
+    };
+    if (auto step = once("drain", propose(command))) {
+        return *step;
+    }
+    note(fmt::format("Draining node \"{}\"", op_.machine_name));
+    return enter(model::operation_phase::kDraining);
+}
+
+OperationStep OperationMachine::await_drain() {
+    namespace status = model::operation_status;
+    const model::Node* node = node_with_id(*snapshot_, op_.node_id);
+    if (node == nullptr) {
+        return enter(model::operation_phase::kEvacuating);
+    }
+    if (is_stopping()) {
+        model::Node after = *node;
+        after.drain_strategy.reset();
+        after.scheduling_eligibility = model::NodeEligibility::Eligible;
+        state::commands::NodeDrain command{.node_id = node->id, .mark_eligible = true};
+        command.evals = node_evaluations(*snapshot_, after, "node-update", wall_, rng_);
+        if (auto step = once("undrain", propose(command))) {
+            return *step;
+        }
+        return finish(op_.error.empty() ? status::kCancelled : status::kFailed);
+    }
+    if (node->drain_strategy) {
+        return wait();
+    }
+    if (!node->last_drain || node->last_drain->status == "canceled") {
+        op_.error = "the drain was canceled";
+        return finish(status::kFailed);
+    }
+    if (node->status == model::NodeStatus::Ready && runs_allocations(*snapshot_, node->id) &&
+        wall_ < node->last_drain->updated_at + kDrainedNodeStopsWithin) {
+        return wait();
+    }
+    return volume_on_removed_node() != nullptr ? enter(model::operation_phase::kEvacuating)
+                                               : start_removal();
+}
+
+OperationStep OperationMachine::remove_vote() {
+    namespace status = model::operation_status;
+    if (!op_.error.empty() || (op_.cancel_requested && !results_.contains("release"))) {
+        return finish(op_.error.empty() ? status::kCancelled : status::kFailed);
+    }
+    if (auto step = once("release", step::ReleaseServer{op_.server_id})) {
+        return *step;
+    }
+    // A running server would rejoin at once unless it is barred first.
+    if (auto step = once("revoke", step::Revoke{op_.server_id})) {
+        return *step;
+    }
+    if (auto step = once("vote", step::RemoveVote{op_.server_id})) {
+        return *step;
+    }
+    note("Removed its vote; servers left: " + results_.at("vote"));
+    if (results_.at("vote") == "2") {
+        note("Two servers cannot tolerate a failure: add a third.", true);
+    }
+    return enter(model::operation_phase::kRotatingCa);
+}
+
+OperationStep OperationMachine::rotate_ca() {
+    if (auto step = once("rotate", step::RotateCa{})) {
+        return *step;
+    }
+    state::commands::AclTokenDelete command{op_.token_accessors};
+    std::erase_if(command.names, [&](const std::string& accessor) {
+        return snapshot_->acl_token(accessor) == nullptr;
+    });
+    if (!command.names.empty()) {
+        return propose(command);
+    }
+    op_.rotation_started = true;
+    note("Started a CA rotation, because every server has the CA's key");
+    if (op_.token_accessors.empty()) {
+        note(
+            "Its administrator token was not deleted, because it may be in use elsewhere. Find it "
+            "with `acl token list` (the first server has the bootstrap token), and run `acl token "
+            "delete`.",
+            true
+        );
+    } else {
+        note("Deleted its administrator token");
+    }
+    return enter(model::operation_phase::kRevoking);
+}
+
+OperationStep OperationMachine::revoke_node() {
+    if (auto step =
+            op_.node_id.empty() ? std::nullopt : once("revoke", step::Revoke{op_.node_id})) {
+        return *step;
+    }
+    if (const model::Node* node = node_with_id(*snapshot_, op_.node_id)) {
+        model::Node after = *node;
+        after.status = model::NodeStatus::Down;
+        return propose(state::commands::NodeDeregister{
+            .nodes = {node->id},
+            .evals = node_evaluations(*snapshot_, after, "node-update", wall_, rng_)
+        });
+    }
+    note(fmt::format(
+        "Removed \"{}\", which cannot rejoin. To erase it, run `nomad-lite uninstall -purge "
+        "-force` on it.",
+        op_.machine_name
+    ));
+    return op_.drain ? finish(model::operation_status::kComplete) : restore_next_volume();
+}
+
+}  // namespace nl::server
