@@ -32,6 +32,10 @@ jobs:
           fetch-depth: 0
       - uses: actions/setup-go@v5
         with: { go-version: stable, cache: false }
+      - uses: mamba-org/setup-micromamba@v2
+        if: matrix.name == 'differential'
+      - run: tools/install_nomad
+        if: matrix.name == 'differential'
       - run: tools/in_container sh -c "$COMMAND"
         env:
           COMMAND: ${{ matrix.command }}
