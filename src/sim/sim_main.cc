@@ -56,6 +56,7 @@ constexpr std::array kLives{
     NamedLife{"names", nl::sim::run_names},
     NamedLife{"guarantees", nl::sim::run_guarantees},
     NamedLife{"convergence", nl::sim::run_convergence},
+    NamedLife{"instances", nl::sim::run_instances},
 };
 
 int usage() {
@@ -72,7 +73,8 @@ int usage() {
     return 2;
 }
 
-/// Runs every seed, whatever becomes of one; the first violation is told in whole.
+/// Runs every seed, whatever becomes of one; prints the first violation in full, and the first
+/// line of each other one.
 int lives(
     std::string_view name,
     std::string_view faults,
@@ -104,6 +106,8 @@ int lives(
                 bad += fmt::format(" {}", seed);
                 if (++broken == 1) {
                     fmt::print("{}\n", out.violation);
+                } else if (!trace) {
+                    fmt::print("{}\n", out.violation.substr(0, out.violation.find('\n')));
                 }
             }
         }

@@ -6,6 +6,7 @@
 #include "server/nodes/node_evals.h"
 #include "server/testing/cluster.h"
 #include "server/updates/rollback.h"
+#include "state/commands/alloc.h"
 #include "state/commands/deployment.h"
 
 #include <memory>
@@ -68,6 +69,20 @@ public:
 
     void evaluate(const std::string& id) {
         static_cast<void>(cluster_.command(state::commands::EvalUpsert{.evals = {evaluation(id)}}));
+    }
+
+    /// Runs `job eval -force-reschedule`. Returns false if nothing has failed.
+    bool force_reschedule(const std::string& id) {
+        const state::Snapshot snapshot = cluster_.snapshot();
+        state::commands::AllocDesiredTransition command;
+        for (const state::AllocView alloc : snapshot.allocs_of_job("default", id)) {
+            if (alloc.client_status() == model::AllocClientStatus::Failed &&
+                !alloc.server_terminal() && alloc.details().next_allocation.is_nil()) {
+                command.items.push_back({alloc.id(), {.force_reschedule = true}});
+            }
+        }
+        command.evals = {evaluation(id)};
+        return cluster_.command(command) && !command.items.empty();
     }
 
     void drain(const Uuid& node, Duration deadline) {

@@ -180,7 +180,8 @@ void GuaranteeChecker::check_one_writer(const Uuid& id, const Alloc& alloc) {
 }
 
 void GuaranteeChecker::check_data(const Uuid& id, const Alloc& alloc) {
-    std::uint64_t& found = contents_[alloc.has_volume ? alloc.node : id];
+    std::uint64_t& found =
+        alloc.has_volume ? volumes_[alloc.node] : machines_.all().at(alloc.node).directories[id];
     std::uint64_t& newest = jobs_[alloc.job].last_write[alloc.index];
     if (newest != 0 && found == newest) {
         ++handovers;
@@ -190,32 +191,6 @@ void GuaranteeChecker::check_data(const Uuid& id, const Alloc& alloc) {
         owe_event_.insert(id);
     }
     found = newest = ++writes_;
-}
-
-Result<void> GuaranteeChecker::on_file(const Machine& machine, const env::FileCall& call) {
-    if (const auto* make = std::get_if<env::MakeAllocDir>(&call.work)) {
-        contents_.try_emplace(make->alloc, 0);
-    } else if (const auto* remove = std::get_if<env::RemoveAllocDir>(&call.work)) {
-        contents_.erase(remove->alloc);
-    } else if (const auto* move = std::get_if<env::MoveAllocData>(&call.work)) {
-        if (!contents_.contains(move->from) || allocs_.at(move->from).node != machine.config.id) {
-            return fail(ErrorCode::NotFound, "no such allocation directory");
-        }
-        // Moving a directory that was already moved changes nothing.
-        if (const std::uint64_t write = std::exchange(contents_[move->from], 0); write != 0) {
-            contents_[move->to] = write;
-        }
-    } else if (const auto* fetch = std::get_if<env::FetchAllocData>(&call.work)) {
-        if (!contents_.contains(fetch->from)) {
-            return fail(ErrorCode::NotFound, "Unknown allocation");
-        }
-        const Machine& source = machines_.all().at(allocs_.at(fetch->from).node);
-        if (source.agent == nullptr || source.cut || machine.cut) {
-            return fail(ErrorCode::Unavailable, "the node is unreachable");
-        }
-        contents_[fetch->to] = contents_[fetch->from];
-    }
-    return {};
 }
 
 }  // namespace nl::sim

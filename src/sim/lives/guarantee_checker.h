@@ -32,8 +32,6 @@ public:
     void on_state(const state::Snapshot& snapshot);
     /// Call before a machine starts a process.
     void on_start(const client::TaskSpec& spec);
-    /// Applies a file operation to the modelled allocation directories.
-    Result<void> on_file(const Machine& machine, const env::FileCall& call);
 
     /// Whether nodes may fail in this run. If not, a migrating disk must never be lost.
     bool nodes_fail{false};
@@ -80,8 +78,8 @@ private:
     std::map<std::string, Job> jobs_;
     std::map<Uuid, Alloc> allocs_;
     std::map<Uuid, model::DeploymentStatus> deployments_;
-    /// The number of the write that each sticky disk (by allocation) or volume (by node) holds.
-    std::map<Uuid, std::uint64_t> contents_;
+    /// The number of the write that the volume on each node holds.
+    std::map<Uuid, std::uint64_t> volumes_;
     std::uint64_t writes_{0};
     /// Allocations that started on empty or older data and still have to report it.
     std::set<Uuid> owe_event_;

@@ -3,7 +3,6 @@
 
 #include "server/testing/operator.h"
 #include "sim/life.h"
-#include "state/commands/alloc.h"
 
 #include <fmt/format.h>
 
@@ -49,7 +48,7 @@ public:
             life_.step(seconds(30));
         }
         // A failed system allocation waits for an operator.
-        if (force_reschedule("agent")) {
+        if (admin_.force_reschedule("agent")) {
             life_.step(minutes(2));
         }
         for (const char* id : kConvergingJobs) {
@@ -182,22 +181,6 @@ private:
             story_ += fmt::format("crash {}\n", alloc);
             cluster().end_alloc(cluster().node_of(alloc), alloc, model::AllocClientStatus::Failed);
         }
-    }
-
-    /// Runs `job eval -force-reschedule`, unless nothing has failed.
-    bool force_reschedule(const std::string& id) {
-        const state::Snapshot snapshot = cluster().snapshot();
-        state::commands::AllocDesiredTransition command;
-        for (const state::AllocView alloc : snapshot.allocs_of_job("default", id)) {
-            if (alloc.client_status() == model::AllocClientStatus::Failed &&
-                !alloc.server_terminal() && alloc.details().next_allocation.is_nil()) {
-                command.items.push_back({alloc.id(), {.force_reschedule = true}});
-            }
-        }
-        command.evals = {server::job_evaluation(
-            *snapshot.job("default", id), "job-register", cluster().wall, life_.rng
-        )};
-        return !command.items.empty() && cluster().command(command);
     }
 
     /// Returns true if the current version has taken effect, with or without a deployment.

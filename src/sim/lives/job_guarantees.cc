@@ -87,9 +87,6 @@ private:
     void set_up() {
         checker_.nodes_fail = faults_.node_loss;
         cluster().watch = [this](const state::Snapshot& snapshot) { checker_.on_state(snapshot); };
-        machines_.on_file = [this](const Machine& machine, const env::FileCall& call) {
-            return checker_.on_file(machine, call);
-        };
         machines_.fate = [this](const client::TaskSpec& spec) { return start_process(spec); };
         plant_bug();
         static_cast<void>(cluster().command(

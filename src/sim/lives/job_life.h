@@ -158,6 +158,13 @@ LifeOutcome run_guarantees(std::uint64_t seed, const LifeFaults& faults);
 /// runs, and neither an evaluation nor a new leader changes anything.
 LifeOutcome run_convergence(std::uint64_t seed, const LifeFaults& faults);
 
+/// Whole nodes under a service with sticky disks and one with canaries and a secret, through edits
+/// of any field, renames, restarts, drains, changing nodes, engine outages, lost directories and
+/// snapshot restores. Writers, data and availability are judged by the machines' processes and
+/// directories. At the end, without a further release, every instance runs, or the job's status
+/// names a command that makes it run.
+LifeOutcome run_instances(std::uint64_t seed, const LifeFaults& faults);
+
 /// Three regions whose leaders speak over links that are cut and lose messages, with a job that all
 /// of them run and one that runs in one at a time (`failover` with `stop_after`). No more than
 /// max_parallel regions deploy at once, and the second job never runs in two. At the end each

@@ -188,7 +188,8 @@ Instant Machines::next_deadline() const {
             next = std::min(next, machine.agent->next_deadline());
         }
         for (const auto& [task, process] : machine.processes) {
-            next = process.result ? next : std::min(next, process.ends);
+            next = process.result ? next
+                                  : std::min(next, std::max(process.ends, machine.engine_returns));
         }
     }
     return next;
@@ -210,7 +211,7 @@ void Machines::tick() {
         }
         std::vector<TaskId> ended;
         for (const auto& [task, process] : machine.processes) {
-            if (!process.result && process.ends <= cluster_.now) {
+            if (!process.result && std::max(process.ends, machine.engine_returns) <= cluster_.now) {
                 ended.push_back(task);
             }
         }
@@ -265,7 +266,12 @@ void Machines::carry_out(Machine& machine, client::Effects effects) {
         write(machine, std::move(record));
     }
     for (const env::FileCall& file : effects.files) {
-        env::FileDone done{file.ticket, on_file ? on_file(machine, file) : Result<void>(), {}};
+        env::FileDone done{file.ticket, {}, {}};
+        if (auto changed = change_directories(machine, file)) {
+            done.data = std::move(*changed);
+        } else {
+            done.result = std::unexpected(changed.error());
+        }
         const auto key = [](const auto& work) {
             return fmt::format("{}/{}/{}", work.alloc, work.task, work.path);
         };
@@ -305,13 +311,67 @@ void Machines::carry_out(Machine& machine, client::Effects effects) {
         on_csi(machine, std::move(call));
     }
     if (effects.keep_only) {
+        std::erase_if(machine.directories, [&](const auto& entry) {
+            return !effects.keep_allocs.contains(entry.first);
+        });
         std::erase_if(machine.processes, [&](const auto& entry) {
             return !effects.keep_only->contains(entry.first.str());
         });
     }
 }
 
+Result<Bytes> Machines::change_directories(Machine& machine, const env::FileCall& call) {
+    std::map<Uuid, std::uint64_t>& directories = machine.directories;
+    if (const auto* make = std::get_if<env::MakeAllocDir>(&call.work)) {
+        return directories.try_emplace(make->alloc).second ? Bytes(env::kMadeAllocData) : Bytes();
+    }
+    if (const auto* remove = std::get_if<env::RemoveAllocDir>(&call.work)) {
+        directories.erase(remove->alloc);
+    } else if (const auto* move = std::get_if<env::MoveAllocData>(&call.work)) {
+        if (const auto from = directories.extract(move->from)) {
+            directories[move->to] = from.mapped();
+        } else if (directories[move->to] == 0) {
+            return fail(ErrorCode::NotFound, "no such allocation directory");
+        }
+    } else if (const auto* fetch = std::get_if<env::FetchAllocData>(&call.work)) {
+        const state::Snapshot snapshot = cluster_.snapshot();
+        const auto from = snapshot.alloc(fetch->from);
+        const Machine* source = from ? &machines_.at(from->node_id()) : nullptr;
+        if (machine.cut || (source != nullptr && (source->agent == nullptr || source->cut))) {
+            return fail(ErrorCode::Unavailable, "the node is unreachable");
+        }
+        if (source == nullptr || !source->directories.contains(fetch->from)) {
+            return fail(ErrorCode::NotFound, "Unknown allocation");
+        }
+        directories[fetch->to] = source->directories.at(fetch->from);
+    }
+    return Bytes();
+}
+
+bool Machines::postpone(Machine& machine, const client::DriverCall& call) {
+    if (machine.engine_returns <= cluster_.now ||
+        std::holds_alternative<client::CallFingerprint>(call.what)) {
+        return false;
+    }
+    if (std::holds_alternative<client::CallStop>(call.what)) {
+        const client::CallDone refused{fail(ErrorCode::Unavailable, "the engine is down")};
+        machine.events.push_back(DriverEvent{call.ticket, call.id, refused});
+        return true;
+    }
+    const Instant since = machine.agent_since.instant;
+    later(machine.engine_returns - cluster_.now, [this, &machine, call, since] {
+        if (machine.agent != nullptr && machine.agent_since.instant == since) {
+            drive(machine, call);
+            feed(machine, client::Tick{});
+        }
+    });
+    return true;
+}
+
 void Machines::drive(Machine& machine, const client::DriverCall& call) {
+    if (postpone(machine, call)) {
+        return;
+    }
     DriverEvent answer{call.ticket, call.id, client::CallDone{}};
     const auto known = machine.processes.find(call.id);
     const bool there = known != machine.processes.end();

@@ -2,7 +2,8 @@
 // Whole nodes in virtual time: the client's core as it is (client::Node) with its local state and
 // the processes that its supervisor holds, speaking with the leader of a server::testing::Cluster.
 // Agents fall and come back to their running tasks, machines lose their power with whatever was not
-// yet on disk, sessions are cut. Files and networks succeed by default. Private to sim.
+// yet on disk, sessions are cut. Files and networks succeed, except that
+// the data of allocation directories is modelled. Private to sim.
 
 #include "client/node.h"
 #include "server/testing/cluster.h"
@@ -59,6 +60,10 @@ struct Machine {
     std::map<client::TaskId, Process> processes;
     /// What templates wrote, by allocation, task and path.
     std::map<std::string, Bytes> files;
+    /// The allocation directories, each with the number that a scenario last wrote there, or 0.
+    std::map<Uuid, std::uint64_t> directories;
+    /// Until then the container engine is down: its processes run on, but cannot be stopped.
+    Instant engine_returns;
     std::deque<client::Event> events;
     /// An event is being worked on.
     bool busy{false};
@@ -98,8 +103,6 @@ public:
     std::function<void(const Machine&)> on_power_cut;
     /// A running process is asked to end.
     std::function<void(Machine&, const client::TaskId&, const Process&)> on_stop;
-    /// Sees each file operation, and may fail it.
-    std::function<Result<void>(const Machine&, const env::FileCall&)> on_file;
     /// May alter the allocations that a node receives.
     std::function<void(protocol::AllocChanges&)> on_push;
     /// What an agent asks of CSI plugins.
@@ -110,6 +113,9 @@ private:
     void connect(Machine& machine);
     void disconnect(Machine& machine, const std::string& why);
     void carry_out(Machine& machine, client::Effects effects);
+    Result<Bytes> change_directories(Machine& machine, const env::FileCall& call);
+    /// Returns false if the engine is up.
+    bool postpone(Machine& machine, const client::DriverCall& call);
     void write(Machine& machine, client::StateWrite record);
     void drive(Machine& machine, const client::DriverCall& call);
     void end(Machine& machine, const client::TaskId& id, Process& process, std::int64_t signal);
