@@ -8,7 +8,14 @@ namespace {
 constexpr std::string_view kAlloc = "alloc/";
 constexpr std::string_view kTask = "task/";
 constexpr std::string_view kReport = "report/";
+constexpr std::string_view kContact = "contact";
 constexpr std::size_t kUuidText = 36;
+
+struct ContactRecord {
+    /// On the monotonic clock, which all agents share until the machine restarts.
+    std::int64_t instant{};
+    NL_FIELDS(ContactRecord, (1, instant))
+};
 
 }  // namespace
 
@@ -30,6 +37,11 @@ RestoredState restore(const env::BlobsLoaded& loaded) {
                 state.damaged.push_back(record.key);
             }
         }
+        if (record.key == kContact) {
+            if (const auto contact = decode<ContactRecord>(record.data)) {
+                state.last_contact = Instant{contact->instant};
+            }
+        }
         if (!record.key.starts_with(kAlloc)) {
             continue;
         }
@@ -43,6 +55,7 @@ RestoredState restore(const env::BlobsLoaded& loaded) {
         restored.began = alloc->began;
         restored.why_ended = std::move(alloc->why_ended);
         restored.orphaned_at = alloc->orphaned_at;
+        restored.disk_generation = alloc->disk_generation;
         restored.rollout = std::move(alloc->rollout);
         restored.to_restart = std::move(alloc->to_restart);
         restored.unhealthy_checks = std::move(alloc->unhealthy_checks);
@@ -74,6 +87,12 @@ StateWrite save_task(const Uuid& alloc, const std::string& task, const TaskRecor
 
 StateWrite save_report(const model::AllocStatus& report) {
     return {std::string(kReport) + report.alloc_id.str(), encode(report)};
+}
+
+StateWrite save_contact(std::optional<Instant> at) {
+    return {
+        std::string(kContact), at ? std::optional(encode(ContactRecord{at->ns})) : std::nullopt
+    };
 }
 
 StateWrite erase_alloc(const Uuid& alloc) {

@@ -21,6 +21,10 @@ constexpr Duration kSilenceNoticed = seconds(7);
 /// The first batch of services replaces all that the servers have, so it waits this long for tasks
 /// that outlived the previous agent.
 constexpr Duration kServiceResumeTimeout = seconds(30);
+/// How often the last contact to the servers is stored while an allocation has a lease.
+constexpr Duration kContactStoredEvery = seconds(5);
+/// How long a restarted agent may try to reach the servers before it enforces expired leases.
+constexpr Duration kReconnectBeforeLeases = seconds(5);
 
 model::AllocStatus finished_without_us(const Uuid& id, WallTime at) {
     model::AllocStatus status;
@@ -80,7 +84,12 @@ AllocRunner* Node::runner(const Uuid& id) {
 
 Effects Node::start(Now now) {
     now_ = now;
-    last_heard_ = now.instant;
+    // After a restart of the machine, no task runs until the servers have responded.
+    last_heard_ = restored_.last_contact && !settings_.rebooted
+                      ? std::min(*restored_.last_contact, now.instant)
+                      : now.instant;
+    contact_due_ = restored_.last_contact ? now.instant : Instant::max();
+    leases_enforced_from_ = now.instant + kReconnectBeforeLeases;
     services_held_until_ = now.instant + kServiceResumeTimeout;
     disk_due_ = now.instant + options_.gc_interval;
     Effects out;
@@ -215,6 +224,7 @@ Effects Node::on(Event event, Now now) {
     std::visit([&](auto& e) { handle(e, out); }, event);
     serve_deferred(out);
     advance_csi(out);
+    store_contact(out);
     // Any event sends it, because a tick can wait behind a long queue of them.
     if (session_ && now.instant >= heartbeat_due_) {
         heartbeat_due_ = now.instant + heartbeat_ttl_ / kHeartbeatsPerTtl;
@@ -256,6 +266,9 @@ Effects Node::on(Event event, Now now) {
 Instant Node::next_deadline() const {
     Instant at = session_ ? heartbeat_due_ : Instant::max();
     at = std::min({at, disk_due_, disconnect_deadline(), csi_deadline()});
+    if (session_ && registered_) {
+        at = std::min(at, contact_due_);
+    }
     if (!deferred_calls_.empty()) {
         at = std::min(at, deferred_calls_.front().until);
     }
@@ -529,15 +542,30 @@ void Node::go_on_after_restore(Effects& out) {
     }
 }
 
-Instant Node::disconnect_deadline() const {
-    if (session_ && registered_) {
+void Node::store_contact(Effects& out) {
+    const bool is_stored = contact_due_ != Instant::max();
+    if (!session_ || !registered_ || (is_stored ? now_.instant < contact_due_ : leased_.empty())) {
+        return;
+    }
+    contact_due_ = leased_.empty() ? Instant::max() : now_.instant + kContactStoredEvery;
+    const Instant heard = std::max(last_heard_, now_.instant - kSilenceNoticed);
+    out.state.push_back(save_contact(leased_.empty() ? std::nullopt : std::optional(heard)));
+}
+
+Instant Node::lease_deadline(const AllocRunner& r) const {
+    if (r.has_lease_ended()) {
         return Instant::max();
     }
+    const Duration limit =
+        r.stopping() ? model::lease_of(r.group()) : model::stop_on_client_after(r.group());
+    return std::max(last_heard_ + limit, leases_enforced_from_);
+}
+
+Instant Node::disconnect_deadline() const {
     Instant at = Instant::max();
-    for (const auto& [id, r] : runners_) {
-        const auto after = std::optional(model::stop_on_client_after(r->group()));
-        if (after && after->ns > 0 && !r->stopping() && !r->terminal()) {
-            at = std::min(at, last_heard_ + *after);
+    if (!session_ || !registered_) {
+        for (const Uuid& id : leased_) {
+            at = std::min(at, lease_deadline(*runners_.at(id)));
         }
     }
     return at;
@@ -547,15 +575,19 @@ void Node::stop_disconnected(Effects& out) {
     if (now_.instant < disconnect_deadline()) {
         return;
     }
-    std::vector<Uuid> due;
-    for (const auto& [id, r] : runners_) {
-        const auto after = std::optional(model::stop_on_client_after(r->group()));
-        if (after && after->ns > 0 && !r->stopping() && !r->terminal() &&
-            last_heard_ + *after <= now_.instant) {
-            due.push_back(id);
+    for (const Uuid& id : std::set(leased_)) {
+        AllocRunner* r = leased_.contains(id) ? runner(id) : nullptr;
+        if (r == nullptr || now_.instant < lease_deadline(*r)) {
+            continue;
         }
+        RunnerContext c = context(out);
+        if (r->stopping()) {
+            r->end_lease(c);
+        } else {
+            r->stop(c);
+        }
+        after(*r, out);
     }
-    stop_runners(due, out);
 }
 
 void Node::stop_runners(const std::vector<Uuid>& ids, Effects& out) {
@@ -588,6 +620,11 @@ void Node::after(AllocRunner& r, Effects& out) {
         report(r);
     }
     note_due(id, r.deadline());
+    if (model::stop_on_client_after(r.group()).ns > 0 && !r.terminal()) {
+        leased_.insert(id);
+    } else {
+        leased_.erase(id);
+    }
     if (r.uses_csi()) {
         follow_csi(r, out);
     }
@@ -660,6 +697,7 @@ void Node::remove_now(const Uuid& id, Effects& out) {
     services_.remove_all(id);
     waiting_.erase(id);
     held_.erase(id);
+    leased_.erase(id);
     runners_.erase(at);
 }
 

@@ -95,6 +95,7 @@ void Assembly::place(const PlaceRequest& request, Placed placed) {
     p.resources = std::move(placed.resources);
     p.previous_allocation = request.previous == nullptr ? Uuid{} : request.previous->id;
     p.reschedule_tracker = request.tracker;
+    p.starts_first = request.starts_first && !request.stop_previous;
     for (const Uuid& victim : placed.preempted) {
         plan_.preemptions.push_back({.alloc_id = victim, .by_alloc_id = plan_.alloc_id(p)});
         ++preemptions_[std::string(request.group)];

@@ -8,7 +8,7 @@
 #include "sched/feasible/feasible.h"
 #include "sched/feasible/operators.h"
 #include "sched/feasible/quota_use.h"
-#include "state/queries/instances.h"
+#include "state/queries/sticky_disks.h"
 
 #include <fmt/format.h>
 
@@ -428,11 +428,12 @@ private:
         std::set<Uuid> homes;
         std::set<std::string> names;
         for (std::uint32_t index = 0; index < group_.count; ++index) {
-            const auto last = state::last_started(snapshot_, {job_, group_, index}, Uuid{});
-            if (last && (last->terminal() || is_older(*last, job_)) &&
-                rules_.is_pinned_by_disk(*last)) {
-                homes.insert(last->node_id());
-                names.insert(last->node_name());
+            const auto* disk = state::disk_to_continue(snapshot_, {job_, group_, index}, false);
+            const auto owner = disk != nullptr ? snapshot_.alloc(disk->owner) : std::nullopt;
+            if (disk != nullptr && (!owner || owner->terminal() || is_older(*owner, job_)) &&
+                rules_.is_pinned_by_disk(*disk, index)) {
+                homes.insert(disk->node_id);
+                names.insert(disk->node_name);
             }
         }
         if (!homes.empty()) {

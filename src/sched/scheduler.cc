@@ -171,10 +171,21 @@ void place_all(const Changes& changes, const Turn* turn, Placer* placer, Assembl
     std::vector<const PlaceRequest*> failed;
     std::vector<std::pair<std::string, std::int64_t>> untried;
     bool freed_since = false;
+    const auto place_beside = [&](PlaceRequest request) {
+        request.stop_previous.reset();
+        auto placed = placer->place(request);
+        if (placed) {
+            assembly.place(request, std::move(*placed));
+        }
+        return placed.has_value();
+    };
     const auto place = [&](const PlaceRequest& request, bool last_try) {
         if (const model::AllocMetric* reason = reason_to_wait(turn, request)) {
             assembly.fail(request, *reason);
             return false;
+        }
+        if (request.starts_first && place_beside(request)) {
+            return true;
         }
         if (request.stop_previous) {
             placer->release(*request.previous);

@@ -9,6 +9,7 @@
 #include "state/queries/region_jobs.h"
 
 #include <algorithm>
+#include <iterator>
 #include <map>
 #include <optional>
 #include <set>
@@ -139,7 +140,7 @@ private:
                 std::ranges::any_of(allocs, [&](const ExistingAlloc* alloc) {
                     return alloc->desired == AllocDesiredStatus::Run &&
                            !model::is_terminal(alloc->client) && !alloc->canary &&
-                           !is_current(*alloc) && needs_replacement(*alloc->job, *job_, group.name);
+                           !is_current(*alloc) && needs_trial(*alloc->job, *job_, group.name);
                 });
             const GroupVersions::Rollout rollout{
                 .deployment = deployment_, .has_outdated = has_outdated
@@ -446,7 +447,8 @@ private:
         } else if (versions.has_failed()) {
             ++changes.counts.ignore;
         } else if (!is_stale_canary && find_group(*alloc.job, group.name) != nullptr &&
-                   !needs_replacement(*alloc.job, *job_, group.name)) {
+                   !needs_replacement(*alloc.job, *job_, group.name) &&
+                   !(updates_in_steps(*job_, group) && needs_steps(*alloc.job, *job_, group.name))) {
             in_place_[std::string(alloc.group)].push_back(&alloc);
             ++changes.counts.in_place_update;
         } else {
@@ -549,6 +551,8 @@ private:
         std::int64_t spare = in_steps ? spare_ones(group, uncovered.size(), canaries, nodes)
                                       : static_cast<std::int64_t>(updates.size());
         std::size_t postponed = 0;
+        // Updated in place, but no faster than the others.
+        std::vector<const ExistingAlloc*> stepped;
         for (const ExistingAlloc* alloc : updates) {
             if (limit == 0 || (spare <= 0 && is_well(*alloc))) {
                 ++postponed;
@@ -557,6 +561,11 @@ private:
             }
             --limit;
             spare -= is_well(*alloc) ? 1 : 0;
+            if (!canaries && !needs_replacement(*alloc->job, *job_, group.name)) {
+                stepped.push_back(alloc);
+                ++changes.counts.in_place_update;
+                continue;
+            }
             if (canaries) {
                 ++changes.counts.canary;
             } else {
@@ -578,6 +587,7 @@ private:
         if (in_steps) {
             open_deployment(group, static_cast<std::int64_t>(updates.size()), placed_new, canaries);
         }
+        std::ranges::copy(stepped, std::back_inserter(in_place_[group.name]));
         update_in_place(group);
     }
 

@@ -12,6 +12,7 @@
 #include "state/queries/instances.h"
 #include "state/queries/region_jobs.h"
 #include "state/queries/run_values.h"
+#include "state/queries/sticky_disks.h"
 
 #include <algorithm>
 #include <functional>
@@ -55,7 +56,7 @@ bool is_spent(
     const state::AllocView& alloc,
     const std::shared_ptr<const model::Job>& job
 ) {
-    if (!alloc.client_terminal()) {
+    if (!alloc.client_terminal() || !alloc.has_stopped()) {
         return false;
     }
     if (is_dead(job)) {
@@ -186,7 +187,8 @@ public:
     /// Returns true for an allocation whose sticky disk is still needed, and for the last finished
     /// allocations of a job that goes on.
     bool keeps(const state::AllocView& alloc) {
-        if (state::is_disk_needed(snapshot_, alloc)) {
+        if (state::keeps_disk(snapshot_, alloc, wall_) ||
+            state::keeps_high_index(snapshot_, alloc)) {
             return true;
         }
         const auto job = snapshot_.job(alloc.namespace_(), alloc.job_id());

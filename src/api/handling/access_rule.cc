@@ -5,7 +5,7 @@
 #include "base/check.h"
 #include "model/allocation/instance_data.h"
 #include "policy/visibility.h"
-#include "state/queries/instances.h"
+#include "state/queries/sticky_disks.h"
 
 #include <fmt/format.h>
 
@@ -403,10 +403,10 @@ private:
                 if (one.details().previous_allocation == *id) {
                     return true;
                 }
-                const auto source = !one.terminal() && model::migrates_disk(one.group())
-                                        ? state::started_before(context_.state, one)
-                                        : std::nullopt;
-                if (source && source->id() == *id) {
+                const auto* disk = !one.terminal() && model::migrates_disk(one.group())
+                                       ? state::disk_to_continue(context_.state, one)
+                                       : nullptr;
+                if (disk != nullptr && disk->owner == *id) {
                     return true;
                 }
             }

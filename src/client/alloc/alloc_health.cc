@@ -80,10 +80,17 @@ void AllocRunner::watch_health(RunnerContext& c) {
         return;
     }
     const std::string why = why_unhealthy(health_);
+    // Add the event only to the tasks that have failed, or else to those that keep restarting.
+    const auto blame = [](const auto& runner) {
+        const auto& trouble = runner->state().trouble;
+        return runner->dead() && runner->failed() ? 2 : trouble && trouble->failures > 0 ? 1 : 0;
+    };
+    int worst = seen.any_failed ? 2 : 0;
     for (const auto& runner : tasks_) {
-        // If a task has failed, add the event only to that task.
-        const bool failed = runner->dead() && runner->failed();
-        if (role_of(runner->task()) == Role::Main && failed == seen.any_failed) {
+        worst = role_of(runner->task()) == Role::Main ? std::max(worst, blame(runner)) : worst;
+    }
+    for (const auto& runner : tasks_) {
+        if (role_of(runner->task()) == Role::Main && blame(runner) == worst) {
             runner->say(c, events::unhealthy(why));
         }
     }

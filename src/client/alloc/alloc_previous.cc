@@ -67,8 +67,9 @@ void AllocRunner::report_handover(RunnerContext& c, std::string_view type, std::
 void AllocRunner::follow_previous(RunnerContext& c, bool previous_ran_here) {
     const Uuid& previous = alloc_->previous_allocation;
     // A local predecessor has waited for all earlier allocations, and the node has waited for it.
-    if (has_started() || (!model::has_instance_data(*alloc_->job, *group_) &&
-                          (previous.is_nil() || previous_ran_here))) {
+    const bool needs_servers =
+        model::has_instance_data(*alloc_->job, *group_) || model::lease_of(*group_).ns > 0;
+    if (has_started() || (!needs_servers && (previous.is_nil() || previous_ran_here))) {
         finish_handover(c);
         return;
     }
@@ -237,8 +238,11 @@ void AllocRunner::orphan(RunnerContext& c) {
 
 void AllocRunner::coordinate_handover(RunnerContext& c) {
     if (c.now.instant >= orphan_due_) {
+        // The servers may still have a record of the disk, so their response decides.
         orphan_due_ = Instant::max();
-        destroyed_ = true;
+        close_watch(c, handover_.disk_watch);
+        handover_.disk_watch = watch_alloc(c, *alloc_, alloc_->id);
+        handover_.disk = Handover::Disk::Needed;
     }
     if (stopping_ || terminal()) {
         close_watch(c, handover_.watch);
@@ -267,6 +271,23 @@ void AllocRunner::coordinate_handover(RunnerContext& c) {
 
 void AllocRunner::on_disk_demand(RunnerContext& c, const protocol::WatchUpdate& update) {
     const protocol::AllocAnswer response = decode_alloc_update(update);
+    if (response.disk_generation > handover_.disk_generation) {
+        handover_.disk_generation = response.disk_generation;
+        record_changed_ = true;
+    }
+    if (is_orphan() && c.servers_heard) {
+        if (response.disk_needed) {
+            orphaned_at_ = c.now.wall;
+            record_changed_ = true;
+        }
+        handover_.disk = Handover::Disk::Needed;
+        if (orphaned_at_ + kOrphanedDiskKept <= c.now.wall) {
+            destroy(c);
+        } else {
+            orphan(c);
+        }
+        return;
+    }
     // Older servers do not know. The disk then stays until they forget the allocation.
     if (response.locates_data && !response.disk_needed) {
         release_disk(c);

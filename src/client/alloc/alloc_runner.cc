@@ -57,6 +57,7 @@ AllocRunner::AllocRunner(
     }
     network_phase_ = needs_namespace(*group_) ? Network::Wanted : Network::None;
     orphaned_at_ = restored_ ? restored->orphaned_at : WallTime{};
+    handover_.disk_generation = restored_ ? restored->disk_generation : 0;
     handover_.has_lost_files = !restored_ && model::has_sticky_disk(*group_) &&
                                alloc_->client_status == model::AllocClientStatus::Running;
 }
@@ -214,6 +215,13 @@ void AllocRunner::on_files(RunnerContext& c, const env::FileDone& done) {
         directory_ready_ = done.result.has_value();
         if (!done.result) {
             fail_all(c, done.result.error().message);
+        } else if (done.data == env::kMadeAllocData && restored_ && has_started() &&
+                   model::has_sticky_disk(*group_)) {
+            report_handover(
+                c,
+                model::kDataReplacedEvent,
+                "Starting without the sticky disk's data: the allocation's directory is missing"
+            );
         }
     } else if (handover_.transfer == done.ticket) {
         on_disk_transferred(c, done);
@@ -633,7 +641,11 @@ Result<void> AllocRunner::restart(
         return {};
     }
     if (terminal() || stopping_) {
-        return fail(ErrorCode::FailedPrecondition, "restart of an alloc that should not run");
+        return fail(
+            ErrorCode::FailedPrecondition,
+            "restart of an alloc that should not run; `job eval -force-reschedule` replaces a "
+            "failed allocation"
+        );
     }
     for (const auto& runner : tasks_) {
         if (!all) {
@@ -702,7 +714,8 @@ bool AllocRunner::flush(RunnerContext& c) {
              rollout_.report(),
              rollout_.to_restart,
              unhealthy_checks_,
-             orphaned_at_}
+             orphaned_at_,
+             handover_.disk_generation}
         ));
     }
     for (const auto& runner : tasks_) {

@@ -59,6 +59,7 @@ model::AllocStatus AllocRunner::status() const {
         status.network_status = network_->status;
     }
     status.rollout = rollout_.report();
+    status.disk_generation = handover_.disk_generation;
     if (health_.healthy()) {
         status.deployment_status.ensure().healthy = health_.healthy();
         status.deployment_status->timestamp = health_.decided_at();

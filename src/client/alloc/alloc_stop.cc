@@ -49,6 +49,16 @@ void AllocRunner::kill_roles(
     }
 }
 
+void AllocRunner::end_lease(RunnerContext& c) {
+    has_lease_ended_ = true;
+    for (const auto& runner : tasks_) {
+        if (role_of(runner->task()) != Role::Poststop) {
+            runner->kill_at_once(c);
+        }
+    }
+    stop(c);
+}
+
 void AllocRunner::restart_in_order(RunnerContext& c) {
     if (stopping_) {
         // The stop takes over, in its own order.

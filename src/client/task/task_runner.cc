@@ -286,6 +286,10 @@ void TaskRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
     } else if (const auto* done = std::get_if<CallDone>(&event.what)) {
         if (answer && !done->result && phase_ == Phase::Stopping) {
             on_stop_failed(c, done->result.error());
+        } else if (answer && !done->result && is_ending_for_restart()) {
+            // Without another signal, the task would stay out of service although it runs.
+            is_restart_signal_due_ = true;
+            deadline_ = c.now.instant + kStopGrace;
         }
     }
 }

@@ -80,6 +80,16 @@ void TaskRunner::kill_because(RunnerContext& c, std::string reason) {
     }
 }
 
+void TaskRunner::kill_at_once(RunnerContext& c) {
+    is_killed_at_once_ = true;
+    skip_shutdown_delay_ = true;
+    if (phase_ == Phase::ShutdownDelay || phase_ == Phase::Stopping) {
+        stop_now(c);
+    } else {
+        kill(c, std::nullopt, true);
+    }
+}
+
 void TaskRunner::kill_as_failed(
     RunnerContext& c, model::TaskEvent reason, std::string kill_reason
 ) {
@@ -104,11 +114,11 @@ int TaskRunner::stop_signal() const {
 }
 
 void TaskRunner::stop_now(RunnerContext& c) {
-    const Duration timeout = kill_timeout(c);
+    const Duration timeout = is_killed_at_once_ ? Duration{} : kill_timeout(c);
     add_event(c, events::killing(timeout, kill_reason_));
     phase_ = Phase::Stopping;
     deadline_ = c.now.instant + timeout + kStopGrace;
-    call(c, CallStop{stop_signal(), timeout});
+    call(c, CallStop{is_killed_at_once_ ? kSigKill : stop_signal(), timeout});
 }
 
 void TaskRunner::on_stop_failed(RunnerContext& c, const Error& error) {

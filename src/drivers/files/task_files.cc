@@ -264,6 +264,7 @@ void DiskTaskFiles::fetch_alloc(const Ticket& ticket, const env::FetchAllocData&
 DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeAllocDir& work) {
     ++made_;
     const std::string base = alloc_dir(work.alloc);
+    const bool has_data = io::exists(base + "/alloc/data");
     NL_TRY_VOID(make_dir(base, 0755));
     NL_TRY_VOID(make_dir(base + "/alloc", 0777));
     NL_TRY_VOID(make_data_dir(base + "/alloc/data", {}));
@@ -272,7 +273,7 @@ DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeAllocDir& work) {
     if (options_.forwards_logs && options_.forwards_logs()) {
         NL_TRY_VOID(make_dir(base + "/" + supervisor::kUnsentDir, 0700));
     }
-    return Bytes{};
+    return has_data ? Bytes{} : Bytes(env::kMadeAllocData);
 }
 
 DiskTaskFiles::Answer DiskTaskFiles::run(const env::MakeTaskDir& work) {

@@ -2,6 +2,7 @@
 
 #include "model/allocation/event_cause.h"
 #include "model/allocation/instance_data.h"
+#include "model/allocation/volume_claim.h"
 #include "model/csi_use.h"
 #include "model/host_volume.h"
 #include "sched/assign/devices.h"
@@ -142,12 +143,16 @@ Feasibility::Feasibility(
         return;
     }
     for (const model::TaskGroupHostVolumeClaim& claim : snapshot.host_volume_claims()) {
-        const model::HostVolume* volume = claim.job_id == job.id &&
-                                                  claim.namespace_ == job.namespace_ &&
-                                                  claim.task_group_name == group.name
+        const model::HostVolume* volume = model::is_claim_of(claim, job, group.name)
                                               ? snapshot.host_volume(job.namespace_, claim.volume_id)
                                               : nullptr;
-        if (volume == nullptr) {
+        const auto is_own_claim = [&](const model::TaskGroupHostVolumeClaim& other) {
+            return other.task_group_name == group.name && other.volume_name == claim.volume_name &&
+                   model::is_claim_of(other, job, group.name);
+        };
+        // The claim of a former group counts only until this group has one.
+        if (volume == nullptr ||
+            (!is_own_claim(claim) && std::ranges::any_of(snapshot.host_volume_claims(), is_own_claim))) {
             continue;
         }
         claimed_.push_back(volume);
@@ -378,21 +383,21 @@ const std::string* Feasibility::check_claim(
     ));
 }
 
-bool Feasibility::is_pinned_by_disk(const state::AllocView& last) {
-    if (!model::has_sticky_disk(group_) || model::migrates_disk(group_) ||
-        !model::has_sticky_disk(last.group())) {
+bool Feasibility::is_pinned_by_disk(const state::StickyDisk& disk, std::uint32_t name_index) {
+    if (!model::has_sticky_disk(group_) || model::migrates_disk(group_)) {
         return false;
     }
-    const model::Node* node = snapshot_.node(last.node_id());
+    const model::Node* node = snapshot_.node(disk.node_id);
+    const auto owner = snapshot_.alloc(disk.owner);
     if (node == nullptr || node->drain_strategy) {
         return false;
     }
     // If the successor has to wait for the node's return anyway, it may as well keep its data.
     const bool is_awaited =
         node->status == model::NodeStatus::Ready ||
-        (node->status == model::NodeStatus::Disconnected && state::needs_confirmed_stop(last));
-    return is_awaited && check(*node) == nullptr &&
-           check_index(*node, last.name_index()) == nullptr;
+        (node->status == model::NodeStatus::Disconnected && owner &&
+         state::needs_confirmed_stop(*owner));
+    return is_awaited && check(*node) == nullptr && check_index(*node, name_index) == nullptr;
 }
 
 CsiVolumes Feasibility::csi_volumes(std::uint32_t name_index) const {

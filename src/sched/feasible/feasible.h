@@ -9,6 +9,7 @@
 #include "model/node.h"
 #include "sched/feasible/regex_adapter.h"
 #include "state/snapshot.h"
+#include "state/sticky_disk.h"
 
 #include <cstdint>
 #include <deque>
@@ -63,7 +64,7 @@ public:
     /// Returns true if the successor of `last` has to wait for that allocation's node, because the
     /// sticky disk there cannot follow it. A node that is down, draining or ruled out by the job is
     /// not waited for.
-    bool is_pinned_by_disk(const state::AllocView& last);
+    bool is_pinned_by_disk(const state::StickyDisk& disk, std::uint32_t name_index);
 
     /// At least one constraint must look at every node: classes say nothing final.
     bool escaped() const { return !unique_.empty() || has_claims_; }

@@ -4,7 +4,7 @@
 #include "model/allocation/event_cause.h"
 #include "model/allocation/instance_data.h"
 #include "sched/place/placer_pass.h"
-#include "state/queries/instances.h"
+#include "state/queries/sticky_disks.h"
 
 #include <fmt/format.h>
 
@@ -29,17 +29,27 @@ std::optional<Placer::Home> Placer::home_of(Pass& pass, const PlaceRequest& requ
         return std::nullopt;
     }
     const Uuid previous = request.previous == nullptr ? Uuid{} : request.previous->id;
-    const auto last =
-        state::last_started(snapshot_, {pass.job, pass.group, request.name_index}, previous);
+    const state::Instance instance{pass.job, pass.group, request.name_index};
+    const state::StickyDisk* disk =
+        has_disk ? state::disk_to_continue(snapshot_, instance, !previous.is_nil()) : nullptr;
+    const auto last = disk != nullptr ? snapshot_.alloc(disk->owner)
+                                      : state::last_started(snapshot_, instance, previous);
     // A canary runs alongside the allocation that has the data, so it cannot take that data over.
-    if (!last || (!last->terminal() && last->id() != previous && !released_.contains(last->id()))) {
+    const bool is_in_use =
+        last && !last->terminal() && last->id() != previous && !released_.contains(last->id());
+    if (is_in_use || (disk == nullptr && !last)) {
         return std::nullopt;
     }
-    Home home{.position = position_of(last->node_id()), .node_name = last->node_name()};
+    Home home{
+        .position = position_of(last ? last->node_id() : disk->node_id),
+        .node_name = last ? last->node_name() : disk->node_name
+    };
     // The stopping allocation's resources, such as a static port, are about to be released.
     const bool frees_room = has_own_volume && home.position && pass.feasible[*home.position] != 0 &&
-                            last->server_terminal() && last->holds_resources();
-    home.is_required = frees_room || (has_disk && pass.feasibility.is_pinned_by_disk(*last));
+                            last && last->server_terminal() && last->holds_resources();
+    home.is_required = frees_room || (disk != nullptr && pass.feasibility.is_pinned_by_disk(
+                                                             *disk, request.name_index
+                                                         ));
     return home;
 }
 

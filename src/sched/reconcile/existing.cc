@@ -4,6 +4,7 @@
 #include "model/job/change_modes.h"
 #include "sched/place/placer.h"
 #include "sched/reconcile/availability.h"
+#include "state/queries/instances.h"
 
 #include <algorithm>
 
@@ -79,6 +80,11 @@ void fill(
     a.may_reschedule =
         wish.reschedule.value_or(false) && (view.client_terminal() || wish.migrate.has_value());
     a.no_replacement = wish.migrate_disable_placement.value_or(false);
+    if (details.replacement && details.replacement->pending) {
+        a.awaits_successor = true;
+        a.successor = details.replacement->successor;
+    }
+    a.keeps_index = state::keeps_high_index(snapshot, view);
     if (!a.followup_eval_id.is_nil()) {
         const model::Evaluation* next = snapshot.eval(a.followup_eval_id);
         a.followup_over = next == nullptr || model::is_terminal(next->status);

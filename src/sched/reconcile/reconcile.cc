@@ -45,7 +45,7 @@ void Reconciler::stop_group(std::string_view name, const Allocs& allocs) {
         if (is_finished(*alloc)) {
             continue;
         }
-        if (alloc->node == NodeCondition::Down) {
+        if (is_lost(*alloc)) {
             mark_lost(*alloc);
         } else if (alloc->desired == AllocDesiredStatus::Run) {
             stop(*alloc, kStoppedByUpdate);
@@ -78,7 +78,9 @@ Reconciler::GroupPass Reconciler::begin_group(
     changes.group = &group;
     Sorted sorted = sort(group, all);
     const auto is_outdated = [&](const Alloc* alloc) {
-        return !alloc->canary && update_kind(*alloc, group) == UpdateKind::Destructive;
+        const UpdateKind kind = alloc->canary ? UpdateKind::None : update_kind(*alloc, group);
+        return kind == UpdateKind::Destructive ||
+               (kind == UpdateKind::InSteps && needs_trial(*alloc->job, *in_.job, group.name));
     };
     const bool has_outdated =
         group.update && group.update->canary > 0 && std::ranges::any_of(sorted.keep, is_outdated);

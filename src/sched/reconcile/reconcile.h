@@ -101,6 +101,11 @@ struct ExistingAlloc {
     bool start_first{false};
     /// Of two with one name that run because of that, the one that ends.
     bool leaves{false};
+    /// With `migrate`: it keeps running until a successor is healthy. `successor` may be nil.
+    bool awaits_successor{false};
+    Uuid successor{};
+    /// state::keeps_high_index().
+    bool keeps_index{false};
 };
 
 struct StopRequest {
@@ -128,6 +133,8 @@ struct PlaceRequest {
     Box<model::RescheduleTracker> tracker;
     /// On this node or not at all; nil: on any.
     Uuid only_node{};
+    /// If there is room for both, `previous` is not stopped (model/allocation/replacement.h).
+    bool starts_first{false};
 };
 
 struct GroupChanges {

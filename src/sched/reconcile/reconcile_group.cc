@@ -27,6 +27,7 @@ bool Reconciler::compute_group(const model::TaskGroup& group, const Allocs& all)
     }
     GroupPass pass = begin_group(group, all, waits_for_turn_ && updates_in_steps(*in_.job, group));
     look_at_deployment(pass);
+    const Allocs successors = take_successors(pass);
     keep_places(pass);
     find_updates(pass);
     replace_moved(pass);
@@ -35,6 +36,7 @@ bool Reconciler::compute_group(const model::TaskGroup& group, const Allocs& all)
     replace_lost(pass);
     stand_in(pass);
     roll_out(pass);
+    place_successors(pass, successors);
     return pass.changes.place.empty() && pass.changes.in_place.empty() &&
            pass.destructive.empty() && !waiting_;
 }
@@ -84,6 +86,7 @@ void Reconciler::find_updates(GroupPass& pass) {
                 changes.in_place.push_back(alloc);
                 ++changes.counts.in_place_update;
                 break;
+            case UpdateKind::InSteps:
             case UpdateKind::Destructive:
                 pass.destructive.push_back(alloc);
                 break;
@@ -224,8 +227,8 @@ void Reconciler::roll_out(GroupPass& pass) {
 std::size_t Reconciler::place_missing(GroupPass& pass, std::size_t limit) {
     GroupChanges& changes = pass.changes;
     changes.place.reserve(changes.place.size() + std::min(pass.places.vacant(), limit));
-    for (std::uint32_t index = 0; limit > 0 && pass.places.vacant() > 0; ++index) {
-        if (pass.places.claim(index)) {
+    const auto fill = [&](std::uint32_t index) {
+        if (limit > 0 && pass.places.claim(index)) {
             --limit;
             place(
                 changes,
@@ -235,6 +238,14 @@ std::size_t Reconciler::place_missing(GroupPass& pass, std::size_t limit) {
             );
             ++changes.counts.place;
         }
+    };
+    for (const Alloc* alloc : pass.all) {
+        if (alloc->keeps_index) {
+            fill(alloc->name_index);
+        }
+    }
+    for (std::uint32_t index = 0; limit > 0 && pass.places.vacant() > 0; ++index) {
+        fill(index);
     }
     return limit;
 }
@@ -255,6 +266,11 @@ void Reconciler::replace_outdated(GroupPass& pass, std::size_t limit) {
             --limit;
             spare -= serves(*alloc) ? 1U : 0U;
             surely_spare -= surely_serves(*alloc) ? 1U : 0U;
+        }
+        if (pass.updates_in_steps && update_kind(*alloc, pass.group) == UpdateKind::InSteps) {
+            pass.changes.in_place.push_back(alloc);
+            ++pass.changes.counts.in_place_update;
+            continue;
         }
         ++pass.changes.counts.destructive_update;
         place(pass.changes, replacement(*alloc, pass, kStoppedForUpdate));

@@ -2,6 +2,7 @@
 // tried again, lost, waited for. And of those that stay, which are the best and which need an
 // update.
 #include "base/check.h"
+#include "model/allocation/instance_data.h"
 #include "model/job/restart_modes.h"
 #include "sched/reconcile/reconciler.h"
 #include "sched/reconcile/reschedule.h"
@@ -53,11 +54,24 @@ const model::RescheduleTracker* Reconciler::attempts_for(const Alloc& alloc) con
     return last->tracker;
 }
 
-Duration Reconciler::stop_on_client_after(const model::TaskGroup& group) {
-    if (group.disconnect && group.disconnect->stop_on_client_after) {
-        return *group.disconnect->stop_on_client_after;
+Duration Reconciler::lease_of(const Alloc& alloc) {
+    // The node enforces the version that it runs.
+    const model::TaskGroup* group = find_group(*alloc.job, alloc.group);
+    return group != nullptr ? model::lease_of(*group) : Duration{};
+}
+
+bool Reconciler::is_lost(const Alloc& alloc) {
+    const Duration lease = is_reachable(alloc) ? Duration{} : lease_of(alloc);
+    if (lease.ns == 0) {
+        return alloc.node == NodeCondition::Down;
     }
-    return group.stop_after_client_disconnect.value_or(Duration{});
+    // A follow-up evaluation that is shared with other allocations may come that much too early.
+    const WallTime expires = alloc.node_since + lease + kFollowUpWindow;
+    if (has_had_turn(alloc, expires)) {
+        return true;
+    }
+    look_again(alloc, expires, kStoppedThere);
+    return false;
 }
 
 Reconciler::Sorted Reconciler::sort(const model::TaskGroup& group, const Allocs& all) {
@@ -91,7 +105,7 @@ Reconciler::Sorted Reconciler::sort(const model::TaskGroup& group, const Allocs&
             }
             if (finished && batch_ && was_done(*alloc)) {
                 sorted.keep.push_back(alloc);
-            } else if (!finished && alloc->node == NodeCondition::Down) {
+            } else if (!finished && is_lost(*alloc)) {
                 mark_lost(*alloc);
             }
             continue;
@@ -193,23 +207,20 @@ void Reconciler::sort_live(const model::TaskGroup& group, const Alloc& alloc, So
         return;
     }
     if (is_reachable(alloc)) {
-        (wants_another(alloc) ? sorted.migrate : sorted.keep).push_back(&alloc);
+        const bool moves = wants_another(alloc) && !alloc.awaits_successor;
+        (moves ? sorted.migrate : sorted.keep).push_back(&alloc);
         return;
     }
     const bool replaces = replaceable_at(Cause::Lost, group, alloc, in_.now).has_value();
-    if (const Duration wait = stop_on_client_after(group); wait.ns > 0 && replaces) {
-        // Its node stops it by itself, but not before that: until then another would be one too
-        // many.
-        if (has_had_turn(alloc, alloc.node_since + wait)) {
-            sorted.lost.push_back(&alloc);
-            return;
-        }
-        sorted.unknown.push_back(&alloc);
-        look_again(alloc, alloc.node_since + wait, kStoppedThere);
+    if (replaces && lease_of(alloc).ns > 0) {
+        (is_lost(alloc) ? sorted.lost : sorted.unknown).push_back(&alloc);
         return;
     }
     const bool may_return = alloc.node == NodeCondition::Disconnected && lost_after(group).ns > 0;
-    if (alloc.client == AllocClientStatus::Running && (may_return || !replaces)) {
+    // A pending allocation may have started, and be writing its disk, without having reported that.
+    const bool may_run =
+        alloc.client == AllocClientStatus::Running || (!replaces && model::has_sticky_disk(group));
+    if (may_run && (may_return || !replaces)) {
         sort_out_of_sight(group, alloc, sorted);
     } else {
         sorted.lost.push_back(&alloc);
@@ -363,7 +374,12 @@ Reconciler::UpdateKind Reconciler::update_kind(const Alloc& alloc, const model::
     if (is_finished(alloc)) {
         return UpdateKind::None;
     }
-    return in_.fits_in_place(alloc, group) ? UpdateKind::InPlace : UpdateKind::Destructive;
+    if (!in_.fits_in_place(alloc, group)) {
+        return UpdateKind::Destructive;
+    }
+    return updates_in_steps(*in_.job, group) && needs_steps(*alloc.job, *in_.job, group.name)
+               ? UpdateKind::InSteps
+               : UpdateKind::InPlace;
 }
 
 }  // namespace nl::sched

@@ -87,7 +87,7 @@ bool Reconciler::hold_work(const model::TaskGroup& group, const Allocs& all) {
         // An allocation of an earlier version runs to completion, unless its run has abandoned the
         // step.
         const model::RunStep* own = step_of(*alloc->job, group.name);
-        if (alloc->node == NodeCondition::Down) {
+        if (is_lost(*alloc)) {
             mark_lost(*alloc);
             ++changes.counts.stop;
         } else if (alloc->desired == AllocDesiredStatus::Run &&
@@ -104,6 +104,7 @@ void Reconciler::keep_serving(GroupPass& pass) {
     const model::TaskGroup& group = pass.group;
     GroupChanges& changes = pass.changes;
     Sorted& sorted = pass.sorted;
+    const Allocs successors = take_successors(pass);
     keep_best(pass, sorted.keep);
     keep_best(pass, sorted.unknown);
     changes.counts.ignore += static_cast<std::int64_t>(sorted.keep.size() + sorted.unknown.size());
@@ -132,6 +133,7 @@ void Reconciler::keep_serving(GroupPass& pass) {
         }
     }
     stand_in(pass);
+    place_successors(pass, successors);
     for (std::uint32_t index = 0; pass.places.vacant() > 0; ++index) {
         if (pass.places.claim(index)) {
             const model::Job* version = pass.versions.version_for(index, nullptr);

@@ -33,7 +33,8 @@ private:
     using DeploymentStatus = model::DeploymentStatus;
     using Alloc = ExistingAlloc;
     using Allocs = std::vector<const Alloc*>;
-    enum class UpdateKind { None, InPlace, Destructive };
+    /// InSteps: in place, but only as fast as a destructive update.
+    enum class UpdateKind { None, InPlace, InSteps, Destructive };
 
     /// What one group's allocations are, before anything is decided about numbers.
     struct Sorted {
@@ -169,8 +170,11 @@ private:
     ) const;
     /// Attempts made for it so far, with those that had to go when it came back; may be null.
     const model::RescheduleTracker* attempts_for(const Alloc& alloc) const;
-    /// How long a node without servers lets the group run before it stops it by itself.
-    static Duration stop_on_client_after(const model::TaskGroup& group);
+    /// Returns how long after the loss of its node the allocation has stopped; zero if it runs on.
+    static Duration lease_of(const Alloc& alloc);
+    /// Returns true if an allocation that should stop may be marked as lost now. If it has a lease,
+    /// that must have expired, and a follow-up evaluation is requested until then.
+    bool is_lost(const Alloc& alloc);
     Sorted sort(const model::TaskGroup& group, const Allocs& all);
     /// One that was moved, or made room for another, was ended by us: its work is not done,
     /// whatever its node calls its end.
@@ -224,6 +228,14 @@ private:
     void keep_pairs(const std::vector<Pair>& pairs, const Sorted& sorted, GroupChanges& changes);
     /// Begins the moves of those that run on meanwhile.
     void start_beside(GroupPass& pass);
+
+    // reconcile_successors.cc
+    /// Removes the successors that started first from `pass.sorted`, because the allocations that
+    /// they replace hold the names. Returns those that are still on trial.
+    Allocs take_successors(GroupPass& pass);
+    /// Places a successor for each allocation that awaits one, and stops those that lost theirs.
+    /// Call after the updates have been decided.
+    void place_successors(GroupPass& pass, const Allocs& on_trial);
 
     // reconcile_deployment.cc
     void close_old_deployments();

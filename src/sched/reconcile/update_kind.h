@@ -16,9 +16,11 @@ bool needs_replacement(
     const model::Job& before, const model::Job& after, std::string_view group_name
 );
 
-/// A task's meta as it sees it: the task's over the group's over the job's.
-StringMap combined_meta(
-    const model::Job& job, const model::TaskGroup& group, const model::Task& task
-);
+/// True if the change applies to running tasks, but may make them unhealthy, as a new check does.
+bool needs_steps(const model::Job& before, const model::Job& after, std::string_view group_name);
+
+/// True if the change has to be tried on canaries, if the group has any. A canary cannot share
+/// single-writer data, which a changed check is no reason to give up.
+bool needs_trial(const model::Job& before, const model::Job& after, std::string_view group_name);
 
 }  // namespace nl::sched

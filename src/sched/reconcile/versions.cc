@@ -57,13 +57,6 @@ bool is_unpromoted(const model::DeploymentState& state) {
     return state.desired_canaries > 0 && !state.promoted;
 }
 
-/// Returns true if a canary cannot share the data of the instance that it is to replace.
-bool has_exclusive_data(const model::TaskGroup& group) {
-    return model::has_sticky_disk(group) || std::ranges::any_of(group.volumes, [](const auto& v) {
-               return model::is_only_writer(v.second);
-           });
-}
-
 }  // namespace
 
 JobHistory read_history(const state::Snapshot& snapshot, const model::Job* job) {
@@ -133,7 +126,8 @@ GroupVersions::GroupVersions(
                       rollout.deployment->status == model::DeploymentStatus::Failed;
         // A rollback needs no approval, and has canaries only to keep the service available.
         const bool starts_beside = rollout.has_serving_outdated && !job.stable &&
-                                   rollout.deployment == nullptr && !has_exclusive_data(group);
+                                   rollout.deployment == nullptr &&
+                                   !model::has_single_writer_data(group);
         is_gated = state != nullptr ? is_unpromoted(*state)
                                     : group.update->canary > 0 && group.count > 0 &&
                                           (!history.is_approved || starts_beside);
@@ -146,7 +140,7 @@ GroupVersions::GroupVersions(
     // or not an instance of the baseline happens to be running.
     needs_canaries_ =
         is_gated && (state != nullptr || rollout.has_outdated ||
-                     (baseline_ != nullptr && needs_replacement(*baseline_, job, group.name)));
+                     (baseline_ != nullptr && needs_trial(*baseline_, job, group.name)));
     is_held_ = has_failed_ || needs_canaries_ || rollout.waits;
 }
 

@@ -115,7 +115,7 @@ std::vector<std::uint32_t> over_quota(
         if (std::ranges::binary_search(refused, placement.number)) {
             continue;
         }
-        if (!placement.previous_allocation.is_nil()) {
+        if (!placement.previous_allocation.is_nil() && !placement.starts_first) {
             check.free(placement.previous_allocation);
         }
         const sched::QuotaAmounts more = check.amounts(

@@ -2,7 +2,7 @@
 
 #include "sched/feasible/candidates.h"
 #include "sched/feasible/feasible.h"
-#include "state/queries/instances.h"
+#include "state/queries/sticky_disks.h"
 
 #include <algorithm>
 #include <set>
@@ -84,7 +84,10 @@ std::vector<model::Evaluation> node_evaluations(
     };
     // A placement that waits for this node because of a sticky disk may now go elsewhere.
     const auto may_wait_for_disk = [&](const state::AllocView& alloc) {
-        if (takes_work || alloc.job().type != "service" || !state::is_disk_needed(snapshot, alloc)) {
+        const state::StickyDisk* disk = takes_work || alloc.job().type != "service"
+                                            ? nullptr
+                                            : state::disk_owned_by(snapshot, alloc.id());
+        if (disk == nullptr || !state::is_disk_wanted(snapshot, *disk)) {
             return false;
         }
         const auto job = snapshot.job(alloc.namespace_(), alloc.job_id());

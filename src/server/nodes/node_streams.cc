@@ -5,6 +5,7 @@
 #include "server/nodes/node_evals.h"
 #include "state/commands/node.h"
 #include "state/queries/network.h"
+#include "state/queries/sticky_disks.h"
 
 #include <algorithm>
 #include <iterator>
@@ -47,6 +48,16 @@ bool is_old_news(const model::AllocStatus& report, const state::Snapshot& snapsh
     if (!alloc || alloc->client_status() != report.client_status ||
         alloc->client_description() != report.client_description || !report.values.empty() ||
         report.rollout || alloc->details().rollout) {
+        return false;
+    }
+    if (const state::StickyDisk* disk =
+            report.disk_generation != 0 ? state::disk_owned_by(snapshot, alloc->id()) : nullptr;
+        disk != nullptr &&
+        report.disk_generation > std::max(disk->generation, disk->reported_generation)) {
+        return false;
+    }
+    // Only a report turns an expired lease into the driver's confirmation.
+    if (alloc->has_stopped() && alloc->row().stop_proof != state::StopProof::Driver) {
         return false;
     }
     // The first report of a node that had been given up is news in itself.

@@ -348,6 +348,11 @@ Result<Bytes> NodeStreams::look(
         }
         case protocol::WatchKind::Alloc: {
             const auto own = at.snapshot.alloc(request.alloc_id);
+            if (const auto collected =
+                    own ? std::nullopt
+                        : describe_collected_owner(at.snapshot, request.alloc_id, node)) {
+                return encode(*collected);
+            }
             if (!own || own->node_id() != node) {
                 return fail(ErrorCode::PermissionDenied, "Permission denied");
             }

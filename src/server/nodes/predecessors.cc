@@ -1,14 +1,18 @@
 #include "server/nodes/predecessors.h"
 
 #include "model/allocation/instance_data.h"
+#include "model/allocation/volume_claim.h"
 #include "model/host_volume.h"
 #include "model/node.h"
 #include "state/queries/instances.h"
+#include "state/queries/sticky_disks.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
 #include <optional>
+#include <ranges>
+#include <set>
 #include <string>
 
 namespace nl::server {
@@ -17,25 +21,22 @@ namespace {
 using model::AllocClientStatus;
 using state::AllocView;
 
-bool is_on_ready_node(const state::Snapshot& snapshot, const AllocView& alloc) {
-    const model::Node* node = snapshot.node(alloc.node_id());
+bool is_ready_node(const state::Snapshot& snapshot, const Uuid& id) {
+    const model::Node* node = snapshot.node(id);
     return node != nullptr && node->status == model::NodeStatus::Ready;
 }
 
-/// Returns true if a successor must wait for this allocation to stop. Lost allocations do not
-/// count, nor do those that overlap on purpose, as with canaries and rebalancing.
-bool is_still_stopping(const state::Snapshot& snapshot, const AllocView& alloc) {
-    if (alloc.client_status() == AllocClientStatus::Failed) {
-        // It is reported as failed with its first failed task, while the others may still write.
-        // That includes a poststop task that has yet to start.
-        return model::has_sticky_disk(alloc.group()) && is_on_ready_node(snapshot, alloc) &&
-               std::ranges::any_of(alloc.task_states(), [](const auto& entry) {
-                   return entry.second.state != "dead";
-               });
-    }
-    return alloc.server_terminal() && !alloc.client_terminal() &&
+/// Returns true if a successor must wait for this allocation. Those that overlap on purpose do not
+/// count: canaries, moves that start first, and disconnected ones that may be replaced.
+bool is_still_stopping(const AllocView& alloc) {
+    return alloc.terminal() && !alloc.has_stopped() &&
            (alloc.client_status() != AllocClientStatus::Unknown ||
             state::needs_confirmed_stop(alloc));
+}
+
+/// Returns true if no two allocations of an instance may overlap, even across `job stop`.
+bool runs_alone(const model::TaskGroup& group) {
+    return model::has_sticky_disk(group) || model::lease_of(group).ns > 0;
 }
 
 std::optional<AllocView> stopping_predecessor(
@@ -43,7 +44,7 @@ std::optional<AllocView> stopping_predecessor(
 ) {
     auto link = snapshot.alloc(own.details().previous_allocation);
     for (int i = 0; link && i < state::kAllocChainMax; ++i) {
-        if (is_still_stopping(snapshot, *link)) {
+        if (is_still_stopping(*link)) {
             return link;
         }
         if (state::has_started(*link)) {
@@ -52,12 +53,11 @@ std::optional<AllocView> stopping_predecessor(
         }
         link = snapshot.alloc(link->details().previous_allocation);
     }
-    if (model::has_sticky_disk(own.group())) {
-        // After a stop or a preemption, no link leads to the allocation that has the disk.
+    if (runs_alone(own.group())) {
+        // After a stop or a preemption, no link leads to the predecessor.
         const state::Instance instance = state::Instance::of(own);
         for (const AllocView other : snapshot.allocs_of_job(own.namespace_(), own.job_id())) {
-            if (instance.includes(other) && other.id() != own.id() &&
-                is_still_stopping(snapshot, other)) {
+            if (instance.includes(other) && other.id() != own.id() && is_still_stopping(other)) {
                 return other;
             }
         }
@@ -65,37 +65,124 @@ std::optional<AllocView> stopping_predecessor(
     return std::nullopt;
 }
 
-std::string short_id(const AllocView& alloc) {
+std::string short_id(const Uuid& alloc) {
     constexpr std::size_t kShortId = 8;
-    return alloc.id().str().substr(0, kShortId);
+    return alloc.str().substr(0, kShortId);
+}
+
+/// Returns why `own` cannot have the disk, or "".
+std::string why_disk_stays(
+    const state::Snapshot& snapshot, const AllocView& own, const state::StickyDisk& disk
+) {
+    const auto owner = snapshot.alloc(disk.owner);
+    const bool is_local = disk.node_id == own.node_id();
+    if (!is_local && (!is_ready_node(snapshot, disk.node_id) ||
+                      (owner && owner->client_status() == AllocClientStatus::Unknown))) {
+        return fmt::format("its node \"{}\" is unreachable", disk.node_name);
+    }
+    if (owner && !owner->terminal()) {
+        return fmt::format("allocation {} is still using it", short_id(disk.owner));
+    }
+    if (!is_local && !model::migrates_disk(own.group())) {
+        return fmt::format("it is on node \"{}\" and migrate is not set", disk.node_name);
+    }
+    if (!is_local && !owner) {
+        return fmt::format(
+            "its allocation on node \"{}\" has been garbage collected", disk.node_name
+        );
+    }
+    return "";
+}
+
+/// Returns the reports of replaced data after which no task of the allocation has started.
+std::vector<std::string> unused_data_reports(const AllocView& alloc) {
+    std::vector<std::string> out;
+    for (const auto& [name, task] : alloc.task_states()) {
+        for (const model::TaskEvent& event : task.events | std::views::reverse) {
+            if (event.type == "Started") {
+                break;
+            }
+            if (event.type == model::kDataReplacedEvent) {
+                out.push_back(event.message);
+            }
+        }
+    }
+    return out;
+}
+
+void offer_disk(
+    const state::Snapshot& snapshot,
+    const AllocView& own,
+    const state::StickyDisk& disk,
+    protocol::AllocAnswer& response
+) {
+    if (const std::string problem = why_disk_stays(snapshot, own, disk); !problem.empty()) {
+        response.replaced_data.push_back("Starting without the sticky disk's data: " + problem);
+        return;
+    }
+    response.disk_from = disk.owner;
+    response.node_id = disk.node_id;
+    if (const auto owner = snapshot.alloc(disk.owner)) {
+        response.replaced_data = unused_data_reports(*owner);
+    }
+    if (disk.reported_generation > disk.generation) {
+        response.replaced_data.push_back(fmt::format(
+            "Starting on data that may be out of date: the sticky disk of allocation {} is "
+            "generation {}, but a lost node or a snapshot restore may have hidden generation {}",
+            short_id(disk.owner),
+            disk.generation,
+            disk.reported_generation
+        ));
+    }
 }
 
 void locate_disk(
-    const state::Snapshot& snapshot,
-    const AllocView& own,
-    const AllocView& last,
-    protocol::AllocAnswer& response
+    const state::Snapshot& snapshot, const AllocView& own, protocol::AllocAnswer& response
 ) {
-    if (!model::has_sticky_disk(last.group()) && last.id() != own.details().previous_allocation) {
+    std::vector<std::string>& reports = response.replaced_data;
+    const state::StickyDisk* disk = state::disk_to_continue(snapshot, own);
+    if (state::has_started(own) && (disk == nullptr || disk->owner == own.id())) {
+        reports.emplace_back(
+            "Starting on data that may be missing or out of date: this allocation has run before, "
+            "but its node no longer has a record of it"
+        );
         return;
     }
-    const bool is_local = last.node_id() == own.node_id();
-    std::string problem;
-    if (!is_local &&
-        (!is_on_ready_node(snapshot, last) || last.client_status() == AllocClientStatus::Unknown)) {
-        problem = fmt::format("its node \"{}\" is unreachable", last.node_name());
-    } else if (!last.terminal()) {
-        problem = fmt::format("allocation {} is still using it", short_id(last));
-    } else if (state::is_canary_beside(own, last)) {
-        problem = "a canary does not take it from the approved version";
-    } else if (!is_local && !model::migrates_disk(own.group())) {
-        problem = fmt::format("it is on node \"{}\" and migrate is not set", last.node_name());
-    } else {
-        response.disk_from = last.id();
-        response.node_id = last.node_id();
+    const state::Instance instance = state::Instance::of(own);
+    const auto previous = snapshot.alloc(own.details().previous_allocation);
+    const bool becomes_sticky = previous && !model::has_sticky_disk(previous->group()) &&
+                                state::has_started(*previous);
+    if (becomes_sticky && (disk == nullptr || !disk->collected_at.is_zero())) {
+        const state::StickyDisk plain{
+            .owner = previous->id(),
+            .node_id = previous->node_id(),
+            .node_name = previous->node_name()
+        };
+        offer_disk(snapshot, own, plain, response);
         return;
     }
-    response.replaced_data.push_back("Starting without the sticky disk's data: " + problem);
+    if (disk != nullptr && disk->owner != own.id()) {
+        offer_disk(snapshot, own, *disk, response);
+        if (becomes_sticky && reports.empty()) {
+            reports.emplace_back(
+                "Starting on data that may be out of date: the previous version had no sticky disk"
+            );
+        }
+    } else if (state::is_canary_beside(own) && state::current_disk(snapshot, instance) != nullptr) {
+        reports.emplace_back(
+            "Starting without the sticky disk's data: a canary does not take it from the approved "
+            "version"
+        );
+    }
+    const state::StickyDisk* former = state::disk_of_former_group(snapshot, instance);
+    if (former != nullptr && reports.empty() &&
+        (disk == nullptr || disk->owner_create_index < former->owner_create_index)) {
+        reports.push_back(fmt::format(
+            "Starting without the data of group \"{}\": a renamed group does not take its sticky "
+            "disk over",
+            former->group
+        ));
+    }
 }
 
 /// Returns true if the group used another volume of this name before `own`.
@@ -112,13 +199,11 @@ bool has_changed_volume(
         });
     const bool has_moved = last_used_it && last->node_id() != own.node_id();
     const model::TaskGroupHostVolumeClaim* claim = nullptr;
-    bool has_other_claim = false;
+    std::set<std::string_view> claimed_volumes;
     for (const model::TaskGroupHostVolumeClaim& one : snapshot.host_volume_claims()) {
-        if (one.job_id == own.job_id() && one.namespace_ == own.namespace_() &&
-            one.task_group_name == own.task_group() && one.volume_name == source) {
-            const bool is_own = one.alloc_id == own.id().str();
-            claim = is_own ? &one : claim;
-            has_other_claim = has_other_claim || !is_own;
+        if (one.volume_name == source && model::is_claim_of(one, own.job(), own.task_group())) {
+            claim = one.alloc_id == own.id().str() ? &one : claim;
+            claimed_volumes.insert(one.volume_id);
         }
     }
     if (claim == nullptr) {
@@ -131,46 +216,17 @@ bool has_changed_volume(
     const model::HostVolume* volume = snapshot.host_volume(own.namespace_(), claim->volume_id);
     const bool was_recreated =
         last_used_it && volume != nullptr && volume->create_index > last->create_index();
-    return is_new_claim && (has_other_claim || has_moved || was_recreated);
-}
-
-/// Returns an allocation after `last` whose node became unreachable before it reported a start. It
-/// may have started all the same, and then has a newer copy of the sticky disk.
-std::optional<AllocView> lost_before_reporting(
-    const state::Snapshot& snapshot, const AllocView& own, const std::optional<AllocView>& last
-) {
-    const state::Instance instance = state::Instance::of(own);
-    for (const AllocView other : snapshot.allocs_of_job(own.namespace_(), own.job_id())) {
-        const bool is_lost = other.client_status() == AllocClientStatus::Lost ||
-                             other.client_status() == AllocClientStatus::Unknown;
-        if (is_lost && instance.includes(other) && other.id() != own.id() &&
-            other.job().create_index == own.job().create_index && !state::has_started(other) &&
-            model::has_sticky_disk(other.group()) &&
-            (!last || other.create_index() > last->create_index())) {
-            return other;
-        }
-    }
-    return std::nullopt;
+    return is_new_claim && (claimed_volumes.size() > 1 || has_moved || was_recreated);
 }
 
 void locate_data(
     const state::Snapshot& snapshot, const AllocView& own, protocol::AllocAnswer& response
 ) {
-    const auto last = state::started_before(snapshot, own);
-    if (last && model::has_sticky_disk(own.group())) {
-        locate_disk(snapshot, own, *last, response);
+    if (model::has_sticky_disk(own.group())) {
+        locate_disk(snapshot, own, response);
     }
-    if (model::has_sticky_disk(own.group()) && response.replaced_data.empty()) {
-        if (const auto lost = lost_before_reporting(snapshot, own, last)) {
-            response.replaced_data.push_back(fmt::format(
-                "Starting on data that may be out of date: allocation {} may have changed the "
-                "sticky "
-                "disk before its node \"{}\" became unreachable",
-                short_id(*lost),
-                lost->node_name()
-            ));
-        }
-    }
+    const auto last =
+        own.group().volumes.empty() ? std::nullopt : state::started_before(snapshot, own);
     for (const auto& [label, request] : own.group().volumes) {
         const std::string source = model::volume_source(request, own.name_index());
         if (model::stores_instance_data(own.job(), own.group(), request) &&
@@ -200,11 +256,14 @@ protocol::AllocAnswer describe_predecessors(
     if (named == own.id()) {
         response.disk_needed = state::is_disk_needed(snapshot, own);
         response.disk_awaited = response.disk_needed && state::is_disk_awaited(snapshot, own);
+        const state::StickyDisk* current = state::disk_to_continue(snapshot, own);
+        response.disk_generation = current != nullptr ? current->generation : 0;
     }
     if (const auto stopping = stopping_predecessor(snapshot, own)) {
         response.found = true;
-        response.waits_for =
-            fmt::format("allocation {} on node \"{}\"", short_id(*stopping), stopping->node_name());
+        response.waits_for = fmt::format(
+            "allocation {} on node \"{}\"", short_id(stopping->id()), stopping->node_name()
+        );
         return response;
     }
     response.gone = true;
@@ -212,6 +271,16 @@ protocol::AllocAnswer describe_predecessors(
         locate_data(snapshot, own, response);
     }
     return response;
+}
+
+std::optional<protocol::AllocAnswer> describe_collected_owner(
+    const state::Snapshot& snapshot, const Uuid& alloc, const Uuid& node
+) {
+    const state::StickyDisk* disk = state::disk_owned_by(snapshot, alloc);
+    if (disk == nullptr || disk->node_id != node || !state::is_disk_wanted(snapshot, *disk)) {
+        return std::nullopt;
+    }
+    return protocol::AllocAnswer{.gone = true, .locates_data = true, .disk_needed = true};
 }
 
 std::vector<Uuid> watches_affected_by(const state::Snapshot& snapshot, const AllocView& changed) {
@@ -223,9 +292,9 @@ std::vector<Uuid> watches_affected_by(const state::Snapshot& snapshot, const All
     }
     // The group may have got its sticky disk in a later version than that of `changed`.
     const auto job = snapshot.job(changed.namespace_(), changed.job_id());
-    if (model::has_sticky_disk(changed.group()) ||
+    if (runs_alone(changed.group()) ||
         (job != nullptr && std::ranges::any_of(job->task_groups, [&](const auto& group) {
-             return group.name == changed.task_group() && model::has_sticky_disk(group);
+             return group.name == changed.task_group() && runs_alone(group);
          }))) {
         const state::Instance instance = state::Instance::of(changed);
         for (const AllocView other :

@@ -7,6 +7,7 @@
 #include "state/alloc_row.h"
 #include "state/snapshot.h"
 
+#include <optional>
 #include <vector>
 
 namespace nl::server {
@@ -15,6 +16,12 @@ namespace nl::server {
 /// is the allocation that the watch names: the one that `own` replaces, or `own` itself.
 protocol::AllocAnswer describe_predecessors(
     const state::Snapshot& snapshot, const state::AllocView& own, const Uuid& named
+);
+
+/// Responds to the watch of an allocation that has been garbage collected while its node was down.
+/// Returns nullopt unless the node still has to keep its sticky disk.
+std::optional<protocol::AllocAnswer> describe_collected_owner(
+    const state::Snapshot& snapshot, const Uuid& alloc, const Uuid& node
 );
 
 /// Returns the allocations that name the watches whose result may depend on `changed`.

@@ -4,9 +4,12 @@
 #include "model/csi_use.h"
 #include "server/nodes/node_evals.h"
 #include "server/updates/group_capacity.h"
+#include "server/updates/replacements.h"
 #include "state/commands/alloc.h"
 #include "state/commands/node.h"
-#include "state/queries/instances.h"
+#include "state/queries/sticky_disks.h"
+
+#include <fmt/ranges.h>
 
 #include <algorithm>
 #include <map>
@@ -21,6 +24,8 @@ using GroupKey = std::tuple<std::string, std::string, std::string>;
 
 /// How long CSI plugins outlast a drain's deadline for the volumes that they have to let go of.
 constexpr Duration kPluginsOutlast = minutes(1);
+/// The pause before an allocation gets another successor, after one has failed.
+constexpr Duration kSuccessorRetriedAfter = seconds(30);
 
 bool is_system(const model::Job& job) {
     return job.type == "system" || job.type == "sysbatch";
@@ -61,7 +66,37 @@ bool releases_volumes(const state::Snapshot& snapshot, const Uuid& node) {
     return false;
 }
 
-state::commands::NodeDrain drain_complete(const model::Node& node, WallTime wall) {
+/// Returns true if the allocation's migrating disk is about to be copied from its node.
+bool has_disk_to_copy(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    const state::StickyDisk* disk =
+        model::migrates_disk(alloc.group()) ? state::disk_owned_by(snapshot, alloc.id()) : nullptr;
+    if (disk == nullptr) {
+        return false;
+    }
+    const model::Evaluation* retry = snapshot.eval(alloc.details().followup_eval_id);
+    const auto job = snapshot.job(alloc.namespace_(), alloc.job_id());
+    const bool is_rescheduled = retry != nullptr && !model::is_terminal(retry->status) &&
+                                !alloc.server_terminal() && job != nullptr && !job->stop;
+    return is_rescheduled || state::is_disk_awaited(snapshot, alloc);
+}
+
+/// Returns the instances of services whose sticky disk is still on the node.
+std::vector<std::string> remaining_disks(const state::Snapshot& snapshot, const Uuid& node) {
+    std::vector<std::string> out;
+    for (const state::AllocView alloc : snapshot.allocs_of_node(node)) {
+        const state::StickyDisk* disk = state::disk_owned_by(snapshot, alloc.id());
+        if (disk != nullptr && !disk->is_canary && alloc.job().type == "service" &&
+            state::is_disk_wanted(snapshot, *disk)) {
+            out.push_back(alloc.name());
+        }
+    }
+    std::ranges::sort(out);
+    return out;
+}
+
+state::commands::NodeDrain drain_complete(
+    const state::Snapshot& snapshot, const model::Node& node, WallTime wall
+) {
     state::commands::NodeDrain done;
     done.node_id = node.id;
     done.complete = true;
@@ -69,6 +104,9 @@ state::commands::NodeDrain drain_complete(const model::Node& node, WallTime wall
         model::NodeEvent{.message = "Node drain complete", .subsystem = "Drain", .timestamp = wall};
     if (is_forced(*node.drain_strategy, wall) && node.drain_strategy->deadline.ns > 0) {
         done.event->details.emplace("deadline_reached", "true");
+    }
+    if (const auto disks = remaining_disks(snapshot, node.id); !disks.empty()) {
+        done.event->details.emplace("sticky_disks", fmt::to_string(fmt::join(disks, ", ")));
     }
     return done;
 }
@@ -97,11 +135,11 @@ public:
         std::vector<state::AllocView> plugins;
         bool others = false;
         bool mounts = false;
-        bool has_disks = false;
+        bool is_needed = false;
         for (const state::AllocView alloc : snapshot_.allocs_of_node(node.id)) {
             // Once the drain is complete, the operator may switch the machine off.
-            has_disks = has_disks || (!forced && model::migrates_disk(alloc.group()) &&
-                                      state::is_disk_awaited(snapshot_, alloc));
+            const bool is_ending = alloc.client_terminal() && !alloc.has_stopped();
+            is_needed = is_needed || (!forced && (is_ending || has_disk_to_copy(snapshot_, alloc)));
             if (alloc.client_terminal() ||
                 (is_system(alloc.job()) && node.drain_strategy->ignore_system_jobs)) {
                 continue;
@@ -129,7 +167,7 @@ public:
                 move_in_turn(alloc, forced);
             }
         }
-        return !others && !has_disks && system.empty() && plugins.empty();
+        return !others && !is_needed && system.empty() && plugins.empty();
     }
 
     /// The moves of all nodes; their jobs count as disrupted from now on.
@@ -151,6 +189,11 @@ private:
     }
 
     void move_if_spare(const state::AllocView& alloc) {
+        if (const model::AllocReplacement* failed = failed_replacement(alloc);
+            failed != nullptr && failed->failed_at <= wall_ &&
+            wall_ < failed->failed_at + kSuccessorRetriedAfter) {
+            return;
+        }
         const GroupKey key{alloc.namespace_(), alloc.job_id(), alloc.task_group()};
         auto room = budget_.find(key);
         if (room == budget_.end()) {
@@ -172,12 +215,12 @@ private:
             (forced ? asked_to_go(alloc) : asked_to_migrate(alloc)) || alloc.server_terminal()) {
             return;
         }
-        model::DesiredTransition transition;
-        transition.migrate = true;
+        state::commands::TransitionItem item = planned_replacement(snapshot_, alloc);
         if (forced) {
-            transition.force_reschedule = true;
+            item.transition.force_reschedule = true;
+            item.start_first = false;
         }
-        moves_.items.push_back({alloc.id(), transition});
+        moves_.items.push_back(item);
         if (woken_.emplace(alloc.namespace_(), alloc.job_id()).second) {
             const auto job = snapshot_.job(alloc.namespace_(), alloc.job_id());
             moves_.evals.push_back(
@@ -232,7 +275,7 @@ std::vector<state::Command> Drainer::tick(
     for (const Uuid& id : nodes_) {
         const model::Node* node = snapshot.node(id);
         if (node != nullptr && node->drain_strategy && round.drain(*node)) {
-            commands.push_back(state::make_command(drain_complete(*node, wall), wall, rng.next()));
+            commands.push_back(state::make_command(drain_complete(snapshot, *node, wall), wall, rng.next()));
         }
     }
     const state::commands::AllocDesiredTransition& moves = round.finish();

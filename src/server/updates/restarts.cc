@@ -3,6 +3,7 @@
 #include "sched/reconcile/availability.h"
 #include "server/nodes/node_evals.h"
 #include "server/updates/group_capacity.h"
+#include "server/updates/replacements.h"
 #include "state/commands/alloc.h"
 #include "state/commands/eval.h"
 
@@ -79,6 +80,20 @@ std::map<std::string, GroupState> groups_of(
         });
     }
     return out;
+}
+
+/// Returns why the restart has failed, or "".
+std::string restart_failure(const state::Snapshot& snapshot, const model::Evaluation& restart) {
+    for (const state::AllocView alloc :
+         snapshot.allocs_of_job(restart.namespace_, restart.job_id)) {
+        const model::AllocReplacement* failed = failed_replacement(alloc);
+        if (failed != nullptr && failed->failed_index > restart.create_index && !alloc.terminal()) {
+            return fmt::format(
+                "{} keeps running, because its successor failed: {}", alloc.name(), failed->failure
+            );
+        }
+    }
+    return "";
 }
 
 }  // namespace
@@ -158,6 +173,10 @@ std::vector<state::Command> Restarts::tick(
             end(restart, model::EvalStatus::Canceled, "The job was stopped");
             continue;
         }
+        if (std::string failure = restart_failure(snapshot, restart); !failure.empty()) {
+            end(restart, model::EvalStatus::Failed, std::move(failure));
+            continue;
+        }
         const Disruptions::JobKey key{restart.namespace_, restart.job_id};
         if (!disruptions.is_settled(key)) {
             continue;
@@ -169,9 +188,7 @@ std::vector<state::Command> Restarts::tick(
             left += group.left();
             unwell += group.in_progress;
             for (const state::AllocView& alloc : group.next()) {
-                model::DesiredTransition transition;
-                transition.migrate = true;
-                moves.items.push_back({alloc.id(), transition});
+                moves.items.push_back(planned_replacement(snapshot, alloc));
             }
         }
         if (!moves.items.empty()) {

@@ -3,7 +3,9 @@
 #include "model/allocation/rollout.h"
 #include "model/job/change_modes.h"
 #include "sched/reconcile/availability.h"
+#include "server/nodes/node_evals.h"
 #include "server/updates/group_capacity.h"
+#include "server/updates/replacements.h"
 #include "state/commands/rollout.h"
 
 #include <algorithm>
@@ -72,6 +74,12 @@ void note(
     const bool is_counted_on = state.capacity.add(snapshot, alloc, wall);
     if (sched::is_leaving(snapshot, alloc)) {
         // Its replacement will start with the new files.
+        return;
+    }
+    if (const model::AllocReplacement* failed = failed_replacement(alloc);
+        failed != nullptr && waits_for_turn(rollout) && failed->content == rollout->waiting) {
+        // A successor has failed with this content.
+        state.failed = true;
         return;
     }
     if (is_counted_on) {
@@ -223,6 +231,7 @@ std::vector<state::Command> Rollouts::tick(
     due_ = Instant::max();
     std::int64_t looked_at = 0;
     state::commands::RolloutTurns command;
+    state::commands::AllocDesiredTransition replacements;
     for (auto at = jobs_.begin(); at != jobs_.end();) {
         const Disruptions::JobKey& key = *at;
         const auto job = snapshot.job(key.first, key.second);
@@ -234,25 +243,34 @@ std::vector<state::Command> Rollouts::tick(
             ++at;
             continue;
         }
-        if (command.turns.size() >= kRolloutPermitsPerCommand) {
+        const std::size_t given = command.turns.size();
+        const std::size_t replaced = replacements.items.size();
+        if (given + replaced >= kRolloutPermitsPerCommand) {
             due_ = now + kSoon;
             break;
         }
         const bool is_updated = is_being_updated(snapshot, *job);
-        const std::size_t given = command.turns.size();
         bool any_waits = false;
         WallTime later;
         for (const auto& [name, group] : groups_of(snapshot, *job, wall)) {
             any_waits |= !group.unavailable.empty() || !group.available.empty();
             looked_at += group.live;
             for (const state::AllocView& alloc : next_of(group, *job, is_updated, wall, later)) {
-                command.turns.push_back({alloc.id(), alloc.details().rollout->waiting});
+                if (may_serve(alloc) && is_replaced_beside(snapshot, alloc)) {
+                    // The successor starts with the new content.
+                    replacements.items.push_back(planned_replacement(snapshot, alloc));
+                } else {
+                    command.turns.push_back({alloc.id(), alloc.details().rollout->waiting});
+                }
             }
         }
         if (!later.is_zero()) {
             due_ = std::min(due_, now + (later - wall));
         }
-        if (command.turns.size() > given) {
+        if (replacements.items.size() > replaced) {
+            replacements.evals.push_back(job_evaluation(*job, "alloc-stop", wall, rng));
+        }
+        if (command.turns.size() > given || replacements.items.size() > replaced) {
             disruptions.begin(key);
         }
         at = any_waits ? std::next(at) : jobs_.erase(at);
@@ -262,6 +280,9 @@ std::vector<state::Command> Rollouts::tick(
     std::vector<state::Command> out;
     if (!command.turns.empty()) {
         out.push_back(state::make_command(command, wall, rng.next()));
+    }
+    if (!replacements.items.empty()) {
+        out.push_back(state::make_command(replacements, wall, rng.next()));
     }
     return out;
 }

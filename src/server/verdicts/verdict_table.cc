@@ -93,10 +93,12 @@ constexpr JobRule kJobRules[] = {
      {"canary-check-fails", "unhealthy", "the canary of version {version} is not healthy: {what}", "{hint} Run a corrected version, or abort this deployment: nomad-lite deployment fail{namespace} {deployment}", Source::Checks}},
     {{.release = {Release::BadFiles}},
      {"changed-files", "failing", "unhealthy after a template change: {what}", "Correct the changed variable or secret. Until then, the other allocations keep their old files.", Source::Release, "variables"}},
+    {{.release = {Release::NotReplaced}},
+     {"successor-failed", "degraded", "a new allocation failed, so the old one keeps running with its old files: {what}", "{hint} Correct the cause, such as a changed secret, or try again: nomad-lite job restart -rolling{namespace} {job}", Source::Release}},
     {{.checks = {Checks::SomeFail}},
      {"some-checks-fail", "degraded", "in {share}, {what}", "{hint}", Source::Checks}},
     {{.tasks = {Tasks::Away}},
-     {"node-away", "degraded", "{share} cannot be reached: {what}", "Bring the node back, or stop the allocation to have it replaced now.", Source::Tasks, "alloc"}},
+     {"node-away", "degraded", "{share} cannot be reached: {what}", "Bring the node back, or have the allocation replaced now: nomad-lite alloc stop{namespace} {alloc}", Source::Tasks, "alloc"}},
 
     // Conditions that keep the job from its desired state.
     {{.tasks = {Tasks::Blocked}},

@@ -59,6 +59,8 @@ enum class Release : unsigned char {
     RolledBack,
     /// The update failed, and an older version is running.
     Failed,
+    /// A successor that started first has failed, and the old allocation is running.
+    NotReplaced,
     /// An allocation is unhealthy after a template change.
     BadFiles,
 };

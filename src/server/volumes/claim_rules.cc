@@ -1,6 +1,7 @@
 #include "server/volumes/claim_rules.h"
 
 #include "base/check.h"
+#include "model/allocation/instance_data.h"
 #include "model/csi_use.h"
 #include "state/queries/csi.h"
 
@@ -16,24 +17,6 @@ using model::CSIClaimState;
 std::string brief_id(const Uuid& id) {
     constexpr std::size_t kShown = 8;
     return id.str().substr(0, kShown);
-}
-
-/// Returns the maximum time from the loss of a node until its tasks have stopped, or zero if they
-/// keep running.
-Duration self_stop_time(const model::TaskGroup& group) {
-    const Duration after = group.disconnect && group.disconnect->stop_on_client_after
-                               ? *group.disconnect->stop_on_client_after
-                               : group.stop_after_client_disconnect.value_or(Duration{});
-    if (after.ns <= 0) {
-        return {};
-    }
-    // The node's status time has one-second resolution, and services are deregistered first.
-    Duration stopping = seconds(2) + group.shutdown_delay.value_or(Duration{});
-    // Leaders, main tasks and sidecars stop in sequence.
-    for (const model::Task& task : group.tasks) {
-        stopping = stopping + task.shutdown_delay + task.kill_timeout;
-    }
-    return after + stopping;
 }
 
 bool has_ended(const state::AllocView& alloc, const model::Node* node, bool forced) {
@@ -115,7 +98,7 @@ NextClaimStep next_step(const state::Snapshot& snapshot, const model::CSIClaim& 
     }
     const bool is_lost = is_node_lost(snapshot, claim.node_id);
     const bool has_user = alloc && !has_ended(*alloc, node, claim.forced);
-    const Duration wait = alloc && is_lost ? self_stop_time(alloc->group()) : Duration{};
+    const Duration wait = alloc && is_lost ? model::lease_of(alloc->group()) : Duration{};
     if (wait.ns > 0 && (has_user || !claim.forced)) {
         const WallTime lost = node != nullptr ? WallTime{} + seconds(node->status_updated_at)
                                               : WallTime{alloc->modify_time()};

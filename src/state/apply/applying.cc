@@ -1,5 +1,7 @@
 #include "state/apply/applying.h"
 
+#include "state/apply/disk_records.h"
+#include "state/apply/stop_proofs.h"
 #include "state/containers/row_of.h"
 #include "state/service_watch.h"
 
@@ -96,6 +98,7 @@ void Applying::remove_node(const Uuid& id) {
     if (slot == kNoSlot) {
         return;
     }
+    prove_failed_allocs_of(*this, id);
     NodeChange change{.id = id};
     change.deleted = true;
     change.before = tables_.nodes.at(slot)->status;
@@ -277,6 +280,9 @@ void Applying::remove_services_of_node(const Uuid& node) {
 // ---- the end
 
 void Applying::finish() {
+    for (const Uuid& alloc : sticky_allocs_) {
+        record_surviving_disk(*this, alloc);
+    }
     for (auto& [id, deployment] : deployments_) {
         const Slot slot = tables_.deployments.slot_of<DeploymentById>({id});
         const model::Deployment* old = slot == kNoSlot ? nullptr : tables_.deployments.at(slot);

@@ -1,6 +1,8 @@
 // Stores allocations and updates the derived counts in job summaries, deployments and node
 // resources.
+#include "model/allocation/instance_data.h"
 #include "state/apply/applying.h"
+#include "state/apply/disk_records.h"
 
 #include <algorithm>
 #include <utility>
@@ -105,6 +107,10 @@ void Applying::put_alloc(AllocRow row, bool server_side) {
             remove_services_of_alloc(row.id);
         }
     }
+    if (model::has_sticky_disk(view.group())) {
+        record_disk_of(*this, old, view);
+        sticky_allocs_.push_back(row.id);
+    }
     tables_.allocs.put(heap_, known, std::move(row));
 }
 
@@ -139,6 +145,9 @@ void Applying::remove_alloc(const Uuid& id) {
         }
     }
     mark_job(view.namespace_(), view.job_id()).eval_deleted = true;
+    if (model::has_sticky_disk(view.group())) {
+        record_collected_owner(*this, view);
+    }
     tables_.allocs.erase(heap_, slot);
 }
 

@@ -1,8 +1,10 @@
 // Claims of dynamic host volumes. A claim binds a group to the volume that it has used, so that it
 // is not placed on another volume of the same name.
 #include "model/allocation/instance_data.h"
+#include "model/allocation/volume_claim.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/apply/disk_records.h"
 
 #include <utility>
 #include <vector>
@@ -22,18 +24,32 @@ bool claims_by_default(const AllocView& alloc, const model::VolumeRequest& reque
 
 /// Removes the group's claims to other volumes of the same name. One whose volume has been deleted
 /// stays for one placement: it is the evidence that the group starts on different data.
+/// From feature level 9 on, that includes the claims of groups that were renamed.
 void remove_superseded_claims(
-    Applying& a, const model::TaskGroupHostVolumeClaim& claim, bool is_only_one, bool is_new
+    Applying& a,
+    const model::Job& job,
+    const model::TaskGroupHostVolumeClaim& claim,
+    bool is_only_one,
+    bool is_new
 ) {
     Tables& tables = a.tables();
+    const bool takes_over = feature_level(tables) >= kInstanceRecordsLevel;
     std::vector<Slot> superseded;
     const auto all = tables.host_volume_claims.all<HostVolumeClaimById>();
     for (auto it = all.begin(); it != all.end(); ++it) {
         const model::TaskGroupHostVolumeClaim& other = *it;
         if (other.job_id != claim.job_id || other.namespace_ != claim.namespace_ ||
-            other.task_group_name != claim.task_group_name ||
             other.volume_name != claim.volume_name || other.id == claim.id) {
             continue;
+        }
+        if (other.task_group_name != claim.task_group_name) {
+            if (!takes_over || !model::is_claim_of(other, job, claim.task_group_name)) {
+                continue;
+            }
+            if (other.volume_id == claim.volume_id) {
+                superseded.push_back(it.slot());
+                continue;
+            }
         }
         const TextKey volume{other.namespace_, other.volume_id, {}};
         if (tables.host_volumes.find<HostVolumeById>(volume) != nullptr ? is_only_one : !is_new) {
@@ -80,7 +96,7 @@ void Applying::claim_volumes(const AllocView& alloc) {
         const Slot slot =
             tables_.host_volume_claims.slot_of<HostVolumeClaimById>({claim.id, {}, {}});
         if (has_defaults) {
-            remove_superseded_claims(*this, claim, by_default, slot == kNoSlot);
+            remove_superseded_claims(*this, alloc.job(), claim, by_default, slot == kNoSlot);
         }
         stamp(claim, slot == kNoSlot ? nullptr : tables_.host_volume_claims.at(slot));
         Change& change = note(

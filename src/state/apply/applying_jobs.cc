@@ -1,6 +1,7 @@
 // Stores jobs with their versions and summaries, and derives each job's status.
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/apply/disk_records.h"
 #include "state/command.h"
 #include "state/containers/row_of.h"
 
@@ -79,6 +80,7 @@ void remove_rows_about(Applying& a, const model::Job& job) {
             t.host_volume_claims.at(slot)->id;
         t.host_volume_claims.erase(a.heap(), slot);
     }
+    release_disks_of(a, job);
     const TextKey key{ns, job.id, {}};
     erase(
         TableId::JobSummaries, t.job_summaries, t.job_summaries.slot_of<SummaryById>({ns, job.id})

@@ -3,6 +3,8 @@
 #include "model/runs/steps.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/apply/disk_records.h"
+#include "state/apply/stop_proofs.h"
 
 #include <utility>
 
@@ -89,6 +91,7 @@ void take_report(Applying& a, const model::AllocStatus& report, const AllocRow& 
         );
     }
     row.client = report.client_status;
+    prove_by_report(row, report);
     set_client_description(row, details, report.client_description);
     row.task_states = PackedStates(report.task_states);
     if (report.network_status) {
@@ -114,6 +117,22 @@ void take_report(Applying& a, const model::AllocStatus& report, const AllocRow& 
     const Uuid node = row.node->id;
     a.put_alloc(std::move(row), false);
     note_contact(a, node);
+    if (report.disk_generation != 0) {
+        record_reported_generation(a, report.alloc_id, report.disk_generation);
+    }
+}
+
+void request_replacement(AllocDetails& details, const TransitionItem& item) {
+    if (!item.start_first) {
+        // A drain's deadline and `alloc stop` do not wait for a successor.
+        if (details.replacement && item.transition.migrate.has_value()) {
+            details.replacement->pending = false;
+        }
+    } else if (!details.desired_transition.migrate.value_or(false)) {
+        details.replacement = model::AllocReplacement{
+            .pending = true, .content = details.rollout ? details.rollout->waiting : WallTime{}
+        };
+    }
 }
 
 }  // namespace
@@ -139,6 +158,11 @@ Result<void> apply(Applying& a, const AllocDesiredTransition& command) {
         }
         AllocRow row = *old;
         AllocDetails details = all_details(*old);
+        request_replacement(details, item);
+        // Only `alloc stop` sets both. Drains and deployments each set one.
+        if (item.transition.migrate.has_value() && item.transition.reschedule.has_value()) {
+            prove_by_operator(a.tables(), row);
+        }
         model::DesiredTransition& wish = details.desired_transition;
         set_if(wish.migrate, item.transition.migrate);
         set_if(wish.reschedule, item.transition.reschedule);

@@ -28,11 +28,10 @@ struct TransitionItem {
     Uuid alloc_id{};
     /// Only the fields set are changed.
     model::DesiredTransition transition{};
-    /// With `migrate`: the successor starts first, and `content` is AllocReplacement::content. Only
-    /// where has_planned_replacements() (state/features.h).
+    /// With `migrate`: the successor starts first (model/allocation/replacement.h). Only where
+    /// has_planned_replacements() (state/features.h).
     bool start_first{};
-    WallTime content{};
-    NL_FIELDS(TransitionItem, (1, alloc_id), (2, transition), (3, start_first), (4, content))
+    NL_FIELDS(TransitionItem, (1, alloc_id), (2, transition), (3, start_first))
 };
 
 /// Migrate, reschedule or stop, as the drainer, deployments or an operator wish; the scheduler acts

@@ -2,6 +2,7 @@
 
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/apply/stop_proofs.h"
 #include "state/node_class.h"
 
 #include <set>
@@ -99,6 +100,7 @@ void set_status(Applying& a, Node& node, model::NodeStatus status) {
     node.status_updated_at = seconds_of(a.time());
     if (status == model::NodeStatus::Down || status == model::NodeStatus::Disconnected) {
         node.last_missed_heartbeat_index = a.index();
+        prove_failed_allocs_of(a, node.id);
     }
 }
 

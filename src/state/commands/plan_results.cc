@@ -1,6 +1,7 @@
 #include "state/commands/plan_results.h"
 
 #include "state/apply/applying.h"
+#include "state/apply/stop_proofs.h"
 
 #include <cmath>
 #include <map>
@@ -167,6 +168,9 @@ private:
                 );
             }
             edit.row.client = *stop.client_status;
+            if (*stop.client_status == model::AllocClientStatus::Lost) {
+                prove_by_loss(edit.row);
+            }
             if (!stop.client_description.empty()) {
                 set_client_description(edit.row, edit.details, stop.client_description);
             }
@@ -228,6 +232,20 @@ private:
         edit.store(a_);
     }
 
+    /// The request for a successor that starts first may have ended since the plan was made.
+    bool lacks_successor(const Uuid& id) const {
+        const AllocRow* row = a_.alloc(id);
+        if (row == nullptr || AllocView(*row).terminal()) {
+            return false;
+        }
+        const auto& replacement = AllocView(*row).details().replacement;
+        if (!replacement || !replacement->pending) {
+            return false;
+        }
+        const AllocRow* successor = a_.alloc(replacement->successor);
+        return successor == nullptr || AllocView(*successor).terminal();
+    }
+
     void place(const AcceptedPlacement& placement) {
         if (placement.group >= shares_.size() || placement.node >= tags_.size() ||
             shares_[placement.group] == nullptr || !tags_[placement.node]) {
@@ -235,7 +253,8 @@ private:
         }
         AllocRow row{};
         row.id = Uuid::derived(plan_.id_seed, placement.number);
-        if (a_.alloc(row.id) != nullptr) {
+        if (a_.alloc(row.id) != nullptr ||
+            (placement.starts_first && !lacks_successor(placement.previous_allocation))) {
             return;
         }
         row.origin = origins_[placement.group];
@@ -244,7 +263,8 @@ private:
         row.score = static_cast<float>(static_cast<double>(placement.score) / kScoreScale);
         AllocDetails details;
         details.resources = placement.resources;
-        details.previous_allocation = placement.previous_allocation;
+        details.previous_allocation =
+            placement.starts_first ? Uuid{} : placement.previous_allocation;
         details.reschedule_tracker = placement.reschedule_tracker;
         details.preempted_allocations = placement.preempted_allocations;
         if (placement.canary) {
@@ -257,7 +277,11 @@ private:
         if (!placement.previous_allocation.is_nil()) {
             if (const AllocRow* previous = a_.alloc(placement.previous_allocation)) {
                 Edit edit(*previous);
-                edit.details.next_allocation = id;
+                if (placement.starts_first) {
+                    edit.details.replacement->successor = id;
+                } else {
+                    edit.details.next_allocation = id;
+                }
                 edit.store(a_);
             }
         }
@@ -322,6 +346,7 @@ AcceptedPlan accept(
         one.previous_allocation = placement.previous_allocation;
         one.reschedule_tracker = placement.reschedule_tracker;
         one.preempted_allocations = placement.preempted_allocations;
+        one.starts_first = placement.starts_first;
     }
     accepted.updates = plan.updates;
     for (const model::PlannedStop& stop : plan.stops) {

@@ -8,32 +8,37 @@
 namespace nl::state::commands {
 namespace {
 
-void stop_replaced(AllocRow& row, AllocDetails& details, std::string_view description) {
+void stop_replaced(Applying& a, AllocRow row, AllocDetails details, std::string_view description) {
     row.desired = model::AllocDesiredStatus::Stop;
     set_desired_description(row, details, description);
+    set_details(row, std::move(details));
+    a.put_alloc(std::move(row), true);
 }
 
-void end_replacement(Applying& a, const ReplacementEnd& item, AllocRow old, AllocRow next) {
+void complete_replacement(Applying& a, const AllocRow& old, AllocRow next) {
     AllocDetails old_details = all_details(old);
+    old_details.replacement->pending = false;
+    // A link before now would have made the successor wait for the old allocation to stop.
+    old_details.next_allocation = next.id;
     AllocDetails next_details = all_details(next);
-    model::AllocReplacement& replacement = *old_details.replacement;
-    replacement.pending = false;
-    if (item.failure.empty()) {
-        stop_replaced(old, old_details, "alloc is being migrated");
-        // A link before now would have made the successor wait for the old allocation to stop.
-        old_details.next_allocation = next.id;
-        next_details.previous_allocation = old.id;
-    } else {
-        stop_replaced(next, next_details, "alloc did not become healthy next to its predecessor");
-        old_details.desired_transition.migrate.reset();
-        replacement.failure = item.failure;
-        replacement.failed_at = a.time();
-        replacement.failed_index = a.index();
-    }
-    set_details(old, std::move(old_details));
+    next_details.previous_allocation = old.id;
     set_details(next, std::move(next_details));
-    a.put_alloc(std::move(old), true);
+    stop_replaced(a, old, std::move(old_details), "alloc is being migrated");
     a.put_alloc(std::move(next), true);
+}
+
+void abandon_replacement(Applying& a, AllocRow old, const ReplacementEnd& item) {
+    AllocDetails details = all_details(old);
+    details.desired_transition.migrate.reset();
+    details.replacement->pending = false;
+    details.replacement->failure = item.failure;
+    details.replacement->failed_at = a.time();
+    details.replacement->failed_index = a.index();
+    set_details(old, std::move(details));
+    a.put_alloc(std::move(old), true);
+    if (const AllocRow* next = a.alloc(item.successor)) {
+        stop_replaced(a, *next, all_details(*next), "alloc did not become healthy");
+    }
 }
 
 }  // namespace
@@ -41,14 +46,18 @@ void end_replacement(Applying& a, const ReplacementEnd& item, AllocRow old, Allo
 Result<void> apply(Applying& a, const ReplacementsEnd& command) {
     for (const ReplacementEnd& item : command.items) {
         const AllocRow* old = a.alloc(item.alloc_id);
-        const AllocRow* next = a.alloc(item.successor);
-        if (old == nullptr || next == nullptr || AllocView(*old).terminal() ||
-            (item.failure.empty() && AllocView(*next).terminal())) {
+        if (old == nullptr || AllocView(*old).terminal()) {
             continue;
         }
         const auto& replacement = AllocView(*old).details().replacement;
-        if (replacement && replacement->pending && replacement->successor == item.successor) {
-            end_replacement(a, item, *old, *next);
+        if (!replacement || !replacement->pending || replacement->successor != item.successor) {
+            continue;
+        }
+        if (!item.failure.empty()) {
+            abandon_replacement(a, *old, item);
+        } else if (const AllocRow* next = a.alloc(item.successor);
+                   next != nullptr && !AllocView(*next).terminal()) {
+            complete_replacement(a, *old, *next);
         }
     }
     for (const model::Evaluation& eval : command.evals) {

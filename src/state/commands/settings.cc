@@ -2,6 +2,7 @@
 
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/apply/disk_records.h"
 #include "state/features.h"
 #include "state/queries/quota_storage.h"
 
@@ -76,6 +77,9 @@ Result<void> apply(Applying& a, const ClusterMetaSet& command) {
         row.region = command.region;
     }
     const bool starts_default_claims = row.feature_level < 7 && command.feature_level >= 7;
+    if (row.feature_level < kInstanceRecordsLevel && command.feature_level >= kInstanceRecordsLevel) {
+        adopt_instance_records(a.heap(), a.tables());
+    }
     row.feature_level = std::max(row.feature_level, command.feature_level);
     if (old == nullptr || row != *old) {
         put_only(a, TableId::ClusterMeta, a.tables().cluster_meta, std::move(row));

@@ -1,7 +1,7 @@
 #pragma once
 // An instance is one copy of a group over time: the allocations of a job that have the same group
-// and name index, and for a system job the same node. These queries find the allocation that holds
-// an instance's data.
+// and name index, and for a system job the same node. Its sticky disk has a record
+// (sticky_disks.h).
 
 #include "state/alloc_row.h"
 #include "state/snapshot.h"
@@ -29,10 +29,15 @@ struct Instance {
     bool includes(const AllocView& alloc) const;
 };
 
+bool runs_once_per_node(const model::Job& job);
+
 /// Returns true if the allocation got past waiting for its predecessors (model::has_started).
 bool has_started(const AllocView& alloc);
 
-/// Returns the allocation whose data a new allocation of the instance continues with: the nearest
+/// Orders the allocations of an instance by how current their data is.
+bool ran_before(const AllocView& a, const AllocView& b);
+
+/// Returns the allocation whose volumes a new allocation of the instance continues with: the nearest
 /// one that started in the chain from `previous`, or else the one that ran last. `previous` may be
 /// nil. `except` is never returned.
 std::optional<AllocView> last_started(
@@ -41,9 +46,6 @@ std::optional<AllocView> last_started(
     const Uuid& previous,
     const Uuid& except = {}
 );
-/// Returns true if `alloc` is a canary that runs beside `last`'s instance, and so must not take its
-/// data. The canary of a system job replaces the instance on its node.
-bool is_canary_beside(const AllocView& alloc, const AllocView& last);
 /// Like last_started(), for an allocation that has been placed already: returns the allocation
 /// whose data it continues with, or nullopt if there is none.
 std::optional<AllocView> started_before(const Snapshot& snapshot, const AllocView& alloc);
@@ -53,10 +55,8 @@ std::optional<AllocView> started_before(const Snapshot& snapshot, const AllocVie
 /// purges, until its node reports its end or an operator gives it up with `alloc stop`.
 bool needs_confirmed_stop(const AllocView& alloc);
 
-/// Returns true if a successor has been placed and has not received this allocation's disk yet.
-bool is_disk_awaited(const Snapshot& snapshot, const AllocView& alloc);
-/// Returns true if a present or future successor needs this allocation's sticky disk. Neither the
-/// servers nor the node may then garbage collect it.
-bool is_disk_needed(const Snapshot& snapshot, const AllocView& alloc);
+/// Returns true if the allocation is the last of an instance with data whose name index is not below
+/// the count, as after scaling down while a lower one had failed. It keeps that index after a stop.
+bool keeps_high_index(const Snapshot& snapshot, const AllocView& alloc);
 
 }  // namespace nl::state

@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 #include "base/codec.h"
+#include "state/apply/applied_level.h"
+#include "state/apply/disk_records.h"
 #include "state/apply/scaling_policies.h"
 #include "state/apply/use_keeper.h"
 #include "state/containers/row_of.h"
@@ -153,6 +155,9 @@ private:
                     return damaged("has an incorrect row count");
                 }
                 load_scaling_policies(heap_, tables_, std::move(policies_));
+                if (feature_level(tables_) < kInstanceRecordsLevel) {
+                    adopt_instance_records(heap_, tables_);
+                }
                 uses_.flush();
                 done_ = true;
                 return {};
@@ -229,6 +234,13 @@ private:
         NL_TRY(JobRow row, decode<JobRow>(bytes));
         if (row.job == nullptr || table.slot_of_row(row) != kNoSlot) {
             return damaged("has an empty or duplicate job");
+        }
+        // Parents sort before their children, which share their groups as they did when registered.
+        const JobRow* parent = table.find<JobByName>({row.job->namespace_, row.job->parent_id});
+        if (parent != nullptr && parent->job->task_groups == row.job->task_groups) {
+            auto child = std::make_shared<model::Job>(*row.job);
+            child->task_groups = parent->job->task_groups;
+            row.job = std::move(child);
         }
         uses_.job(*row.job, 1);
         table.insert(heap_, row_of(std::move(row)));
@@ -324,6 +336,7 @@ private:
         row.score = static_cast<float>(record.score);
         row.desired = record.desired;
         row.client = record.client;
+        row.stop_proof = record.stop_proof;
         if (tables_.allocs.slot_of_row(row) != kNoSlot) {
             return damaged("has a duplicate allocation");
         }

@@ -1,4 +1,6 @@
 #include "base/codec.h"
+#include "state/apply/applied_level.h"
+#include "state/apply/disk_records.h"
 #include "state/saving/saved.h"
 #include "state/store.h"
 #include "state/version.h"
@@ -37,6 +39,17 @@ Alloc record_of(const AllocRow& row) {
 namespace {
 
 using saved::Kind;
+
+/// Below this level, servers may differ in these records (state/apply/disk_records.h).
+bool stores_instance_records(const Tables& tables) {
+    return feature_level(tables) >= kInstanceRecordsLevel;
+}
+
+saved::Alloc stored_record(const AllocRow& row, bool has_proof) {
+    saved::Alloc record = saved::record_of(row);
+    record.stop_proof = has_proof ? row.stop_proof : StopProof::None;
+    return record;
+}
 
 void put_u32(Bytes& out, std::uint32_t value) {
     for (int i = 0; i < 4; ++i) {
@@ -87,7 +100,7 @@ public:
         NL_TRY_VOID(out_.put(Kind::Header, header));
         Result<void> result;
         visit_tables(tables_, [&](TableId id, const auto& table) {
-            if (result) {
+            if (result && (id != kStickyDiskTable || stores_instance_records(tables_))) {
                 result = save_table(id, table);
             }
         });
@@ -110,9 +123,10 @@ private:
     }
 
     Result<void> save_table(TableId, const AllocTable& table) {
+        const bool has_proofs = stores_instance_records(tables_);
         for (const AllocView alloc : table.ordered()) {
             const AllocRow& row = alloc.row();
-            saved::Alloc record = saved::record_of(row);
+            saved::Alloc record = stored_record(row, has_proofs);
             NL_TRY(record.share, share_number(row));
             NL_TRY(record.node, number(nodes_, Kind::NodeTag, row.node.get()));
             NL_TRY(record.metrics, number(metrics_, Kind::Metric, alloc.metrics()));
@@ -194,13 +208,13 @@ private:
 };
 
 template <class Row>
-void add_row(StateHash& hash, const Row& row) {
+void add_row(StateHash& hash, const Row& row, bool /*has_proofs*/) {
     hash.add(encode(row));
 }
 
-void add_row(StateHash& hash, AllocView alloc) {
+void add_row(StateHash& hash, AllocView alloc, bool has_proofs) {
     const AllocRow& row = alloc.row();
-    hash.add(encode(saved::record_of(row)));
+    hash.add(encode(stored_record(row, has_proofs)));
     hash.add(encode(alloc.job()));
     hash.add_number(row.origin->share->group);
     hash.add(encode(*row.node));
@@ -220,10 +234,14 @@ std::uint64_t state_hash(const Snapshot& snapshot) {
     for (const Index changed : tables.changed) {
         hash.add_number(changed.value);
     }
+    const bool has_records = stores_instance_records(tables);
     visit_tables(tables, [&](TableId id, const auto& table) {
+        if (id == kStickyDiskTable && !has_records) {
+            return;
+        }
         hash.add_number(static_cast<std::uint64_t>(id));
         for (const auto& row : table.ordered()) {
-            add_row(hash, row);
+            add_row(hash, row, has_records);
         }
     });
     return hash.value();
