@@ -7,6 +7,7 @@
 #include "agent/node/parts/node_facts.h"
 #include "agent/node/parts/node_network.h"
 #include "agent/node/self_drain.h"
+#include "agent/node/state_lock.h"
 #include "agent/publishing/balancer_process.h"
 #include "drivers/files/blob_store.h"
 #include "drivers/logs/last_error.h"
@@ -64,6 +65,7 @@ private:
 
     // Each part needs only those above it. Making one does nothing yet, and all stay until the host
     // goes: what a late callback reaches is still there.
+    io::UniqueFd state_lock_;
     NodeSetup setup_;
     NodeLoop loop_;
     telemetry::HookTimes hook_times_;
@@ -118,6 +120,7 @@ Result<void> ClientHostImpl::open() {
     setup_.state_dir = options.config.state_dir.value_or(options.data_dir + "/client");
     setup_.alloc_dir = options.config.alloc_dir.value_or(options.data_dir + "/alloc");
     NL_TRY_VOID(drivers::check_host_networks(host_options(setup_)));
+    NL_TRY(state_lock_, lock_client_state(setup_.state_dir));
     NL_TRY(setup_.identity, node_identity(setup_.state_dir));
     session_.open();
     NL_TRY_VOID(io::make_directories(setup_.alloc_dir, 0711));

@@ -52,7 +52,11 @@ bool is_path(std::string_view path) {
 /// Why the path may not be written; "" if it may.
 std::string path_problem(std::string_view path) {
     if (!is_path(path)) {
-        return fmt::format("invalid path \"{}\"", path);
+        return fmt::format(
+            "invalid path \"{}\": use 1 to {} letters, digits and the characters - _ ~ /",
+            path,
+            is_consul_key(path) ? model::consul_kv::kPathCharsMax : kPathCharsMax
+        );
     }
     if (path == "nomad") {
         return "\"nomad\" is a reserved top-level directory path, but you may write variables to "

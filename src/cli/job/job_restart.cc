@@ -129,6 +129,11 @@ public:
             context_.line("No allocations to restart");
             return 0;
         }
+        const Doc first(*chosen.front());
+        if (job_of(first)["Type"].text() == "service" &&
+            job_group(job_of(first), first["TaskGroup"].text())["Update"]["Canary"].integer() > 0) {
+            context_.ui().warn("Each allocation stops before it starts again. -rolling avoids that.");
+        }
         if (plan_.percent) {
             plan_.batch_size = (chosen.size() * plan_.batch_size + 99) / 100;
         }
@@ -521,6 +526,33 @@ private:
     Value versions_;
 };
 
+/// Has the servers replace the allocations (server/updates/restarts.h), and waits for the result.
+Result<int> restart_rolling(Context& context, Api& api, const std::string& job) {
+    for (const char* flag :
+         {"all-tasks", "batch-size", "batch-wait", "group", "task", "no-shutdown-delay", "reschedule"}) {
+        if (context.flags().given(flag)) {
+            return context.usage_error(fmt::format("The -rolling option cannot be used with -{}", flag));
+        }
+    }
+    NL_TRY_OR(Value restart, api.put({"job", job, "restart"}), "Error restarting job \"{}\"", job);
+    context.line(
+        "Replacing {}. The restart continues if you interrupt this command.",
+        plural(Doc(restart)["Total"].integer(), "allocation")
+    );
+    for (std::int64_t polls = 0; Doc(restart)["Status"].text() == "pending"; ++polls) {
+        if (polls == kMostPolls) {
+            return failure("The restart of job \"{}\" has not finished yet", job);
+        }
+        context.env().sleep(kPoll);
+        NL_TRY_OR(restart, api.get({"job", job, "restart"}), "Error following the restart");
+    }
+    if (Doc(restart)["Status"].text() != "complete") {
+        return failure("The restart did not finish: {}", Doc(restart)["StatusDescription"].text());
+    }
+    context.line("Job restarted successfully!");
+    return 0;
+}
+
 Result<int> run_job_restart_restart(Context& context) {
     auto plan = read_plan(context);
     if (!plan) {
@@ -546,6 +578,9 @@ Result<int> run_job_restart_restart(Context& context) {
         }
     }
     choose_run(context, *api, job);
+    if (context.on("rolling")) {
+        return restart_rolling(context, *api, job.id);
+    }
     return Restart(context, *api, std::move(job), std::move(*plan)).run();
 }
 
@@ -559,9 +594,13 @@ void add_job_restart_commands(Registry& registry) {
             "-reschedule allocations\n"
             "are stopped instead, and each batch waits until the replacements run. Stops before "
             "the next batch if there\n"
-            "is a deployment."
+            "is a deployment.\n\n"
+            "With -rolling, the servers replace the allocations as the job's migrate block allows. "
+            "In a group with\n"
+            "canaries, each successor starts first, and the old allocation stays if it fails."
         )
         .example("job restart web")
+        .example("job restart -rolling web")
         .example("job restart -batch-size=20% -batch-wait=30s -on-error=fail web")
         .example("job restart -reschedule -group api -yes web")
         .bool_flag(
@@ -575,6 +614,7 @@ void add_job_restart_commands(Registry& registry) {
         .text_flag("on-error", "The action after an error: \"ask\" prompts, and \"fail\" stops immediately.", "ask")
         .bool_flag("no-shutdown-delay", "Do not wait for shutdown_delay.")
         .bool_flag("reschedule", "Stop allocations and have the scheduler replace them.")
+        .bool_flag("rolling", "Replace the allocations without taking the service down.")
         .bool_flag("yes", "Answer yes to every question.")
         .bool_flag("verbose", "Show full IDs and skipped allocations.");
 }

@@ -79,6 +79,7 @@ public:
                 if (status == "canceled") {
                     return 0;
                 }
+                warn_of_remaining_disks(Doc(node)["Events"].list());
             }
             if (!draining && !running) {
                 say(fmt::format("All allocations on node \"{}\" have stopped", node_));
@@ -93,6 +94,21 @@ public:
 private:
     void say(const std::string& text) const {
         context_.line("{}: {}", context_.time(context_.env().now()), text);
+    }
+
+    void warn_of_remaining_disks(const Value::List& events) const {
+        std::string disks;
+        for (const Value& event : events) {
+            if (Doc(event)["Subsystem"].text() == "Drain") {
+                disks = Doc(event)["Details"]["sticky_disks"].text();
+            }
+        }
+        if (!disks.empty()) {
+            context_.ui().warn(fmt::format(
+                "Warning: the sticky disks of {} are still on this node. Removing it loses their data.",
+                disks
+            ));
+        }
     }
 
     // True while one that the drain stops still runs.

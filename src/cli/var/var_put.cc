@@ -4,6 +4,7 @@
 #include "cli/output/page_link.h"
 #include "cli/text_file.h"
 #include "cli/var/var.h"
+#include "cli/var/var_follow.h"
 #include "io/program_lookup.h"
 #include "io/spawn.h"
 
@@ -20,6 +21,9 @@
 namespace nl::cli {
 
 namespace {
+
+constexpr const char* kDetachFromVariable =
+    "Do not wait until a job with canaries is healthy with the new value.";
 
 // ---- what is to be written
 
@@ -275,7 +279,7 @@ Result<int> run_put(Context& context) {
             fmt::format("/variables/var/{}@{}", path, Doc(made)["Namespace"].text()),
             "View variable details"
         );
-        return 0;
+        return follow_variable_change(context, *api, path, Doc(made)["ModifyIndex"].integer());
     }
     if (context.on("verbose")) {
         context.ui().error(done);
@@ -321,7 +325,9 @@ Result<int> change_items(
                 path,
                 Doc(*written)["ModifyIndex"].integer()
             );
-            return 0;
+            return follow_variable_change(
+                context, api, path, Doc(*written)["ModifyIndex"].integer()
+            );
         }
         // The body of a conflict holds the variable's items, so it is never printed.
         if (written.error().code != ErrorCode::Conflict) {
@@ -524,6 +530,7 @@ void add_var_put_commands(Registry& registry) {
         )
         .example("var put app/db user=u password=@secret.txt")
         .example("var put @spec.nv.hcl")
+        .bool_flag("detach", kDetachFromVariable)
         .bool_flag("force", "Overwrite an existing variable, replacing all its items.")
         .bool_flag("verbose", "Print more details.")
         .text_flag("check-index", "Write only if the modify index matches this value; 0 requires that the variable is new.")
@@ -541,13 +548,15 @@ void add_var_put_commands(Registry& registry) {
             "Sets the given items and keeps all others. The variable is created if it does not "
             "exist.\nA value may be @file, or - for standard input. Values are never printed."
         )
-        .example("var set nomad/jobs/web password=@secret.txt");
+        .example("var set nomad/jobs/web password=@secret.txt")
+        .bool_flag("detach", kDetachFromVariable);
 
     registry.add("var unset", "Remove items from a variable", run_var_unset)
         .usage("[options] <path> <key>...")
         .arguments(2, kManyArguments, "at least two arguments: <path> and <key>")
         .help("Removes the given items and keeps all others. `var purge` deletes a whole variable.")
-        .example("var unset nomad/jobs/web old_password");
+        .example("var unset nomad/jobs/web old_password")
+        .bool_flag("detach", kDetachFromVariable);
 
     registry.add("var lock", "Run a command while holding a variable's lock", run_lock)
         .usage("[options] <lock path> <command>...")

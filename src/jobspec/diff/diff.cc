@@ -240,12 +240,6 @@ std::int64_t number(const std::string& text) {
 
 /// Whether a running task can take the change of this object.
 bool in_place(const ObjectDiff& o) {
-    if (o.name == "LogConfig") {
-        // Whether there is a logger at all is decided when the task starts.
-        return std::ranges::none_of(o.fields, [](const FieldDiff& f) {
-            return f.name == "Disabled" && f.type != kNone;
-        });
-    }
     return o.name == "Service" || o.name == "Constraint" || o.name == "Affinity" ||
            o.name == "Spread" || o.name == "RestartPolicy";
 }

@@ -1,9 +1,13 @@
 #include "jobspec/validate/setting_warnings.h"
 
+#include <algorithm>
 #include <map>
 
 namespace nl::jobspec {
 namespace {
+
+/// The default of a node's max_kill_timeout.
+constexpr Duration kUsualKillTimeoutMax = seconds(30);
 
 bool admits_one_writer(const model::VolumeRequest& volume) {
     return volume.type == "csi" && !volume.read_only && !volume.per_alloc &&
@@ -25,6 +29,15 @@ void find_volume_conflicts(const model::TaskGroup& group, Mistakes& out) {
                 result
             );
         };
+        if (volume.source.contains("${")) {
+            out.add(
+                "Group {} cannot be placed: source {} of volume {} is not interpolated; per_alloc "
+                "gives each instance its own volume",
+                jobspec::quoted(group.name),
+                jobspec::quoted(volume.source),
+                jobspec::quoted(name)
+            );
+        }
         const bool single_writer = volume.access_mode == "single-node-single-writer";
         if (has_canaries && admits_one_writer(volume)) {
             warn("a canary cannot start while the old allocation runs; remove canary");
@@ -122,6 +135,50 @@ void find_slow_checks(
     }
 }
 
+/// Returns true if a container mounts exactly this file of its task directory.
+bool mounts_single_file(const model::Task& task, std::string_view destination) {
+    const auto is_file = [&](std::string_view source) {
+        return source == destination || (source.starts_with("./") && source.substr(2) == destination);
+    };
+    const auto is_mount = [&](const Value& entry) {
+        if (const std::string* text = entry.as_string()) {
+            return is_file(std::string_view(*text).substr(0, text->find(':')));
+        }
+        const ValueMap* block = entry.as_map();
+        const auto source = block != nullptr ? block->find("source") : ValueMap::const_iterator();
+        return block != nullptr && source != block->end() &&
+               source->second.as_string() != nullptr && is_file(*source->second.as_string());
+    };
+    return std::ranges::any_of(task.config, [&](const auto& option) {
+        const Value::List* entries = option.second.as_list();
+        return one_of(option.first, {"volumes", "mount", "mounts"}) && entries != nullptr &&
+               std::ranges::any_of(*entries, is_mount);
+    });
+}
+
+void find_task_conflicts(const model::TaskGroup& group, const model::Task& task, Mistakes& out) {
+    const std::string name = jobspec::quoted(group.name + "." + task.name);
+    if (task.kill_timeout > kUsualKillTimeoutMax) {
+        out.add(
+            "Task {}: kill_timeout ({}) is cut to {} unless the node's max_kill_timeout is higher",
+            name,
+            to_string(task.kill_timeout),
+            to_string(kUsualKillTimeoutMax)
+        );
+    }
+    for (const model::Template& file : task.templates) {
+        if (one_of(file.change_mode, {"signal", "script"}) &&
+            mounts_single_file(task, file.dest_path)) {
+            out.add(
+                "Task {} cannot see changes of template {}, because it is mounted as a single file; "
+                "mount its directory",
+                name,
+                jobspec::quoted(file.dest_path)
+            );
+        }
+    }
+}
+
 }  // namespace
 
 void conflict_warnings(const model::Job& job, Mistakes& out) {
@@ -132,6 +189,7 @@ void conflict_warnings(const model::Job& job, Mistakes& out) {
         find_slow_checks(group, group.services, out);
         for (const model::Task& task : group.tasks) {
             find_slow_checks(group, task.services, out);
+            find_task_conflicts(group, task, out);
         }
     }
 }

@@ -104,6 +104,11 @@ TEST(SettingWarnings, NameTheSetting) {
         {"mode \"brigde\" is not host, bridge", {.group = R"(network { mode = "brigde" })"}},
         {"cannot be registered", {.group = R"(service { address_mode = "alloc" })"}},
         {"cannot become healthy", {.group = service_with_check("success_before_passing = 6")}},
+        {"is not interpolated", {.group = R"(volume "v" {;type = "host";source = "a-$${b}";})"}},
+        {"kill_timeout (2m0s) is cut", {.task = R"(kill_timeout = "2m")"}},
+        {"mounted as a single file",
+         {.task = R"(config { volumes = ["local/x:/etc/x"] };)"
+                  R"(template {;destination = "local/x";change_mode = "signal";})"}},
     };
     for (const auto& [expected, lines] : cases) {
         EXPECT_THAT(setting_warnings_of(job_from_lines(lines)), testing::HasSubstr(expected));
