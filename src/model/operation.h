@@ -1,5 +1,5 @@
 #pragma once
-// A move, restore or removal that the leader carries out (server/operations). Times are nanoseconds
+// A move, restore or removal that the leader executes (server/operations). Times are nanoseconds
 // since the Unix epoch, or 0 if unset.
 
 #include "model/host_volume.h"

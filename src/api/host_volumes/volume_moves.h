@@ -1,5 +1,5 @@
 #pragma once
-// Checks whether a dynamic host volume can move to another node. The leader carries the move out
+// Checks whether a dynamic host volume can move to another node. The leader executes the move
 // (server/operations/move_operation.cc).
 
 #include "api/volumes/volume_users.h"

@@ -38,7 +38,7 @@ Outcome change_operation(
 Result<model::Operation> new_operation(
     std::string_view type, std::string_view phase, const model::Node* target, const Context& context
 );
-/// Stores a new operation, which the leader then carries out. Errors: those of OperationList::add.
+/// Stores a new operation, which the leader then executes. Errors: those of OperationList::add.
 Outcome add_operation(
     const model::Operation& operation, const Context& context, AfterOperationWrite then
 );

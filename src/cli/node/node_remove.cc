@@ -1,4 +1,4 @@
-// `node remove` starts the removal of a machine, which the leader carries out, and follows it.
+// `node remove` starts the removal of a machine, which the leader executes, and follows it.
 #include "cli/cluster/rotate_ca.h"
 #include "cli/operations/follow_operation.h"
 #include "cli/requests/lookup.h"

@@ -1,5 +1,5 @@
 #pragma once
-// Starts and follows the moves, restores and removals that the leader carries out.
+// Starts and follows the moves, restores and removals that the leader executes.
 
 #include "cli/context.h"
 

@@ -1,4 +1,4 @@
-// `volume move` starts a move, which the leader carries out, and follows it.
+// `volume move` starts a move, which the leader executes, and follows it.
 #include "cli/volume/volume_move.h"
 
 #include "cli/operations/follow_operation.h"

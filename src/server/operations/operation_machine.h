@@ -1,5 +1,5 @@
 #pragma once
-// Carries out one move, restore or removal (docs/adr/0160-moving-volumes.md). The next step follows
+// Executes one move, restore or removal (docs/adr/0160-moving-volumes.md). The next step follows
 // from the stored operation and the state. The machine remembers only which repeatable steps of the
 // current phase it has made, so a new leader continues with a new machine. Pure.
 
