@@ -20,6 +20,11 @@ std::optional<Resolution> resolve(
     bool all_namespaces
 ) {
     constexpr std::string_view kLabel = ".virtual.";
+    // Some programs, such as nginx, ignore the search domains and send the bare name.
+    if (!name.contains('.') && view.member_at(caller) != nullptr) {
+        auto found = resolve(view, fmt::format("{}.virtual.nomad", name), {}, caller, false);
+        return found && found->exists ? found : std::nullopt;
+    }
     const std::size_t label = name.rfind(kLabel);
     if (label == std::string_view::npos || view.config() == nullptr) {
         return std::nullopt;

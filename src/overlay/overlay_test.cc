@@ -138,6 +138,8 @@ TEST_F(Overlay, ShortNamesBelongToTheCallersJob) {
     );
     EXPECT_FALSE(resolve(view, "db.virtual.nomad", {}, at(2, 3), false)->exists);
     EXPECT_FALSE(resolve(view, "db.virtual.example.org", {}, at(2, 4), false));
+    EXPECT_EQ(resolve(view, "db", {}, at(2, 4), false)->addresses, std::vector{kService});
+    EXPECT_FALSE(resolve(view, "org", {}, at(2, 4), false));
 }
 
 TEST_F(Overlay, BothEndsUseTheRelayIfEitherLacksTheLink) {

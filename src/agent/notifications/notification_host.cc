@@ -1,8 +1,10 @@
 #include "agent/notifications/notification_host.h"
 
+#include "base/contain.h"
 #include "io/clock.h"
 #include "io/log.h"
 #include "telemetry/registry.h"
+#include "wire/json.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -118,6 +120,8 @@ void NotificationHost::retire() {
     loop_.must_post([this] {
         leads_from_ = {};
         plan_.retire();
+        loop_.cancel(std::exchange(outage_timer_, 0));
+        outages_ = {};
     });
 }
 
@@ -138,7 +142,24 @@ void NotificationHost::try_to_lead() {
     plan_.lead(server::SentRecord::parse(*items), snapshot.index(), io::now(), io::wall_now());
     add_certificates(certificates_);
     add_certificates(std::exchange(published_certificates_, {}));
+    watch_outages();
+}
+
+void NotificationHost::watch_outages() {
+    const std::string record =
+        parts_.read_variable(fmt::format("{}#json", server::kOperationsPath)).value_or("{}");
+    const auto operations =
+        wire::from_json<server::OperationList>(record).value_or(server::OperationList{});
+    auto notices = contain("notifications", [&] {
+        return outages_.check(parts_.latest_state(), operations, io::now(), io::wall_now());
+    });
+    for (server::Notice& notice : std::move(notices).value_or(std::vector<server::Notice>())) {
+        plan_.add(std::move(notice), io::now(), io::wall_now());
+    }
     act();
+    loop_.cancel(outage_timer_);
+    outage_timer_ =
+        loop_.run_at(io::now() + server::OutageWatch::kInterval, [this] { watch_outages(); });
 }
 
 void NotificationHost::set_certificates(std::vector<std::string> problems) {

@@ -10,6 +10,7 @@
 #include "io/loop.h"
 #include "server/notifications/notices.h"
 #include "server/notifications/notification_plan.h"
+#include "server/notifications/outage_watch.h"
 
 #include <atomic>
 #include <functional>
@@ -28,6 +29,7 @@ public:
         /// Stores the record. Calls `done` on any thread with true on success.
         std::function<void(StringMap items, std::function<void(bool)> done)> store_sent_record;
         ReadVariable read_variable;
+        std::function<state::Snapshot()> latest_state;
     };
 
     NotificationHost(std::vector<ReceiverSettings> receivers, Parts parts);
@@ -65,6 +67,7 @@ private:
     };
 
     void try_to_lead();
+    void watch_outages();
     void act();
     void arm(Instant due);
     void add_certificates(const std::vector<std::string>& problems);
@@ -80,6 +83,9 @@ private:
     // Accessed only on the loop.
     server::NoticeFinder finder_;
     server::NotificationPlan plan_;
+    server::OutageWatch outages_;
+    /// Set only while this server leads.
+    io::EventLoop::TimerId outage_timer_{0};
     /// The state at which this server became the leader. Set only until it has read the record of
     /// sent notifications.
     state::Snapshot leads_from_;

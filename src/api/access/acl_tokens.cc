@@ -78,7 +78,10 @@ Outcome bootstrap(const Request& request, const PathValues&, const Context& cont
         // All zeros is one too, which test set-ups like; as an id it would be none.
         token.secret_id = id->is_nil() ? given : id->str();
     }
-    token.name = "Bootstrap Token";
+    // The first server of an installed cluster names its token as the others do, so that
+    // `node remove` deletes it.
+    const bool is_servers_own = context.agent->authority && request.peer.empty();
+    token.name = is_servers_own ? "Administrator of " + context.agent->name : "Bootstrap Token";
     token.type = "management";
     token.global = true;
     token.create_time = context.wall;

@@ -6,6 +6,7 @@
 #include "expr/filter_fields.h"
 #include "server/verdicts/verdict_table.h"
 #include "server/verdicts/verdicts.h"
+#include "state/queries/network.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -85,6 +86,10 @@ void VisibleVerdicts::watch(Look& look, std::string_view ns) const {
           TableId::Runs}) {
         look.index = std::max(look.index, waitable_index(context_, table));
         look.keys.push_back(watch_list(table, ns));
+    }
+    if (state::has_private_network(context_.state)) {
+        look.index = std::max(look.index, waitable_index(context_, state::kNetworkChanges));
+        look.keys.push_back(state::watch_table(state::kNetworkChanges));
     }
     look.good_until = until_;
 }

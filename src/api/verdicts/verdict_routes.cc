@@ -4,9 +4,11 @@
 #include "api/handling/params.h"
 #include "api/handling/sorted_list.h"
 #include "api/handling/visible_verdicts.h"
+#include "api/operations/operation_record.h"
 #include "api/routes.h"
 #include "api/status.h"
 #include "api/verdicts/run_strips.h"
+#include "server/verdicts/outages.h"
 #include "server/verdicts/verdicts.h"
 #include "wire/json.h"
 
@@ -168,6 +170,22 @@ Outcome verdict_list(const Request& request, const PathValues&, const Context& c
     });
 }
 
+/// Adds the problems that belong to neither one job nor one node.
+void add_cluster_problems(const Context& c, VisibleVerdicts& verdicts, std::vector<Subject>& out) {
+    if (may_see_nodes(c)) {
+        std::ranges::move(server::link_problems(c.state), std::back_inserter(out));
+    }
+    // A server that cannot decrypt the record yet still shows everything else.
+    const auto list = stored_operations(c).value_or(server::OperationList{});
+    for (const model::Operation& operation : list.operations) {
+        auto subject = server::operation_problem(operation, c.wall);
+        if (subject && may_see_operation(c, operation) &&
+            verdicts.shown(subject->verdict, "").problem) {
+            out.push_back(std::move(*subject));
+        }
+    }
+}
+
 Result<Look> query_overview(const Context& c, const std::string& ns, Duration runs_within) {
     model::Overview out;
     VisibleVerdicts verdicts(c);
@@ -182,6 +200,7 @@ Result<Look> query_overview(const Context& c, const std::string& ns, Duration ru
     if (may_see_nodes(c)) {
         visit_node_health(c, "", add);
     }
+    add_cluster_problems(c, verdicts, problems);
     out.problems_total = std::ssize(problems);
     ReadOptions first;
     first.per_page = kProblemsMax;
@@ -195,6 +214,8 @@ Result<Look> query_overview(const Context& c, const std::string& ns, Duration ru
     look.response = json_response(wire::to_json(out));
     verdicts.watch(look, ns);
     watch_nodes(c, look);
+    look.index = std::max(look.index, operations_index(c));
+    look.keys.push_back(watch_operations());
     if (!out.runs.empty()) {
         // Runs age out of the time window without a state change.
         const WallTime soon = c.wall + minutes(1);

@@ -123,9 +123,23 @@ Result<int> run_network_disable(Context& context, Api& api) {
     return 0;
 }
 
+bool is_host_and_port(const std::string& text) {
+    const std::size_t colon = text.rfind(':');
+    return colon != std::string::npos && colon > 0 &&
+           overlay::parse_port(text.substr(colon + 1)) != 0 &&
+           std::ranges::all_of(text, [](unsigned char c) {
+               return std::isalnum(c) != 0 ||
+                      std::string_view(".-:[]").contains(static_cast<char>(c));
+           });
+}
+
 Result<int> run_network_peer_add(Context& context, Api& api) {
     // Laptops move between networks, so they use the MTU that every IPv6 path supports.
     constexpr std::int64_t kPeerMtu = 1280;
+    const std::string chosen = context.text("endpoint");
+    if (context.flags().given("endpoint") && !is_host_and_port(chosen)) {
+        return context.usage_error("-endpoint must be a host and a port, such as 203.0.113.5:4649");
+    }
     const Bytes private_key = io::random_bytes(overlay::kKeyBytes);
     NL_TRY(const Bytes public_key, io::wireguard_public_key(private_key));
     const Value::Map body{
@@ -154,7 +168,7 @@ Result<int> run_network_peer_add(Context& context, Api& api) {
     context.line(
         "[Peer]\nPublicKey = {}\nEndpoint = {}\nAllowedIPs = {}\nPersistentKeepalive = {}",
         peer["NodePublicKey"].text(),
-        endpoint,
+        chosen.empty() ? endpoint : chosen,
         peer["Range"].text(),
         overlay::kKeepaliveSeconds
     );
@@ -204,6 +218,9 @@ void add_network_commands(Registry& registry) {
             "list lacks \"peer:<name>\"."
         )
         .example("network peer add -ttl 720h laptop > cluster.conf")
+        .text_flag(
+            "endpoint", "The host and port at which the peer reaches its node, if not its own."
+        )
         .duration_flag("ttl", "Delete the peer after this time. By default, it does not expire.")
         .text_flag("node", "The name of the node to connect through. Defaults to the relay.");
     registry

@@ -96,6 +96,26 @@ Result<Value> get_from_server(
     return Api(std::move(http), connection.api).get(path);
 }
 
+/// Moves a server with the newest CA to the front, and returns its description of the cluster, or
+/// null. Removed servers may have formed a cluster of their own, but the CA was rotated after their
+/// removal.
+Value prefer_newest_ca(
+    const Environment& env, const Connection& connection, std::vector<std::string>& addresses
+) {
+    const auto rotations = [](Doc authority) { return authority["Ancestors"].list().size(); };
+    Value newest;
+    auto best = addresses.begin();
+    for (auto at = addresses.begin(); at != addresses.end(); ++at) {
+        auto authority = get_from_server(env, connection, *at, {"cluster", "authority"});
+        if (authority && (at == addresses.begin() || rotations(*authority) > rotations(newest))) {
+            newest = std::move(*authority);
+            best = at;
+        }
+    }
+    std::rotate(addresses.begin(), best, addresses.end());
+    return newest;
+}
+
 /// Moves the first server that has a leader to the front. If none has one, a server that responds
 /// is preferred, because it can explain the problem. Returns true if the login changed.
 bool select_login_server(const Environment& env, Connection connection, StoredLogin& login) {
@@ -117,12 +137,10 @@ bool select_login_server(const Environment& env, Connection connection, StoredLo
         (!has_moved && login.discovered > env.now() - kServerDiscoveryInterval)) {
         return has_moved;
     }
-    const auto authority =
-        get_from_server(env, connection, addresses.front(), {"cluster", "authority"});
-    std::vector<std::string> current =
-        authority ? server_urls(*authority) : std::vector<std::string>();
+    const auto authority = prefer_newest_ca(env, connection, addresses);
+    std::vector<std::string> current = server_urls(authority);
     if (current.empty()) {
-        return has_moved;
+        return has_moved || !authority.is_null();
     }
     std::erase(current, addresses.front());
     current.insert(current.begin(), addresses.front());

@@ -202,7 +202,11 @@ private:
 
     void act(char key, const TopEntry& entry) {
         const bool is_node = entry.kind == "node";
-        if (key == '\r' || key == '\n') {
+        if (entry.kind == "link") {
+            leave_for(entry, {"network", "status"}, {"--", entry.id}, true);
+        } else if (entry.kind == "operation") {
+            note_ = "Run the command that started it again to follow it.";
+        } else if (key == '\r' || key == '\n') {
             leave_for(entry, {entry.kind, "status"}, {"--", entry.id}, true);
         } else if (is_node && key == 'l') {
             leave_for(entry, {"monitor"}, {"-node-id=" + entry.id}, true);

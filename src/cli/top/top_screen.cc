@@ -237,9 +237,11 @@ TopScreen::Drawn TopScreen::draw_problems(const Ui& ui, std::size_t width, WallT
         const Doc verdict(entry.verdict);
         const std::string word = verdict["Word"].text();
         const std::string ago = time_distance(std::min(read_time(verdict["Since"]), now), now);
-        const std::string since = " for " + ago.substr(0, ago.find(' '));
+        const std::string since =
+            verdict["Since"].integer() == 0 ? "" : " for " + ago.substr(0, ago.find(' '));
         const std::size_t rest = width - std::min(width - 1, word.size() + since.size() + 2);
-        const std::string name = (entry.kind == "node" ? "node " : "") + shown_name(entry);
+        const char* kind = entry.kind == "node" ? "node " : entry.kind == "link" ? "link of " : "";
+        const std::string name = kind + shown_name(entry);
         auto& lines = out.entries.emplace_back();
         lines.push_back(fmt::format(
             "{}  {}{}", ui.bold(one_line(name, rest)), in_verdict_color(ui, verdict, word), since

@@ -144,7 +144,7 @@ struct HttpClient::Core {
         if (address.scheme == Scheme::Http) {
             why = "; if it uses TLS, use an https:// address";
         } else if (address.scheme == Scheme::Https && options.tls.cert_file.empty()) {
-            why = fmt::format("; it probably {}", kWantsCertificate);
+            why = fmt::format("; it has just stopped, or it {}", kWantsCertificate);
         }
         return {
             ErrorCode::Unavailable,

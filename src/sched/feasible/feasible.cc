@@ -5,12 +5,15 @@
 #include "model/allocation/volume_claim.h"
 #include "model/csi_use.h"
 #include "model/host_volume.h"
+#include "overlay/callers.h"
+#include "overlay/jobs.h"
 #include "sched/assign/devices.h"
 #include "sched/feasible/candidates.h"
 #include "sched/feasible/docker_volume_nodes.h"
 #include "sched/feasible/operators.h"
 #include "state/queries/csi.h"
 #include "state/queries/instances.h"
+#include "state/queries/network_callers.h"
 
 #include <fmt/format.h>
 
@@ -126,6 +129,14 @@ Feasibility::Feasibility(
         rule.constraint.operand = "set_contains_any";
         rule.constraint.r_target = fmt::format("{}", fmt::join(*nodes, ","));
         rule.text = "the job's data is not in this node's Docker volume";
+    }
+    // A group that needs the network for its own services has a constraint already.
+    if (!state::services_called_by(snapshot, job, group).services.empty() &&
+        !overlay::requires_network(group)) {
+        Rule& rule = rules_.emplace_back();
+        rule.constraint.l_target = fmt::format("${{attr.{}}}", overlay::kReadyAttribute);
+        rule.constraint.operand = "is_set";
+        rule.text = overlay::kOutsideNetworkPhrase;
     }
     add(job.constraints, nullptr);
     add(group.constraints, &group);

@@ -1,10 +1,13 @@
 #include "server/network/controller.h"
 
 #include "base/strings.h"
+#include "overlay/callers.h"
 #include "overlay/jobs.h"
 #include "overlay/links.h"
 #include "overlay/selector.h"
+#include "server/network/attachment.h"
 #include "server/network/derive.h"
+#include "server/network/last_instances.h"
 #include "state/queries/network.h"
 
 namespace nl::server {
@@ -14,6 +17,10 @@ namespace {
 constexpr Duration kBroadcastDelayPerNode{50'000};
 constexpr Duration kNetworkWriteRetry = milliseconds(500);
 constexpr std::size_t kNetworkReportBytesMax = 512U << 10;
+/// Gathers the changes that may call for attachments, such as many nodes joining.
+constexpr Duration kAttachmentDelay = seconds(1);
+/// Kept instances are named by this and their allocation. No namespace has such a name.
+constexpr std::string_view kKeptInstancePrefix = "instance/_kept/";
 
 std::string instance_key(const std::string& ns, const std::string& id) {
     return overlay::key_of<overlay::Instance>(ns + "/" + id);
@@ -66,6 +73,7 @@ void NetworkController::state_changed(
     if (!config_) {
         return;
     }
+    bool may_end_kept = false;
     for (const state::Effects& one : effects) {
         for (const state::Change& change : one.changes) {
             if (change.table == state::kNetworkChanges) {
@@ -73,20 +81,47 @@ void NetworkController::state_changed(
             } else if (change.table == state::TableId::Services) {
                 dirty_.insert(instance_key(change.namespace_, change.key));
             } else if (change.table == state::TableId::Jobs) {
-                if (const auto job = snapshot.job(change.namespace_, change.key)) {
-                    want_services(*job);
-                }
+                job_changed(change.namespace_, change.key, snapshot);
             }
+            may_end_kept = may_end_kept || change.table == state::TableId::Services ||
+                           change.table == state::TableId::Jobs ||
+                           change.table == state::TableId::HostVolumes;
         }
         for (const state::NodeChange& change : one.nodes) {
             dirty_.insert(overlay::key_of<overlay::Node>(change.id.str()));
+            may_need_attachment_ = may_need_attachment_ || change.capacity_changed;
         }
         for (const state::AllocChange& change : one.allocs) {
             if (const auto alloc = snapshot.alloc(change.id);
                 !alloc || overlay::gets_address(alloc->group())) {
                 dirty_.insert(overlay::key_of<overlay::Member>(change.id.str()));
             }
+            if (kept_.contains(change.id)) {
+                dirty_.insert(overlay::key_of<overlay::Node>(change.node_id.str()));
+            }
         }
+    }
+    for (auto at = kept_.begin(); may_end_kept && at != kept_.end(); ++at) {
+        dirty_.insert(overlay::key_of<overlay::Member>(at->first.str()));
+        if (const auto alloc = snapshot.alloc(at->first)) {
+            dirty_.insert(overlay::key_of<overlay::Node>(alloc->node_id().str()));
+        }
+    }
+}
+
+void NetworkController::job_changed(
+    const std::string& ns, const std::string& id, const state::Snapshot& snapshot
+) {
+    const auto job = snapshot.job(ns, id);
+    if (job != nullptr) {
+        want_services(*job);
+    }
+    if (job != nullptr && job->parent_id.empty() &&
+        std::ranges::any_of(job->task_groups, overlay::requires_network)) {
+        allowing_jobs_.emplace(ns, id);
+        are_callers_stale_ = true;
+    } else if (allowing_jobs_.erase({ns, id}) > 0) {
+        are_callers_stale_ = true;
     }
 }
 
@@ -97,6 +132,8 @@ void NetworkController::row_changed(const std::string& key, const state::Snapsho
         dirty_.insert(overlay::key_of<overlay::Node>(overlay::name_in(key)));
     } else if (key.starts_with(overlay::Peer::kPrefix)) {
         dirty_.insert(key);
+    } else if (key.starts_with(overlay::Caller::kPrefix)) {
+        may_need_attachment_ = true;
     }
 }
 
@@ -119,6 +156,9 @@ void NetworkController::rebuild(const state::Snapshot& snapshot) {
     leases_ = NetworkLeases(snapshot);
     nodes_.clear();
     unsettled_.clear();
+    kept_.clear();
+    allowing_jobs_.clear();
+    are_callers_stale_ = true;
     choose_range_at_.reset();
     dirty_.insert(overlay::key_of<overlay::Config>());
     for (const overlay::Entry& entry : directory_.entries()) {
@@ -131,7 +171,7 @@ void NetworkController::rebuild(const state::Snapshot& snapshot) {
         row_changed(row.key, snapshot);
     }
     for (const state::JobRow& row : snapshot.jobs()) {
-        want_services(*row.job);
+        job_changed(row.job->namespace_, row.job->id, snapshot);
     }
 }
 
@@ -158,7 +198,17 @@ void NetworkController::refresh(const state::Snapshot& snapshot) {
 
 Bytes NetworkController::refresh_node(const std::string& key, const state::Snapshot& snapshot) {
     const Uuid id = id_in(key);
-    const auto node = derive_node(snapshot, leases_, id);
+    auto node = derive_node(snapshot, leases_, id);
+    if (node && node->down) {
+        for (const state::AllocView alloc : snapshot.allocs_of_node(id)) {
+            // Other nodes end their connections to a node that is down. One that is merely not
+            // ready keeps them, and is not used as the relay either.
+            if (node->down && !kept_instances(snapshot, alloc).empty()) {
+                node->down = false;
+                node->report.ready = false;
+            }
+        }
+    }
     const overlay::Node* old = find_node(id);
     if (node && old != nullptr && *node == *old) {
         return encode(*node);
@@ -189,7 +239,9 @@ Bytes NetworkController::refresh_member(const std::string& key, const state::Sna
     for (const model::ServiceRegistration& row : snapshot.services_of_alloc(id_in(key))) {
         dirty_.insert(instance_key(row.namespace_, row.id));
     }
-    if (node != nullptr && !addresses.empty() && node->owns(addresses.front())) {
+    const auto kept = alloc ? kept_instances(snapshot, *alloc) : std::vector<overlay::Instance>();
+    publish_kept_instances(id_in(key), kept);
+    if (!kept.empty() || (node != nullptr && !addresses.empty() && node->owns(addresses.front()))) {
         return encode(derive_member(*alloc, addresses.front()));
     }
     if (node != nullptr || !addresses.empty()) {
@@ -198,7 +250,36 @@ Bytes NetworkController::refresh_member(const std::string& key, const state::Sna
     return {};
 }
 
+// A released lease is never renewed for a lost allocation, so an instance that was replaced once
+// does not come back when its successor stops.
+std::vector<overlay::Instance> NetworkController::kept_instances(
+    const state::Snapshot& snapshot, const state::AllocView& alloc
+) const {
+    const auto addresses = leases_.of(overlay::key_of<overlay::Member>(alloc.id().str()));
+    return last_instances_of(snapshot, alloc, addresses.empty() ? 0 : addresses.front());
+}
+
+void NetworkController::publish_kept_instances(
+    const Uuid& alloc, const std::vector<overlay::Instance>& instances
+) {
+    if (const auto before = kept_.extract(alloc)) {
+        for (const auto& [key, value] : before.mapped()) {
+            dirty_.insert(key);
+        }
+    }
+    for (std::size_t i = 0; i < instances.size(); ++i) {
+        const std::string key = fmt::format("{}{}/{}", kKeptInstancePrefix, alloc, i);
+        kept_[alloc][key] = encode(instances[i]);
+        dirty_.insert(key);
+    }
+}
+
 Bytes NetworkController::refresh_instance(const std::string& key, const state::Snapshot& snapshot) {
+    if (key.starts_with(kKeptInstancePrefix)) {
+        const auto alloc = Uuid::parse(strings::split(key, "/").at(2));
+        const Map<Bytes>* instances = overlay::lookup(kept_, alloc.value_or(Uuid{}));
+        return instances != nullptr && instances->contains(key) ? instances->at(key) : Bytes();
+    }
     const auto parts = strings::split(key, "/", 3);
     const model::ServiceRegistration* row = snapshot.service(parts.at(1), parts.back());
     const overlay::Node* node = row != nullptr ? find_node(row->node_id) : nullptr;
@@ -285,8 +366,25 @@ NetworkController::Output NetworkController::advance(
     return out;
 }
 
+std::vector<model::Evaluation> NetworkController::take_restarts(
+    const state::Snapshot& snapshot, Instant now, WallTime wall, Rng& rng
+) {
+    if (std::exchange(may_need_attachment_, false) && !attach_at_ &&
+        !state::network_rows(snapshot, overlay::Caller::kPrefix).empty()) {
+        attach_at_ = now + kAttachmentDelay;
+    }
+    if (!attach_at_ || now < *attach_at_) {
+        return {};
+    }
+    attach_at_.reset();
+    return restarts_for_attachment(snapshot, wall, rng);
+}
+
 Instant NetworkController::next_deadline() const {
-    const Instant broadcast = directory_.has_changes() ? broadcast_at_ : Instant::max();
+    const Instant broadcast = std::min(
+        directory_.has_changes() ? broadcast_at_ : Instant::max(),
+        attach_at_.value_or(Instant::max())
+    );
     if (!config_ || !writing_.empty()) {
         return broadcast;
     }

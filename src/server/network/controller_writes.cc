@@ -1,5 +1,6 @@
 // Decides which reports and leases the controller writes next.
 
+#include "overlay/callers.h"
 #include "overlay/jobs.h"
 #include "overlay/selector.h"
 #include "server/network/controller.h"
@@ -22,6 +23,7 @@ NetworkController::Write NetworkController::plan_write(
 ) {
     Write write;
     store_reports(snapshot, write);
+    store_callers(snapshot, write);
     if (config_->range.bits == 0) {
         choose_range(snapshot, now, write);
         return write;
@@ -74,6 +76,33 @@ void NetworkController::store_reports(const state::Snapshot& snapshot, Write& wr
     }
 }
 
+void NetworkController::store_callers(const state::Snapshot& snapshot, Write& write) {
+    if (!std::exchange(are_callers_stale_, false)) {
+        return;
+    }
+    Map<overlay::Caller> wanted;
+    for (const auto& [ns, id] : allowing_jobs_) {
+        // A stopped job still counts, so that its callers stay where they can reach it later.
+        if (const auto job = snapshot.job(ns, id)) {
+            overlay::add_named_callers(*job, wanted);
+        }
+    }
+    const auto stored = state::network_records<overlay::Caller>(snapshot);
+    for (const auto& [selector, caller] : stored) {
+        if (!wanted.contains(selector)) {
+            write.values[overlay::key_of<overlay::Caller>(selector)].clear();
+        }
+    }
+    for (const auto& [selector, caller] : wanted) {
+        if (const auto* old = overlay::lookup(stored, selector); old == nullptr || *old != caller) {
+            are_callers_stale_ = are_callers_stale_ || write.values.size() >= kNetworkRowsPerWrite;
+            if (!are_callers_stale_) {
+                write.values[overlay::key_of<overlay::Caller>(selector)] = encode(caller);
+            }
+        }
+    }
+}
+
 void NetworkController::choose_range(const state::Snapshot& snapshot, Instant now, Write& write) {
     const auto reports = state::network_records<overlay::Report>(snapshot);
     if (reports.empty()) {
@@ -120,6 +149,9 @@ void NetworkController::plan_member(
     const auto alloc = snapshot.alloc(id_in(key));
     const overlay::Node* node = hosting_node(alloc);
     const auto addresses = leases_.of(key);
+    if (kept_.contains(id_in(key))) {
+        return;
+    }
     if (node == nullptr || (!addresses.empty() && !node->owns(addresses.front()))) {
         release(key, write);
         return;
@@ -146,6 +178,7 @@ void NetworkController::sweep(
     const state::Snapshot& snapshot, Instant now, WallTime wall, Write& write
 ) {
     sweep_at_ = now + kLeaseSweepInterval;
+    may_need_attachment_ = true;
     std::set<std::string> used;
     for (const state::JobRow& row : snapshot.jobs()) {
         std::ranges::move(overlay::service_keys(*row.job), std::inserter(used, used.end()));

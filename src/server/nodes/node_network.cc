@@ -2,6 +2,7 @@
 
 #include "server/network/controller.h"
 #include "server/nodes/node_streams.h"
+#include "state/commands/eval.h"
 #include "state/queries/network.h"
 
 namespace nl::server {
@@ -40,6 +41,14 @@ void NodeStreams::advance_network(const Now& at) {
         network_tag_ = next_tag_++;
         out_.commands.emplace_back(
             network_tag_, state::make_command(*output.write, at.wall, at.rng.next())
+        );
+    }
+    if (const state::commands::EvalUpsert restarts{
+            network_->take_restarts(at.snapshot, at.now, at.wall, at.rng)
+        };
+        !restarts.evals.empty()) {
+        out_.commands.emplace_back(
+            next_tag_++, state::make_command(restarts, at.wall, at.rng.next())
         );
     }
 }

@@ -29,6 +29,12 @@ std::string own_key(const Notice& notice) {
 }
 
 Duration repeat_of(const NotificationRules& rules, NoticeKind kind) {
+    // These are sent once per outage, and a delay would hide the next outage or the end of this
+    // one.
+    if (kind == NoticeKind::ServiceDown || kind == NoticeKind::LinkBroken ||
+        kind == NoticeKind::OperationStalled) {
+        return {};
+    }
     return kind == NoticeKind::CertificateExpires
                ? std::max(rules.repeat, NotificationPlan::kCertificateRepeat)
                : rules.repeat;

@@ -103,7 +103,8 @@ Value::Map values_of(const Notification& n, const std::string& region) {
             {"job", notice.job_id},
             {"object", notice.object},
             {"last_error", notice.last_error},
-            {"help", clipped(notice.help, kNoticeBytesMax)}
+            {"help", clipped(notice.help, kNoticeBytesMax)},
+            {"resolved", notice.is_resolved}
         });
     }
     return {

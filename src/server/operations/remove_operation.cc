@@ -147,7 +147,8 @@ OperationStep OperationMachine::rotate_ca() {
     if (op_.token_accessors.empty()) {
         note(
             "Its administrator token was not deleted, because it may be in use elsewhere. Find it "
-            "with `acl token list` (the first server has the bootstrap token), and run `acl token "
+            "with `acl token list` (a first server of an earlier release has the bootstrap token), "
+            "and run `acl token "
             "delete`.",
             true
         );

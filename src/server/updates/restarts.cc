@@ -55,7 +55,10 @@ std::map<std::string, GroupState> groups_of(
     std::map<std::string, GroupState> out;
     for (const state::AllocView alloc :
          snapshot.allocs_of_job(restart.namespace_, restart.job_id)) {
-        if (alloc.client_terminal()) {
+        // A restart may be limited to some groups.
+        const auto& planned = restart.plan_annotations;
+        if (alloc.client_terminal() ||
+            (planned && !planned->desired_tg_updates.contains(alloc.task_group()))) {
             continue;
         }
         const auto [at, is_first] = out.try_emplace(std::string(alloc.task_group()));

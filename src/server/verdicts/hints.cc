@@ -30,12 +30,12 @@ constexpr HintRow kCauseHints[] = {
     {FailureCause::RunDuration, "too-slow", "Raise max_run_duration, or check the task's logs to see why it is slow.", "logs"},
     {FailureCause::CheckRestart, "check-restarts", "The task is restarted because its check fails. Correct the check, or raise grace in check_restart.", "logs"},
     {FailureCause::PortInUse, "port-taken", "Free the port on the node, or use a dynamic port.", "alloc"},
-    {FailureCause::ServiceExited, "service-ends", "A service must keep running. Run its program in the foreground, or make the job a batch job.", "logs"},
+    {FailureCause::ServiceExited, "service-ends", "Its program ended, for example because its container engine was restarted, which clears by itself. If it ends every time, run it in the foreground, or use a batch job for work that finishes.", "logs"},
 
     {FailureCause::CheckPath, "check-path", "Correct the check's path and method, or make the task serve that path.", "logs"},
     {FailureCause::CheckRejected, "check-refused", "Add the required header to the check, or allow its path without authentication.", "logs"},
     {FailureCause::CheckPort, "check-port", "Make the task listen on the check's port and on the node's address, not only on localhost.", "logs"},
-    {FailureCause::CheckTimeout, "check-timeout", "Raise the check's timeout, or give the task more cpu if it is overloaded.", "logs"},
+    {FailureCause::CheckTimeout, "check-timeout", "The task did not respond. If its node's address has changed, replace the allocation. If the task is overloaded, give it more cpu, or raise the check's timeout.", "logs"},
 
     {FailureCause::Quota, "quota-used-up", "Raise the namespace's quota, or stop another job in the namespace.", ""},
     {FailureCause::DataOnNode, "data-on-node", "Make that node available and free capacity on it. A sticky disk follows the job to another node with migrate = true.", ""},

@@ -7,9 +7,11 @@
 #include "base/in_progress.h"
 #include "model/node_problems.h"
 #include "model/runs/steps.h"
+#include "server/backups/backup_jobs.h"
 #include "server/nodes/connection_events.h"
 #include "server/verdicts/alloc_evidence.h"
 #include "server/verdicts/job_evidence.h"
+#include "server/verdicts/outages.h"
 
 #include <fmt/format.h>
 
@@ -77,6 +79,26 @@ verdicts::Contact contact_of(model::NodeStatus status) {
     return verdicts::Contact::Ready;
 }
 
+/// Returns true if a later job has done what this failed backup job was to do.
+bool is_backup_made_up(const state::Snapshot& state, const model::Job& job, WallTime now) {
+    const auto order = backup_order(job);
+    if (!order || job.periodic) {
+        return false;
+    }
+    for (const state::JobRow& row :
+         state.jobs(job.namespace_, backup_job_prefix(order->type, order->name))) {
+        const model::Job& other = *row.job;
+        const auto later = other.create_index > job.create_index && !other.periodic
+                               ? backup_order(other)
+                               : std::nullopt;
+        if (later && later->action == order->action && later->node_id == order->node_id &&
+            verdicts::inspect_job(state, other, now, true).states.run == verdicts::Run::Succeeded) {
+            return true;
+        }
+    }
+    return false;
+}
+
 /// Identifies a job's status in the crash record. The children of a job share their parent's, or
 /// each new one could crash the server again.
 Uuid status_id(const state::Snapshot& state, const std::string& ns, const std::string& job_id) {
@@ -107,7 +129,14 @@ model::Verdict contained_verdict(const Uuid& id, const Compute& compute) {
 model::Verdict job_verdict(const state::Snapshot& state, const model::Job& job, WallTime now) {
     return contained_verdict(status_id(state, job.namespace_, job.id), [&] {
         fault_point("status", job.id);
-        return verdict_from_observation(verdicts::inspect_job(state, job, now, true), job);
+        const verdicts::JobObservation seen = verdicts::inspect_job(state, job, now, true);
+        if (seen.states.run == verdicts::Run::Failed && is_backup_made_up(state, job, now)) {
+            constexpr verdicts::StatusRule kMadeUp{
+                "made-up", "finished", "it failed, but a later job has succeeded"
+            };
+            return verdict_of(kMadeUp, seen.run, {job.namespace_, job.id});
+        }
+        return with_outages(state, job, now, verdict_from_observation(seen, job));
     });
 }
 

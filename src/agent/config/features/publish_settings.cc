@@ -10,7 +10,10 @@ constexpr std::int64_t kConnectionsMax = 1'000'000;
 
 std::vector<std::string> listen_addresses(BlockReader& in, std::string_view key) {
     std::vector<std::string> out = in.texts(key);
-    for (const std::string& address : out) {
+    for (std::string& address : out) {
+        if (address.starts_with(':') && address.rfind(':') == 0) {
+            address.insert(0, "0.0.0.0");
+        }
         const std::size_t colon = address.rfind(':');
         const bool fits = colon != std::string::npos && colon > 0 && colon + 1 < address.size() &&
                           address.find_first_not_of("0123456789", colon + 1) == std::string::npos;

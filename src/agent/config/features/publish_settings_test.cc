@@ -24,6 +24,7 @@ TEST(PublishSettings, NothingIsPublishedUnlessAnAddressIsNamed) {
     );
     ASSERT_TRUE(on && on->is_on());
     EXPECT_THAT(on->proxy.http, ElementsAre("0.0.0.0:80"));
+    EXPECT_THAT(publish_settings({{"http", ":80"}})->proxy.http, ElementsAre("0.0.0.0:80"));
     EXPECT_THAT(on->proxy.tcp, ElementsAre("[::1]:5432", "127.0.0.1:5433"));
     EXPECT_EQ(on->variables, "certificates") << "also without HTTPS, to answer authorities";
     EXPECT_EQ(publish_settings({{"https", "0.0.0.0:443"}})->variables, "certificates");

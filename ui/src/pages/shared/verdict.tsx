@@ -3,8 +3,11 @@ import type { Subject, Verdict } from '../../data/types';
 import { to } from '../../router';
 import './verdict.css';
 
+/** The pages of subjects that have none of their own. The list of nodes shows the private network's links. */
+const OVERVIEWS: Record<string, string> = { server: '/ui/servers', link: '/ui/clients', operation: '/ui/storage' };
+
 export const targetOf = ({ Kind, ID, Namespace }: Subject): string =>
-  Kind === 'node' ? to.node(ID) : Kind === 'server' ? '/ui/servers' : to.job(ID, Namespace);
+  Kind === 'node' ? to.node(ID) : (OVERVIEWS[Kind] ?? to.job(ID, Namespace));
 
 /** The link for a verdict's `Action`. */
 export function stepOf(
