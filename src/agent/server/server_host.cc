@@ -188,6 +188,14 @@ void ServerHost::on_membership(raft::Membership membership) {
         }
         options_.on_members(std::move(addresses));
     }
+    // A single server may advertise loopback, and a node that asks has reached it already.
+    std::vector<std::string> advertised;
+    if (membership.members.size() > 1) {
+        for (const raft::Member& member : membership.members) {
+            advertised.push_back(member.address);
+        }
+    }
+    leading_.duties().nodes().set_servers(std::move(advertised));
     joining_.set_membership(std::move(membership));
 }
 

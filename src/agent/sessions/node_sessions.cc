@@ -3,6 +3,7 @@
 #include "base/codec.h"
 #include "io/clock.h"
 #include "io/peer/gather_sends.h"
+#include "protocol/server_list.h"
 #include "telemetry/traces/alloc_trace.h"
 
 #include <type_traits>
@@ -42,8 +43,24 @@ struct NodeSessions::Receiver {
     std::string token{};
     /// Set on the leader's loop before the first frame's closure runs there.
     server::SessionId id{};
+    bool is_open = false;
 
     void take(const std::shared_ptr<Receiver>& self, io::Frame frame) {
+        if (frame.id == protocol::kAsksForServers) {
+            if (const auto list = sessions.server_list_.load()) {
+                static_cast<void>(
+                    session->send({.kind = protocol::kServerListFrame, .id = 0, .data = *list})
+                );
+            }
+        }
+        // A follower closes the session when it opens, so the list has to be sent first.
+        if (!std::exchange(is_open, true)) {
+            sessions.loop_.run_or_post([self] {
+                self->id = server::SessionId(self->sessions.next_session_++);
+                self->sessions.sessions_.emplace(self->id, self->session);
+                self->sessions.handle_(server::NodeOpened{self->id});
+            });
+        }
         if (frame.kind == "intro") {
             token = std::move(frame.data);
             return;
@@ -86,11 +103,6 @@ private:
 
 io::SessionHandlers NodeSessions::open(std::shared_ptr<io::ServerSession> session, Admit admit) {
     auto receiver = std::make_shared<Receiver>(*this, session, std::move(admit));
-    loop_.run_or_post([this, receiver] {
-        receiver->id = server::SessionId(next_session_++);
-        sessions_.emplace(receiver->id, receiver->session);
-        handle_(server::NodeOpened{receiver->id});
-    });
     return {
         .on_frame = [receiver](io::Frame frame) { receiver->take(receiver, std::move(frame)); },
         .on_end =
@@ -103,6 +115,11 @@ io::SessionHandlers NodeSessions::open(std::shared_ptr<io::ServerSession> sessio
                 });
             }
     };
+}
+
+void NodeSessions::set_servers(std::vector<std::string> addresses) {
+    server_list_ =
+        std::make_shared<const Bytes>(encode(protocol::ServerList{std::move(addresses)}));
 }
 
 std::shared_ptr<Running> NodeSessions::call(

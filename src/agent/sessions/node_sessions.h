@@ -14,6 +14,7 @@
 #include <map>
 #include <memory>
 #include <string>
+#include <vector>
 
 namespace nl::agent {
 
@@ -28,6 +29,8 @@ public:
     using Admit = std::function<Result<void>(const model::Node& node, const std::string& token)>;
     io::SessionHandlers open(std::shared_ptr<io::ServerSession> session, Admit admit);
     std::shared_ptr<Running> call(const api::NodeSource& source, SourceHandlers handlers);
+    /// Sets the addresses that nodes get when they ask for the servers.
+    void set_servers(std::vector<std::string> addresses);
 
     // Call the following on the leader's loop, or after it has stopped.
     /// Sends the leader services' messages to nodes and callers.
@@ -42,6 +45,8 @@ private:
     io::EventLoop& loop_;
     std::function<void(server::LeaderEvent)> handle_;
     std::atomic<std::uint64_t> next_call_{1};
+    /// The encoded protocol::ServerList.
+    std::atomic<std::shared_ptr<const Bytes>> server_list_;
 
     // Accessed only on the leader's loop.
     std::uint64_t next_session_{1};

@@ -144,3 +144,19 @@ def test_a_node_that_is_gone_gets_no_new_work():
         goes.start()
         goes.api()
         assert {a["ID"] for a in api.wait_allocs("web", running(4))} == before
+
+
+def test_a_node_needs_the_address_of_only_one_server():
+    with Cluster() as cluster:
+        cluster.start_servers(3)
+        leader = cluster.leader()
+        follower = next(server for server in cluster.servers if server is not leader)
+        for known in (follower, leader):
+            cluster.rpc_ports = [int(known.addresses()["rpc"].rsplit(":", 1)[1])]
+            cluster.start_clients(1)
+        follower.api().wait("both nodes", "/v1/nodes", lambda nodes: [node["Status"] for node in nodes] == ["ready"] * 2)
+        leader.kill()
+        request = service("everywhere", 1)
+        request["Job"]["Type"] = "system"
+        put_until_accepted(cluster.servers, "/v1/jobs", request)
+        follower.api().wait_allocs("everywhere", running(2))

@@ -3,13 +3,18 @@
 #include "agent/config/node_introduction.h"
 #include "io/clock.h"
 #include "io/log.h"
+#include "protocol/server_list.h"
 #include "telemetry/traces/alloc_trace.h"
 
+#include <algorithm>
 #include <future>
 #include <utility>
 
 namespace nl::agent {
 namespace {
+
+/// How often a connected node refreshes its list of servers.
+constexpr Duration kServerListInterval = seconds(30);
 
 void log_unreadable_frame(const Error& error) {
     io::log_warn("client", "failed to decode a frame from the server: {}", error.message);
@@ -26,6 +31,7 @@ Result<void> NodeSession::start(std::function<void()> on_lost) {
     // Create the client on the loop, because events may arrive before start() returns.
     std::promise<Result<void>> started;
     loop_->post([this, &started] {
+        configured_servers_ = setup_->options.servers;
         auto client = io::NodeClient::start(
             {.servers = setup_->options.servers, .tls = setup_->options.tls},
             {.on_connect = [this](const std::string& server) { connected(server); },
@@ -56,10 +62,18 @@ void NodeSession::stop() {
 }
 
 void NodeSession::send(const protocol::NodeToServer& frame) {
-    if (frame.hello && !intro_token_.empty()) {
-        send_frame({.kind = "intro", .id = 0, .data = intro_token_});
+    std::uint64_t id = 0;
+    if (frame.hello || frame.heartbeat) {
+        const std::lock_guard lock(status_mutex_);
+        if (frame.hello || io::now() - servers_asked_at_ >= kServerListInterval) {
+            servers_asked_at_ = io::now();
+            id = protocol::kAsksForServers;
+        }
     }
-    send_frame({.kind = "node", .id = 0, .data = encode(frame)});
+    if (frame.hello && !intro_token_.empty()) {
+        send_frame({.kind = "intro", .id = std::exchange(id, 0), .data = intro_token_});
+    }
+    send_frame({.kind = "node", .id = id, .data = encode(frame)});
 }
 
 void NodeSession::send(const protocol::NodeMore& frame) {
@@ -75,8 +89,34 @@ void NodeSession::send_frame(io::Frame frame) {
 
 void NodeSession::set_servers(std::vector<std::string> servers) {
     loop_->post([this, known = std::move(servers)]() mutable {
-        if (client_) {
-            client_->set_servers(std::move(known));
+        configured_servers_ = std::move(known);
+        apply_servers();
+    });
+}
+
+void NodeSession::apply_servers() {
+    // Configured addresses come first, because the advertised ones may be unreachable from here.
+    std::vector<std::string> all = configured_servers_;
+    for (const std::string& address : learned_servers_) {
+        if (std::ranges::find(all, address) == all.end()) {
+            all.push_back(address);
+        }
+    }
+    if (client_) {
+        client_->set_servers(std::move(all));
+    }
+}
+
+void NodeSession::learn_servers(const Bytes& data) {
+    auto list = decode<protocol::ServerList>(data);
+    if (!list) {
+        log_unreadable_frame(list.error());
+        return;
+    }
+    loop_->post([this, addresses = std::move(list->addresses)]() mutable {
+        if (addresses != learned_servers_) {
+            learned_servers_ = std::move(addresses);
+            apply_servers();
         }
     });
 }
@@ -98,6 +138,10 @@ void NodeSession::connected(const std::string& server) {
 }
 
 void NodeSession::received(const io::Frame& frame) {
+    if (frame.kind == protocol::kServerListFrame) {
+        learn_servers(frame.data);
+        return;
+    }
     if (frame.kind == "more") {
         auto more = decode<protocol::ServerMore>(frame.data);
         if (!more) {

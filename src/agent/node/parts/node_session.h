@@ -46,11 +46,14 @@ public:
     /// Sends a frame, or drops it while disconnected.
     void send(const protocol::NodeToServer& frame);
     void send(const protocol::NodeMore& frame);
+    /// Replaces the configured addresses. The node also tries those that the servers name.
     void set_servers(std::vector<std::string> servers);
     Status status() const;
 
 private:
     void send_frame(io::Frame frame);
+    void apply_servers();
+    void learn_servers(const Bytes& data);
     void connected(const std::string& server);
     void received(const io::Frame& frame);
     void disconnected(const std::string& server, const Error& error);
@@ -66,9 +69,13 @@ private:
     std::shared_mutex client_mutex_;
     /// The RPC client that connects to the servers. Changed only on the loop.
     std::unique_ptr<io::NodeClient> client_;
+    // Accessed only on the loop.
+    std::vector<std::string> configured_servers_;
+    std::vector<std::string> learned_servers_;
 
     mutable std::mutex status_mutex_;
     Status status_;
+    Instant servers_asked_at_;
 };
 
 }  // namespace nl::agent

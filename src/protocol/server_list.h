@@ -1,0 +1,23 @@
+#pragma once
+// How a node learns the addresses of all servers from any one of them.
+
+#include "base/fields.h"
+
+#include <cstdint>
+#include <string>
+#include <vector>
+
+namespace nl::protocol {
+
+/// A node asks for the list by sending any session frame with this ID, which older servers ignore.
+/// Older nodes must not get the list unasked, because they take every frame for the leader's.
+inline constexpr std::uint64_t kAsksForServers = 1;
+inline constexpr const char* kServerListFrame = "servers";
+
+struct ServerList {
+    /// The advertised RPC addresses of the cluster's members.
+    std::vector<std::string> addresses;
+    NL_FIELDS(ServerList, (1, addresses))
+};
+
+}  // namespace nl::protocol
