@@ -339,14 +339,22 @@ Result<std::string> Images::pull_as(
     const Instant begun = io::now();
     Instant told = begun;
     Progress progress;
+    const auto is_late = [&] {
+        return plan.pull_timeout.ns > 0 && io::now() - begun >= plan.pull_timeout;
+    };
+    // An engine that waits for a silent registry sends nothing, so silence is limited too.
+    Duration idle = policy_.pull_activity_timeout;
+    if (plan.pull_timeout.ns > 0 && (idle.ns == 0 || plan.pull_timeout < idle)) {
+        idle = plan.pull_timeout;
+    }
     bool late = false;
-    NL_TRY_VOID(engine_.stream(
+    const Result<void> streamed = engine_.stream(
         request,
-        policy_.pull_activity_timeout,
+        idle,
         [&](std::string_view bytes) {
             progress.feed(bytes);
             const Instant now = io::now();
-            late = plan.pull_timeout.ns > 0 && now - begun > plan.pull_timeout;
+            late = is_late();
             if (now - told >= kProgressInterval) {
                 told = now;
                 tell(pull, progress.words(plan.image));
@@ -354,15 +362,16 @@ Result<std::string> Images::pull_as(
             return !late;
         },
         &stop
-    ));
+    );
     progress.finish();
-    if (late) {
+    if (late || (!streamed && streamed.error().code != ErrorCode::Cancelled && is_late())) {
         return fail(
             ErrorCode::Timeout,
             "timed out after {} (image_pull_timeout)",
             nl::to_string(plan.pull_timeout)
         );
     }
+    NL_TRY_VOID(streamed);
     if (!progress.problem.empty()) {
         return fail(ErrorCode::Unavailable, "{}", progress.problem);
     }

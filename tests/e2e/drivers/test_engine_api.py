@@ -60,6 +60,13 @@ def test_a_container_that_is_restarted_waits_for_its_name(place):
     assert "already in progress" not in agent.log()
 
 
+def test_image_pull_timeout_ends_a_pull_that_reports_no_progress(place):
+    engine, agent = place()
+    engine.slow = {"/images/create": 60}
+    alloc, _ = finished(agent, run(agent, job("silent", "docker", {"image": "app:2", "image_pull_timeout": "1s"})), 30)
+    assert "timed out after 1s (image_pull_timeout)" in str(events(agent, alloc["ID"]))
+
+
 def test_a_task_starts_after_a_restart_of_the_agent_though_the_engine_is_slow(place):
     engine, agent = place()
     engine.slow = {"/images/create": 60}
