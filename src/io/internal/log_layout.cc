@@ -13,6 +13,9 @@ constexpr std::size_t kCacheBytes = 1024 * 1024;
 /// RocksDB writes the memtable out when the write-ahead logs together reach this.
 constexpr std::size_t kWalBytesMax = 16 * 1024 * 1024;
 constexpr int kOpenFilesMax = 64;
+/// Every table overlaps all others, because it has both links and entries, so a compaction rewrites
+/// the whole log. This many tables hold about as much as is written between two snapshots.
+constexpr int kTablesPerCompaction = 16;
 
 std::string big_endian(char prefix, std::uint64_t n) {
     std::string key(9, prefix);
@@ -94,6 +97,9 @@ rocksdb::Options make_options(rocksdb::WALRecoveryMode mode, rocksdb::Env* env) 
     options.write_buffer_size = kWriteBufferBytes;
     options.max_write_buffer_number = 2;
     options.max_total_wal_size = kWalBytesMax;
+    options.level0_file_num_compaction_trigger = kTablesPerCompaction;
+    options.level0_slowdown_writes_trigger = 2 * kTablesPerCompaction;
+    options.level0_stop_writes_trigger = 3 * kTablesPerCompaction;
     options.max_background_jobs = 1;
     options.max_open_files = kOpenFilesMax;
     options.compression = rocksdb::kNoCompression;
