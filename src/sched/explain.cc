@@ -559,6 +559,9 @@ private:
                     return std::nullopt;
                 }
                 const std::int64_t some = std::max<std::int64_t>(free, 0);
+                if (some == 0 && of_node >= asked) {
+                    return Step(fmt::format("free {} {} of {}", asked, amount.unit, amount.name), 1.0);
+                }
                 return Step(
                     fmt::format(
                         "request {} {} less {} ({} instead of {}), or {}",
