@@ -1,25 +1,26 @@
 #include "server/leader.h"
 
 #include "base/check.h"
-#include "server/evals/blocked_evals.h"
 #include "server/evals/eval_delivery.h"
 #include "server/evals/eval_finalizer.h"
+#include "server/evals/job_queue.h"
 #include "server/nodes/connection_events.h"
 #include "server/nodes/missed_heartbeats.h"
 #include "server/nodes/node_evals.h"
 #include "server/nodes/node_reachability.h"
-#include "server/runs/dispatcher.h"
+#include "server/runs/expiry.h"
+#include "server/runs/gang_peers.h"
 #include "server/runs/run_input.h"
 #include "server/runs/run_triggers.h"
 #include "server/runs/step_plans.h"
 #include "server/runs/steps.h"
 #include "server/updates/rebalancer.h"
+#include "server/updates/replacements.h"
 #include "server/updates/restarts.h"
 #include "server/updates/rollouts.h"
 #include "server/volumes/volume_claims.h"
 #include "state/commands/eval.h"
 #include "state/commands/node.h"
-#include "state/queries/quotas.h"
 
 #include <fmt/format.h>
 
@@ -86,6 +87,7 @@ struct Leader::Duties {
           drainer(options.drains),
           restarts(options.drains.interval),
           rollouts(options.drains.interval),
+          replacements(options.drains.interval),
           rebalancer(options.zones),
           periodic(options.zones),
           gc(options.gc) {
@@ -95,20 +97,17 @@ struct Leader::Duties {
             }
         }
         for (const model::Evaluation& eval : snapshot.evals()) {
-            auto known = std::make_shared<const model::Evaluation>(eval);
-            if (eval.status == model::EvalStatus::Blocked) {
-                // Room may have come while nobody led, or just before: it is looked for once.
-                broker.enqueue(std::move(known), now, wall);
-            } else {
-                take_in(known, now, wall);
+            if (!model::is_terminal(eval.status)) {
+                take_in(std::make_shared<const model::Evaluation>(eval), now, wall);
             }
         }
         deployments.rebuild(snapshot, now);
         steps.rebuild(snapshot);
         drainer.rebuild(snapshot, now);
         rollouts.rebuild(snapshot, now);
+        replacements.rebuild(snapshot, now);
         periodic.rebuild(snapshot, now, wall);
-        dispatcher.rebuild(snapshot, now, wall);
+        expiry.rebuild(snapshot, now, wall);
         triggers.rebuild(snapshot, now);
         rebalancer.rebuild(now);
         volumes.rebuild(snapshot);
@@ -140,22 +139,23 @@ struct Leader::Duties {
         }
         switch (eval->status) {
             case model::EvalStatus::Pending:
-                broker.enqueue(eval, now, wall);
+                queue.forget(eval->id);
+                broker.enqueue(eval, now, wall, broker_rank(snapshot, *eval));
                 return;
             case model::EvalStatus::Blocked:
                 broker.forget(eval->id);
-                blocked.block(eval, need_of(snapshot, *eval), now);
+                queue.block(*eval, now);
                 return;
             case model::EvalStatus::Complete:
                 // Everything is placed: what the job waited for before has no use any more.
                 if (eval->failed_tg_allocs.empty()) {
-                    blocked.forget_job({eval->namespace_, eval->job_id});
+                    queue.forget_job({eval->namespace_, eval->job_id});
                 }
                 [[fallthrough]];
             case model::EvalStatus::Failed:
             case model::EvalStatus::Canceled:
                 broker.forget(eval->id);
-                blocked.forget(eval->id);
+                queue.forget(eval->id);
                 return;
         }
         NL_UNREACHABLE();
@@ -169,23 +169,18 @@ struct Leader::Duties {
             steps.applied(effects, snapshot);
             triggers.applied(effects, snapshot, now);
             rebalancer.applied(effects, now);
+            replacements.applied(effects, snapshot, now);
             for (const Uuid& node : volumes.applied(effects, snapshot)) {
-                capacity_freed(node, effects.index);
+                queue.capacity_changed(node);
             }
             for (const auto& eval : effects.evals) {
                 take_in(eval, now, wall);
-                if (dispatcher.is_queued(eval->namespace_, eval->job_id)) {
-                    dispatcher.changed(eval->namespace_, eval->job_id, snapshot, now, wall);
-                }
             }
+            queue.applied(effects, now, wall);
             for (const state::NodeChange& change : effects.nodes) {
-                node_changed(change, effects, now);
+                node_changed(change, now);
             }
             for (const state::AllocChange& change : effects.allocs) {
-                if (change.freed) {
-                    capacity_freed(change.node_id, effects.index);
-                    quota_freed(change.id, effects.index);
-                }
                 if (change.waits_for_turn) {
                     changed_files_wait(change.id, now);
                 }
@@ -205,42 +200,13 @@ struct Leader::Duties {
                 if (change.table == state::TableId::PeriodicLaunches) {
                     periodic.changed(change.namespace_, change.key, snapshot, now, wall);
                 }
-                if (change.table == state::TableId::Namespaces) {
-                    // Another limit, or a namespace under another quota.
-                    for (const model::QuotaSpec& quota : state::quotas(snapshot)) {
-                        blocked.quota_changed(quota.name, effects.index);
-                    }
-                }
                 if (change.table == state::TableId::Jobs) {
                     periodic.changed(change.namespace_, change.key, snapshot, now, wall);
-                    dispatcher.changed(change.namespace_, change.key, snapshot, now, wall);
-                    if (change.kind != state::Change::Kind::Update || job_stopped(change)) {
-                        blocked.forget_job({change.namespace_, change.key});
-                    }
+                    expiry.changed(change.namespace_, change.key, snapshot, now, wall);
                 }
             }
         }
         streams.state_changed(*event.effects, at(now, wall));
-    }
-
-    bool job_stopped(const state::Change& change) const {
-        const auto job = snapshot.job(change.namespace_, change.key);
-        return job == nullptr || job->stop;
-    }
-
-    void capacity_freed(const Uuid& node, Index index) {
-        if (const model::Node* known = snapshot.node(node)) {
-            blocked.capacity_changed(known->computed_class, node, index);
-        }
-    }
-
-    void quota_freed(const Uuid& ended, Index index) {
-        const auto alloc = snapshot.alloc(ended);
-        const std::string_view quota =
-            alloc ? state::quota_of_namespace(snapshot, alloc->namespace_()) : std::string_view();
-        if (!quota.empty()) {
-            blocked.quota_changed(quota, index);
-        }
     }
 
     void changed_files_wait(const Uuid& id, Instant now) {
@@ -249,7 +215,7 @@ struct Leader::Duties {
         }
     }
 
-    void node_changed(const state::NodeChange& change, const state::Effects& effects, Instant now) {
+    void node_changed(const state::NodeChange& change, Instant now) {
         reach.changed(change);
         connection_events.changed(change.id, snapshot, now);
         const bool ready = change.after == model::NodeStatus::Ready;
@@ -261,10 +227,7 @@ struct Leader::Duties {
         if (!change.deleted && ready &&
             (change.created || change.before != change.after || change.capacity_changed ||
              change.eligibility_changed || change.drain_changed)) {
-            capacity_freed(change.id, effects.index);
-        }
-        if (change.deleted) {
-            blocked.node_gone(change.id);
+            queue.capacity_changed(change.id);
         }
         if (change.drain_changed || change.deleted) {
             drainer.changed(change.id, snapshot, now);
@@ -282,8 +245,7 @@ struct Leader::Duties {
             if (!is_back) {
                 continue;
             }
-            // Later than whatever is being scheduled now without this node.
-            capacity_freed(id, snapshot.index().next());
+            queue.capacity_changed(id);
             const model::Node* node = snapshot.node(id);
             if (reach.take_skipped_node(id) && node != nullptr) {
                 state::commands::EvalUpsert command;
@@ -330,16 +292,13 @@ struct Leader::Duties {
         delivery.done(std::move(done), now);
     }
 
-    /// Evaluations the broker and the blocked list are done with, as one command.
+    /// Evaluations the broker and the queue are done with, as one command.
     void settle_evals(Instant now, WallTime wall) {
-        blocked.wake([this](const Uuid& node) {
-            return reach.is_missing(node) ? std::nullopt : room_of(snapshot, node);
-        });
-        for (const auto& eval : blocked.take_ready()) {
-            broker.enqueue(eval, now, wall);
+        for (const auto& eval : queue.take_ready(now)) {
+            broker.enqueue(eval, now, wall, broker_rank(snapshot, *eval));
         }
         EvalFinalizer::Ended ended{.canceled = broker.take_superseded(), .failed = broker.take_failed()};
-        for (const auto& eval : blocked.take_duplicates()) {
+        for (const auto& eval : queue.take_duplicates()) {
             ended.canceled.push_back(eval);
         }
         if (const auto command = eval_ends.take_command(
@@ -375,6 +334,7 @@ struct Leader::Duties {
         drainer.nudge(now);
         restarts.nudge(now);
         rollouts.nudge(now);
+        replacements.nudge(now);
     }
 
     // --- one round
@@ -382,20 +342,19 @@ struct Leader::Duties {
     void run(Instant now, WallTime wall) {
         follow_connections(now, wall);
         broker.tick(now);
-        blocked.tick(now);
         if (disruptions.tick(now)) {
             look_for_room(now);
         }
         tick_duties(now, wall);
         follow_claims(now, wall);
-        settle_evals(now, wall);
         commit_plans(now, wall);
         broker.pause(snapshot.scheduler_config().pause_eval_broker);
+        settle_evals(now, wall);
         delivery.feed(out.work, now, wall);
         for (const state::commands::RunSteps& changes : step_plans.take_left(broker)) {
             propose_steps(changes, wall);
         }
-        // What an outcome gave back to the broker or the blocked list above.
+        // What an outcome gave back to the broker or the queue above.
         settle_evals(now, wall);
         serve_nodes(now, wall);
     }
@@ -414,6 +373,7 @@ struct Leader::Duties {
                 propose(state::make_command(ends, wall, rng.next()));
             }
         }
+        disrupt(replacements, now, wall);
         disrupt(drainer, now, wall);
         disrupt(restarts, now, wall);
         disrupt(rollouts, now, wall);
@@ -422,7 +382,10 @@ struct Leader::Duties {
         for (auto& command : periodic.tick(snapshot, now, wall, rng)) {
             propose(std::move(command));
         }
-        for (auto& command : dispatcher.tick(snapshot, now, wall, rng)) {
+        for (auto& command : queue.tick(now, wall, rng)) {
+            propose(std::move(command));
+        }
+        for (auto& command : expiry.tick(snapshot, now, wall, rng)) {
             propose(std::move(command));
         }
         for (auto& command : triggers.tick(snapshot, now, wall, rng)) {
@@ -486,6 +449,7 @@ struct Leader::Duties {
         for (NodeSend& send : streamed.send) {
             if (send.frame.allocs) {
                 add_run_input(*send.frame.allocs, snapshot);
+                add_gang_peers(*send.frame.allocs, snapshot);
             }
         }
         move_all(out.send, streamed.send);
@@ -580,7 +544,7 @@ struct Leader::Duties {
             {delivery.next_deadline(),
              eval_ends.next_deadline(),
              broker.next_deadline(),
-             blocked.next_deadline(),
+             queue.next_deadline(),
              heartbeats.next_deadline(),
              connection_events.next_deadline(),
              deployments.next_deadline(),
@@ -589,9 +553,10 @@ struct Leader::Duties {
              drainer.next_deadline(),
              restarts.next_deadline(),
              rollouts.next_deadline(),
+             replacements.next_deadline(),
              rebalancer.next_deadline(),
              periodic.next_deadline(),
-             dispatcher.next_deadline(),
+             expiry.next_deadline(),
              triggers.next_deadline(),
              gc.next_deadline(),
              volumes.next_deadline(),
@@ -604,9 +569,9 @@ struct Leader::Duties {
     Term term;
     Rng rng;
     Broker broker;
-    BlockedEvals blocked;
     Heartbeats heartbeats;
     NodeReachability reach;
+    JobQueue queue{snapshot, reach};
     ConnectionEvents connection_events;
     PlanApplier applier;
     NodeStreams streams;
@@ -616,10 +581,11 @@ struct Leader::Duties {
     Drainer drainer;
     Restarts restarts;
     Rollouts rollouts;
+    Replacements replacements;
     Rebalancer rebalancer;
     std::uint64_t moves_token{0};
     Periodic periodic;
-    Dispatcher dispatcher;
+    JobExpiry expiry;
     RunTriggers triggers;
     Gc gc;
     VolumeClaims volumes{options.open_variable};
@@ -629,7 +595,7 @@ struct Leader::Duties {
     std::map<Ticket, std::vector<Uuid>> lost_nodes;
     std::set<Ticket> deployment_tickets;
     StepPlans step_plans;
-    EvalDelivery delivery{{options, snapshot, rng, broker, applier, reach, step_plans}};
+    EvalDelivery delivery{{options, snapshot, rng, broker, queue, applier, reach, step_plans}};
     EvalFinalizer eval_ends;
     /// The runs that a command changes.
     std::multimap<Ticket, Uuid> step_tickets;
@@ -709,6 +675,11 @@ Instant Leader::next_deadline() const {
     return duties_ == nullptr ? Instant::max() : duties_->next_deadline();
 }
 
+std::shared_ptr<const QueueReport> Leader::queue(const QueueQuery& query) const {
+    return duties_ == nullptr ? nullptr
+                              : std::make_shared<const QueueReport>(duties_->queue.report(query));
+}
+
 LeaderStatus Leader::status() const {
     LeaderStatus s;
     if (duties_ == nullptr) {
@@ -717,7 +688,7 @@ LeaderStatus Leader::status() const {
     s.leading = true;
     s.term = duties_->term;
     s.broker = duties_->broker.status();
-    s.blocked = duties_->blocked.size();
+    s.blocked = duties_->queue.size();
     s.plans_waiting = duties_->applier.waiting();
     s.plans_in_flight = duties_->applier.in_flight();
     s.plans_accepted = duties_->applier.plans_accepted();

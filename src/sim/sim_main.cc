@@ -7,6 +7,7 @@
 //         [--faults leader,commands,...] some of them
 //     sim --check FILE                   judges a history of clients (sim/history.h)
 #include "sim/history.h"
+#include "sim/lives/job_backlogs.h"
 #include "sim/lives/job_life.h"
 #include "sim/replica_world.h"
 
@@ -42,6 +43,7 @@ constexpr std::array kLives{
     NamedLife{"system", nl::sim::run_system_updates},
     NamedLife{"drains", nl::sim::run_drains},
     NamedLife{"batches", nl::sim::run_batches},
+    NamedLife{"backlogs", nl::sim::run_backlogs},
     NamedLife{"services", nl::sim::run_services},
     NamedLife{"schedules", nl::sim::run_schedules},
     NamedLife{"steps", nl::sim::run_steps},

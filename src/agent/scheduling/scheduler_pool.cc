@@ -8,6 +8,7 @@
 #include "sched/assemble.h"
 #include "sched/pass_cost.h"
 #include "sched/scheduler.h"
+#include "sched/turn.h"
 #include "telemetry/registry.h"
 #include "telemetry/traces/command_trace.h"
 
@@ -35,8 +36,16 @@ struct ScheduleRequest {
     std::uint64_t seed{0};
     std::vector<sched::NodeTaken> taken{};
     std::vector<Uuid> unreachable{};
+    Box<sched::Turn> turn{};
     NL_FIELDS(
-        ScheduleRequest, (1, eval), (2, index), (3, wall), (4, seed), (5, taken), (6, unreachable)
+        ScheduleRequest,
+        (1, eval),
+        (2, index),
+        (3, wall),
+        (4, seed),
+        (5, taken),
+        (6, unreachable),
+        (7, turn)
     )
 };
 struct ScheduleAnswer {
@@ -105,7 +114,8 @@ model::Plan plan_for(const server::EvalWork& work) {
          .rng = Rng(work.seed),
          .taken = *work.taken,
          .unreachable = *work.unreachable,
-         .steps = work.steps == nullptr ? std::span<const model::RunStep>() : *work.steps}
+         .steps = work.steps == nullptr ? std::span<const model::RunStep>() : *work.steps,
+         .turn = work.turn.get()}
     );
 }
 
@@ -200,7 +210,8 @@ void SchedulerPool::run_remotely(OtherServer& other, server::EvalWork work) {
         .wall = work.wall,
         .seed = work.seed,
         .taken = *work.taken,
-        .unreachable = *work.unreachable
+        .unreachable = *work.unreachable,
+        .turn = work.turn == nullptr ? Box<sched::Turn>() : Box<sched::Turn>(*work.turn)
     };
     parts_.peers.call_unary(
         {.address = other.server.address,
@@ -269,7 +280,8 @@ void SchedulerPool::answer(
                          .now = asked.wall,
                          .rng = Rng(asked.seed),
                          .taken = asked.taken,
-                         .unreachable = asked.unreachable}
+                         .unreachable = asked.unreachable,
+                         .turn = asked.turn.get()}
                     );
                     ScheduleAnswer response;
                     if (const auto job = std::exchange(plan.job, nullptr)) {

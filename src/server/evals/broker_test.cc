@@ -1,6 +1,5 @@
 #include "server/evals/broker.h"
 
-#include "server/evals/blocked_evals.h"
 #include "server/nodes/heartbeats.h"
 
 #include <gtest/gtest.h>
@@ -102,45 +101,6 @@ TEST(Broker, WaitsUntilItsTime) {
     EXPECT_FALSE(broker.take(kStart));
     broker.tick(kStart + seconds(30));
     EXPECT_TRUE(broker.take(kStart + seconds(30)));
-}
-
-std::vector<BlockedEvals::EvalPtr> woken(BlockedEvals& blocked) {
-    blocked.wake([](const Uuid&) { return NodeRoom{1000, 1000, 1000}; });
-    return blocked.take_ready();
-}
-
-TEST(BlockedEvals, OnlyClassesThatMayHelpWakeIt) {
-    BlockedEvals blocked;
-    auto waits = std::make_shared<model::Evaluation>(*eval(1, "web"));
-    waits->class_eligibility = {{"big", true}, {"small", false}};
-    waits->snapshot_index = Index{10};
-    blocked.block(waits, {}, Instant{});
-    const Uuid node = Uuid::derived(Uuid{}, 7);
-    blocked.capacity_changed("small", node, Index{11});
-    EXPECT_TRUE(woken(blocked).empty());
-    blocked.capacity_changed("big", node, Index{12});
-    EXPECT_EQ(woken(blocked).size(), 1U);
-    EXPECT_EQ(blocked.size(), 0U);
-    // What happened after its snapshot is not missed, what came before does not count.
-    blocked.block(waits, {}, Instant{});
-    EXPECT_EQ(woken(blocked).size(), 1U);
-    auto newer = std::make_shared<model::Evaluation>(*waits);
-    newer->snapshot_index = Index{12};
-    blocked.block(newer, {}, Instant{});
-    EXPECT_TRUE(woken(blocked).empty());
-    blocked.capacity_changed("never seen", node, Index{13});
-    EXPECT_EQ(woken(blocked).size(), 1U);
-}
-
-TEST(BlockedEvals, OneOfAJob) {
-    BlockedEvals blocked;
-    blocked.block(eval(1, "web"), {}, Instant{});
-    blocked.block(eval(2, "web"), {}, Instant{});
-    const auto duplicates = blocked.take_duplicates();
-    ASSERT_EQ(duplicates.size(), 1U);
-    EXPECT_EQ(duplicates[0]->create_index, Index{1});
-    blocked.forget_job({"default", "web"});
-    EXPECT_EQ(blocked.size(), 0U);
 }
 
 TEST(Heartbeats, SilenceIsNoticedAndTimeGrowsWithTheCluster) {

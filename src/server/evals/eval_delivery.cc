@@ -2,6 +2,8 @@
 
 #include "base/check.h"
 #include "sched/scheduler.h"
+#include "sched/turn.h"
+#include "server/evals/job_queue.h"
 
 #include <utility>
 
@@ -12,6 +14,16 @@ namespace {
 constexpr Duration kTurnMax = milliseconds(500);
 /// Scheduling pauses while this many plans await verification, because new plans would be stale.
 constexpr std::size_t kPlansWaitingMax = 256;
+
+/// Makes a pass place nothing, and leave a blocked evaluation.
+std::shared_ptr<const sched::Turn> yielding_turn() {
+    sched::Turn turn;
+    model::AllocMetric& reason = turn.behind[""];
+    reason.nodes_evaluated = 1;
+    reason.nodes_exhausted = 1;
+    reason.dimension_exhausted[std::string(sched::kContendedDimension)] = 1;
+    return std::make_shared<const sched::Turn>(std::move(turn));
+}
 
 }  // namespace
 
@@ -73,7 +85,8 @@ void EvalDelivery::dispatch_eval(
          parts_.rng.next(),
          parts_.applier.taken(),
          parts_.reach.list(),
-         parts_.step_plans.steps_of(eval->id)}
+         parts_.step_plans.steps_of(eval->id),
+         yielding_.contains(token) ? yielding_turn() : parts_.queue.begin_pass(*eval, now, wall)}
     );
 }
 
@@ -90,6 +103,11 @@ void EvalDelivery::done(EvalDone done, Instant now) {
         drop(done.token);
         return;
     }
+    if (parts_.queue.end_pass(*evals_.at(done.token), *done.plan)) {
+        parts_.broker.ack(done.token, now);
+        drop(done.token);
+        return;
+    }
     const auto* steps = parts_.step_plans.changes_of(done.plan->eval_id);
     parts_.applier.submit(done.token, std::move(*done.plan), steps);
 }
@@ -97,6 +115,7 @@ void EvalDelivery::done(EvalDone done, Instant now) {
 void EvalDelivery::drop(std::uint64_t token) {
     attempts_.erase(token);
     evals_.erase(token);
+    yielding_.erase(token);
 }
 
 void EvalDelivery::plan_ended(const PlanOutcome& outcome, Instant now) {
@@ -130,13 +149,19 @@ void EvalDelivery::plan_ended(const PlanOutcome& outcome, Instant now) {
         drop(outcome.token);
         return;
     }
+    if (!outcome.progress && parts_.queue.lost_conflict(eval->second->id, now)) {
+        broker.ack(outcome.token, now);
+        drop(outcome.token);
+        return;
+    }
     // Another plan took the capacity, so retry on the current state. An attempt that places
     // something resets the retry count.
     int& attempt = attempts_[outcome.token];
     if (outcome.progress) {
         attempt = 0;
     }
-    if (attempt >= sched::max_attempts(eval->second->type)) {
+    const bool has_lost = attempt >= sched::max_attempts(eval->second->type);
+    if (has_lost && (eval->second->type != "batch" || !yielding_.insert(outcome.token).second)) {
         parts_.applier.submit(
             outcome.token, sched::give_up(*eval->second, parts_.snapshot.index(), parts_.rng.fork())
         );

@@ -19,9 +19,12 @@
 #include <deque>
 #include <map>
 #include <memory>
+#include <set>
 #include <vector>
 
 namespace nl::server {
+
+class JobQueue;
 
 class EvalDelivery {
 public:
@@ -32,6 +35,7 @@ public:
         const state::Snapshot& snapshot;
         Rng& rng;
         Broker& broker;
+        JobQueue& queue;
         PlanApplier& applier;
         NodeReachability& reach;
         StepPlans& step_plans;
@@ -65,6 +69,8 @@ private:
     std::map<std::uint64_t, int> attempts_;
     /// Deliveries whose plans were only partly applied and must be scheduled again.
     std::deque<std::uint64_t> again_;
+    /// Deliveries of batch jobs that have lost too often, and join the queue with their next pass.
+    std::set<std::uint64_t> yielding_;
     Contention contention_;
     Instant turn_began_;
     Instant next_turn_ = Instant::max();

@@ -1,6 +1,6 @@
 #include "server/runs/run_waits.h"
 
-#include "server/runs/dispatcher.h"
+#include "server/evals/parent_gates.h"
 #include "state/queries/external_dependencies.h"
 
 #include <fmt/format.h>

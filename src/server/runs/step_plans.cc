@@ -1,5 +1,6 @@
 #include "server/runs/step_plans.h"
 
+#include "server/evals/queue_shape.h"
 #include "state/features.h"
 
 #include <utility>
@@ -26,11 +27,11 @@ bool StepPlans::take(
         rows->push_back(state::commands::changed_step(*known, change, wall));
     }
     auto ranked = std::make_shared<model::Evaluation>(eval);
-    // Queue it behind existing evaluations of the same priority.
+    // A service's step goes behind existing evaluations of the same priority.
     ranked->create_index = snapshot.index().next();
     const Uuid id = eval.id;
     kept_.insert_or_assign(id, Kept{std::move(changes), std::move(rows)});
-    broker.enqueue(std::move(ranked), now, wall);
+    broker.enqueue(ranked, now, wall, broker_rank(snapshot, *ranked));
     return true;
 }
 

@@ -3,8 +3,8 @@
 #include "model/allocation/task_event_words.h"
 #include "model/runs/steps.h"
 #include "sched/reconcile/reschedule.h"
+#include "server/evals/parent_gates.h"
 #include "server/nodes/node_evals.h"
-#include "server/runs/dispatcher.h"
 #include "state/queries/run_values.h"
 
 #include <fmt/format.h>
@@ -174,7 +174,7 @@ void Steps::follow_job(Run& run, const state::Snapshot& snapshot) {
                               other.job_create_index == run.job->create_index &&
                               other.job_version < run.job->version);
     }
-    // A parameterized job limits its concurrent runs (server/runs/dispatcher.h).
+    // A parameterized job limits its concurrent runs (server/evals/parent_gates.h).
     run.held = earlier || (row != nullptr && row->paused) || waits_for_turn(snapshot, *newest);
     run.needs_external_check = true;
 }
@@ -206,6 +206,13 @@ void Steps::applied(const state::Effects& effects, const state::Snapshot& snapsh
         } else if (change.table == state::TableId::Allocs) {
             for (const Uuid& id : runs_of(change.namespace_, change.job_id)) {
                 note_alloc(runs_.at(id), change.id, snapshot);
+            }
+        } else if (change.table == state::TableId::Evals) {
+            // A retry passes its parent's gate when its evaluation is no longer blocked.
+            for (const Uuid& id : runs_of(change.namespace_, change.job_id)) {
+                if (Run& run = runs_.at(id); run.held) {
+                    follow_job(run, snapshot);
+                }
             }
         } else if (change.table == state::TableId::Deployments) {
             for (const Uuid& id : runs_of(change.namespace_, change.job_id)) {
@@ -379,12 +386,15 @@ void Steps::evaluate_step(Run& run, std::uint32_t number, const state::Snapshot&
             ));
         return;
     }
+    const auto allowed =
+        jobspec::allowed_failures(run.job->task_groups[number].max_failed, step.count);
+    const bool failed = step.failed > allowed.value_or(0);
+    // With on_failure = "stop", the remaining items could not save the run.
+    const bool is_lost = failed && run.job->on_failure == "stop" &&
+                         !run.job->task_groups[number].max_failed.empty();
     if (serves && step.failed > 0) {
         set(run, number, StepState::Failed, false, step.why);
-    } else if (!serves && ended >= step.count) {
-        const auto allowed =
-            jobspec::allowed_failures(run.job->task_groups[number].max_failed, step.count);
-        const bool failed = step.failed > allowed.value_or(0);
+    } else if (!serves && (ended >= step.count || is_lost)) {
         set(run,
             number,
             failed ? StepState::Failed : StepState::Succeeded,
@@ -471,7 +481,7 @@ std::optional<state::commands::RunSteps> Steps::advance_run(
     const auto newest = snapshot.job(run.job->namespace_, run.job->id);
     if (over && newest != nullptr && newest->stop && newest->ttl &&
         WallTime{newest->submit_time} + *newest->ttl <= wall) {
-        // The dispatcher stopped the job, not a user.
+        // The job expired, and was not stopped by a user.
         command.state = RunState::Failed;
         command.why = fmt::format("it took longer than its ttl of {}", to_string(*newest->ttl));
     }

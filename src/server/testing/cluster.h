@@ -299,6 +299,9 @@ public:
     }
     std::map<Uuid, FakeNode>& nodes() { return nodes_; }
     LeaderStatus status() const { return leader_.status(); }
+    std::shared_ptr<const QueueReport> queue(const QueueQuery& query) const {
+        return leader_.queue(query);
+    }
     /// What becomes of an allocation; by default it runs for ever and is healthy.
     std::function<FakeFate(const model::Allocation&, const model::Job&)> fate;
     /// Looks at every state there is.
@@ -393,7 +396,8 @@ private:
                  .rng = Rng(work.seed),
                  .taken = *work.taken,
                  .unreachable = *work.unreachable,
-                 .steps = work.steps == nullptr ? std::span<const model::RunStep>() : *work.steps}
+                 .steps = work.steps == nullptr ? std::span<const model::RunStep>() : *work.steps,
+                 .turn = work.turn.get()}
             );
             if (tamper) {
                 tamper(plan);

@@ -3,8 +3,9 @@
 #include "base/check.h"
 #include "base/strings.h"
 #include "model/runs/steps.h"
-#include "server/runs/dispatcher.h"
+#include "server/evals/parent_gates.h"
 #include "server/runs/run_waits.h"
+#include "server/updates/replacements.h"
 #include "server/verdicts/alloc_evidence.h"
 #include "server/verdicts/failure_causes.h"
 #include "server/verdicts/hints.h"
@@ -172,6 +173,16 @@ private:
                std::ssize(live_) + done_ < wanted_;
     }
 
+    /// Returns true if nothing but a command will replace the failed allocation.
+    bool needs_operator(const AllocView& failed) const {
+        const model::Evaluation* retry = state_.eval(failed.details().followup_eval_id);
+        const auto& attempts = failed.details().reschedule_tracker;
+        return seen_.states.kind == Kind::Service && !is_deploying() &&
+               !model::runs_to_completion(failed.job(), failed.group()) &&
+               (retry == nullptr || model::is_terminal(retry->status)) &&
+               !(attempts && attempts->last_reschedule == "no placement");
+    }
+
     void inspect_tasks() {
         bool runs = false;
         bool starts = false;
@@ -189,7 +200,13 @@ private:
         for (const AllocView& alloc : given_up_) {
             if (is_missed(alloc, served_nodes)) {
                 ++missed;
-                note(Tasks::Failing, alloc, failure_of(state_, alloc));
+                Evidence failure = failure_of(state_, alloc);
+                if (needs_operator(alloc)) {
+                    failure.hint.help +=
+                        " It is not rescheduled. To start it again: nomad-lite job eval "
+                        "-force-reschedule{namespace} {job}";
+                }
+                note(Tasks::Failing, alloc, std::move(failure));
             }
         }
         for (const AllocView& alloc : away_) {
@@ -295,7 +312,10 @@ private:
         const bool has_none = job_.type == "system" && live_.empty() && away_.empty();
         const PlacementProblem problem = placement_problem(state_, job_, has_none);
         seen_.room.what = problem.message;
-        if (!seen_.room.what.empty()) {
+        if (problem.is_queued) {
+            // An array whose first items run is shown as running.
+            seen_.states.room = live_.empty() ? Room::Turn : seen_.states.room;
+        } else if (!seen_.room.what.empty()) {
             seen_.states.room = Room::Lacking;
             seen_.room.hint = hint_for_placement(problem.cause);
             if (std::string advice = problem.cause == FailureCause::VolumeMissing
@@ -331,8 +351,36 @@ private:
         seen_.release.version = job_.version;
     }
 
+    /// Returns true if a successor of the allocation has failed, and that still matters.
+    bool inspect_replacement(const AllocView& alloc) {
+        const model::AllocReplacement* failed = failed_replacement(alloc);
+        if (failed == nullptr) {
+            return false;
+        }
+        const auto& rollout = alloc.details().rollout;
+        if (failed->content.is_zero()) {
+            const WallTime until = failed->failed_at + kRollbackStatusDuration;
+            if (now_ >= until) {
+                return false;
+            }
+            seen_.until = earlier(seen_.until, until);
+        } else if (!rollout || rollout->waiting != failed->content) {
+            return false;
+        }
+        seen_.states.release = Release::NotReplaced;
+        if (const auto successor = state_.alloc(failed->successor)) {
+            seen_.release = failure_of(state_, *successor);
+        }
+        seen_.release.what = failed->failure;
+        seen_.release.since = failed->failed_at;
+        return true;
+    }
+
     void inspect_release() {
         for (const AllocView& alloc : live_) {
+            if (!is_deploying() && inspect_replacement(alloc)) {
+                return;
+            }
             if (const auto& files = alloc.details().rollout; files && model::has_failed(*files)) {
                 seen_.states.release = Release::BadFiles;
                 seen_.release = failure_of(state_, alloc);

@@ -1,6 +1,8 @@
 #include "server/verdicts/placement_problem.h"
 
+#include "server/evals/queue_report.h"
 #include "server/verdicts/failure_causes.h"
+#include "server/verdicts/moving_queue.h"
 
 #include <fmt/format.h>
 
@@ -80,6 +82,16 @@ PlacementProblem placement_problem(
         };
     }
     const auto& [group, metric] = *newest->failed_tg_allocs.begin();
+    if (is_in_moving_queue(state, job, *newest)) {
+        const model::JobSummary* parent = state.job_summary(job.namespace_, job.parent_id);
+        const bool is_paused = parent != nullptr && parent->paused;
+        // The stored reason may be from before the parent was paused or resumed.
+        const std::string what = is_paused ? std::string(kWaitsForResume)
+                                 : metric.nodes_exhausted > 0 || !metric.quota_exhausted.empty()
+                                     ? describe_wait(metric)
+                                     : "its turn";
+        return {.message = "queued, waiting for " + what, .is_queued = true};
+    }
     std::string message = fmt::format(
         "cannot place {}{}: {}",
         queued > 1 ? fmt::format("{} allocations", queued) : "an allocation",

@@ -15,6 +15,8 @@ struct PlacementProblem {
     /// placement.
     std::string message{};
     FailureCause cause{FailureCause::Unknown};
+    /// The job only waits for its turn, which needs no attention.
+    bool is_queued{false};
 };
 
 /// Summarizes why the job's allocations cannot be placed. `has_none` means that the job should run

@@ -1,0 +1,203 @@
+#include "server/evals/batch_usage.h"
+
+#include "model/allocation/device_share.h"
+#include "model/runs/steps.h"
+#include "sched/feasible/candidates.h"
+#include "state/queries/quotas.h"
+
+#include <algorithm>
+#include <tuple>
+
+namespace nl::server {
+namespace {
+
+/// The number of runs that the typical duration is averaged over.
+constexpr std::int64_t kTypicalRuns = 256;
+
+bool is_batch_work(const state::AllocView& alloc) {
+    return model::runs_to_completion(alloc.job(), alloc.group());
+}
+
+JobKey duration_key(const model::Job& job) {
+    return {job.namespace_, job.parent_id.empty() ? job.id : job.parent_id};
+}
+
+std::optional<Duration> declared_limit(const model::Job& job, const model::TaskGroup& group) {
+    const auto limit = group.max_run_duration ? group.max_run_duration : job.max_run_duration;
+    return limit && limit->ns > 0 ? limit : std::nullopt;
+}
+
+}  // namespace
+
+void BatchUsage::Amounts::add(const Amounts& other, std::int64_t sign) {
+    allocs += sign * other.allocs;
+    cpu += sign * other.cpu;
+    memory_mb += sign * other.memory_mb;
+    devices += sign * other.devices;
+}
+
+BatchUsage::BatchUsage(const state::Snapshot& snapshot) : snapshot_(snapshot) {
+    for (const state::AllocView alloc : snapshot_.allocs()) {
+        if (!is_batch_work(alloc)) {
+            continue;
+        }
+        if (alloc.holds_resources()) {
+            add(alloc);
+        } else {
+            learn(alloc, WallTime{alloc.modify_time()});
+        }
+    }
+}
+
+void BatchUsage::add(const state::AllocView& alloc) {
+    const state::HeldResources held = state::held_by(alloc);
+    Amounts takes{.allocs = 1, .cpu = held.sum.cpu, .memory_mb = held.sum.memory_mb};
+    for (const auto& [name, percent] : held.devices) {
+        takes.devices += percent;
+    }
+    const auto of_namespace = by_namespace_.try_emplace(alloc.namespace_()).first;
+    if (running_.try_emplace(alloc.id(), Running{of_namespace, takes}).second) {
+        of_namespace->second.add(takes, 1);
+    }
+}
+
+void BatchUsage::learn(const state::AllocView& alloc, WallTime ended) {
+    const Duration took = ended - WallTime{alloc.create_time()};
+    if (alloc.client_status() != model::AllocClientStatus::Complete || alloc.server_terminal() ||
+        took.ns <= 0) {
+        return;
+    }
+    finished_ = std::min(finished_ + 1, kTypicalRuns);
+    typical_.ns += (took.ns - typical_.ns) / finished_;
+    const model::TaskGroup& group = alloc.group();
+    if (alloc.job().parent_id.empty() && group.count <= 1 && group.each.is_null()) {
+        return;
+    }
+    std::array<Finished, 2>& last = durations_[duration_key(alloc.job())][group.name];
+    if (ended >= last[0].at) {
+        last = {Finished{ended, took}, last[0]};
+    } else if (ended > last[1].at) {
+        last[1] = {ended, took};
+    }
+}
+
+bool BatchUsage::alloc_changed(const state::AllocChange& change, WallTime wall) {
+    if (change.created && change.deployment_id.is_nil() && !model::is_terminal(change.after)) {
+        const auto alloc = snapshot_.alloc(change.id);
+        if (alloc && is_batch_work(*alloc)) {
+            add(*alloc);
+            return true;
+        }
+    }
+    const auto known = change.freed ? running_.find(change.id) : running_.end();
+    if (known == running_.end()) {
+        return false;
+    }
+    const Running ended = known->second;
+    running_.erase(known);
+    ended.of_namespace->second.add(ended.takes, -1);
+    if (ended.of_namespace->second.allocs == 0) {
+        by_namespace_.erase(ended.of_namespace);
+    }
+    if (const auto alloc = snapshot_.alloc(change.id)) {
+        learn(*alloc, wall);
+    }
+    return true;
+}
+
+const BatchUsage::Amounts& BatchUsage::capacity() const {
+    if (capacity_) {
+        return *capacity_;
+    }
+    Amounts& all = capacity_.emplace(Amounts{});
+    for (const model::Node& node : snapshot_.nodes()) {
+        if (node.status != model::NodeStatus::Ready || !node.node_resources) {
+            continue;
+        }
+        const state::Slot slot = snapshot_.node_slot(node.id);
+        const state::NodeChunk& chunk = snapshot_.columns().chunk_of(slot);
+        all.cpu += chunk.cpu.at(state::Columns::place_of(slot));
+        all.memory_mb += chunk.memory.at(state::Columns::place_of(slot));
+        for (const auto& device : node.node_resources->devices) {
+            all.devices += std::ssize(device.instances) * model::kWholeDevicePercent;
+        }
+    }
+    return all;
+}
+
+double BatchUsage::share(const std::string& ns, const Amounts& more) const {
+    Amounts held = more;
+    if (const auto known = by_namespace_.find(ns); known != by_namespace_.end()) {
+        held.add(known->second, 1);
+    }
+    const Amounts& all = capacity();
+    const auto part = [](std::int64_t used, std::int64_t total) {
+        return total > 0 ? static_cast<double>(used) / static_cast<double>(total) : 0.0;
+    };
+    return std::max(
+        {part(held.cpu, all.cpu),
+         part(held.memory_mb, all.memory_mb),
+         part(held.devices, all.devices)}
+    );
+}
+
+std::optional<Duration> BatchUsage::estimate(const model::Job& job, const model::TaskGroup& group)
+    const {
+    if (const auto limit = declared_limit(job, group)) {
+        return limit;
+    }
+    const auto of_job = durations_.find(duration_key(job));
+    if (of_job == durations_.end()) {
+        return std::nullopt;
+    }
+    const auto last = of_job->second.find(group.name);
+    if (last == of_job->second.end()) {
+        return std::nullopt;
+    }
+    return std::max(last->second[0].took, last->second[1].took);
+}
+
+std::optional<Duration> BatchUsage::typical_duration() const {
+    return finished_ > 0 ? std::optional(typical_) : std::nullopt;
+}
+
+bool BatchUsage::ends_in_time(const Uuid& id, WallTime wall) const {
+    const auto alloc = snapshot_.alloc(id);
+    if (!alloc || !alloc->holds_resources()) {
+        return true;
+    }
+    const auto limit = declared_limit(alloc->job(), alloc->group());
+    return limit && wall - WallTime{alloc->create_time()} <= *limit;
+}
+
+std::vector<sched::EndingAlloc> BatchUsage::ending_for(const model::Job& job, WallTime wall) const {
+    const std::string_view quota = state::quota_of_namespace(snapshot_, job.namespace_);
+    std::vector<sched::EndingAlloc> out;
+    for (const auto& [id, running] : running_) {
+        const auto alloc = snapshot_.alloc(id);
+        const model::Node* node = alloc ? snapshot_.node(alloc->node_id()) : nullptr;
+        if (node == nullptr) {
+            continue;
+        }
+        const bool shares_nodes =
+            sched::in_pool(job, node->node_pool) && sched::in_datacenters(job, node->datacenter);
+        if (!shares_nodes &&
+            (quota.empty() || state::quota_of_namespace(snapshot_, alloc->namespace_()) != quota)) {
+            continue;
+        }
+        const Duration age = std::max(wall - WallTime{alloc->create_time()}, Duration{});
+        const auto expected =
+            alloc->server_terminal() ? std::optional(age) : estimate(alloc->job(), alloc->group());
+        // Work that has no estimate, or has outlived it, is expected to run as long again.
+        const Duration left = expected && *expected >= age ? *expected - age : age;
+        // The bound keeps the sum from overflowing.
+        out.push_back({id, node->id, wall + std::min(left, hours(24) * 3650), expected.has_value()}
+        );
+    }
+    std::ranges::sort(out, {}, [](const sched::EndingAlloc& one) {
+        return std::tie(one.expected_end, one.id);
+    });
+    return out;
+}
+
+}  // namespace nl::server
