@@ -18,6 +18,7 @@
     ROWS(object_explain_routes)   \
     ROWS(job_restart_routes)      \
     ROWS(job_step_routes)         \
+    ROWS(queue_routes)            \
     ROWS(output_routes)           \
     ROWS(job_write_routes)        \
     ROWS(job_status_routes)       \

@@ -63,6 +63,7 @@ constexpr auto kGroups = std::to_array<std::pair<std::string_view, std::string_v
     {"operator snapshot", "Save, restore and inspect snapshots of the server state"},
     {"operator store", "Configure the storage for backups, images and outputs"},
     {"plugin", "Inspect CSI plugins"},
+    {"queue", "Inspect the jobs that wait to run"},
     {"quota", "Work with quotas"},
     {"recommendation", "Nomad Enterprise recommendations (not supported)"},
     {"scaling", "Inspect scaling policies"},

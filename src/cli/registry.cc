@@ -115,6 +115,7 @@ Registry make_registry() {
     NL_COMMANDS(add_job_logs_commands);
     NL_COMMANDS(add_job_outputs_commands);
     NL_COMMANDS(add_job_runs_commands);
+    NL_COMMANDS(add_queue_commands);
 
     // snapshot/
     NL_COMMANDS(add_data_file_commands);

@@ -402,7 +402,8 @@ void canonicalize_group(TaskGroupSpec& group, const JobSpec& job) {
         defaults(*group.update);
     }
     auto restart = default_restart(type);
-    if (retries_itself(group)) {
+    // A gang's member cannot rejoin its peers, so the whole gang is rescheduled instead.
+    if (retries_itself(group) || job.gang) {
         restart.attempts = 0;
     }
     group.restart_policy = group.restart_policy ? merged(restart, *group.restart_policy) : restart;

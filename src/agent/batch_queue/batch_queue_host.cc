@@ -2,6 +2,7 @@
 
 #include "agent/http/buffered_response.h"
 #include "api/batch_queue/batch_queue_payload.h"
+#include "api/handling/backlog.h"
 #include "io/clock.h"
 #include "state/commands/job.h"
 
@@ -143,6 +144,12 @@ void BatchQueueHost::submit_jobs(
             result.error = job.error().message;
             continue;
         }
+        if (const auto room = api::check_backlog(*job, context, all->jobs.size()); !room) {
+            result.error = room.error().message;
+            continue;
+        }
+        // The queue starts the jobs of one request in the order of their submit times.
+        job->submit_time += static_cast<std::int64_t>(i);
         result.job_id = id.str();
         result.created_at_ms = context.wall.unix_ns / 1'000'000;
         all->jobs.emplace_back(i, std::move(*job));

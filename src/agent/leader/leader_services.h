@@ -56,6 +56,10 @@ public:
 
     // The following methods must be called on the loop.
     void handle(server::LeaderEvent event);
+    /// Returns the waiting jobs, or null if this server is not the leader.
+    std::shared_ptr<const server::QueueReport> queue(const server::QueueQuery& query) const {
+        return leader_.queue(query);
+    }
     /// Returns true if the leader services are running.
     bool are_active() const { return active_.has_value(); }
 

@@ -14,6 +14,9 @@
 namespace nl::agent {
 namespace {
 
+/// Beyond this many series, waiting batch jobs without a parent count only in the totals.
+constexpr std::size_t kBlockedSeriesMax = 200;
+
 struct Waiting {
     std::int64_t cpu{};
     std::int64_t memory_mb{};
@@ -55,7 +58,14 @@ void add_blocked(api::Metrics& metrics, const state::Snapshot& state, const std:
         if (classes.empty()) {
             classes.insert("");
         }
-        by_job[{eval.namespace_, eval.job_id}].add(waits);
+        // A backlog is reported by parent.
+        const std::string& id = eval.job_id;
+        std::pair job{
+            eval.namespace_, id.substr(0, std::min(id.find("/dispatch-"), id.find("/periodic-")))
+        };
+        if (eval.type != "batch" || job.second != id || by_job.size() < kBlockedSeriesMax) {
+            by_job[std::move(job)].add(waits);
+        }
         for (const std::string& datacenter : datacenters) {
             for (const std::string& name : classes) {
                 for (const std::string& pool : pools) {

@@ -74,6 +74,11 @@ void ServerCalls::handle_cluster_call(const api::WaitServer& call, ServerReply d
         parts_.leading.certificates().ask(*publishing, std::move(done));
     } else if (const auto* scaling = std::get_if<api::AskAutoscaler>(&call.call)) {
         parts_.leading.autoscaler().ask(*scaling, std::move(done));
+    } else if (const auto* queue = std::get_if<api::ReadQueue>(&call.call)) {
+        parts_.leader_loop.must_post([this, query = queue->query, done = std::move(done)] {
+            auto report = parts_.leading.duties().queue(*query);
+            done({.result = report ? Result<void>() : no_leader(), .queue = report});
+        });
     } else if (const auto* remove = std::get_if<api::RemovePeer>(&call.call)) {
         const Ticket ticket = parts_.consensus.applier().expect(reply_to_change(std::move(done)));
         parts_.consensus.replica().change_membership(ticket, raft::Remove{remove->server}, true);

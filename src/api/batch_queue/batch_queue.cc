@@ -1,5 +1,6 @@
 #include "api/batch_queue/batch_queue.h"
 
+#include "api/handling/backlog.h"
 #include "api/handling/sentinel_admission.h"
 #include "api/batch_queue/batch_queue_payload.h"
 #include "api/handling/writing.h"
@@ -289,6 +290,7 @@ Result<model::JobSpec> command_spec(
 
 Result<model::Job> finish_job(const model::JobSpec& spec, const Context& context) {
     model::Job job = jobspec::to_job(spec);
+    NL_TRY_VOID(check_backlog(job, context));
     // The queue's callers cannot read warnings; what refuses, refuses here too.
     if (const auto admitted = admit_job(job, nullptr, false, context); !admitted) {
         return fail(ErrorCode::FailedPrecondition, "{}", admitted.error().message);

@@ -1,5 +1,6 @@
 #include "api/jobs/job_batch.h"
 
+#include "api/handling/backlog.h"
 #include "api/handling/sentinel_admission.h"
 #include "api/handling/body.h"
 #include "api/handling/json_text.h"
@@ -44,6 +45,7 @@ void take_item(
     const Request& request,
     const Context& context,
     std::size_t number,
+    std::size_t accepted,
     BatchItem& item
 ) {
     item.job_id = text_member(given.job, "ID");
@@ -83,6 +85,10 @@ void take_item(
         item.error = allowed.error().message;
         return;
     }
+    if (const auto allowed = check_backlog(job, context, accepted); !allowed) {
+        item.error = allowed.error().message;
+        return;
+    }
     if (has_missing_volumes(job, context)) {
         item.error = "a batch registration cannot create the job's volumes: register the job separately the first time";
         return;
@@ -99,7 +105,8 @@ void take_item(
     command.enforce_index = given.enforce_index;
     const auto index = given.job_modify_index;
     command.check_index = Index(static_cast<std::uint64_t>(std::max<std::int64_t>(0, index)));
-    job.submit_time = context.wall.unix_ns;
+    // The queue starts the jobs of one request in the order of their submit times.
+    job.submit_time = context.wall.unix_ns + static_cast<std::int64_t>(number);
     if (!job.periodic && (!job.parameterized_job || job.dispatched)) {
         command.eval = new_eval(job, "job-register", context);
         // 0 and 1 are taken by whoever needs one id or two.
@@ -209,12 +216,15 @@ Outcome register_batch(const Request& request, const PathValues&, const Context&
     }
     auto batch = std::make_shared<Batch>();
     batch->items.resize(jobs->size());
+    std::size_t accepted = 0;
     for (std::size_t i = 0; i < jobs->size(); ++i) {
         if ((*jobs)[i].as_map() == nullptr) {
             batch->items[i].error = "Job must be specified";
             continue;
         }
-        take_item(body_as<JobRequest>(std::move((*jobs)[i])), request, context, i, batch->items[i]);
+        BatchItem& item = batch->items[i];
+        take_item(body_as<JobRequest>(std::move((*jobs)[i])), request, context, i, accepted, item);
+        accepted += item.command && item.command->job->type == "batch" ? 1U : 0U;
     }
     return go_on(batch, context, context.state.index());
 }

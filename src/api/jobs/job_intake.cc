@@ -426,6 +426,11 @@ Result<void> check_registration(
             job.id
         ));
     }
+    if (job.gang && !state::has_queue_controls(context.state)) {
+        problems.push_back(fmt::format(
+            "job \"{}\" is a gang, which not all servers support; upgrade them first", job.id
+        ));
+    }
     if (auto text = dependency_cycle(job, context.state); !text.empty()) {
         problems.push_back(std::move(text));
     }

@@ -4,12 +4,16 @@
 #include "model/job/job.h"
 #include "model/job/job_records.h"
 
+#include <array>
 #include <map>
 #include <string>
 #include <utility>
 
 namespace nl::api {
 namespace {
+
+/// The most waiting batch jobs without a parent that have series of their own.
+constexpr std::size_t kWaitingJobsMeasuredMax = 200;
 
 /// A child is told apart by its parent and what follows it, so that a graph can add children up.
 void add_parent_labels(StringMap& labels, const std::string& job_id) {
@@ -55,10 +59,36 @@ Metrics job_metrics(const Context& context, const std::function<void(Metrics&)>&
     };
     std::map<std::string, std::int64_t> statuses{{"pending", 0}, {"running", 0}, {"dead", 0}};
     std::size_t told = 0;
+    std::size_t told_waiting = 0;
+    // Waiting children are counted as their parent's queued allocations, by namespace, parent and
+    // group. A backlog would otherwise have seven series for each job.
+    std::map<std::array<std::string_view, 3>, std::int64_t> queued_of_parent;
+    const auto waits_as_child = [&](const model::Job& job) {
+        return job.status == "pending" && job.type == "batch" && !job.parent_id.empty() &&
+               context.state.job(job.namespace_, job.parent_id) != nullptr;
+    };
+    for (const state::JobRow& row : context.state.jobs()) {
+        const model::Job& job = *row.job;
+        const auto* summary =
+            waits_as_child(job) ? context.state.job_summary(job.namespace_, job.id) : nullptr;
+        if (summary == nullptr) {
+            continue;
+        }
+        for (const model::TaskGroup& group : job.task_groups) {
+            const auto counts = summary->summary.find(group.name);
+            // A child at its parent's gate has not been evaluated.
+            queued_of_parent[{job.namespace_, job.parent_id, group.name}] +=
+                counts != summary->summary.end() && counts->second.queued > 0
+                    ? counts->second.queued
+                    : group.count;
+        }
+    }
     for (const state::JobRow& row : context.state.jobs()) {
         const model::Job& job = *row.job;
         ++statuses[job.status];
-        if (!may_see(context, {policy::ObjectKind::ListedJob, job.namespace_})) {
+        const bool waits = job.status == "pending" && job.type == "batch";
+        if (!may_see(context, {policy::ObjectKind::ListedJob, job.namespace_}) ||
+            waits_as_child(job) || (waits && ++told_waiting > kWaitingJobsMeasuredMax)) {
             continue;
         }
         const auto* summary = context.state.job_summary(job.namespace_, job.id);
@@ -74,7 +104,7 @@ Metrics job_metrics(const Context& context, const std::function<void(Metrics&)>&
             };
             add_parent_labels(own, job.id);
             const Labels labels(std::move(own));
-            gauge("job_summary.queued", counts.queued, labels);
+            gauge("job_summary.queued", counts.queued + queued_of_parent[{job.namespace_, job.id, group}], labels);
             gauge("job_summary.complete", counts.complete, labels);
             gauge("job_summary.failed", counts.failed, labels);
             gauge("job_summary.running", counts.running, labels);

@@ -3,6 +3,7 @@
 #include "api/handling/body.h"
 #include "api/handling/reading.h"
 #include "api/handling/writing.h"
+#include "api/jobs/disk_warnings.h"
 #include "api/jobs/job_intake.h"
 #include "api/routes.h"
 #include "api/handling/job_launches.h"
@@ -12,6 +13,8 @@
 #include "model/answers/job_answers.h"
 #include "sched/scheduler.h"
 #include "state/commands/job.h"
+#include "state/commands/job_amendment.h"
+#include "state/features.h"
 #include "wire/json.h"
 
 namespace nl::api {
@@ -26,7 +29,10 @@ std::shared_ptr<const model::Job> proposed(
     }
     const Index next = context.state.index().next();
     job.create_index = old != nullptr ? old->create_index : next;
-    job.version = old != nullptr ? old->version + 1 : 0;
+    const bool amends =
+        old != nullptr && state::has_queue_controls(context.state) &&
+        state::commands::only_steers(*old, context.state.job_summary(old->namespace_, old->id), job);
+    job.version = old != nullptr ? old->version + (amends ? 0 : 1) : 0;
     job.modify_index = next;
     job.job_modify_index = next;
     return std::make_shared<const model::Job>(std::move(job));
@@ -110,7 +116,9 @@ Outcome plan(const Request& request, const PathValues& path, const Context& cont
     keep_stored_form(job, old.get(), context);
     NL_TRY(const auto& admitted, admit_job(job, old.get(), body.policy_override, context));
     model::JobPlanResponse out;
-    out.warnings = with_warnings(intake.warnings, admitted);
+    out.warnings = with_warnings(
+        with_warnings(intake.warnings, admitted), sticky_disk_warnings(job, old.get())
+    );
     out.job_modify_index = old != nullptr ? old->job_modify_index : Index(0);
 
     job.submit_time = context.wall.unix_ns;

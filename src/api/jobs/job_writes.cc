@@ -1,11 +1,13 @@
 // Routes that write jobs.
 #include "api/handling/access.h"
+#include "api/handling/backlog.h"
 #include "api/handling/sentinel_admission.h"
 #include "api/handling/body.h"
 #include "api/handling/json_text.h"
 #include "api/handling/params.h"
 #include "api/handling/reading.h"
 #include "api/handling/writing.h"
+#include "api/jobs/disk_warnings.h"
 #include "api/jobs/job_batch.h"
 #include "api/jobs/job_handlers.h"
 #include "api/jobs/job_intake.h"
@@ -208,6 +210,7 @@ Outcome register_with_volumes(
     );
     const auto old = context.state.job(job.namespace_, job.id);
     NL_TRY_VOID(check_registration(job, old.get(), context));
+    NL_TRY_VOID(check_backlog(job, context));
     commands::JobRegister command;
     command.enforce_index = body.enforce_index;
     if (command.enforce_index) {
@@ -242,6 +245,7 @@ Outcome register_with_volumes(
         );
     }
     std::vector<std::string> more = created_volume_warnings(job, old.get(), context);
+    std::ranges::move(sticky_disk_warnings(job, old.get()), std::back_inserter(more));
     if (!volume_warning.empty()) {
         more.push_back(volume_warning);
     }

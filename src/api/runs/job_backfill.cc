@@ -1,4 +1,5 @@
 // Creates the missing launches of a periodic job in a date range. Nomad does not have this route.
+#include "api/handling/backlog.h"
 #include "api/handling/body.h"
 #include "api/handling/params.h"
 #include "api/handling/sentinel_admission.h"
@@ -135,14 +136,16 @@ Outcome backfill(const Request& request, const PathValues& path, const Context& 
                 fmt::format("more than {} runs are missing: choose a shorter date range", runs_max)
             );
         }
-        child.submit_time = context.wall.unix_ns;
+        // The queue starts the jobs of one request in the order of their submit times.
+        child.submit_time = context.wall.unix_ns + std::ssize(made);
         child.nomad_token_id = submitter(context);
         child.backfill_parallel = parallel;
+        NL_TRY_VOID(check_backlog(child, context, made.size()));
         NL_TRY_VOID(admit_job(child, nullptr, false, context));
         made.emplace_back(child.id);
         state::commands::JobRegister one{.enforce_index = true};
         if (parallel == 0) {
-            // With a concurrency limit, the leader starts the runs (server/runs/dispatcher.h).
+            // With a concurrency limit, the leader starts the runs (server/evals/parent_gates.h).
             one.eval = new_eval(child, "periodic-job", context);
             one.eval->id = new_id(context, made.size());
         }

@@ -1,4 +1,5 @@
 // Creates child jobs: dispatches of parameterized jobs and forced launches of periodic jobs.
+#include "api/handling/backlog.h"
 #include "api/handling/body.h"
 #include "api/handling/json_text.h"
 #include "api/handling/params.h"
@@ -163,11 +164,12 @@ Outcome dispatch_job(
     if (d.priority != 0) {
         child.priority = d.priority;
     }
+    NL_TRY_VOID(check_backlog(child, context));
     NL_TRY_VOID(admit_job(child, nullptr, d.overrides, context));
     commands::JobRegister command;
     Uuid eval_id;
     // A periodic child is launched by its schedule. With a concurrency limit, the leader starts the
-    // child (server/dispatcher).
+    // child (server/evals/parent_gates.h).
     if (!child.periodic && child.parameterized_job->max_parallel <= 0) {
         command.eval = new_eval(child, "job-register", context);
         eval_id = command.eval->id;
@@ -233,6 +235,7 @@ Outcome force_launch(
     // The token belongs to the dispatch that created the parent.
     child.dispatch_idempotency_token.clear();
     server::constrain_backup_to_volume(context.state, child);
+    NL_TRY_VOID(check_backlog(child, context));
     NL_TRY_VOID(admit_job(child, nullptr, overrides, context));
     commands::JobRegister command;
     command.enforce_index = true;

@@ -7,6 +7,7 @@
 #include "cli/output/tables.h"
 #include "cli/output/verdict_view.h"
 #include "cli/requests/lookup.h"
+#include "cli/runs/queue.h"
 #include "cli/runs/run_view.h"
 
 #include <algorithm>
@@ -58,6 +59,10 @@ std::string summary_table(Doc summary) {
     return table(rows);
 }
 
+bool is_waiting_batch_job(Doc stub) {
+    return stub["Type"].text() == "batch" && stub["Status"].text() == "pending";
+}
+
 class JobStatus {
 public:
     JobStatus(Context& context, Api& api, Doc job) : context_(context), api_(api), job_(job) {}
@@ -74,6 +79,9 @@ public:
         }
         context_.ui().line(key_values(pairs));
         show_verdict(context_, api_, "job", id());
+        if (job_["Status"].text() == "pending") {
+            show_queue_position(context_, api_, id());
+        }
         if (context_.on("explain")) {
             return explain();
         }
@@ -138,19 +146,27 @@ private:
             api_.get({"jobs"}, {{"prefix", fmt::format("{}/{}", id(), kind)}}),
             "Error querying child jobs"
         );
+        if (Doc(summary)["Paused"].flag()) {
+            context_.line("The child jobs are paused. To resume them: {} job pause -children -end {}", context_.program(), id());
+        }
         std::vector<Row> rows{{"ID", "Status"}};
         const Value* newest = nullptr;
         for (const Value& child : Doc(jobs).list()) {
             if (Doc(child)["ParentID"].text() != id()) {
                 continue;
             }
-            rows.push_back({Doc(child)["ID"].text(), Doc(child)["Status"].text()});
             if (newest == nullptr ||
                 Doc(*newest)["CreateIndex"].integer() < Doc(child)["CreateIndex"].integer()) {
                 newest = &child;
             }
         }
-        if (rows.size() == 1) {
+        for (const Value& child :
+             without_long_backlog(context_, Doc(jobs).list(), is_waiting_batch_job, "verbose")) {
+            if (Doc(child)["ParentID"].text() == id()) {
+                rows.push_back({Doc(child)["ID"].text(), Doc(child)["Status"].text()});
+            }
+        }
+        if (newest == nullptr) {
             context_.line("");
             context_.ui().line(
                 kind == std::string_view("periodic-")
@@ -242,6 +258,9 @@ private:
         });
         if (!blocked) {
             return;
+        }
+        if (job_["Status"].text() != "pending") {
+            show_queue_position(context_, api_, id());
         }
         // The newest evaluation that could not place everything tells the present reason.
         const Value* latest = nullptr;
@@ -431,7 +450,8 @@ Result<int> list_jobs(Context& context, Api& api) {
     } else if (context.wants_object()) {
         return print_status_objects(context, api, jobs);
     } else {
-        show_with_verdicts(context, api, "job", jobs, [&](const Value::List& judged) {
+        Value::List shown = without_long_backlog(context, jobs, is_waiting_batch_job, "verbose");
+        show_with_verdicts(context, api, "job", std::move(shown), [&](const Value::List& judged) {
             return job_table(context, judged, api.settings().namespace_ == "*");
         });
     }
@@ -476,7 +496,7 @@ void add_job_status_commands(Registry& registry) {
             "Explain why groups cannot be placed: how many nodes each rule excluded, and the smallest change that would help."
         )
         .bool_flag("all-allocs", "Include allocations of earlier jobs with the same ID.")
-        .bool_flag("verbose", "Show full IDs and evaluations.")
+        .bool_flag("verbose", "Show full IDs, evaluations and all waiting jobs.")
         .flag(verdict_flag())
         .flag(page_flag())
         .flags(object_flags())

@@ -1,6 +1,7 @@
 #include "cli/context.h"
 #include "cli/follow/monitor.h"
 #include "cli/requests/lookup.h"
+#include "cli/runs/queue.h"
 
 #include <algorithm>
 
@@ -16,7 +17,15 @@ void tell_running_launches(const Context& context, Api& api, const std::string& 
             running.push_back(Doc(launch)["ID"].text());
         }
     }
-    if (!running.empty()) {
+    constexpr std::size_t kNamedMax = 5;
+    if (running.size() > kNamedMax) {
+        context.ui().warn(fmt::format(
+            "Its {} unfinished child jobs will still run\nTo stop them: {} job stop -children {}",
+            running.size(),
+            context.program(),
+            job
+        ));
+    } else if (!running.empty()) {
         context.ui().warn(fmt::format(
             "Its child jobs are still running: {0}\nTo stop them: {1} job stop {0}",
             join(running, " "),
@@ -26,6 +35,16 @@ void tell_running_launches(const Context& context, Api& api, const std::string& 
 }
 
 Result<int> stop_one(Context& context, Api& api, const std::string& typed) {
+    if (context.on("children")) {
+        if (context.on("purge") || context.on("global") || context.on("no-shutdown-delay") ||
+            context.flags().given("eval-priority")) {
+            return context.usage_error(
+                "-children cannot be used with -purge, -global, -no-shutdown-delay or -eval-priority"
+            );
+        }
+        // The ID must be exact, because the parent may have been purged.
+        return stop_children(context, api, typed);
+    }
     NL_TRY(const FoundJob found, find_job(context, api, typed));
     const bool multiregion = !Doc(found.stub)["Multiregion"].is_null() && !context.on("global");
     if ((found.by_prefix || multiregion) && !context.on("yes")) {
@@ -84,6 +103,7 @@ std::vector<FlagSpec> job_stop_flags() {
         detach_flag(),
         verbose_flag(),
         bool_flag("purge", "Also delete the job from the cluster's state."),
+        bool_flag("children", "Stop all waiting and running children of the job, but not the job itself."),
         bool_flag("global", "Stop a multi-region job in all regions."),
         bool_flag("no-shutdown-delay", "Do not wait for shutdown_delay."),
         bool_flag("yes", "Answer yes to every question."),
@@ -103,6 +123,7 @@ void add_job_stop_commands(Registry& registry) {
         )
         .example("job stop web")
         .example("job stop -purge -yes web")
+        .example("job stop -children render")
         .flags(job_stop_flags())
         .alias("stop");
 }

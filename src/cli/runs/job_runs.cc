@@ -1,8 +1,12 @@
 // Commands that list the runs of batch jobs and workflows, and control a workflow's run.
 #include "cli/context.h"
+#include "cli/follow/monitor.h"
 #include "cli/job/job_source.h"
 #include "cli/requests/lookup.h"
+#include "cli/runs/queue.h"
 #include "cli/runs/run_view.h"
+
+#include <algorithm>
 
 namespace nl::cli {
 
@@ -49,7 +53,8 @@ Result<int> run_job_runs(Context& context, Api& api) {
     }
     std::vector<Row> rows{{"Job", "Version", "Status", "Trigger", "Submitted", "Took", "Exit Code"}
     };
-    for (const Value& value : shown) {
+    const auto is_waiting = [](Doc run) { return run["Status"].text() == "pending"; };
+    for (const Value& value : without_long_backlog(context, std::move(shown), is_waiting, "all")) {
         const Doc run(value);
         rows.push_back(
             {run["ID"].text(),
@@ -65,15 +70,49 @@ Result<int> run_job_runs(Context& context, Api& api) {
     return 0;
 }
 
-/// Resolves the argument to a job ID, or to the ID of that job's latest run.
-Result<std::string> find_run(Context& context, Api& api) {
-    NL_TRY(FoundJob found, find_job(context, api, context.argument(0)));
-    choose_run(context, api, found);
-    return found.id;
+/// Returns true for a job whose definition is known not to be a workflow.
+bool lacks_steps(Api& api, const std::string& id) {
+    const auto job = api.get({"job", id});
+    return job && !is_workflow(*job);
+}
+
+bool selects_steps(const Context& context) {
+    return context.on("all") || context.on("plan") || !context.text("from").empty() ||
+           !context.text("only").empty();
+}
+
+/// Reschedules the failed allocations of a batch job that is no workflow.
+Result<int> retry_allocations(Context& context, Api& api, const std::string& job) {
+    NL_TRY_OR(const Value allocs, api.get({"job", job, "allocations"}), "Error querying the job");
+    if (std::ranges::none_of(Doc(allocs).list(), [](Doc alloc) {
+            return alloc["ClientStatus"].text() == "failed" &&
+                   alloc["DesiredStatus"].text() == "run" && alloc["NextAllocation"].text().empty();
+        })) {
+        return failure("Job \"{}\" has no failed allocations to run again", job);
+    }
+    const Value::Map request{{"JobID", job}, {"EvalOptions", Value::Map{{"ForceReschedule", true}}}};
+    NL_TRY_OR(
+        const Value response, api.put({"job", job, "evaluate"}, {}, request), "Error retrying the job"
+    );
+    context.line("Running the failed allocations of \"{}\" again", job);
+    return context.on("detach") ? 0
+                                : monitor_evaluation(context, api, Doc(response)["EvalID"].text());
 }
 
 Result<int> run_job_again(Context& context, Api& api) {
-    NL_TRY(const std::string job, find_run(context, api));
+    NL_TRY(FoundJob found, find_job(context, api, context.argument(0)));
+    if (context.on("children")) {
+        if (selects_steps(context)) {
+            return context.usage_error("-children cannot be used with -all, -plan, -from or -only");
+        }
+        return retry_children(context, api, found.id);
+    }
+    choose_run(context, api, found);
+    const std::string& job = found.id;
+    if (Doc(found.stub)["Type"].text() == "batch" && !selects_steps(context) &&
+        lacks_steps(api, job)) {
+        return retry_allocations(context, api, job);
+    }
     const std::string from = context.text("from");
     const std::string only = context.text("only");
     if (!from.empty() && !only.empty()) {
@@ -104,8 +143,13 @@ Result<int> run_job_again(Context& context, Api& api) {
 }
 
 Result<int> run_job_pause(Context& context, Api& api) {
-    NL_TRY(const std::string job, find_run(context, api));
+    NL_TRY(FoundJob found, find_job(context, api, context.argument(0)));
     const bool ends = context.on("end");
+    if (context.on("children") || (is_parent_job(found.stub) && lacks_steps(api, found.id))) {
+        return pause_children(context, api, found.id, ends);
+    }
+    choose_run(context, api, found);
+    const std::string& job = found.id;
     NL_TRY_VOID_OR(
         api.put({"job", job, "run", "pause"}, {}, Value::Map{{"End", ends}}),
         "Error pausing the run"
@@ -144,31 +188,41 @@ void add_job_runs_commands(Registry& registry) {
         .example("job runs -failed -since 24h")
         .example("job runs backup")
         .bool_flag("failed", "Show only failed runs.")
+        .bool_flag("all", "List all waiting runs, and not only the newest 100.")
         .text_flag("since", "Show only runs submitted within this duration, such as 24h.")
         .flags(object_flags());
 
-    registry.add("job again", "Run steps of a workflow again", run_job_again)
+    registry.add("job again", "Run failed steps, allocations or child jobs again", run_job_again)
         .argument("job")
         .help(
             "Reruns the failed steps of a workflow's last run and all steps that depend on them, "
             "and monitors\n"
-            "the run. Other steps keep their results. The exit codes are the same as for `job run`."
+            "the run. Other steps keep their results. The exit codes are the same as for `job run`.\n\n"
+            "For any other batch job, it reruns the failed allocations. With -children, it reruns all\n"
+            "failed children of a parameterized or periodic job."
         )
         .example("job again etl")
         .example("job again -from load -plan etl")
+        .example("job again -children render")
+        .bool_flag("children", "Rerun all failed children of the job.")
         .text_flag("from", "Rerun this step and all steps that depend on it.")
         .text_flag("only", "Rerun only this step.")
         .bool_flag("all", "Rerun every step.")
         .bool_flag("plan", "Show which steps would run, without running them.")
         .bool_flag("detach", "Do not monitor the run.");
 
-    registry.add("job pause", "Pause a workflow's run", run_job_pause)
+    registry.add("job pause", "Pause a workflow's run or a job's children", run_job_pause)
         .argument("job")
-        .usage("[-end] <job>")
-        .help("Pauses a run. Running steps continue, but no new step starts until `job pause -end`."
+        .usage("[-children] [-end] <job>")
+        .help(
+            "Pauses a run. Running steps continue, but no new step starts until `job pause -end`.\n\n"
+            "With -children, it pauses all children of a parameterized or periodic job, including later\n"
+            "ones. That is the default if the children are not workflows."
         )
         .example("job pause etl")
-        .bool_flag("end", "Resume the run.");
+        .example("job pause -children render")
+        .bool_flag("children", "Pause all children of the job.")
+        .bool_flag("end", "Resume the run or the children.");
 
     registry.add("job graph", "Show in which order a workflow's steps run", run_job_graph)
         .argument("path or job")

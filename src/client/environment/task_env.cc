@@ -256,6 +256,7 @@ TaskEnv::TaskEnv(const TaskEnvInputs& in)
     }
     put_meta(env, in);
     put_run(env, in);
+    env.insert(in.alloc.gang_env.begin(), in.alloc.gang_env.end());
     if (in.alloc.allocated_resources && in.alloc.allocated_resources->shared) {
         for (const model::AllocatedPortMapping& port :
              in.alloc.allocated_resources->shared->ports) {

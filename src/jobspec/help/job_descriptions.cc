@@ -43,6 +43,7 @@ ttl: stops the job this long after it was last registered
 max_run_duration: the default for groups that do not set it
 scheduler_algorithm = the pool's, then the cluster's: `binpack` fills nodes, `spread` prefers empty ones
 all_at_once: applies each plan completely or not at all
+gang: starts all allocations of a batch job together or not at all, and restarts them all if one fails
 after: the jobs (`job.NAME`) and services (`service.NAME`) that this job depends on
 in_order = `false`: makes each group depend on the previous one
 on_failure = `"finish"`: `stop` stops all steps at the first failure; `finish` lets independent steps continue

@@ -10,6 +10,8 @@ namespace nl::jobspec {
 namespace {
 
 constexpr std::int64_t kRunAllocationsMax = 10'000;
+/// Every member's environment lists all members, and one variable may have 128 KiB.
+constexpr std::int64_t kGangMembersMax = 2048;
 
 void check_copies(const model::TaskGroup& group, const model::Job& job, Mistakes& out) {
     if (!group.when.empty()) {
@@ -80,9 +82,39 @@ void check_other_places(const model::Job& job, Mistakes& out) {
     }
 }
 
+void check_gang(const model::Job& job, Mistakes& out) {
+    if (job.type != "batch") {
+        out.add("Job type {} can't be a gang: gang is valid only in batch jobs", quoted(job.type));
+    }
+    if (model::is_workflow(job)) {
+        out.add(
+            "A gang's groups all start together, so it can't use workflow settings such as after, "
+            "each or max_parallel"
+        );
+    }
+    std::int64_t members = 0;
+    for (const model::TaskGroup& group : job.task_groups) {
+        members += std::clamp<std::int64_t>(group.count, 0, INT32_MAX);
+        if (group.disconnect || group.max_client_disconnect || group.stop_after_client_disconnect ||
+            group.prevent_reschedule_on_lost) {
+            out.add(
+                "Task group {}: a gang restarts when one of its nodes is lost, so it can't have "
+                "disconnect settings",
+                group.name
+            );
+        }
+    }
+    if (members > kGangMembersMax) {
+        out.add("this gang has {} allocations, but the limit is {}", members, kGangMembersMax);
+    }
+}
+
 }  // namespace
 
 void check_steps(const model::Job& job, Mistakes& out) {
+    if (job.gang) {
+        check_gang(job, out);
+    }
     check_other_places(job, out);
     if (!model::is_workflow(job)) {
         return;

@@ -4,6 +4,7 @@
 #include "state/apply/applying.h"
 #include "state/apply/scaling_policies.h"
 #include "state/commands/apply_job.h"
+#include "state/commands/job_amendment.h"
 
 #include <algorithm>
 #include <array>
@@ -60,6 +61,9 @@ Result<void> check_index(
 std::size_t kept_versions(std::uint32_t given) {
     return given != 0 ? given : kKeptJobVersions;
 }
+
+/// From this feature level on, a change that only steers an array amends its version.
+constexpr std::uint64_t kLevelOfAmendments = 9;
 
 using JobVersions = std::vector<std::pair<Slot, std::shared_ptr<const Job>>>;
 
@@ -170,6 +174,11 @@ Index store_version(Applying& a, const std::shared_ptr<const Job>& known, JobReg
     if (job.submit_time == 0) {
         job.submit_time = a.time().unix_ns;
     }
+    // A backlog of children shares its parent's groups, which are most of a job's memory.
+    if (const auto parent = job.parent_id.empty() ? nullptr : find_job(a, job.namespace_, job.parent_id);
+        parent != nullptr && parent->task_groups == job.task_groups) {
+        job.task_groups = parent->task_groups;
+    }
     a.make_summary(job);
     const std::shared_ptr<const Job> stored = a.put_job(std::move(job));
     a.put_job_version(stored);
@@ -178,6 +187,54 @@ Index store_version(Applying& a, const std::shared_ptr<const Job>& known, JobReg
     a.begin_run(*stored, command.resume);
     if (known != nullptr) {
         prune_versions(a, stored->namespace_, stored->id, kept_versions(command.keep_versions));
+    }
+    return a.index();
+}
+
+/// Replaces the job's current version, so that its run goes on (job_amendment.h).
+Index amend_version(Applying& a, const Job& known, JobRegister&& command) {
+    Job job = take_or_copy(std::move(command.job));
+    job.version = known.version;
+    job.job_modify_index = a.index();
+    job.stable = known.stable;
+    job.version_tag = known.version_tag;
+    job.dispatch_idempotency_token = known.dispatch_idempotency_token;
+    if (job.submit_time == 0) {
+        job.submit_time = a.time().unix_ns;
+    }
+    const std::shared_ptr<const Job> stored = a.put_job(std::move(job));
+    a.put_job_version(stored);
+    put_submission(a, command.submission, *stored);
+    put_scaling_policies(a, *stored);
+    const auto low = JobOwnedKey::of(known.namespace_, known.id, Uuid{});
+    const auto high = JobOwnedKey::of(known.namespace_, known.id, kLastUuid);
+    const auto is_own_run = [&](const model::Run& run) {
+        return run.job_id == known.id && run.namespace_ == known.namespace_ &&
+               run.job_create_index == known.create_index && run.job_version == known.version;
+    };
+    // A first max_parallel makes the job a workflow, whose run takes over the existing items.
+    if (a.tables().runs.owned<RunByJob>(low, high, is_own_run).empty()) {
+        a.begin_run(*stored, false);
+    }
+    const auto is_own_live = [&](const AllocRow& row) {
+        const Job& of = *row.origin->share->job;
+        return of.id == known.id && of.namespace_ == known.namespace_ &&
+               of.create_index == known.create_index && of.version == known.version &&
+               !model::is_terminal(row.client);
+    };
+    std::vector<AllocRow> live;
+    for (const AllocView alloc : a.tables().allocs.owned<AllocByJob>(low, high, is_own_live)) {
+        live.push_back(alloc.row());
+    }
+    // Preemption and the limit read an allocation's own copy of the job.
+    for (AllocRow& row : live) {
+        Origin origin = *row.origin;
+        origin.share =
+            a.share(known.namespace_, known.id, known.version, origin.share->task_group().name);
+        if (origin.share != nullptr) {
+            row.origin = Ref<Origin>::of(std::move(origin));
+            a.put_alloc(std::move(row), false);
+        }
     }
     return a.index();
 }
@@ -226,6 +283,9 @@ Result<void> apply(Applying& a, JobRegister&& command) {
     Index job_modify_index;
     if (known != nullptr && !spec_changed(*known, *command.job)) {
         job_modify_index = known->job_modify_index;
+    } else if (known != nullptr && feature_level(a.tables()) >= kLevelOfAmendments &&
+               only_steers(*known, a.summary(known->namespace_, known->id), *command.job)) {
+        job_modify_index = amend_version(a, *known, std::move(command));
     } else {
         job_modify_index = store_version(a, known, std::move(command));
     }

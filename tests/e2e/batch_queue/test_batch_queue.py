@@ -273,6 +273,9 @@ def test_thousands_of_jobs_in_one_grpc_call(pb):
             # They wait for room and go on when there is some; far more are ended than fit at once.
             until("many jobs to end", lambda: stub.ListJobs(messages.ListJobsRequest(
                 page_size=1, status_filter=messages.JOB_STATUS_COMPLETED)).total_count > 150, deadline=180)
+            # They start in the order of the request, so the first 150 to end are not from its far end.
+            done = stub.ListJobs(messages.ListJobsRequest(page_size=1000, status_filter=messages.JOB_STATUS_COMPLETED)).jobs
+            assert {r.job_id for r in taken[:60]} <= {job.job_id for job in done}
             assert len(stub.SubmitJobs(messages.SubmitJobsRequest()).results) == 0
             with pytest.raises(grpc.RpcError) as error:
                 stub.SubmitJobs(messages.SubmitJobsRequest(jobs=[messages.SubmitJobRequest(command="true")] * 10_001))

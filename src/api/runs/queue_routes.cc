@@ -1,0 +1,289 @@
+// Routes that list the waiting jobs, and that pause, stop or retry all children of a parent.
+#include "api/handling/access.h"
+#include "api/handling/body.h"
+#include "api/handling/params.h"
+#include "api/handling/writing.h"
+#include "api/routes.h"
+#include "api/status.h"
+#include "jobspec/step_graph.h"
+#include "model/runs/steps.h"
+#include "server/evals/parent_gates.h"
+#include "server/evals/queue_report.h"
+#include "state/commands/children.h"
+#include "state/features.h"
+#include "state/queries/attempts.h"
+#include "wire/json.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <memory>
+#include <tuple>
+
+namespace nl::api {
+namespace {
+
+constexpr std::uint64_t kQueueJobsDefault = 100;
+constexpr std::uint64_t kQueueJobsMax = 10'000;
+/// The most children in one entry of the log.
+constexpr std::size_t kChildrenAtOnce = 256;
+
+Outcome read_queue(
+    const Request& request,
+    const Context& context,
+    server::QueueQuery query,
+    Response (*respond)(const server::QueueReport&)
+) {
+    const std::string wanted = namespace_of(request);
+    for (const model::Namespace& ns : context.state.namespaces()) {
+        if ((wanted == kAllNamespaces || wanted == ns.name) &&
+            may(context, ns.name, policy::Capability::ReadJob)) {
+            query.namespaces.insert(ns.name);
+        }
+    }
+    return ask_servers(
+        {ReadQueue{std::make_shared<const server::QueueQuery>(std::move(query))}},
+        [respond](const Context&, const ServerAnswered& reply) -> Outcome {
+            if (!reply.result) {
+                return error_response(reply.result.error());
+            }
+            return respond(reply.queue != nullptr ? *reply.queue : server::QueueReport{});
+        }
+    );
+}
+
+Outcome list_queued_jobs(
+    const Request& request, const PathValues& /*path*/, const Context& context
+) {
+    NL_TRY(const ReadOptions options, read_options(request));
+    if (options.per_page > kQueueJobsMax) {
+        return text_response(
+            400, fmt::format("per_page is {}, but the limit is {}", options.per_page, kQueueJobsMax)
+        );
+    }
+    return read_queue(
+        request,
+        context,
+        {.namespaces = {},
+         .job_id = text_param(request, "job"),
+         .limit = options.per_page == 0 ? kQueueJobsDefault : options.per_page},
+        [](const server::QueueReport& report) {
+            Response out = json_response(wire::to_json(report.jobs));
+            out.headers.push_back({"X-Nomad-Total", fmt::format("{}", report.total)});
+            return out;
+        }
+    );
+}
+
+Outcome list_queue_tenants(
+    const Request& request, const PathValues& /*path*/, const Context& context
+) {
+    return read_queue(request, context, {}, [](const server::QueueReport& report) {
+        return json_response(wire::to_json(report.tenants));
+    });
+}
+
+// ---- children
+
+/// Adds the child to the command. Returns false if there is nothing to do for it. `eval` is a new
+/// evaluation of the child.
+using ChildAction =
+    bool (*)(const model::Job& child, model::Evaluation eval, const Context&, commands::ChildrenControl&);
+
+bool stop_child(
+    const model::Job& child,
+    model::Evaluation eval,
+    const Context& context,
+    commands::ChildrenControl& command
+) {
+    if (child.stop || child.status == "dead") {
+        return false;
+    }
+    commands::JobDeregister& stop = command.stops.emplace_back();
+    stop.namespace_ = child.namespace_;
+    stop.job_id = child.id;
+    stop.keep_versions = context.agent->job_tracked_versions;
+    if (is_scheduled(child)) {
+        eval.triggered_by = "job-deregister";
+        stop.eval = std::move(eval);
+    }
+    return true;
+}
+
+/// Reopens the steps that did not succeed, and those that depend on them.
+bool rerun_failed_steps(
+    const model::Job& child, const state::Snapshot& state, commands::ChildrenControl& command
+) {
+    const model::Run* run = state.run_of_version(child);
+    if (run == nullptr || run->state != model::RunState::Failed) {
+        return false;
+    }
+    const jobspec::StepGraph graph(child);
+    const auto state_of = [&](std::uint32_t number) {
+        const model::RunStep* step = state.run_step(run->id, graph[number].name);
+        return step == nullptr ? model::StepState::Waiting : step->state;
+    };
+    std::vector<std::uint32_t> broken;
+    for (std::uint32_t i = 0; i < graph.steps().size(); ++i) {
+        if (model::is_broken(state_of(i))) {
+            broken.push_back(i);
+        }
+    }
+    commands::RunControl& rerun = command.reruns.emplace_back();
+    rerun.run = run->id;
+    for (const std::uint32_t i : graph.with_downstream(broken)) {
+        rerun.again.push_back(
+            {.step = graph[i].name, .whole = state_of(i) != model::StepState::Failed}
+        );
+    }
+    return true;
+}
+
+bool reschedule_failed_allocs(
+    const model::Job& child, const state::Snapshot& state, commands::ChildrenControl& command
+) {
+    const std::size_t before = command.retries.items.size();
+    for (const state::AllocView& alloc : state::deciding_attempts(state, child)) {
+        if (alloc.client_status() == model::AllocClientStatus::Failed && !alloc.server_terminal()) {
+            commands::TransitionItem& item = command.retries.items.emplace_back();
+            item.alloc_id = alloc.id();
+            item.transition.force_reschedule = true;
+        }
+    }
+    return command.retries.items.size() > before;
+}
+
+bool retry_child(
+    const model::Job& child,
+    model::Evaluation eval,
+    const Context& context,
+    commands::ChildrenControl& command
+) {
+    if (child.stop || child.status != "dead" ||
+        !(model::is_workflow(child) ? rerun_failed_steps(child, context.state, command)
+                                    : reschedule_failed_allocs(child, context.state, command))) {
+        return false;
+    }
+    eval.triggered_by = server::kRetryTrigger;
+    if (server::has_parallel_limit(child)) {
+        eval.status = model::EvalStatus::Blocked;
+        eval.status_description = "waiting for the parent's limit on parallel runs";
+    }
+    command.retries.evals.push_back(std::move(eval));
+    return true;
+}
+
+/// Carried from one entry of the log to the next.
+struct ChildrenChange {
+    std::string ns;
+    std::string parent_id;
+    ChildAction action{nullptr};
+    std::vector<std::string> children{};
+    std::size_t next{0};
+    std::size_t changed{0};
+};
+
+Outcome change_next_children(
+    const std::shared_ptr<ChildrenChange>& change, const Context& context, Index index
+) {
+    commands::ChildrenControl command{.namespace_ = change->ns, .parent_id = change->parent_id};
+    std::size_t count = 0;
+    for (; change->next < change->children.size() && count < kChildrenAtOnce; ++change->next) {
+        if (const auto child = context.state.job(change->ns, change->children[change->next])) {
+            model::Evaluation eval = new_eval(*child, "", context);
+            eval.id = new_id(context, change->next);
+            count += change->action(*child, std::move(eval), context, command) ? 1U : 0U;
+        }
+    }
+    if (count == 0) {
+        return write_response(fmt::format("{{\"Children\":{}}}", change->changed), index);
+    }
+    change->changed += count;
+    return propose(command, context, [change](const Context& now, const Applied& applied) {
+        return change_next_children(change, now, applied.index);
+    });
+}
+
+/// `may_be_purged`: the children outlive their parent.
+Result<void> check_parent(
+    const std::string& ns, const std::string& id, const Context& context, bool may_be_purged
+) {
+    if (!state::has_queue_controls(context.state)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "not all servers can change a job's children at once; upgrade them first"
+        );
+    }
+    const auto job = context.state.job(ns, id);
+    if (job == nullptr && (!may_be_purged || context.state.jobs_of_parent(ns, id).empty())) {
+        return fail(ErrorCode::NotFound, "job not found");
+    }
+    if (job != nullptr && is_scheduled(*job)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "job \"{}\" has no children, because it is neither parameterized nor periodic",
+            id
+        );
+    }
+    return {};
+}
+
+template <ChildAction Action>
+Outcome change_children(const Request& request, const PathValues& path, const Context& context) {
+    const std::string ns = namespace_of(request);
+    NL_TRY_VOID(check_parent(ns, path[0], context, true));
+    std::vector<const model::Job*> children;
+    for (const state::JobRow& row : context.state.jobs_of_parent(ns, path[0])) {
+        children.push_back(row.job.get());
+    }
+    // The running children are stopped last, so that no waiting one starts in their place.
+    std::ranges::sort(children, {}, [](const model::Job* child) {
+        return std::tuple(child->status == "running", child->create_index);
+    });
+    auto change = std::make_shared<ChildrenChange>(ChildrenChange{ns, path[0], Action});
+    for (const model::Job* child : children) {
+        change->children.push_back(child->id);
+    }
+    return change_next_children(change, context, context.state.index());
+}
+
+Outcome pause_children(const Request& request, const PathValues& path, const Context& context) {
+    const std::string ns = namespace_of(request);
+    NL_TRY_VOID(check_parent(ns, path[0], context, false));
+    NL_TRY(const auto& body, optional_body(request));
+    return propose(
+        commands::ChildrenControl{
+            .namespace_ = ns, .parent_id = path[0], .pause = !bool_member(body, "End")
+        },
+        context,
+        [](const Context&, const Applied& applied) -> Outcome {
+            return write_response("{}", applied.index);
+        }
+    );
+}
+
+constexpr Route kQueueRoutes[] = {
+    {{kGet, "/v1/queue/jobs", Where::Leader, "ns:read-job", "job"},
+     "List the waiting jobs in order, with what each waits for.",
+     list_queued_jobs},
+    {{kGet, "/v1/queue/tenants", Where::Leader, "ns:read-job", ""},
+     "List the waiting and running batch work of each namespace.",
+     list_queue_tenants},
+    {{kPut, "/v1/job/{id*}/children/pause", Where::Leader, "ns:submit-job", ""},
+     "Keep a job's children from starting, or resume them with End.",
+     pause_children},
+    {{kPut, "/v1/job/{id*}/children/stop", Where::Leader, "ns:submit-job|ns:deregister-job", ""},
+     "Stop all waiting and running children of a job.",
+     change_children<stop_child>},
+    {{kPut, "/v1/job/{id*}/children/retry", Where::Leader, "ns:submit-job", ""},
+     "Retry all failed children of a job.",
+     change_children<retry_child>},
+};
+
+}  // namespace
+
+std::span<const Route> queue_routes() {
+    return kQueueRoutes;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,204 @@
+#include "cli/runs/queue.h"
+
+#include "cli/output/tables.h"
+
+#include <cmath>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::size_t kWaitingRowsMax = 100;
+constexpr std::int64_t kQueueRowsDefault = 25;
+
+std::string reservation_text(const Context& context, Doc job) {
+    if (!job["Reserved"].flag()) {
+        return "";
+    }
+    const WallTime start{job["ExpectedStart"].integer()};
+    return start <= context.env().now()
+               ? " (capacity is reserved)"
+               : fmt::format(" (capacity is reserved from {})", context.time(start));
+}
+
+Result<int> run_queue_jobs(Context& context, Api& api) {
+    const std::int64_t limit =
+        context.flags().given("limit") ? context.flags().integer("limit") : kQueueRowsDefault;
+    if (limit < 1) {
+        return context.usage_error("-limit must be at least 1");
+    }
+    Query query{{"per_page", fmt::format("{}", limit)}};
+    if (const std::string typed = context.argument(0); !typed.empty()) {
+        NL_TRY(const FoundJob found, find_job(context, api, typed));
+        query.emplace_back("job", found.id);
+    }
+    NL_TRY_OR(const Value jobs, api.get({"queue", "jobs"}, query), "Error reading the queue");
+    if (context.wants_object()) {
+        return context.print_object(jobs);
+    }
+    if (Doc(jobs).list().empty()) {
+        context.line("No jobs are waiting");
+        return 0;
+    }
+    std::vector<Row> rows{
+        {"Position", "ID", "Namespace", "Priority", "Allocations", "Submitted", "Waiting For"}
+    };
+    for (const Doc job : Doc(jobs).list()) {
+        rows.push_back(
+            {job["Position"].integer_text(),
+             job["JobID"].text(),
+             job["Namespace"].text(),
+             job["Priority"].integer_text(),
+             job["Allocations"].integer_text(),
+             context.ago(job["SubmitTime"]),
+             job["WaitsFor"].text() + reservation_text(context, job)}
+        );
+    }
+    context.ui().line(table(rows));
+    if (std::ssize(Doc(jobs).list()) == limit) {
+        context.ui().warn(fmt::format(
+            "Only the first {} are shown. Use -limit for more, or `{} queue tenants` for totals.",
+            limit,
+            context.program()
+        ));
+    }
+    return 0;
+}
+
+Result<int> run_queue_tenants(Context& context, Api& api) {
+    NL_TRY_OR(const Value tenants, api.get({"queue", "tenants"}), "Error reading the queue");
+    if (context.wants_object()) {
+        return context.print_object(tenants);
+    }
+    std::vector<Row> rows{
+        {"Namespace", "Waiting Jobs", "Waiting Allocations", "Running Allocations", "Share"}
+    };
+    for (const Doc tenant : Doc(tenants).list()) {
+        if (tenant["WaitingJobs"].integer() + tenant["Running"].integer() > 0) {
+            rows.push_back(
+                {tenant["Namespace"].text(),
+                 tenant["WaitingJobs"].integer_text(),
+                 tenant["Waiting"].integer_text(),
+                 tenant["Running"].integer_text(),
+                 fmt::format("{}%", std::lround(100 * tenant["Share"].number()))}
+            );
+        }
+    }
+    context.ui().line(rows.size() == 1 ? "No batch work is waiting or running" : table(rows));
+    return 0;
+}
+
+}  // namespace
+
+bool is_parent_job(Doc stub) {
+    return stub["Periodic"].flag() || stub["ParameterizedJob"].flag();
+}
+
+void show_queue_position(Context& context, Api& api, const std::string& job_id) {
+    // Servers of earlier releases have no such route.
+    const auto jobs = api.get({"queue", "jobs"}, {{"job", job_id}});
+    for (const Doc job : (jobs ? Doc(*jobs) : Doc()).list()) {
+        if (job["JobID"].text() == job_id) {
+            context.ui().section("Queue");
+            context.ui().line(key_values(
+                {{"Position", job["Position"].integer_text()},
+                 {"Waiting For", job["WaitsFor"].text() + reservation_text(context, job)}}
+            ));
+        }
+    }
+}
+
+Value::List without_long_backlog(
+    const Context& context,
+    Value::List entries,
+    const std::function<bool(Doc)>& is_waiting,
+    const char* flag
+) {
+    if (context.on(flag)) {
+        return entries;
+    }
+    std::size_t waiting = 0;
+    std::erase_if(entries, [&](const Value& entry) {
+        return is_waiting(entry) && ++waiting > kWaitingRowsMax;
+    });
+    if (waiting > kWaitingRowsMax) {
+        context.ui().warn(fmt::format(
+            "Only {} of the {} waiting jobs are listed. Use -{} for all, or `{} queue jobs` for "
+            "their order.",
+            kWaitingRowsMax,
+            waiting,
+            flag,
+            context.program()
+        ));
+    }
+    return entries;
+}
+
+Result<int> pause_children(Context& context, Api& api, const std::string& parent, bool ends) {
+    NL_TRY_VOID_OR(
+        api.put({"job", parent, "children", "pause"}, {}, Value::Map{{"End", ends}}),
+        "Error {} the child jobs",
+        ends ? "resuming" : "pausing"
+    );
+    if (ends) {
+        context.line("The child jobs of \"{}\" have resumed", parent);
+    } else {
+        context.line(
+            "The child jobs of \"{0}\" are paused; running allocations continue\n"
+            "To resume them: {1} job pause -children -end {0}",
+            parent,
+            context.program()
+        );
+    }
+    return 0;
+}
+
+Result<int> stop_children(Context& context, Api& api, const std::string& parent) {
+    NL_TRY_OR(
+        const Value response,
+        api.put({"job", parent, "children", "stop"}),
+        "Error stopping the child jobs"
+    );
+    context.line(
+        "Stopped {} of \"{}\"", plural(Doc(response)["Children"].integer(), "child job"), parent
+    );
+    return 0;
+}
+
+Result<int> retry_children(Context& context, Api& api, const std::string& parent) {
+    NL_TRY_OR(
+        const Value response,
+        api.put({"job", parent, "children", "retry"}),
+        "Error retrying the child jobs"
+    );
+    context.line(
+        "Retrying {} of \"{}\"",
+        plural(Doc(response)["Children"].integer(), "failed child job"),
+        parent
+    );
+    return 0;
+}
+
+void add_queue_commands(Registry& registry) {
+    registry.add("queue jobs", "List the waiting jobs in order", run_queue_jobs)
+        .usage("[options] [<job>]")
+        .arguments(0, 1, "one argument at most: <job>")
+        .help(
+            "Lists the jobs that wait for capacity, a quota or their parent's limit, with their\n"
+            "positions. Given a job, lists only that job or its children. Positions are counted\n"
+            "for each node pool, and are estimates while several namespaces wait."
+        )
+        .example("queue jobs -namespace '*'")
+        .example("queue jobs render")
+        .integer_flag("limit", "The most jobs to list. The default is 25.")
+        .flags(object_flags());
+
+    registry.add("queue tenants", "Show each namespace's batch work", run_queue_tenants)
+        .help(
+            "Shows how much batch work is waiting and running in each namespace. Among jobs of\n"
+            "equal priority, the namespace with the smallest share goes first."
+        )
+        .example("queue tenants -namespace '*'")
+        .flags(object_flags());
+}
+
+}  // namespace nl::cli
