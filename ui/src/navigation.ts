@@ -24,6 +24,7 @@ export const NAVIGATION: { title: string; entries: Entry[] }[] = [
         needs: 'read-job',
       },
       { text: 'Runs', icon: 'runs', target: '/ui/runs', pages: ['runs'], needs: 'read-job' },
+      { text: 'Queue', icon: 'wait', target: '/ui/queue', pages: ['queue'], needs: 'read-job' },
       { text: 'Services', icon: 'services', target: '/ui/services', pages: ['services'], needs: 'read-job' },
       { text: 'Activity', icon: 'activity', target: '/ui/activity', pages: ['activity'], needs: 'read-job' },
     ],

@@ -31,6 +31,7 @@ describe('URLs that the CLI and bookmarks use', () => {
     ['/ui/clients/9e37', place('node', { id: '9e37' })],
     ['/ui/clients/9e37/monitor', place('node', { id: '9e37', tab: 'monitor' })],
     ['/ui/servers/node-1.global/monitor', place('server', { id: 'node-1.global', tab: 'monitor' })],
+    ['/ui/queue', place('queue')],
     ['/ui/evaluations', place('evaluations')],
     ['/ui/evaluations/9e37', place('evaluation', { id: '9e37' })],
     ['/ui/deployments/9e37', place('deployment', { id: '9e37' })],

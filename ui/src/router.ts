@@ -12,6 +12,7 @@ export type PageName =
   | 'exec'
   | 'runs'
   | 'workflows'
+  | 'queue'
   | 'services'
   | 'activity'
   | 'variables'
@@ -63,6 +64,7 @@ export const JOB_TABS = [
 const LISTS: Record<string, PageName> = {
   runs: 'runs',
   workflows: 'workflows',
+  queue: 'queue',
   services: 'services',
   activity: 'activity',
   pools: 'pools',

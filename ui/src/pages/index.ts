@@ -22,6 +22,7 @@ const PAGES: Record<PageName, Load> = {
   runs: () => import('./runs'),
   // Workflow runs are listed with the runs of other jobs.
   workflows: () => import('./runs'),
+  queue: () => import('./queue'),
   services: () => import('./services'),
   activity: () => import('./activity'),
   variables: () => import('./variables'),

@@ -20,9 +20,12 @@ import { Action, Empty, jobName, StatusText, Time } from '../parts/small';
 import { Tabs } from '../parts/tabs';
 import { type Place, to } from '../router';
 import JobOverview from './job/overview';
+import { childrenMenu, QueuePlace } from './job/queue';
 import { isParent, type JobTabProps } from './job/tab';
 import { OutputFiles } from './shared/output_files';
 import { RetainedLogs, useRetainedLogs } from './shared/retained_logs';
+
+const SUMMARY_MS = 3000;
 
 type Tab = ComponentType<JobTabProps>;
 
@@ -90,6 +93,11 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
   const row = useJob(id, namespace);
   const allocations = useChanges(namespace, id);
   const data = job.data;
+  const summary = useRead<{ Paused?: boolean }>(
+    data && isParent(data) ? `${url}/summary` : '',
+    { namespace },
+    { every: SUMMARY_MS },
+  );
   if (!data) {
     return (
       <Page title={id}>
@@ -135,6 +143,7 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
 
   const more: MenuItem[] = [
     ...(running > 0 ? actions : []),
+    ...(parent ? childrenMenu(named, !!summary.data?.Paused, submit) : []),
     ...(parent || data.Stop
       ? []
       : [{ text: 'Retry now', icon: 'play' as const, denied: submit, onClick: () => void tryAgain(named) }]),
@@ -162,6 +171,8 @@ function Readable({ place, namespace }: { place: Place; namespace: string }) {
       below={
         <>
           {row && <StatusText status={row.status} />}
+          {data.Status === 'pending' && <QueuePlace job={named} />}
+          {summary.data?.Paused && <StatusText status={{ word: 'children paused', tone: 'off', reason: '' }} />}
           <span>{data.Type}</span>
           {namespace !== 'default' && <span>namespace {namespace}</span>}
           {data.NodePool !== 'default' && <span>pool {data.NodePool}</span>}

@@ -1,0 +1,66 @@
+// A waiting job's position, and the actions on all children of a parent.
+import { attempt, type Named } from '../../data/actions';
+import { api } from '../../data/client';
+import { useRead } from '../../data/read';
+import { href } from '../../location';
+import type { QueuedJob } from '../../logic/queue';
+import { ask } from '../../parts/dialog';
+import type { MenuItem } from '../../parts/menu';
+
+const READ_MS = 3000;
+
+export function QueuePlace({ job }: { job: Named }) {
+  const { data } = useRead<QueuedJob[]>(
+    '/v1/queue/jobs',
+    { namespace: job.Namespace, job: job.ID },
+    { every: READ_MS },
+  );
+  const own = data?.find((one) => one.JobID === job.ID);
+  return own ? (
+    <span>
+      position {own.Position.toLocaleString('en')} in the <a href={href('/ui/queue')}>queue</a>
+    </span>
+  ) : null;
+}
+
+export function childrenMenu(job: Named, paused: boolean, denied: string): MenuItem[] {
+  const change = (action: string, doing: string, done: string, body: object = {}) =>
+    attempt(`${doing} the children of ${job.ID}`, `The children of ${job.ID} ${done}`, () =>
+      api(`/v1/job/${encodeURIComponent(job.ID)}/children/${action}`, {
+        method: 'PUT',
+        query: { namespace: job.Namespace },
+        body,
+      }),
+    );
+  return [
+    paused
+      ? {
+          text: 'Resume children',
+          icon: 'play',
+          denied,
+          onClick: () => void change('pause', 'Resuming', 'have resumed', { End: true }),
+        }
+      : { text: 'Pause children', icon: 'pause', denied, onClick: () => void change('pause', 'Pausing', 'are paused') },
+    {
+      text: 'Retry failed children',
+      icon: 'restart',
+      denied,
+      onClick: () => void change('retry', 'Retrying', 'that failed run again'),
+    },
+    {
+      text: 'Stop children',
+      icon: 'stop',
+      danger: true,
+      denied,
+      onClick: async () => {
+        const agreed = await ask({
+          title: `Stop the children of ${job.ID}?`,
+          effect: 'All waiting and running children are stopped. The job itself stays registered.',
+          action: 'Stop children',
+          danger: true,
+        });
+        if (agreed) await change('stop', 'Stopping', 'are stopped');
+      },
+    },
+  ];
+}
