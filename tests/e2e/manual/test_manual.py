@@ -298,6 +298,7 @@ until dig +short @127.0.0.1 -p 4653 web.service.nomad | grep 10.0; do sleep 0.1;
     },
     "docs/guides/cluster-settings.md": {"after": "curl --silent --include --retry 20 --retry-connrefused http://10.0.0.5/"},
     "docs/guides/quotas.md": {},
+    "docs/guides/queue.md": {"after": "until nomad-lite alloc logs -job train | grep rank; do sleep 0.1; done"},
     "docs/guides/logins.md": {
         "before": INSTALLED + POLICY + PROVIDER,
         "filled_in": [("https://id.example.com", "$VAULT_ADDR/v1/identity/oidc/provider/nomad"), ('ID": "nomad', r'ID\": \"$CLIENT_ID'),
@@ -319,6 +320,7 @@ WANTED = {
     "docs/tutorials/first-day.md": ["exited with 1", "The first failure was of task", r"https://\S+/ui/"],
     "docs/tutorials/web-app.md": [r"(?s)visits: 1\n.*visits: 2\n"],
     "docs/tutorials/nightly.md": ["exporting users", "exporting orders", r"report +all tables are exported"],
+    "docs/guides/queue.md": ["limit on parallel runs", "Stopped 5 child jobs", r"rank [01] of 2, with \S+:\d+,\S+:\d+"],
     "docs/guides/from-cron.md": [r"\nworking on mail\n"],
     "docs/guides/volumes.md": [r"(?s)\n1 lines\n.*\n2 lines\n"],
     "docs/guides/variables.md": ['"password": "swordfish"'],
