@@ -8,6 +8,7 @@
 #include <algorithm>
 #include <array>
 #include <charconv>
+#include <set>
 
 namespace nl::jobspec {
 namespace {
@@ -132,6 +133,10 @@ Result<void> check_option_duration(std::string_view name, Duration value, Durati
 }
 
 Result<void> check_redirects(const model::ServicePublish& publish) {
+    std::set<std::string> hosts;
+    for (const std::string& host : publish.hosts) {
+        hosts.insert(lower_case(host));
+    }
     for (const std::string& host : publish.redirect_from) {
         if (publish.hosts.empty() || publish.hosts.front().starts_with('*')) {
             return fail(
@@ -145,9 +150,7 @@ Result<void> check_redirects(const model::ServicePublish& publish) {
                 ErrorCode::InvalidArgument, "redirect_from: \"{}\" is not a valid host name", host
             );
         }
-        if (std::ranges::any_of(publish.hosts, [&](const auto& one) {
-                return lower_case(one) == lower_case(host);
-            })) {
+        if (hosts.contains(lower_case(host))) {
             return fail(
                 ErrorCode::InvalidArgument, "\"{}\" is in both hosts and redirect_from", host
             );
