@@ -7,10 +7,10 @@ namespace nl::compose {
 
 std::string image_variables_text(const std::vector<std::string>& variables) {
     if (variables.empty()) {
-        return "# Written by `nomad-lite deploy`, which never overwrites this file.\n";
+        return "# Written by `nomad-lite deploy`, which never overwrites your changes.\n";
     }
     std::string out = fmt::format(
-        "# Written by `nomad-lite deploy`, which sets `{}` and never overwrites this file.\n",
+        "# Written by `nomad-lite deploy`, which sets `{}` and never overwrites your changes.\n",
         fmt::join(variables, "`, `")
     );
     for (const std::string& name : variables) {

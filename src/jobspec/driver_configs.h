@@ -400,6 +400,7 @@ struct ContainerConfig {
     std::int64_t container_exists_attempts{};
     /// Maps the destination of a volume that the job creates to a directory in the task's
     /// directory. While the volume is empty, it is populated from there instead of from the image.
+    /// If the source is a file, the volume holds only that file, which is what the container sees.
     StringMap populate_volumes;
     // Podman's option names. read_container_config maps them to Docker's where equivalents exist.
     std::string working_dir;

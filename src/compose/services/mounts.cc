@@ -345,15 +345,19 @@ private:
         }
     }
 
+    const std::vector<BindUse>& bind_uses() {
+        if (!bind_uses_) {
+            bind_uses_ = project_bind_uses(draft_);
+        }
+        return *bind_uses_;
+    }
+
     /// Returns false if the directory stays a bind mount.
     bool add_project_volume(const Mount& mount, const std::string& path) {
         if (draft_.deployment == nullptr) {
             return false;
         }
-        if (!bind_uses_) {
-            bind_uses_ = project_bind_uses(draft_);
-        }
-        const auto volume = volume_for_directory(draft_, *mount.node, path, *bind_uses_);
+        const auto volume = volume_for_directory(draft_, *mount.node, path, bind_uses());
         if (!volume) {
             return false;
         }
@@ -379,15 +383,6 @@ private:
         const PathKind kind = is_own ? draft_.world.inspect(path) : PathKind::Other;
         if ((kind == PathKind::File || kind == PathKind::Program) &&
             embed_file(mount, path, kind)) {
-            if (!mount.read_only) {
-                draft_.note(
-                    *mount.node,
-                    "{}: each version gets a new copy of {}, and what the container writes to it "
-                    "is lost; mount its directory to keep that, or add :ro",
-                    service_.name,
-                    path
-                );
-            }
             return;
         }
         if (add_project_volume(mount, path)) {
@@ -482,6 +477,21 @@ private:
         if (!text) {
             return false;
         }
+        std::optional<std::string> volume;
+        if (draft_.deployment != nullptr && is_mounted_writable(path, bind_uses())) {
+            volume = volume_for_file(draft_, *mount.node, path, bind_uses());
+            if (!volume) {
+                return false;
+            }
+        } else if (!mount.read_only) {
+            draft_.note(
+                *mount.node,
+                "{}: each version gets a new copy of {}, and what the container writes to it "
+                "is lost; mount its directory to keep that, or add :ro",
+                service_.name,
+                path
+            );
+        }
         const std::string local = place_for(path, "local");
         HclBody& block = add_template(fmt::format("file({})", hcl_raw_text(path)), hcl_text(local));
         if (mount.owner != nullptr) {
@@ -492,8 +502,15 @@ private:
             block.set_text("perms", "0755");
         }
         set_delimiters(block, *text);
-        volumes_.push_back(fmt::format("{}:{}{}", local, mount.target, mount.read_only ? ":ro" : "")
-        );
+        if (volume) {
+            draft_.volumes[*volume] = {draft_.project.name + "_" + *volume};
+            add_volume_mount(task_, *volume, mount.target, mount.read_only);
+            populated_.emplace_back(mount.target, local);
+        } else {
+            volumes_.push_back(
+                fmt::format("{}:{}{}", local, mount.target, mount.read_only ? ":ro" : "")
+            );
+        }
         return true;
     }
 

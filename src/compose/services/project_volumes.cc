@@ -18,15 +18,16 @@ bool is_at_or_below(const std::string& path, const std::string& directory) {
                              : path == directory || path.starts_with(directory + "/");
 }
 
-/// Different paths get different labels, such as "dir-var-data" for var/data.
-std::string directory_label(const std::string& path) {
+/// Different paths get different labels, such as "dir-var-data" for the directory var/data.
+std::string path_label(std::string_view kind, const std::string& path) {
     const auto is_plain = [](char c) { return (c >= 'a' && c <= 'z') || (c >= '0' && c <= '9'); };
     std::string label = lower_case(path.substr(0, kLabelPathBytesMax));
     std::ranges::replace_if(label, std::not_fn(is_plain), '-');
     const bool is_unique =
         path.size() <= kLabelPathBytesMax &&
         std::ranges::all_of(path, [&](char c) { return is_plain(c) || c == '/'; });
-    return is_unique ? "dir-" + label : fmt::format("dir-{}-{:08x}", label, crc32c(path));
+    return is_unique ? fmt::format("{}-{}", kind, label)
+                     : fmt::format("{}-{}-{:08x}", kind, label, crc32c(path));
 }
 
 bool holds_build_context(const Draft& draft, const std::string& path) {
@@ -64,13 +65,49 @@ std::string conflict_of_mounts(
 
 }  // namespace
 
+bool is_mounted_writable(const std::string& path, const std::vector<BindUse>& uses) {
+    return std::ranges::any_of(uses, [&](const BindUse& use) {
+        return use.path == path && !use.read_only;
+    });
+}
+
+std::optional<std::string> volume_for_file(
+    Draft& draft, const Node& mount, const std::string& path, const std::vector<BindUse>& uses
+) {
+    std::string label = path_label("file", path);
+    std::set<const Node*> services;
+    for (const BindUse& use : uses) {
+        if (use.path == path) {
+            services.insert(use.service);
+        }
+    }
+    const Node* named = draft.project.root.find("volumes");
+    const bool is_taken = named != nullptr && named->find(label) != nullptr;
+    if (is_taken || (draft.spread && services.size() > 1)) {
+        draft.note(
+            mount,
+            "{} does not become a volume, because {}",
+            path,
+            is_taken ? "the project already has a volume " + label : "several services share it"
+        );
+        return std::nullopt;
+    }
+    draft.note(
+        mount,
+        "{} becomes the volume {}_{}, which follows the project's file until a container changes "
+        "it; mount it with :ro if no container writes to it",
+        path,
+        draft.project.name,
+        label
+    );
+    return label;
+}
+
 std::optional<ProjectVolume> volume_for_directory(
     Draft& draft, const Node& mount, const std::string& path, const std::vector<BindUse>& uses
 ) {
-    const bool is_written = std::ranges::any_of(uses, [&](const BindUse& use) {
-        return use.path == path && !use.read_only;
-    });
-    if (draft.deployment == nullptr || !is_written || path.empty() || !is_at_or_below(path, "")) {
+    if (draft.deployment == nullptr || !is_mounted_writable(path, uses) || path.empty() ||
+        !is_at_or_below(path, "")) {
         return std::nullopt;
     }
     const PathKind kind = draft.world.inspect(path);
@@ -81,7 +118,7 @@ std::optional<ProjectVolume> volume_for_directory(
                                                    : std::vector<std::string>();
     // Files that only keep a directory in git would make a database refuse to initialize it.
     ProjectVolume volume{
-        directory_label(path),
+        path_label("dir", path),
         files && std::ranges::any_of(
                      *files,
                      [](const std::string& name) {

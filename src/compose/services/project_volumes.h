@@ -1,6 +1,6 @@
 #pragma once
-// Decides which writable directories of a project `deploy` turns into volumes. A volume outlives
-// the checkout that was deployed, and can be backed up and moved.
+// Decides which writable directories and files of a project `deploy` turns into volumes. A volume
+// outlives the checkout that was deployed, and can be backed up and moved.
 
 #include "compose/draft.h"
 
@@ -30,5 +30,11 @@ struct ProjectVolume {
 std::optional<ProjectVolume> volume_for_directory(
     Draft& draft, const Node& mount, const std::string& path, const std::vector<BindUse>& uses
 );
+/// Does the same for a file whose text the job includes. Returns the volume's label.
+std::optional<std::string> volume_for_file(
+    Draft& draft, const Node& mount, const std::string& path, const std::vector<BindUse>& uses
+);
+/// Returns true if any service may write to `path`.
+bool is_mounted_writable(const std::string& path, const std::vector<BindUse>& uses);
 
 }  // namespace nl::compose

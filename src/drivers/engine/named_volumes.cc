@@ -4,6 +4,7 @@
 #include "base/percent_encoding.h"
 #include "base/value_access.h"
 #include "drivers/files/memory_tar.h"
+#include "drivers/oci/file_volumes.h"
 #include "drivers/oci/image_accounts.h"
 #include "drivers/oci/new_volumes.h"
 #include "model/docker_volumes.h"
@@ -244,7 +245,21 @@ Result<void> finish_created_volumes(
         }
         const std::scoped_lock lock(volume_filling_mutex);
         const auto source = plan.config.populate_volumes.find(mount.task_path);
-        if (source != plan.config.populate_volumes.end() && volume_needs_files(mount.host_path)) {
+        const bool has_source = source != plan.config.populate_volumes.end();
+        if (has_source && is_file_source(task.task_dir, source->second)) {
+            if (!mount.read_only) {
+                give_file_volume_to(
+                    mount.host_path, user_of_container(setup, container).value_or(TaskUser())
+                );
+            }
+            if (file_volume_ignores_source(mount.host_path, task.task_dir, source->second)) {
+                setup.notify(fmt::format(
+                    "{} keeps what the container wrote, instead of the new contents of {}",
+                    mount.task_path,
+                    source->second
+                ));
+            }
+        } else if (has_source && volume_needs_files(mount.host_path)) {
             NL_TRY(const TaskUser user, user_of_container(setup, container));
             if (auto copied = populate_volume(mount.host_path, task.task_dir, source->second, user);
                 !copied) {

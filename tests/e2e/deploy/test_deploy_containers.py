@@ -7,6 +7,7 @@ import tempfile
 import types
 
 import pytest
+from backup_support import shell, wait_status
 from deploy.test_deploy_docker import SERVE, BridgedEngine
 from deploy_support import commit, deploy, edit, git, last_line, visit, write
 from drivers.test_driver_docker import IMAGE, usable
@@ -14,15 +15,27 @@ from harness import Cluster, unmount_leftovers, until
 from volumes.test_compose_data import POSTGRES_IMAGE, PROGRAMS
 
 # The behavior of the official image on which the generated job relies.
+# It starts as root, runs a temporary server first, and has its socket in the default place.
 ENTRY = """#!/bin/sh -e
+[ "$1" = postgres ] || exec "$@"
+if [ "$(id -u)" = 0 ]; then
+  mkdir -p "$PGDATA"; chown -R 999 "$PGDATA"; chmod 700 "$PGDATA"
+  exec gosu 999:999 "$0" "$@"
+fi
 if [ ! -s "$PGDATA/PG_VERSION" ]; then
   echo "$POSTGRES_PASSWORD" > /tmp/password
   initdb --no-sync --wal-segsize=1 -U "$POSTGRES_USER" --pwfile=/tmp/password
   echo "host all all all scram-sha-256" >> "$PGDATA/pg_hba.conf"
-  echo "create database $POSTGRES_USER" | postgres --single -F postgres
+  pg_ctl start -o "-h ''"; psql -U "$POSTGRES_USER" -c "create database $POSTGRES_USER" postgres; pg_ctl stop
 fi
-exec postgres -h '*' -k /tmp -c shared_buffers=8MB
+exec postgres -h '*' -c shared_buffers=8MB
 """
+GOSU = '#!/bin/sh\nuser=$1; shift; exec /usr/bin/setpriv --reuid "${user%:*}" --regid "${user#*:}" --clear-groups "$@"\n'
+MORE_FILES = f"""mkdir -p -m 1777 var/run/postgresql
+busybox --list | while read -r name; do ln -sf busybox bin/"$name"; done; cp --remove-destination "$(command -v busybox)" bin
+chmod 755 bin/gosu
+cp -L --parents /usr/bin/setpriv $(ldd /usr/bin/setpriv | grep -o '\\s/\\S*') {PROGRAMS[:-3]}lib/amcheck.so /usr/share/postgresql/*/extension/amcheck* .
+tar -cf"""
 # The application uses the database's image, which saves a slow upload.
 ORDERS = [
     *("-image", "postgres:17", "-with", "postgres"),
@@ -57,27 +70,28 @@ def world():
 
 
 def test_a_database_keeps_its_data_and_password(world, tmp_path):
-    script = POSTGRES_IMAGE.replace("psql}", "psql,pg_isready,pg_dump}")
-    subprocess.run(["bash", "-ec", script], cwd=write(tmp_path / "image", {"bin/entry": ENTRY}), check=True)
-    changes = ["-c", f"ENV PATH=/bin:{PROGRAMS} PGHOST=/tmp", "-c", 'CMD ["/bin/entry"]', "-c", "USER 999:999"]
+    script = POSTGRES_IMAGE.replace("psql}", "psql,pg_isready,pg_ctl,pg_basebackup,pg_amcheck}").replace("tar -cf", MORE_FILES)
+    subprocess.run(["bash", "-ec", script], cwd=write(tmp_path / "image", {"bin/entry": ENTRY, "bin/gosu": GOSU}), check=True)
+    changes = ["-c", f"ENV PATH=/bin:{PROGRAMS}", "-c", 'ENTRYPOINT ["/bin/entry"]', "-c", 'CMD ["postgres"]']
     world.docker("import", *changes, tmp_path / "postgres.tar", "postgres:17")
     server, api, shop = world.server, world.server.api(), write(tmp_path / "shop", {"README": ""})
     done = world.deploy(shop, *ORDERS)
     password = api.get("/v1/var/nomad/jobs/shop-postgres")["Items"]["password"]
-    assert visit(done.stdout)[1] == b"1\n" and "shop-postgres is not backed up" in done.stderr
+    assert visit(done.stdout)[1] == b"1\n" and "backups start by themselves" in done.stderr
     assert password not in done.stderr + "".join(path.read_text() for path in shop.iterdir())
 
     api.put("/v1/operator/store", {"Kind": "volume", "Volume": "shared"})
+    wait_status(server, "shop-postgres_data", "the first base backup", lambda status: status["Backups"][-1]["Archive"])
     (shop / "shop-postgres.nomad.hcl").unlink()
     edit(shop / "shop.nomad.hcl", "memory = 300", "memory = 200")
     done = world.deploy(shop, *ORDERS)
-    assert visit(done.stdout)[1] == b"2\n" and "is backed up every night" in done.stderr
+    assert visit(done.stdout)[1] == b"2\n"
     assert api.get("/v1/job/shop-postgres")["Version"] == 0 and len(api.get("/v1/job/shop-postgres/allocations")) == 1
-    server.cli("volume", "backup", "shop-postgres_data")
+    assert "pg_amcheck found no damage" in shell(server, "nomad-lite volume backup -test shop-postgres_data")
 
     assert visit(world.deploy(shop, "-preview=try", "-no-build").stdout)[1] == b"1\n"
     world.deploy(shop, "-preview=try", "-ttl=0")
-    assert api.get("/v1/job/shop-try-postgres")["Stop"]
+    assert api.get("/v1/job/shop-try-postgres")["Stop"] and not api.get("/v1/volume/backup/shop-try-postgres_data")["Schedule"]
 
     for job in ("shop", "shop-postgres"):
         server.cli("job", "stop", "-detach", "-purge", job)
@@ -85,6 +99,8 @@ def test_a_database_keeps_its_data_and_password(world, tmp_path):
         (shop / f"{job}.nomad.hcl").unlink()
     assert "has data, but its password was deleted" in last_line(world.deploy(shop, *ORDERS, code=1))
     server.cli("var", "set", "nomad/jobs/shop-postgres", f"password={password}")
+    # The second row was written after the base backup, so only the WAL has it.
+    assert "and its WAL" in shell(server, "nomad-lite volume restore -replace shop-postgres_data")
     assert visit(world.deploy(shop, *ORDERS).stdout)[1] == b"3\n"
 
 
@@ -132,6 +148,22 @@ def test_what_a_pushed_compose_project_writes_survives_the_next_push(world, tmp_
     url = output.split("remote: http")[-1].split()[0]
     assert [visit("http" + url + path)[1] for path in ("", "inner/log")] == [b"first", b"zero\none\ntwo\n"]
     assert "the pushed files are deleted" in push({"compose.yaml": compose.replace("./missing:/empty", "./missing:/empty:ro")})
+
+
+def test_a_mounted_file_keeps_what_the_container_wrote_and_otherwise_follows_the_project(world, tmp_path):
+    compose = f"""services:
+  web:
+    image: {IMAGE}
+    user: "1000"
+    stop_signal: SIGKILL
+    command: [sh, -c, "echo started >> /www/log && exec httpd -f -p 8080 -h /www"]
+    ports: ["8080"]
+    volumes: ["./log:/www/log", "./index.html:/www/index.html"]
+"""
+    app = write(tmp_path / "single", {"compose.yaml": compose, "log": "first\n", "index.html": "first"})
+    assert "log becomes the volume single_file-log" in world.deploy(app).stderr
+    url = world.deploy(write(app, {"log": "second\n", "index.html": "second"})).stdout.strip()
+    assert [visit(url + path)[1] for path in ("", "log")] == [b"second", b"first\nstarted\nstarted\n"]
 
 
 def test_a_site_is_built_with_its_arguments_and_only_the_output_is_served(world, tmp_path):

@@ -2,6 +2,7 @@
 
 #include "drivers/engine/options/engine_sockets.h"
 #include "drivers/engine/options/container_network.h"
+#include "drivers/oci/file_volumes.h"
 #include "drivers/oci/oci_files.h"
 #include "io/files.h"
 
@@ -369,7 +370,14 @@ Result<Value::List> container_mounts(
     Value::List out;
     NL_TRY_VOID(add_task_directories(policy, task, out, binds));
     for (const client::TaskMount& mount : task.mounts) {
-        NL_TRY_VOID(add_bind_mount(mount, label_of_volume(policy, mount), out, binds));
+        client::TaskMount mounted = mount;
+        if (const auto source = c.populate_volumes.find(mount.task_path);
+            source != c.populate_volumes.end() && !mount.created_volume.empty() &&
+            is_file_source(task.task_dir, source->second)) {
+            NL_TRY(const std::string file, update_file_volume(mount.host_path, task.task_dir, source->second));
+            NL_TRY(mounted.host_path, held.hold(mount.host_path, file));
+        }
+        NL_TRY_VOID(add_bind_mount(mounted, label_of_volume(policy, mount), out, binds));
     }
     if (!c.volume_driver.empty() && !policy.volumes_enabled) {
         return fail(
