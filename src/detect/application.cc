@@ -5,6 +5,7 @@
 #include "compose/reading/env_file.h"
 #include "compose/value_parsers.h"
 #include "detect/dockerfile.h"
+#include "detect/generated_file.h"
 #include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
 #include "wire/value_json.h"
@@ -20,12 +21,46 @@ namespace {
 /// The default port, which the container receives in PORT.
 constexpr std::int64_t kDefaultContainerPort = 8080;
 constexpr std::string_view kDockerfileHeader =
-    "# Written by `nomad-lite deploy`, which never overwrites this file.\n";
+    "# Written by `nomad-lite deploy`, which never overwrites ";
+/// Each one is an argument of the builder and a line of the Dockerfile.
+constexpr std::size_t kPublicVariablesMax = 500;
 
 bool is_public_variable(std::string_view name) {
-    return expr::contains_match(
-        name, R"(\A(VITE|REACT_APP|VUE_APP|GATSBY|(NEXT_|NUXT_|EXPO_)?PUBLIC)_\w+\z)"
-    );
+    constexpr std::string_view kPrefixes[] = {
+        "VITE_",
+        "REACT_APP_",
+        "VUE_APP_",
+        "GATSBY_",
+        "PUBLIC_",
+        "NEXT_PUBLIC_",
+        "NUXT_PUBLIC_",
+        "EXPO_PUBLIC_"
+    };
+    constexpr std::string_view kNameCharacters =
+        "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789_";
+    return name.find_first_not_of(kNameCharacters) == std::string_view::npos &&
+           std::ranges::any_of(kPrefixes, [&](std::string_view prefix) {
+               return name.starts_with(prefix) && name != prefix;
+           });
+}
+
+/// A manifest that reads as empty would be ignored, or reported as malformed.
+Result<void> check_manifests_are_readable(const SourceTree& tree) {
+    for (const char* file :
+         {"package.json",
+          "requirements.txt",
+          "pyproject.toml",
+          "Pipfile",
+          "Gemfile",
+          "composer.json",
+          "go.mod",
+          "Cargo.toml",
+          "pom.xml"}) {
+        if (const auto text = tree.read(file); !text && text.error().code != ErrorCode::NotFound) {
+            return std::unexpected(text.error());
+        }
+    }
+    return {};
 }
 
 /// Infers the command of a program that declares no dependencies; empty if there is none.
@@ -68,20 +103,25 @@ std::string site_copy_paths(const std::string& output) {
                : wire::write_json(Value::List{"/app/" + output, "/"}, wire::Layout::Compact);
 }
 
-std::string render_dockerfile(
+Result<std::string> render_dockerfile(
     const SourceTree& tree, const StackPlan& plan, const DeployOptions& options
 ) {
+    const bool keeps_data = std::ranges::count(options.databases, "postgres") > 0 ||
+                            !options.volumes.empty() || options.release;
     const std::int64_t port = options.port.value_or(kDefaultContainerPort);
     StringMap values{
         {"tools", ""},
         {"assets", ""},
+        {"runtime", ""},
+        {"site", ""},
+        {"temporary_database", keeps_data ? "" : plan.temporary_database},
         {"build", ""},
         {"arguments", ""},
         {"volumes", ""},
         {"secrets", ""},
         {"port", std::to_string(port)}
     };
-    StringMap arguments = public_build_variables(tree);
+    NL_TRY(StringMap arguments, public_build_variables(tree));
     for (const std::string& argument : options.build_arguments) {
         arguments.try_emplace(argument.substr(0, argument.find('=')));
     }
@@ -102,11 +142,24 @@ std::string render_dockerfile(
                                                       template_text("site.Dockerfile"),
                                                       {{"paths", site_copy_paths(plan.site_output)}}
                                                   );
+    std::string text(template_text(plan.base + ".Dockerfile"));
+    // A blank line separates the stages, and a site needs only the first.
+    if (const std::size_t end = text.find("\n\n");
+        !plan.site_output.empty() && end != std::string::npos) {
+        text = text.substr(0, end) + "\n@finish@";
+    }
     // The plan's steps contain placeholders too, whereas the user's values must stay as they are.
-    return std::string(kDockerfileHeader) +
-           fill_placeholders(
-               fill_placeholders(template_text(plan.base + ".Dockerfile"), plan.values), values
-           );
+    text = fill_placeholders(fill_placeholders(text, plan.values), values);
+    // These are the options that the job file does not repeat.
+    DeployOptions recorded{
+        .name = options.name, .command = options.command, .build_secrets = options.build_secrets
+    };
+    for (const std::string& argument : options.build_arguments) {
+        recorded.build_arguments.push_back(argument.substr(0, argument.find('=')));
+    }
+    return with_generation_record(
+        fmt::format("{}your changes.\n{}", kDockerfileHeader, text), recorded
+    );
 }
 
 class ApplicationDetector {
@@ -129,7 +182,15 @@ public:
                       "file"
             );
         }
-        out_.health = first_nonempty({options_.health, out_.health, "/"});
+        out_.health =
+            first_nonempty({options_.health, out_.health, options_.lacks_front_page ? "" : "/"});
+        if (out_.is_port_assumed && options_.image_port > 0) {
+            out_.port = options_.image_port;
+            out_.port_source = "EXPOSE in the base image";
+        }
+        if (std::ranges::count(options_.databases, "postgres") > 0) {
+            out_.postgres_driver = find_postgres_driver(tree_);
+        }
         note_ignored_files();
         return std::move(out_);
     }
@@ -141,6 +202,13 @@ private:
     std::string take_process(const std::string& name) {
         const auto node = processes_.extract(name);
         return node.empty() ? "" : node.mapped();
+    }
+
+    /// A job that serves nothing takes its command from the Procfile's worker.
+    DetectedStack detect_source(std::string& command) {
+        NL_TRY_VOID(check_manifests_are_readable(tree_));
+        command = command.empty() && !serves() ? take_process("worker") : command;
+        return detect_stack(tree_, command);
     }
 
     Result<void> choose_kind() {
@@ -169,6 +237,15 @@ private:
         std::string command = first_nonempty({options_.command, take_process("web")});
         if (const std::string file = first_nonempty({options_.dockerfile, dockerfile_in(tree_)});
             !file.empty()) {
+            const auto record = read_generation_record(tree_.text(file));
+            // Another job of the directory may have generated the file, with its own command.
+            if (file == "Dockerfile" && record && !record->is_edited &&
+                record->options.name == options_.name) {
+                NL_TRY(const auto plan, detect_source(command));
+                if (plan) {
+                    return use_source(*plan);
+                }
+            }
             return use_dockerfile(file, command);
         }
         const bool may_compose = !has_command && !compose_file.empty();
@@ -187,8 +264,7 @@ private:
             out_.command = options_.command;
             return {};
         }
-        command = command.empty() && !serves() ? take_process("worker") : command;
-        NL_TRY(const auto plan, detect_stack(tree_, command));
+        NL_TRY(const auto plan, detect_source(command));
         if (plan) {
             return use_source(*plan);
         }
@@ -232,6 +308,14 @@ private:
             out_.command = info.has_command ? options_.command : command;
         }
         if (text.starts_with(kDockerfileHeader)) {
+            // The user may have edited the command that the file was generated with.
+            if (const auto record = read_generation_record(text);
+                record && info.has_command && record->options.command == out_.command) {
+                out_.command.clear();
+            }
+            if (command.empty() && !serves()) {
+                take_process("worker");
+            }
             // A regenerated job file needs the same framework settings as the first one.
             out_.is_port_assumed = false;
             if (const auto plan = detect_stack(tree_, command); plan && *plan) {
@@ -259,8 +343,10 @@ private:
             out_.description = "A static site built with " + plan.title;
             out_.site_dockerfile = "Dockerfile";
         }
-        out_.dockerfile = render_dockerfile(tree_, plan, options_);
-        out_.dockerignore = tree_.has(".dockerignore") ? "" : "**/node_modules\n" + plan.ignored;
+        NL_TRY(out_.dockerfile, render_dockerfile(tree_, plan, options_));
+        out_.dockerignore = tree_.has(".dockerignore") || tree_.has("Dockerfile")
+                                ? ""
+                                : "**/node_modules\n" + plan.ignored;
         out_.notes = plan.notes;
         use_framework_settings(plan);
         constexpr std::pair<const char*, const char*> kManifests[] = {
@@ -306,13 +392,13 @@ private:
         }
         if (has_postgres || !options_.volumes.empty()) {
             out_.release = plan.migration;
-        } else if (!plan.migration.empty()) {
-            out_.notes.push_back(fmt::format(
+        } else if (!plan.migration.empty() && !options_.release) {
+            out_.data_warning = fmt::format(
                 "No database is set up, and files in the container, such as an SQLite database, "
-                "are lost with each version. To keep data, delete the job file and deploy with "
+                "are lost with each version. To keep data, deploy with "
                 "-with postgres or -volume PATH. For an external database, use -release \"{}\".",
                 plan.migration
-            ));
+            );
         }
     }
 
@@ -385,11 +471,11 @@ private:
     }
 
     void add_processes() {
-        for (const std::string& path : options_.volumes) {
-            if (std::ranges::count(out_.volumes, path) == 0) {
-                out_.volumes.push_back(path);
-            }
-        }
+        // The order decides the names of volumes whose paths are alike.
+        const std::vector<std::string> declared =
+            std::exchange(out_.volumes, options_.known_volumes);
+        append_missing(out_.volumes, declared);
+        append_missing(out_.volumes, options_.volumes);
         if (options_.schedule.empty()) {
             out_.release = first_nonempty({take_process("release"), out_.release});
             // By convention, these processes are started only on request.
@@ -408,7 +494,7 @@ private:
             if (const std::string file = compose_file_in(tree_); !file.empty()) {
                 out_.notes.push_back(
                     file +
-                    " is ignored. To run its services, delete the job file and deploy with "
+                    " is ignored. To run its services, deploy with "
                     "-compose. "
                     "For only a database, use -with postgres or -with redis."
                 );
@@ -464,6 +550,10 @@ private:
 }  // namespace
 
 Result<StringMap> read_procfile(const SourceTree& tree) {
+    if (const auto file = tree.read("Procfile");
+        !file && file.error().code != ErrorCode::NotFound) {
+        return std::unexpected(file.error());
+    }
     const std::string text = tree.text("Procfile");
     StringMap out;
     int number = 0;
@@ -496,7 +586,7 @@ std::string compose_file_in(const SourceTree& tree) {
     );
 }
 
-StringMap public_build_variables(const SourceTree& tree) {
+Result<StringMap> public_build_variables(const SourceTree& tree) {
     StringMap out;
     // Later files override earlier ones, as in Vite.
     for (const char* file : {".env", ".env.local", ".env.production", ".env.production.local"}) {
@@ -510,6 +600,15 @@ StringMap public_build_variables(const SourceTree& tree) {
             if (entry.value && is_public_variable(entry.name)) {
                 out[entry.name] = *entry.value;
             }
+        }
+        if (out.size() > kPublicVariablesMax) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "{} brings the number of public variables to {}, but a build can have at most {}",
+                file,
+                out.size(),
+                kPublicVariablesMax
+            );
         }
     }
     return out;
@@ -539,6 +638,27 @@ std::string command_instruction(const std::string& line) {
     const bool is_plain = !expr::contains_match(line, R"([;&|\n]|^\s*(\w+=|\(|exec ))");
     const Value::List args{"/bin/sh", "-c", is_plain ? "exec " + line : line};
     return fmt::format("CMD {}\n", wire::write_json(args, wire::Layout::Compact));
+}
+
+std::string kind_of(const Application& application) {
+    switch (application.kind) {
+        case Application::Kind::Container:
+            return "container";
+        case Application::Kind::Compose:
+            return "compose project";
+        case Application::Kind::Program:
+            return "program";
+        case Application::Kind::Site:
+            break;
+    }
+    return !application.site_dockerfile.empty()
+               ? "built site"
+               : "site in " + first_nonempty({application.root, "."}) + "/";
+}
+
+bool may_change_kind(std::string_view from, std::string_view to) {
+    return from == to || (from == "program" && to == "container") ||
+           (from.starts_with("site in ") && to == "built site");
 }
 
 Result<Application> detect_application(const SourceTree& tree, const DeployOptions& options) {

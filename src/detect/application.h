@@ -1,8 +1,9 @@
 #pragma once
-// Detects the kind of application in a directory, and generates the files that `deploy` writes on
-// its first run: the job file and, for source code, a Dockerfile. Performs no I/O.
+// Detects the kind of application in a directory, and generates the files that `deploy` writes: the
+// job file and, for source code, a Dockerfile.
 
 #include "base/error.h"
+#include "detect/database_url.h"
 #include "detect/source_tree.h"
 
 #include <cstdint>
@@ -19,7 +20,8 @@ inline constexpr const char* kDockerfileMeta = "deploy_dockerfile";
 inline constexpr const char* kGeneratedSecretsMeta = "deploy_generated_secrets";
 inline constexpr std::string_view kBuildArgumentMetaPrefix = "deploy_arg_";
 
-/// Options from the command line of `deploy`, and the cluster's features.
+/// All that the generated files depend on, apart from the directory. The files record it
+/// (generated_file.h), so that later deployments need not repeat the flags.
 struct DeployOptions {
     std::string name{};
     /// The host names to publish the application under.
@@ -44,7 +46,26 @@ struct DeployOptions {
     bool compose{};
     /// True if the user supplied an existing image.
     bool has_image{};
+    bool spread{};
+
+    // The cluster at the first deployment. Following it later could publish a private application,
+    // or separate one from its database.
+    std::string domain{};
     bool has_private_network{};
+    std::vector<std::int64_t> balancer_ports{};
+
+    // Results of earlier deployments.
+    /// See kind_of().
+    std::string known_kind{};
+    /// The paths that have volumes, which they keep even if the Dockerfile no longer declares them.
+    std::vector<std::string> known_volumes{};
+    /// The port that the base image exposes; 0 if it is unknown.
+    std::int64_t image_port{};
+    /// True if the application has no public page at "/".
+    bool lacks_front_page{};
+    /// Identify the files and the checkout from which a compose project was converted.
+    std::string compose_checksum{};
+    std::string directory_checksum{};
 };
 
 struct Application {
@@ -65,7 +86,8 @@ struct Application {
     std::string port_source{};
     /// True if neither the user nor the Dockerfile chose the port, so the base image may.
     bool is_port_assumed{};
-    std::string health{"/"};
+    /// The path of the HTTP check; empty for a TCP check.
+    std::string health{};
     std::int64_t memory_mb{300};
     /// Contents of the files to generate; empty if not needed.
     std::string dockerfile{};
@@ -77,9 +99,18 @@ struct Application {
     StringMap workers{};
     StringMap environment{};
     std::vector<std::string> generated_secrets{};
+    PostgresDriver postgres_driver{};
     /// Warnings, such as files that are ignored.
     std::vector<std::string> notes{};
+    /// A warning that data is lost with each version, which is worth repeating.
+    std::string data_warning{};
 };
+
+/// Returns a name for how the application is deployed, such as "container" or "site in dist/".
+std::string kind_of(const Application& application);
+/// Returns true if a job may change from one kind to the other without a flag. A missing file must
+/// not turn a server into a site that publishes its source code, for example.
+bool may_change_kind(std::string_view from, std::string_view to);
 
 /// Returns the commands in the Procfile, by process name.
 Result<StringMap> read_procfile(const SourceTree& tree);
@@ -89,7 +120,8 @@ std::string dockerfile_in(const SourceTree& tree);
 std::string compose_file_in(const SourceTree& tree);
 
 /// Returns the values in .env files that front-end tools compile into pages, such as VITE_API_URL.
-StringMap public_build_variables(const SourceTree& tree);
+/// Errors: InvalidArgument if there are too many.
+Result<StringMap> public_build_variables(const SourceTree& tree);
 /// Returns true for a NAME=VALUE that does not look secret.
 bool is_public_assignment(std::string_view argument);
 

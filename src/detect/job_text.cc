@@ -55,9 +55,7 @@ public:
         HclBody& group = job.block("group", {part});
         add_network(group, listens);
         if (listens) {
-            compose::add_web_service(
-                group, options_.name, "http", options_.hosts, application_.health
-            );
+            compose::add_web_service(group, options_.name, "http", hosts(), application_.health);
         }
         if (!is_periodic()) {
             compose::set_replacement(
@@ -77,6 +75,11 @@ public:
     }
 
 private:
+    std::vector<std::string> hosts() const {
+        return options_.hosts.empty() && !options_.domain.empty()
+                   ? std::vector{options_.name + "." + options_.domain}
+                   : options_.hosts;
+    }
     bool is_periodic() const { return !options_.schedule.empty(); }
     bool is_site() const { return application_.kind == Application::Kind::Site; }
     bool is_container() const { return application_.kind == Application::Kind::Container; }
@@ -174,9 +177,7 @@ private:
                 "\"secrets/database-" + database + "\"",
                 "restart",
                 database_url_template(
-                    database,
-                    options_.has_private_network,
-                    application_.environment.contains("DB_CONNECTION")
+                    database, options_.has_private_network, application_.postgres_driver
                 )
             );
         }

@@ -119,10 +119,14 @@ public:
         if (io::exists(path)) {
             file_.name = std::filesystem::path(path).filename();
             NL_TRY(file_.text, read_text(context_, path));
-            NL_TRY_VOID(check_flags());
+            NL_TRY(generated_, regenerate_project(context_, api_, directory_, path, file_));
         } else {
             NL_TRY(generated_, generate_project(context_, api_, directory_, path));
+        }
+        if (generated_) {
             file_ = generated_->file;
+        } else {
+            NL_TRY_VOID(check_flags());
         }
         if (context_.on("output")) {
             print_notes(Doc());
@@ -142,20 +146,21 @@ public:
                 id_
             );
         }
-        if (generated_ && !before_.is_null() && running_version(api_, id_)) {
+        if (generated_ && !before_.is_null() && has_been_healthy()) {
             running_check_ = first_check_type(before_);
         }
         if (stops_preview()) {
             return stop_preview();
         }
         if (!is_preview() && !context_.on("replace")) {
-            NL_TRY_VOID(check_same_project(api_, before_, draft, file_.text, generated_.has_value())
-            );
+            NL_TRY_VOID(check_same_project(api_, before_, draft, file_.text, is_new_file()));
         }
         NL_TRY(const Value planned, as_deployed(draft));
         NL_TRY_VOID(check_hosts_are_free(api_, planned));
         if (generated_) {
             NL_TRY_VOID(write_project(context_, directory_, *generated_));
+        } else {
+            NL_TRY_VOID(update_dockerfile(context_, directory_, file_));
         }
         print_notes(draft);
         NL_TRY_VOID(check_mounts_outlive_push(context_, directory_, planned));
@@ -168,6 +173,8 @@ public:
     }
 
 private:
+    bool is_new_file() const { return generated_ && generated_->is_new; }
+    bool has_changed_files() const { return generated_ && generated_->is_changed; }
     bool is_preview() const { return context_.flags().given("preview"); }
     bool stops_preview() const {
         return is_preview() && context_.flags().duration("ttl") <= Duration{};
@@ -189,6 +196,12 @@ private:
             if (!job.is_null()) {
                 warn_of_procfile_changes(context_, file_, job, tree_);
             }
+            return;
+        }
+        if (const std::string& warning = generated_->application.data_warning; !warning.empty()) {
+            context_.ui().warn(warning);
+        }
+        if (!has_changed_files()) {
             return;
         }
         for (const std::string& note : generated_->application.notes) {
@@ -240,6 +253,18 @@ private:
             );
         }
         return preview_id(name_, branch);
+    }
+
+    /// Returns true if a version of the job runs, or one that was stopped had become healthy.
+    bool has_been_healthy() {
+        if (running_version(api_, id_)) {
+            return true;
+        }
+        const Value history =
+            is_new_file() ? Value() : api_.get({"job", id_, "versions"}).value_or(Value());
+        return std::ranges::any_of(Doc(history)["Versions"].list(), [](Doc version) {
+            return version["Stable"].flag();
+        });
     }
 
     /// Returns the registered job, or null if it does not exist.
@@ -325,7 +350,7 @@ private:
         auto stored = add_job_secrets(context_, api_, id_, items);
         if (!stored) {
             // A token that may only submit jobs can deploy once the secrets exist.
-            const bool is_optional = !before_.is_null() && !generated_ &&
+            const bool is_optional = !before_.is_null() && !has_changed_files() &&
                                      stored.error().code == ErrorCode::PermissionDenied;
             return is_optional ? Result<void>() : std::unexpected(stored.error());
         }
@@ -383,7 +408,7 @@ private:
         }
         const std::string commit = is_built ? current_commit(context_, directory_) : "";
         NL_TRY(Value job, job_with_images(images, commit));
-        if (const std::string why = downtime_reason(job); generated_ && !why.empty()) {
+        if (const std::string why = downtime_reason(job); has_changed_files() && !why.empty()) {
             print_progress(
                 context_,
                 fmt::format(
@@ -417,12 +442,12 @@ private:
     }
 
     /// Returns true if this command chose to check "/" of a new application. For one that already
-    /// runs, a missing page more likely means a broken version.
+    /// runs, a missing page more likely means a broken version, and so it does for a later preview.
     bool is_health_assumed() const {
         return generated_ && !generated_->imported && generated_->options.health.empty() &&
                generated_->application.health == "/" &&
                generated_->application.kind != detect::Application::Kind::Site &&
-               running_check_ != "http";
+               running_check_ != "http" && (is_new_file() || !is_preview());
     }
 
     /// Registers the job, waits for it and prints its URL.
@@ -477,7 +502,7 @@ private:
         const detect::DockerfileInfo facts = detect::read_dockerfile(tree_.text(dockerfile));
         std::vector<std::string> paths = facts.volumes;
         std::erase_if(paths, [&](const std::string& path) { return mounts_path(job, path); });
-        if (generated_) {
+        if (has_changed_files()) {
             paths.insert(
                 paths.end(), facts.unresolved_volumes.begin(), facts.unresolved_volumes.end()
             );
@@ -599,7 +624,7 @@ private:
     const std::string directory_;
     const detect::SourceTree tree_;
     JobFile file_;
-    /// Set if the directory had no job file.
+    /// Set if the directory had no job file, or one that the user has not edited.
     std::optional<GeneratedProject> generated_;
     /// The job's name in the file, and the registered ID. They differ for a preview.
     std::string name_;
@@ -658,11 +683,12 @@ void add_deploy_commands(Registry& registry) {
         .help(
             "Deploys a directory that contains source code, a Dockerfile, a compose file or a "
             "static site.\n"
-            "The first run writes a job file, which you can edit and which is never overwritten. "
-            "Each run\n"
-            "builds or packs an image, uploads the missing layers and waits until the new version "
-            "is\n"
-            "healthy. Progress goes to standard error, and the URL to standard output.\n\n"
+            "The first run writes a job file. Later runs keep it up to date and add their flags to "
+            "it,\n"
+            "until you edit it. Each run builds or packs an image, uploads the missing layers and "
+            "waits\n"
+            "until the new version is healthy. Progress goes to standard error, and the URL "
+            "to\nstandard output.\n\n"
             "You need a cluster; `install` creates one on this machine. A host name works once it "
             "resolves\n"
             "to a node that publishes services. Add client { publish { http = \"0.0.0.0:80\" } } "
@@ -679,23 +705,29 @@ void add_deploy_commands(Registry& registry) {
         .example("deploy -preview")
         .example("deploy -hook shop.git")
         .list_flag(
-            "host", "A host name for a new job file. Defaults to NAME under the cluster's domain."
+            "host",
+            "A host name for a generated job file. Defaults to NAME under the cluster's domain."
         )
         .text_flag("name", "The job name for a new job file. Defaults to the directory's name.")
         .integer_flag(
             "port",
-            "The application's port for a new job file, instead of EXPOSE or $PORT; 0 means no "
+            "The application's port for a generated job file, instead of EXPOSE or $PORT; 0 means "
+            "no "
             "port."
         )
-        .text_flag("health", "The health check path for a new job file.", "/")
-        .text_flag("schedule", "The cron schedule for a new job file, in UTC.")
-        .text_flag("command", "The command for a new job file.")
+        .text_flag("health", "The health check path for a generated job file.", "/")
+        .text_flag("schedule", "The cron schedule for a generated job file, in UTC.")
+        .text_flag("command", "The command for a generated job file.")
         .text_flag(
-            "release", "The command to run once before each new version, for a new job file."
+            "release", "The command to run once before each new version, for a generated job file."
         )
-        .list_flag("with", "A database for a new job file: postgres or redis.")
-        .list_flag("volume", "A directory whose data outlives each version, for a new job file.")
-        .text_flag("static", "The subdirectory to serve without building it, for a new job file.")
+        .list_flag("with", "A database for a generated job file: postgres or redis.")
+        .list_flag(
+            "volume", "A directory whose data outlives each version, for a generated job file."
+        )
+        .text_flag(
+            "static", "The subdirectory to serve without building it, for a generated job file."
+        )
         .text_flag("dockerfile", "The Dockerfile's path, relative to the directory.")
         .list_flag(
             "build-arg",
@@ -707,7 +739,7 @@ void add_deploy_commands(Registry& registry) {
         .bool_flag("replace", "Replace a job of the same name that another project deployed.")
         .text_flag("file", "The job file. Defaults to the directory's only *.nomad.hcl.")
         .bool_flag("compose", "Use the compose file even if there is also a Dockerfile.")
-        .bool_flag("spread", "Let each compose service run on any node, for a new job file.")
+        .bool_flag("spread", "Let each compose service run on any node, for a generated job file.")
         .flag(
             {.name = "preview",
              .kind = FlagKind::Text,

@@ -154,7 +154,8 @@ Result<void> check_file_flags(
         }
         if (keys.front() == nullptr || (flag == "release" && settings.contains({flag, ""}))) {
             return failure(
-                "-{0} is used only when the job file is first written: delete {1} and deploy with "
+                "-{0} cannot be added to {1}, which was edited or generated elsewhere: delete it "
+                "and deploy with "
                 "all flags again, or copy the new lines from the same command with -output -file "
                 "new",
                 flag,
@@ -166,7 +167,7 @@ Result<void> check_file_flags(
         });
         const char* shown = key == keys.end() ? keys.front() : *key;
         return failure(
-            "-{} is used only when the job file is first written: change \"{}\" in {}",
+            "-{} differs from the job file, which is not regenerated: change \"{}\" in {}",
             flag,
             shown,
             file.location_of(shown)
@@ -190,8 +191,8 @@ void warn_of_procfile_changes(
         if (!is_unused && command != job["Meta"][detect::kReleaseMeta].text() &&
             !runs_command(job, dockerfile, command)) {
             context.ui().warn(fmt::format(
-                "The Procfile's {} command is ignored, because the Procfile is read only on the "
-                "first deployment: add it to {}.",
+                "The Procfile's {} command is ignored, because an edited file is not regenerated: "
+                "add it to {}.",
                 name,
                 name == "web" && !dockerfile.empty() ? "the Dockerfile" : file.name
             ));

@@ -1,5 +1,5 @@
 #pragma once
-// The flags of `deploy` that are used only when the job file is first written.
+// The flags of `deploy` that are used only to generate the job file.
 
 #include "cli/context.h"
 #include "cli/deploy/deploy_output.h"

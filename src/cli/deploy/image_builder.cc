@@ -322,7 +322,7 @@ Result<agent::ManifestResponse> build_and_send(
             print_progress(
                 context,
                 "A dependency had to be compiled. Upgrade it, or change the Dockerfile's FROM "
-                "line: choose an older version, or remove -slim to get a compiler."
+                "line: choose an older version, or remove -slim if the stage has no compiler."
             );
         }
         return failure("the build failed (exit code {})", built);

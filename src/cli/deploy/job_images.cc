@@ -108,18 +108,17 @@ Result<agent::ManifestResponse> repack_site(
     if (!io::exists(scratch.path() + "/site/index.html")) {
         return failure(
             "the build produced no index.html: correct the output directory in the last line of "
-            "the Dockerfile. If this is a server, delete the generated files and deploy with "
-            "-command"
+            "the Dockerfile. If this is a server, deploy with -command"
         );
     }
     return upload_directory(context, scratch.path() + "/site", use, name, client);
 }
 
 /// Returns the builder's flags for the arguments in .env files and in the job file.
-std::vector<std::string> stored_build_flags(
+Result<std::vector<std::string>> stored_build_flags(
     const detect::SourceTree& tree, const std::string& dockerfile, Doc job
 ) {
-    StringMap arguments = detect::public_build_variables(tree);
+    NL_TRY(StringMap arguments, detect::public_build_variables(tree));
     const std::string text = tree.text(dockerfile);
     std::erase_if(arguments, [&](const auto& entry) {
         return !text.contains("ARG " + entry.first + "\n");
@@ -148,11 +147,12 @@ Result<compose::Build> build_for(
                 "cannot build the image: {} does not exist in the directory", dockerfile
             );
         }
+        NL_TRY(std::vector<std::string> flags, stored_build_flags(tree, dockerfile, job));
         return compose::Build{
             .context = directory,
             .dockerfile =
                 strings::clean_path((std::filesystem::path(directory) / dockerfile).string()),
-            .flags = stored_build_flags(tree, dockerfile, job)
+            .flags = std::move(flags)
         };
     }
     std::vector<compose::Build> builds;

@@ -328,7 +328,7 @@ detect::SourceTree source_tree_of(const std::string& directory) {
         return (std::filesystem::path(directory) / path).string();
     };
     return {
-        .read = [at](const std::string& path) { return io::read_user_text(at(path)).value_or(""); },
+        .read = [at](const std::string& path) { return io::read_user_text(at(path)); },
         .list = [at](const std::string& path
                 ) { return io::list_directory(at(path)).value_or(std::vector<std::string>()); },
         .has = [at](const std::string& path) { return io::exists(at(path)); },

@@ -16,7 +16,8 @@ constexpr Duration kServersUnreachableMax = seconds(30);
 constexpr std::int64_t kRestartsMax = 3;
 constexpr std::size_t kTaskLinesShown = 20;
 constexpr int kTaskLogBytesRead = 32 << 10;
-/// The output of a program that has not responded for this long is shown.
+/// The output of a program that has not responded for this long is shown, and one that has returned
+/// status 500 throughout has failed.
 constexpr Duration kSlowStartPeriod = seconds(60);
 
 bool is_wanted_and_runs(Doc alloc) {
@@ -382,7 +383,8 @@ private:
                   );
         // A 5xx status or no response may only mean that the program is still starting.
         const bool is_wrong_path = code >= 300 && code < 500;
-        if (is_lost || has_lasted("path " + id, is_wrong_path, kRolloutGracePeriod)) {
+        const bool is_broken = has_lasted("broken " + id, code == 500, kSlowStartPeriod);
+        if (is_lost || is_broken || has_lasted("path " + id, is_wrong_path, kRolloutGracePeriod)) {
             for (const auto& [task, state] : alloc["TaskStates"].map()) {
                 print_log_tail(id, task);
             }

@@ -39,18 +39,20 @@ Result<std::string> choose_server_program(const std::vector<std::string>& names)
 }
 
 std::vector<std::string> crate_programs(const SourceTree& tree, const std::string& prefix) {
-    const std::string manifest = tree.text(prefix + "Cargo.toml");
-    const auto names_in = [&](std::string_view table) {
-        return expr::all_captures(
-            manifest,
-            fmt::format(R"(^\[+{}\]+.*\n(?:(?:[^\[\n].*)?\n)*?name\s*=\s*["']([\w-]+))", table)
-        );
-    };
-    std::vector<std::string> out =
-        expr::all_captures(manifest, R"(^default-run\s*=\s*["']([\w-]+))");
-    out = out.empty() ? names_in("bin") : out;
-    if (!out.empty() || tree.has(prefix + "src/main.rs")) {
-        return out.empty() ? names_in("package") : out;
+    const Value manifest = tree.toml(prefix + "Cargo.toml").value_or(Value());
+    if (std::string chosen = text_at(manifest, {"package", "default-run"}); !chosen.empty()) {
+        return {std::move(chosen)};
+    }
+    std::vector<std::string> out;
+    for (const Value& program : list_at(manifest, {"bin"})) {
+        out.push_back(text_at(program, {"name"}));
+    }
+    if (out.empty() && tree.has(prefix + "src/main.rs")) {
+        out.push_back(text_at(manifest, {"package", "name"}));
+    }
+    std::erase(out, "");
+    if (!out.empty()) {
+        return out;
     }
     for (const std::string& name : tree.list(prefix + "src/bin")) {
         out.push_back(name.substr(0, name.find('.')));
@@ -59,10 +61,9 @@ std::vector<std::string> crate_programs(const SourceTree& tree, const std::strin
 }
 
 /// Returns the directories of a Cargo workspace's members.
-std::set<std::string> workspace_members(const SourceTree& tree) {
-    const std::string members = tree.find("Cargo.toml", R"(^\s*members\s*=\s*\[([^\]]*))");
+std::set<std::string> workspace_members(const SourceTree& tree, const Value& manifest) {
     std::set<std::string> out;
-    for (const std::string& member : expr::all_captures(members, R"(["']([\w./*-]+)["'])")) {
+    for (const std::string& member : text_list_at(manifest, {"workspace", "members"})) {
         if (!member.ends_with('*')) {
             out.insert(member);
             continue;
@@ -84,6 +85,18 @@ bool uses_gradle_plugin(const std::string& build_file, std::string_view name) {
             R"((\bid|apply plugin:)[ (]*["']{0}["']|plugins\s*\{{([^}}]*\n)?\s*{0}\s*($|\}}))", name
         )
     );
+}
+
+/// Gradle's wrapper does not start on a Java that is newer than itself.
+std::string newest_java_for_gradle(const SourceTree& tree) {
+    using Version = std::vector<long>;
+    const Version gradle =
+        version_numbers(tree.find("gradle/wrapper/gradle-wrapper.properties", R"(/gradle-([\d.]+))")
+        );
+    return tree.has("pom.xml") || gradle.empty() || gradle >= Version{8, 5} ? "21"
+           : gradle >= Version{7, 3}                                        ? "17"
+           : gradle >= Version{6}                                           ? "11"
+                                                                            : "8";
 }
 
 }  // namespace
@@ -131,7 +144,7 @@ DetectedStack detect_go(const SourceTree& tree, const std::string& command) {
     const std::string version = choose_runtime_version(
         first_nonempty(
             {tree.find(".go-version", R"((\S+))"),
-             pinned_tool_version(tree, "go|golang"),
+             pinned_tool_version(tree, {"go", "golang"}),
              tree.find("go.mod", R"(^toolchain go(\S+))"),
              ">=" + first_nonempty({tree.find("go.mod", R"(^go\s+([\d.]+))"), "1"})}
         ),
@@ -166,10 +179,11 @@ DetectedStack detect_go(const SourceTree& tree, const std::string& command) {
 
 DetectedStack detect_rust(const SourceTree& tree, const std::string& command) {
     const std::string manifest = tree.text("Cargo.toml");
+    NL_TRY(const Value cargo, tree.toml("Cargo.toml"));
     std::vector<std::string> names = crate_programs(tree, "");
-    const bool builds_members = names.empty() && manifest.contains("[workspace]");
+    const bool builds_members = names.empty() && value_at(cargo, {"workspace"}) != nullptr;
     if (builds_members) {
-        for (const std::string& member : workspace_members(tree)) {
+        for (const std::string& member : workspace_members(tree, cargo)) {
             std::ranges::move(crate_programs(tree, member + "/"), std::back_inserter(names));
         }
     }
@@ -183,15 +197,20 @@ DetectedStack detect_rust(const SourceTree& tree, const std::string& command) {
         NL_TRY(plan.command, choose_server_program(names));
     }
     // rustup reads the toolchain file itself, which covers channels that have no image.
-    const std::string pinned = tree.text(tree.first_of({"rust-toolchain.toml", "rust-toolchain"})) +
-                               pinned_tool_version(tree, "rust");
+    const Value toolchain =
+        tree.toml(tree.first_of({"rust-toolchain.toml", "rust-toolchain"})).value_or(Value());
+    const std::string pinned = first_nonempty(
+        {text_at(toolchain, {"toolchain", "channel"}),
+         tree.text("rust-toolchain"),
+         pinned_tool_version(tree, {"rust"})}
+    );
     const std::string build = fmt::format(
         "cargo build --release{}{}",
         tree.has("Cargo.lock") ? " --locked" : "",
-        builds_members && manifest.contains("[package]") ? " --workspace" : ""
+        builds_members && value_at(cargo, {"package"}) != nullptr ? " --workspace" : ""
     );
     plan.values = {
-        {"version", first_nonempty({expr::first_capture(pinned, R"((?:^|")(1\.[\d.]+))"), "1"})},
+        {"version", first_nonempty({expr::first_capture(pinned, R"(\A(1\.[\d.]+))"), "1"})},
         {"install", "COPY . ."},
         {"build", build}
     };
@@ -244,12 +263,12 @@ DetectedStack detect_java(const SourceTree& tree, const std::string& command) {
     const std::string wanted = first_nonempty(
         {tree.find("system.properties", R"(^java.runtime.version\s*=\s*(\S+))"),
          tree.text(".java-version"),
-         pinned_tool_version(tree, "java"),
+         pinned_tool_version(tree, {"java"}),
          expr::first_capture(
              text,
              R"((?:<(?:java\.version|(?:maven\.compiler\.)?(?:release|target))>|JavaLanguageVersion\.of\(|jvmToolchain\(|Compatibility\s*=\s*(?:JavaVersion\.VERSION_|["'])?)([\d._]+))"
          ),
-         "21"}
+         newest_java_for_gradle(tree)}
     );
     const std::string version = choose_runtime_version(
         ">=" + expr::first_capture(wanted, R"((?:1[._])?(\d+))"),

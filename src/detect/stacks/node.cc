@@ -7,6 +7,8 @@
 #include "expr/capture_adapter.h"
 #include "wire/value_json.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 
 namespace nl::detect {
@@ -18,6 +20,8 @@ constexpr const char* kDevelopmentServers =
     R"(|vue-cli-service serve|webpack serve|webpack-dev-server|(astro|next|nux[ti]|vitepress) (dev|preview))"
     R"(|gatsby (develop|serve)|\S*eleventy|ember serve|hugo|npm run dev)( |$))";
 
+constexpr const char* kServerLibraries[] = {"express", "fastify", "koa", "hono", "@hapi/hapi"};
+
 struct NodePackage {
     Value json;
 
@@ -25,6 +29,13 @@ struct NodePackage {
     bool uses(std::string_view name) const {
         return !value_or_null_at(json, {"dependencies", name}).is_null() ||
                !value_or_null_at(json, {"devDependencies", name}).is_null();
+    }
+    /// Returns true if the package is a dependency with a major version below `major`.
+    bool uses_before(std::string_view name, long major) const {
+        const std::string range =
+            text_at(json, {"dependencies", name}) + text_at(json, {"devDependencies", name});
+        const std::vector<long> numbers = version_numbers(range);
+        return !numbers.empty() && numbers.front() < major && !range.starts_with('>');
     }
 };
 
@@ -40,11 +51,14 @@ struct NodePackageManager {
 NodePackageManager node_package_manager(const SourceTree& tree, const NodePackage& package) {
     const std::string declared = text_at(package.json, {"packageManager"});
     const std::string version = expr::first_capture(declared, R"(@([\d.]+))");
+    // engines.pnpm is a range, of which only a single major version is followed.
+    const std::string pnpm_major =
+        expr::first_capture(text_at(package.json, {"engines", "pnpm"}), R"(\A[~^]?(\d+)[\d.x]*\z)");
     const auto chosen = [&](const char* name, bool has_lock) {
         return declared.empty() ? has_lock : declared.starts_with(name);
     };
     const auto setup = [](const std::string& what) {
-        return "RUN npm install --global --force " + what + "\n";
+        return "RUN npm install --global --force " + what + " && npm cache clean --force\n";
     };
     if (const bool locked = tree.has("pnpm-lock.yaml"); chosen("pnpm", locked)) {
         const std::string format = tree.find("pnpm-lock.yaml", R"(^lockfileVersion: '?(\d+))");
@@ -54,6 +68,7 @@ NodePackageManager node_package_manager(const SourceTree& tree, const NodePackag
             setup(
                 "pnpm@" + first_nonempty(
                               {version,
+                               pnpm_major,
                                format == "5"   ? "7"
                                : format == "6" ? "8"
                                                : "10"}
@@ -64,7 +79,11 @@ NodePackageManager node_package_manager(const SourceTree& tree, const NodePackag
     if (const bool locked = tree.has("yarn.lock"); chosen("yarn", locked)) {
         if (tree.has(".yarnrc.yml") || (!version.empty() && !version.starts_with("1."))) {
             return {
-                "yarn", locked ? "yarn install --immutable" : "yarn install", setup("corepack")
+                "yarn",
+                locked ? "yarn install --immutable" : "yarn install",
+                // The packages must be in the project, because only that is copied to the last
+                // stage.
+                setup("corepack") + "ENV YARN_ENABLE_GLOBAL_CACHE=false\n"
             };
         }
         return {"yarn", "yarn install --frozen-lockfile", setup("yarn@1"), " && yarn cache clean"};
@@ -74,9 +93,14 @@ NodePackageManager node_package_manager(const SourceTree& tree, const NodePackag
             "bun", "bun install --frozen-lockfile", setup("bun@" + first_nonempty({version, "1"}))
         };
     }
+    const std::string lock = tree.first_of({"package-lock.json", "npm-shrinkwrap.json"});
+    // Version 1 was written by npm 6, which neither installed nor checked peer dependencies.
+    const bool is_old = tree.find(lock, R"re("lockfileVersion":\s*(\d+))re") == "1";
     return {
         "npm",
-        tree.has("package-lock.json") || tree.has("npm-shrinkwrap.json") ? "npm ci" : "npm install",
+        lock.empty() ? "npm install"
+        : is_old     ? "npm ci --legacy-peer-deps"
+                     : "npm ci",
         "",
         " && npm cache clean --force"
     };
@@ -87,7 +111,7 @@ std::string node_runtime_version(
 ) {
     const std::string wanted = first_nonempty(
         {tree.find(tree.first_of({".nvmrc", ".node-version"}), R"(^\s*([^#\s]+))"),
-         pinned_tool_version(tree, "node|nodejs"),
+         pinned_tool_version(tree, {"node", "nodejs"}),
          text_at(package.json, {"volta", "node"}),
          text_at(package.json, {"engines", "node"})}
     );
@@ -96,10 +120,18 @@ std::string node_runtime_version(
     if (!name.empty()) {
         return name;
     }
+    // webpack 4 uses a hash function that Node 17 removed, and node-sass has no later binaries.
+    const bool is_old =
+        package.uses_before("webpack", 5) || package.uses_before("react-scripts", 5) ||
+        package.uses_before("@vue/cli-service", 5) || package.uses_before("next", 11) ||
+        package.uses_before("nuxt", 3) || package.uses_before("gatsby", 3) ||
+        package.uses_before("@angular/core", 13) || package.uses_before("node-sass", 8);
+    std::vector<std::string> preferred{"22", "24", "20", "18", "16"};
+    if (is_old) {
+        std::ranges::rotate(preferred, preferred.end() - 1);
+    }
     // In nvm, lts/-1 is the long-term release before the newest.
-    return choose_runtime_version(
-        wanted.starts_with("lts/-") ? "lts" : wanted, {"22", "24", "20", "18", "16"}, plan
-    );
+    return choose_runtime_version(wanted.starts_with("lts/-") ? "lts" : wanted, preferred, plan);
 }
 
 std::string node_tool_config(const SourceTree& tree, const std::string& tool) {
@@ -117,6 +149,12 @@ std::string node_tool_option(
     return expr::first_capture(
         node_tool_config(tree, tool), fmt::format(R"(^[^/\n]*\b{}\s*:\s*["']([\w./-]+)["'])", key)
     );
+}
+
+/// A new SvelteKit project has an adapter that only knows certain hosting providers.
+bool needs_svelte_adapter(const NodePackage& package) {
+    return package.uses("@sveltejs/adapter-auto") && !package.uses("@sveltejs/adapter-node") &&
+           !package.uses("@sveltejs/adapter-static");
 }
 
 std::string node_start_command(
@@ -145,8 +183,16 @@ std::string node_start_command(
             return command;
         }
     }
-    const std::string runtime = manager == "bun" ? "bun " : "node ";
+    if (needs_svelte_adapter(package)) {
+        return "node build";
+    }
     const std::string main = text_at(package.json, {"main"});
+    const bool uses_server =
+        std::ranges::any_of(kServerLibraries, [&](const char* name) { return package.uses(name); });
+    if (uses_server && package.script("build").contains("tsc") && main.ends_with("js") &&
+        main.contains('/')) {
+        return "node " + compose::shell_word(main);
+    }
     // An index.js next to an index.html is as likely to be a browser's script.
     for (const char* file :
          {main.c_str(),
@@ -158,12 +204,22 @@ std::string node_start_command(
           "index.ts",
           "main.js",
           "src/server.js",
-          "src/index.js"}) {
+          "src/index.js",
+          "src/app.js",
+          "server/index.js",
+          "server.ts",
+          "src/index.ts",
+          "src/server.ts"}) {
         if (expr::contains_match(tree.text(file), R"(\.listen\(|\bserve\()")) {
-            return runtime + compose::shell_word(file);
+            const bool is_typed = std::string_view(file).ends_with(".ts");
+            return (manager == "bun"                      ? "bun "
+                    : is_typed && package.uses("tsx")     ? "tsx "
+                    : is_typed && package.uses("ts-node") ? "ts-node "
+                                                          : "node ") +
+                   compose::shell_word(file);
         }
     }
-    return tree.has("server.js") ? runtime + "server.js" : "";
+    return !tree.has("server.js") ? "" : manager == "bun" ? "bun server.js" : "node server.js";
 }
 
 std::string angular_output(const SourceTree& tree) {
@@ -223,9 +279,86 @@ void set_front_end_output(const SourceTree& tree, const NodePackage& package, St
     }
 }
 
+/// Returns the directories of a workspace's packages that have a start script.
+std::vector<std::string> workspace_servers(const SourceTree& tree, const NodePackage& package) {
+    std::vector<std::string> out;
+    if (value_at(package.json, {"workspaces"}) == nullptr &&
+        !tree.text("pnpm-workspace.yaml").contains("packages:")) {
+        return out;
+    }
+    for (const std::string& directory : source_directories(tree)) {
+        const std::string start =
+            NodePackage{tree.json(directory + "package.json")}.script("start");
+        if (!directory.empty() && !start.empty() &&
+            !expr::contains_match(start, kDevelopmentServers)) {
+            out.push_back(directory.substr(0, directory.size() - 1));
+        }
+    }
+    return out;
+}
+
+/// Returns the steps that install the dependencies, and the one that copies the remaining files.
+std::pair<std::string, std::string> node_install_steps(
+    const SourceTree& tree, const NodePackage& package, const NodePackageManager& manager
+) {
+    constexpr const char* kCopyAll = "COPY --chown=node . .\n";
+    std::string command = manager.install;
+    std::string rest;
+    if (needs_svelte_adapter(package)) {
+        command += fmt::format(
+            " && {} @sveltejs/adapter-node@{}",
+            manager.program == "npm" ? "npm install --no-save" : manager.program + " add -D",
+            package.uses_before("@sveltejs/kit", 2) ? 1 : 5
+        );
+        rest = "RUN sed -i s/adapter-auto/adapter-node/ *.config.*\n";
+    }
+    bool reads_source =
+        tree.has("prisma/schema.prisma") ||
+        !tree.first_of({".yarnrc", ".yarnrc.yml", "patches"}).empty() ||
+        tree.text("pnpm-workspace.yaml").contains("packages:") ||
+        expr::contains_match(tree.text("package.json"), R"re("(file|link):|"workspaces"\s*:)re");
+    for (const char* name : {"preinstall", "install", "postinstall", "prepublish", "prepare"}) {
+        // Husky only installs git hooks.
+        reads_source = reads_source ||
+                       (!package.script(name).empty() &&
+                        !expr::contains_match(package.script(name), R"(\A(husky)( install)?\z)"));
+    }
+    if (reads_source) {
+        return {fmt::format("{}RUN @secrets@{}", kCopyAll, command), rest};
+    }
+    std::string files;
+    for (const std::string file :
+         {"package.json",
+          "package-lock.json",
+          "npm-shrinkwrap.json",
+          "pnpm-lock.yaml",
+          "pnpm-workspace.yaml",
+          "yarn.lock",
+          "bun.lock",
+          "bun.lockb",
+          ".npmrc"}) {
+        // An .npmrc with a token is not part of the build, and a pattern may match nothing.
+        files += !tree.has(file) ? "" : file == ".npmrc" ? ".npmrc* " : file + " ";
+    }
+    return {
+        fmt::format("COPY --chown=node {}./\nRUN @secrets@{}", files, command), kCopyAll + rest
+    };
+}
+
+/// A site that was configured for a subdirectory, as on GitHub Pages, would not find its scripts.
+std::string site_base_arguments(
+    const SourceTree& tree, const std::string& script, const std::string& manager
+) {
+    const std::string tool = expr::first_capture(script, R"(\b(vite|astro) build\z)");
+    const bool has_base =
+        !tool.empty() &&
+        expr::contains_match(node_tool_config(tree, tool), R"(^[^/\n]*\b(base)\s*:)");
+    return !has_base ? "" : manager == "npm" ? " -- --base /" : " --base /";
+}
+
 }  // namespace
 
-void add_node_assets(const SourceTree& tree, StackPlan& plan) {
+void add_node_assets(const SourceTree& tree, StackPlan& plan, std::string_view owner) {
     const NodePackage package{tree.json("package.json")};
     const std::string script = package.script("build").empty() ? "production" : "build";
     if (package.script(script).empty()) {
@@ -235,10 +368,18 @@ void add_node_assets(const SourceTree& tree, StackPlan& plan) {
     plan.values["assets"] = fill_placeholders(
         template_text("assets.Dockerfile"),
         {{"version", node_runtime_version(tree, package, plan)},
+         {"owner", owner.empty() ? "" : fmt::format(" --chown={}", owner)},
          {"tools", manager.setup},
          {"install", manager.install + manager.cleanup},
          {"build", manager.program + " run " + script}}
     );
+    if (runs_program(tree, plan.command, "node|npm|npx|yarn|pnpm") ||
+        tree.text("Gemfile.lock").contains(" execjs ")) {
+        // The full image has the libraries that Node needs.
+        plan.values["variant"] = "";
+        plan.values["runtime"] +=
+            "COPY --from=build /opt/node /opt/node\nENV PATH=/opt/node/bin:$PATH\n";
+    }
 }
 
 DetectedStack detect_node(const SourceTree& tree, const std::string& command) {
@@ -260,6 +401,19 @@ DetectedStack detect_node(const SourceTree& tree, const std::string& command) {
                                   : "build";
     StackPlan plan{.base = "node", .ignored = ".next\n.nuxt\n.output\n"};
     plan.command = command.empty() ? node_start_command(tree, package, manager.program) : command;
+    const auto servers =
+        plan.command.empty() ? workspace_servers(tree, package) : std::vector<std::string>();
+    if (!servers.empty()) {
+        plan.command = fmt::format("cd {} && exec {} start", servers.front(), manager.program);
+    }
+    if (servers.size() > 1) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "this workspace has several applications ({}): choose one, as with -command \"{}\"",
+            fmt::join(servers, ", "),
+            plan.command
+        );
+    }
     if (plan.command.empty()) {
         if (package.script(build).empty() && !package.script("start").empty()) {
             return fail(
@@ -284,35 +438,30 @@ DetectedStack detect_node(const SourceTree& tree, const std::string& command) {
     plan.values["version"] = node_runtime_version(tree, package, plan);
     plan.title = "Node " + plan.values["version"];
     plan.values["tools"] = manager.setup;
-    const bool has_prisma = tree.has("prisma/schema.prisma");
-    if (has_prisma) {
-        plan.values["tools"] += apt_install_step("openssl");
+    plan.values["variant"] = "-slim";
+    if (tree.has("prisma/schema.prisma")) {
+        plan.values["runtime"] = apt_install_step("openssl");
         plan.migration = tree.has("prisma/migrations") ? "prisma migrate deploy" : "";
     }
-    const bool reads_source =
-        has_prisma ||
-        !tree.first_of({".npmrc", ".yarnrc", ".yarnrc.yml", "pnpm-workspace.yaml", "patches"})
-             .empty() ||
-        expr::contains_match(
-            text,
-            R"re("(file|link):|"(workspaces|preinstall|install|postinstall|prepublish|prepare)"\s*:)re"
-        );
-    plan.values["install"] = dependency_steps(
-        tree,
-        {"package.json",
-         "package-lock.json",
-         "npm-shrinkwrap.json",
-         "pnpm-lock.yaml",
-         "yarn.lock",
-         "bun.lock",
-         "bun.lockb"},
-        manager.install + manager.cleanup,
-        reads_source,
-        "node"
+    auto [install, steps] = node_install_steps(tree, package, manager);
+    plan.values["install"] = install;
+    steps += fmt::format(
+        "ENV NODE_ENV=production HOST=0.0.0.0 PATH=/app/node_modules/.bin:$PATH{}\n",
+        package.uses("react-scripts") ? " PUBLIC_URL=/" : ""
     );
     if (!package.script(build).empty()) {
-        plan.values["build"] = fmt::format("RUN @secrets@{} run {}", manager.program, build);
+        steps += fmt::format(
+            "RUN @secrets@{} run {}{}",
+            manager.program,
+            build,
+            plan.site_output.empty()
+                ? " && rm -rf .next/cache node_modules/.cache ~/.npm"
+                : site_base_arguments(tree, package.script(build), manager.program)
+        );
+    } else if (manager.setup.contains("corepack")) {
+        steps += "RUN yarn --version";
     }
+    plan.values[plan.site_output.empty() ? "build" : "site"] = steps;
     return plan;
 }
 

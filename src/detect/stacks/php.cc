@@ -1,17 +1,39 @@
 // PHP applications, served by Apache.
 
 #include "base/format.h"
+#include "base/letters.h"
 #include "base/strings.h"
 #include "detect/stacks/stack.h"
 #include "expr/capture_adapter.h"
 
+#include <algorithm>
+#include <set>
+
 namespace nl::detect {
 namespace {
 
+/// Returns the extensions that the project or a package of its lock file requires.
+std::set<std::string> required_php_extensions(const SourceTree& tree, const Value& composer) {
+    const Value lock = tree.json("composer.lock");
+    std::set<std::string> out;
+    const auto add = [&](const Value& package) {
+        for (const auto& [name, version] : members_at(package, {"require"})) {
+            if (name.starts_with("ext-")) {
+                out.insert(lower_case(name.substr(4)));
+            }
+        }
+    };
+    add(composer);
+    std::ranges::for_each(list_at(lock, {"packages"}), add);
+    return out;
+}
+
 /// Installs the database drivers, and the required extensions that the base image lacks.
-std::string php_extension_steps(const Value::Map& required, StackPlan& plan) {
+std::string php_extension_steps(const std::set<std::string>& required, StackPlan& plan) {
     const StringMap libraries{
-        {"gd", " libpng-dev"},
+        {"gd", " libpng-dev libjpeg-dev libfreetype6-dev"},
+        {"xsl", " libxslt1-dev"},
+        {"calendar", ""},
         {"intl", " libicu-dev"},
         {"zip", " libzip-dev"},
         {"gmp", " libgmp-dev"},
@@ -24,8 +46,7 @@ std::string php_extension_steps(const Value::Map& required, StackPlan& plan) {
     };
     std::string packages = "unzip libpq-dev";
     std::string extensions = "pdo_pgsql pdo_mysql mysqli";
-    for (const auto& [package, version] : required) {
-        const std::string name = expr::first_capture(package, R"(^ext-(\w+))");
+    for (const std::string& name : required) {
         if (const auto known = libraries.find(name); known != libraries.end()) {
             packages += known->second;
             extensions += " " + name;
@@ -33,14 +54,21 @@ std::string php_extension_steps(const Value::Map& required, StackPlan& plan) {
                    !expr::contains_match(
                        name,
                        "^(ctype|curl|dom|fileinfo|filter|hash|iconv|json|mbstring|mysqli|openssl|"
-                       "pcre|pdo|session|sodium|sqlite3|tokenizer|zlib)|xml"
+                       "date|phar|posix|reflection|spl|pcre|pdo|session|sodium|sqlite3|tokenizer|"
+                       "zlib)|xml"
                    )) {
             plan.notes.push_back(fmt::format(
-                "composer.json requires the extension {}: install it in the Dockerfile.", name
+                "The project requires the PHP extension {}: install it in the Dockerfile.", name
             ));
         }
     }
-    return apt_install_step(packages) + "RUN docker-php-ext-install " + extensions + "\n";
+    return fmt::format(
+        "{}RUN {}docker-php-ext-install {}\n",
+        apt_install_step(packages),
+        required.contains("gd") ? "docker-php-ext-configure gd --with-jpeg --with-freetype && "
+                                : "",
+        extensions
+    );
 }
 
 }  // namespace
@@ -77,7 +105,7 @@ DetectedStack detect_php(const SourceTree& tree, const std::string& command) {
     const std::string version = choose_runtime_version(
         first_nonempty(
             {tree.text(".php-version"),
-             pinned_tool_version(tree, "php"),
+             pinned_tool_version(tree, {"php"}),
              text_at(composer, {"config", "platform", "php"}),
              text_at(composer, {"require", "php"})}
         ),
@@ -91,7 +119,7 @@ DetectedStack detect_php(const SourceTree& tree, const std::string& command) {
         {"root", root},
         {"hidden", root.empty() && tree.has("composer.json") ? "|^/(vendor|node_modules)/" : ""},
         {"environment", is_symfony ? "prod" : "production"},
-        {"tools", php_extension_steps(members_at(composer, {"require"}), plan)},
+        {"tools", php_extension_steps(required_php_extensions(tree, composer), plan)},
         {"install", "COPY --chown=app . ."}
     };
     if (tree.has("composer.json")) {
@@ -101,7 +129,8 @@ DetectedStack detect_php(const SourceTree& tree, const std::string& command) {
             tree,
             {"composer.json", "composer.lock"},
             "composer install --no-dev --no-scripts --no-autoloader",
-            !value_or_null_at(composer, {"repositories"}).is_null()
+            !value_or_null_at(composer, {"repositories"}).is_null(),
+            "app"
         );
         // Symfony does not start without a .env file.
         plan.values["build"] = fmt::format(
@@ -109,12 +138,22 @@ DetectedStack detect_php(const SourceTree& tree, const std::string& command) {
             is_symfony ? "touch .env && " : ""
         );
     }
-    add_node_assets(tree, plan);
+    add_node_assets(tree, plan, "app");
     if (tree.has("artisan")) {
         plan.generated_secrets = {"APP_KEY"};
         plan.migration = "php artisan migrate --force";
     } else if (is_symfony) {
         plan.generated_secrets = {"APP_SECRET"};
+        // Symfony commits .env as its defaults, and keeps secrets in .env.local.
+        if (tree.has(".env") && tree.find(".gitignore", R"(^/?(\.env\*?)\s*$)").empty()) {
+            plan.ignored += "!.env\n";
+            if (tree.has(".dockerignore") && !tree.text(".dockerignore").contains("!.env\n")) {
+                plan.notes.emplace_back(
+                    "Symfony reads its defaults from .env: add !.env to .dockerignore, unless that "
+                    "file has secrets."
+                );
+            }
+        }
     }
     return plan;
 }

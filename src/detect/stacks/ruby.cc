@@ -4,6 +4,19 @@
 #include "expr/capture_adapter.h"
 
 namespace nl::detect {
+namespace {
+
+/// Debian packages that gems load or run. The build stage has the headers.
+constexpr std::pair<const char*, const char*> kRubyLibraries[] = {
+    {"pg", " libpq5"},
+    {"mysql2", " libmariadb3"},
+    {"sqlite3", " libsqlite3-0"},
+    {"mini_magick", " imagemagick"},
+    {"ruby-vips|image_processing", " libvips"},
+    {"ethon", " curl"},
+};
+
+}  // namespace
 
 StackPlan ruby_environment(const SourceTree& tree) {
     StackPlan plan{
@@ -12,7 +25,7 @@ StackPlan ruby_environment(const SourceTree& tree) {
     const std::string wanted = first_nonempty(
         {tree.find("Gemfile", R"(^ruby\s+["']([\d.]+)["'])"),
          tree.find(".ruby-version", R"((\d[\d.]*))"),
-         pinned_tool_version(tree, "ruby"),
+         pinned_tool_version(tree, {"ruby"}),
          tree.find("Gemfile.lock", R"(^RUBY VERSION\s+ruby ([\d.]+))"),
          tree.find("Gemfile", R"(^ruby\s+(["'][^#\n]*))")}
     );
@@ -33,8 +46,9 @@ StackPlan ruby_environment(const SourceTree& tree) {
     plan.values["install"] = dependency_steps(
         tree,
         {"Gemfile", "Gemfile.lock", ".ruby-version", ".tool-versions"},
-        "bundle install",
-        reads_source
+        "bundle install && rm -rf /usr/local/bundle/cache",
+        reads_source,
+        ""
     );
     return plan;
 }
@@ -61,7 +75,19 @@ DetectedStack detect_ruby(const SourceTree& tree, const std::string& command) {
                    : entry != "config.ru"        ? "bundle exec ruby " + entry
                    : has_server && !uses("puma") ? "bundle exec rackup -o 0.0.0.0 -p $PORT"
                                                  : "bundle exec puma -b tcp://0.0.0.0:$PORT";
-    add_node_assets(tree, plan);
+    std::string libraries;
+    for (const auto& [gem, packages] : kRubyLibraries) {
+        libraries += uses(gem) ? packages : "";
+    }
+    // The package archives of old images no longer exist. Bundler runs git for gems from there, and
+    // these gems link to more libraries.
+    const bool is_small = version_numbers(plan.values["version"]) >= std::vector<long>{3} &&
+                          !expr::contains_match(gems, R"(^(GIT)$|\bgit(hub)?:)") &&
+                          !uses("rmagick|charlock_holmes|curb|idn-ruby|rugged");
+    plan.values["variant"] = is_small ? "-slim" : "";
+    plan.values["runtime"] =
+        is_small && !libraries.empty() ? apt_install_step(libraries.substr(1)) : "";
+    add_node_assets(tree, plan, "");
     if (tree.has("config/application.rb") && uses("rails|railties")) {
         plan.values["environment"] += " RAILS_LOG_TO_STDOUT=1 RAILS_SERVE_STATIC_FILES=1";
         plan.values["build"] += "RUN mkdir -p tmp/pids log";

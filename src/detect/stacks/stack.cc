@@ -30,14 +30,6 @@ constexpr std::array<StackDetector, 7> kStackDetectors{{
     {detect_node, "node|npm|npx|yarn|pnpm|bun"},
 }};
 
-std::vector<long> version_numbers(std::string_view text) {
-    std::vector<long> out;
-    for (const std::string& number : expr::all_captures(text, R"((\d{1,9}))")) {
-        out.push_back(std::strtol(number.c_str(), nullptr, 10));
-    }
-    return out;
-}
-
 /// `series`, such as 3.12, stands for its newest release. `term` is one comparison.
 bool series_satisfies(std::vector<long> series, const std::string& term) {
     const std::string_view sign =
@@ -103,18 +95,45 @@ std::string apt_install_step(std::string_view packages) {
     );
 }
 
-std::string pinned_tool_version(const SourceTree& tree, std::string_view tool) {
-    return first_nonempty(
-        {tree.find(".tool-versions", fmt::format(R"(^(?:{})[ \t]+(\S+))", tool)),
-         tree.find(
-             tree.first_of({"mise.toml", ".mise.toml"}),
-             fmt::format(R"(^(?:{})\s*=\s*["']([^"']+))", tool)
-         )}
+bool runs_program(const SourceTree& tree, const std::string& command, std::string_view programs) {
+    return expr::contains_match(
+        command + "\n" + tree.text("Procfile"), fmt::format(R"((^|[\s:;&])({}) )", programs)
     );
 }
 
+std::string pinned_tool_version(const SourceTree& tree, std::initializer_list<const char*> names) {
+    const Value mise = tree.toml(tree.first_of({"mise.toml", ".mise.toml"})).value_or(Value());
+    for (const char* name : names) {
+        // The first of several versions is the default.
+        const std::vector<std::string> several = text_list_at(mise, {"tools", name});
+        std::string version = first_nonempty(
+            {tree.find(".tool-versions", fmt::format(R"(^{}[ \t]+(\S+))", name)),
+             text_at(mise, {"tools", name}),
+             text_at(mise, {"tools", name, "version"}),
+             several.empty() ? "" : several.front()}
+        );
+        if (!version.empty()) {
+            return version;
+        }
+    }
+    return "";
+}
+
+std::vector<long> version_numbers(std::string_view text) {
+    constexpr std::size_t kNumberDigitsMax = 9;
+    constexpr std::string_view kDigits = "0123456789";
+    std::vector<long> out;
+    for (std::size_t at = text.find_first_of(kDigits); at != std::string_view::npos;) {
+        const std::size_t end = text.find_first_not_of(kDigits, at);
+        const std::string number(text.substr(at, std::min(end - at, kNumberDigitsMax)));
+        out.push_back(std::strtol(number.c_str(), nullptr, 10));
+        at = text.find_first_of(kDigits, end);
+    }
+    return out;
+}
+
 std::string choose_runtime_version(
-    std::string_view constraint, std::initializer_list<const char*> preferred, StackPlan& plan
+    std::string_view constraint, const std::vector<std::string>& preferred, StackPlan& plan
 ) {
     constexpr std::size_t kConstraintBytesMax = 200;
     constraint = strings::trim(constraint.substr(0, kConstraintBytesMax));
@@ -124,12 +143,12 @@ std::string choose_runtime_version(
             plan.notes.push_back(fmt::format(
                 "The version \"{}\" is not a number, so the Dockerfile uses {}.",
                 constraint,
-                *preferred.begin()
+                preferred.front()
             ));
         }
-        return *preferred.begin();
+        return preferred.front();
     }
-    for (const char* candidate : preferred) {
+    for (const std::string& candidate : preferred) {
         for (const std::string_view alternative : strings::split(constraint, "|")) {
             const auto terms = expr::all_captures(alternative, R"(((?:[<>=!~^]+\s*v?)?\d[\d.]*))");
             if (!terms.empty() && std::ranges::all_of(terms, [&](const std::string& term) {
@@ -139,7 +158,7 @@ std::string choose_runtime_version(
             }
         }
     }
-    own.resize(std::min(own.size(), version_numbers(*preferred.begin()).size()));
+    own.resize(std::min(own.size(), version_numbers(preferred.front()).size()));
     if (const std::string lower = expr::first_capture(constraint, R"(\A(>\s*v?\d[\d.]*))");
         !lower.empty() && !series_satisfies(own, lower)) {
         ++own.back();

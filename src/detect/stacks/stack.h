@@ -27,6 +27,8 @@ struct StackPlan {
     /// The framework's command for database migrations, and its health check path.
     std::string migration{};
     std::string health{};
+    /// The step that creates an SQLite database in the image, for a job that has no other.
+    std::string temporary_database{};
     /// The settings file of a framework, if it is known not to use DATABASE_URL.
     std::string ignores_database_url{};
     std::int64_t memory_mb{512};
@@ -55,11 +57,13 @@ DetectedStack detect_stack(const SourceTree& tree, const std::string& command);
 /// Returns the port that the application's entry point listens on; 0 unless it names exactly one.
 std::int64_t fixed_port_in_source(const SourceTree& tree, const StackPlan& plan);
 
-/// Plans that install the dependencies and the `extra` packages, but start nothing.
-StackPlan python_environment(const SourceTree& tree, const std::string& extra);
+/// Returns a plan that installs the dependencies, but starts nothing.
 StackPlan ruby_environment(const SourceTree& tree);
 /// Adds the steps that run the `build` script of package.json in another language's image.
-void add_node_assets(const SourceTree& tree, StackPlan& plan);
+/// `owner` is the user of those steps, or empty for root.
+void add_node_assets(const SourceTree& tree, StackPlan& plan, std::string_view owner);
+/// Returns true if `command` or the Procfile runs one of `programs`, a regular expression.
+bool runs_program(const SourceTree& tree, const std::string& command, std::string_view programs);
 
 /// Returns steps that run `command` and copy the source. Unless `reads_source` is set, the command
 /// sees only the existing files of `manifests`, so that the builder can cache its result.
@@ -68,16 +72,18 @@ std::string dependency_steps(
     std::initializer_list<const char*> manifests,
     std::string_view command,
     bool reads_source,
-    std::string_view owner = "app"
+    std::string_view owner
 );
 std::string apt_install_step(std::string_view packages);
-/// Returns the version that .tool-versions or mise.toml sets for `tool`, a regular expression.
-std::string pinned_tool_version(const SourceTree& tree, std::string_view tool);
+/// Returns the version that .tool-versions or mise.toml sets for a tool of one of these names.
+std::string pinned_tool_version(const SourceTree& tree, std::initializer_list<const char*> names);
+/// Returns the numbers in a text such as "3.11.4".
+std::vector<long> version_numbers(std::string_view text);
 /// Returns the first of `preferred` that satisfies a constraint such as "3.11.4", "^20" or
 /// ">=3.9,<3.12", or else the constraint's own version at the same precision. Adds a note to `plan`
 /// if the constraint contains no version.
 std::string choose_runtime_version(
-    std::string_view constraint, std::initializer_list<const char*> preferred, StackPlan& plan
+    std::string_view constraint, const std::vector<std::string>& preferred, StackPlan& plan
 );
 
 }  // namespace nl::detect

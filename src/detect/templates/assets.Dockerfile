@@ -1,4 +1,4 @@
-COPY --from=node:@version@-slim --chown=app /usr/local /opt/node
+COPY --from=node:@version@-slim@owner@ /usr/local /opt/node
 ENV PATH=/opt/node/bin:$PATH
 @tools@
 RUN @secrets@@install@

@@ -261,8 +261,63 @@ def test_the_first_command_can_be_repeated(agent, tmp_path, files, flags, others
     else:
         write(folder, {"app.nomad.hcl": deploy(agent, folder, *words, "-output").stdout})
     assert deploy(agent, folder, *words, "-output").stdout == (folder / "app.nomad.hcl").read_text()
+    text = (folder / "app.nomad.hcl").read_text()
+    assert deploy(agent, folder, "-output").stdout == text
     for flag, value in others.items():
-        assert f"{flag} is used only when the job file is first written" in deploy(agent, folder, flag, value, "-output", code=1).stderr
+        assert flag == "-name" or deploy(agent, folder, flag, value, "-output").stdout != text
+    write(folder, {"app.nomad.hcl": "# edited\n" + text})
+    deploy(agent, folder, *words, "-output")
+    for flag, value in others.items():
+        assert f"{flag} differs from the job file" in deploy(agent, folder, flag, value, "-output", code=1).stderr
+
+
+def test_generated_files_follow_flags_and_source_until_they_are_edited(agent, tmp_path):
+    app = write(tmp_path / "grows", {"requirements.txt": "flask", "app.py": "app = Flask(__name__)"})
+    job, dockerfile = app / "grows.nomad.hcl", app / "Dockerfile"
+
+    def generate(*flags):
+        """There is no image builder, so the command only writes its files."""
+        return deploy(agent, app, *flags, code=1, PATH=str(tmp_path)).stderr
+
+    generate("-host", "grows.test", "-command", "flask run")
+    assert "Updated" not in generate()
+    assert "Updated Dockerfile and grows.nomad.hcl." in generate("-volume", "/data")
+    write(app, {".python-version": "3.11"})
+    assert "Updated Dockerfile." in generate()
+    assert all(word in job.read_text() + dockerfile.read_text() for word in ('["grows.test"]', '"grows_data"', "python:3.11", "exec flask run"))
+    assert "-name differs" in generate("-name", "other")
+
+    edit(job, "memory = 512", "memory = 600")
+    mine = job.read_text()
+    write(app, {".python-version": "3.12"})
+    assert "Updated Dockerfile." in generate() and "python:3.12" in dockerfile.read_text()
+    assert "-with cannot be added" in generate("-with", "redis") and job.read_text() == mine
+    job.unlink()
+    generate()
+    assert "exec flask run" in dockerfile.read_text()
+    edit(dockerfile, "exec flask run", "exec flask run --debug")
+    mine = dockerfile.read_text()
+    assert "Updated grows.nomad.hcl." in generate("-health", "/up")
+    assert dockerfile.read_text() == mine and "args" not in job.read_text()
+
+    # Without its manifest, the directory looks like a site, which would publish the source.
+    for name in ("Dockerfile", "requirements.txt", "app.py", "grows.nomad.hcl"):
+        (app / name).unlink()
+    write(app, {"Dockerfile": "FROM a", "index.html": ""})
+    generate()
+    dockerfile.unlink()
+    assert "now looks like a site" in generate() and '"static"' not in job.read_text()
+
+
+def test_a_compose_project_is_converted_again_only_where_it_was_converted(agent, tmp_path):
+    compose = "services:\n  web:\n    image: web:${TAG}\n    environment: {MODE: one}\n"
+    app = write(tmp_path / "follows", {"compose.yaml": compose})
+    text = deploy(agent, app, "-output", TAG="1").stdout
+    assert deploy(agent, write(app, {"follows.nomad.hcl": text}), "-output").stdout == text
+    write(app, {"compose.yaml": compose.replace("one", "two")})
+    assert '"two"' in deploy(agent, app, "-output", TAG="1").stdout
+    elsewhere = deploy(agent, shutil.copytree(app, tmp_path / "clone"), "-output")
+    assert elsewhere.stdout == text and "generated in another directory" in elsewhere.stderr
 
 
 def test_what_is_refused(agent, tmp_path):

@@ -146,6 +146,7 @@ def test_a_release_command_runs_once_per_version_with_the_volume(agent, tmp_path
     assert "Nothing has changed" in deploy(agent, app, "-volume", "/data").stderr
     failed = deploy(agent, write(app, {"migrate": "echo no such column >&2; exit 3"}), code=1)
     assert "no such column\n" in failed.stderr and "exit code 3" in last_line(failed) and agent.api().get("/v1/job/notes")["Version"] == 0
+    edit(app / "notes.nomad.hcl", "# Written", "# Edited, but written")
     done = deploy(agent, write(app, {"migrate": "echo two >> /data/log", "Procfile": procfile + "clock: true\n"}))
     assert body(done.stdout) == "one two" and "Procfile's clock command is ignored" in done.stderr
 

@@ -11,6 +11,7 @@ from pathlib import Path
 import pytest
 from balancer_support import Balancer
 from deploy.test_deploy_containers import ENTRY, ORDERS
+from deploy.test_deploy_guards import server as http_server
 from deploy_support import deploy, edit, write
 from driver_support import wait_driver
 from harness import Cluster, until
@@ -147,4 +148,9 @@ def test_the_output_of_a_program_that_does_not_respond_is_shown_before_the_deadl
         agent = cluster.ready()
         wait_driver(agent, "exec")
         write(app, {"silent.nomad.hcl": deploy(agent, app, "-output").stdout.replace("update {", 'update {\nhealthy_deadline = "80s"')})
-        assert "Its latest output:\nno database\n" in deploy(agent, app, code=1).stderr
+        broken = write(tmp_path / "broken", {"app.py": http_server('500, ""')})
+        with ThreadPoolExecutor() as pool:
+            # Its deadline is five minutes, which is more than the command is given.
+            failing = pool.submit(deploy, agent, broken, code=1)
+            assert "Its latest output:\nno database\n" in deploy(agent, app, code=1).stderr
+            assert "returned status 500" in failing.result().stderr.splitlines()[-1]
