@@ -2,6 +2,7 @@
 
 #include "agent/agent_main.h"
 #include "agent/agent_view.h"
+#include "agent/backups/backup_upkeep_loop.h"
 #include "agent/backups/cluster_backups.h"
 #include "agent/backups/store_check.h"
 #include "agent/config/addresses/address_template.h"
@@ -143,6 +144,11 @@ Result<void> Agent::begin() {
     housekeeping_->must_post([this] { refresh(); });
     if (replication_) {
         replication_->start();
+    }
+    if (server_) {
+        backup_upkeep_ = std::make_shared<BackupUpkeepLoop>(*pump_, [this](std::string problem) {
+            server_->leading().report_backup_failure(std::move(problem));
+        });
     }
     NL_TRY_VOID(start_managed_tls());
     return write_addresses();
@@ -772,6 +778,7 @@ void Agent::finish_stops(const std::function<bool()>& hurried) {
 void Agent::stop(Duration grace) {
     rejection_.reset();
     backups_.reset();
+    backup_upkeep_.reset();
     if (managed_tls_) {
         managed_tls_->stop();
     }

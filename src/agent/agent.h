@@ -26,6 +26,7 @@
 
 namespace nl::agent {
 
+class BackupUpkeepLoop;
 class ClusterBackups;
 class ManagedTls;
 class RejectionWatch;
@@ -154,6 +155,7 @@ private:
     std::unique_ptr<ManagedTls> managed_tls_;
     /// Null unless this is a server with `managed_tls`.
     std::shared_ptr<ClusterBackups> backups_;
+    std::shared_ptr<BackupUpkeepLoop> backup_upkeep_;
     /// Null without `managed_tls`.
     std::shared_ptr<RejectionWatch> rejection_;
     std::unique_ptr<io::EventLoop> housekeeping_;

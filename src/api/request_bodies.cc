@@ -136,20 +136,23 @@ constexpr DescribedBody kDescribedBodies[] = {
     {"/v1/var/{path}", "{Namespace:string Path:string Items:strings Lock:VariableLock}"},
     {"/v1/volume/backup-task/report",
      "{Error:string Series:string BackupID:string SizeBytes:integer AddedBytes:integer "
-     "Listed:boolean Backups:[]object Warning:string Restored:object}"},
+     "Listed:boolean Backups:[]object Warning:string Restored:object Archive:object}"},
     {"/v1/volume/backup/{name}",
      "?{Schedule:string TimeZone:string Keep:integer Before:[]string After:[]string "
-     "Task:string Timeout:integer MaxPause:integer}"},
+     "Task:string Timeout:integer MaxPause:integer Database:string}"},
     {"/v1/volume/backup/{name}/list", kNoBody},
     {"/v1/volume/backup/{name}/schedule",
      "{Schedule:string TimeZone:string Keep:integer Before:[]string After:[]string Task:string"
-     " Timeout:integer MaxPause:integer}"},
+     " Timeout:integer MaxPause:integer Database:string TestSchedule:string Check:[]string}"},
+    {"/v1/volume/backup/{name}/test", "?{Schedule:string Check:[]string}"},
     {"/v1/volume/backup/{name}/verify", kNoBody},
     {"/v1/volume/csi/{id}", "{Volumes:[]CSIVolume PolicyOverride:boolean}"},
     {"/v1/volume/csi/{id}/create", "{Volumes:[]CSIVolume PolicyOverride:boolean}"},
     {"/v1/volume/host/create", "{Volume:HostVolume PolicyOverride:boolean ForRestore:boolean}"},
     {"/v1/volume/host/register", "{Volume:HostVolume PolicyOverride:boolean}"},
-    {"/v1/volume/restore/{name}", "?{From:string FromType:string BackupID:string Replace:boolean}"},
+    {"/v1/volume/restore/{name}",
+     "?{From:string FromType:string BackupID:string Replace:boolean TargetTime:integer "
+     "AsIs:boolean}"},
     {"/v1/volumes", "{Volumes:[]CSIVolume PolicyOverride:boolean}"},
     {"/v1/volumes/snapshot",
      "{Snapshots:[]{SourceVolumeID:string PluginID:string Name:string Secrets:strings "

@@ -1,5 +1,6 @@
 #include "agent/backups/backup_archive.h"
 
+#include "base/check.h"
 #include "crypto/aead.h"
 #include "crypto/hash.h"
 #include "io/entropy.h"
@@ -30,8 +31,20 @@ std::string chunk_position(std::uint64_t index) {
     return fmt::format("{:0{}}", index, crypto::kAeadNonceBytes);
 }
 
+Bytes object_key(const std::string& secret, const std::string& name, BytesView header) {
+    return crypto::hkdf_sha256(secret, header, name, crypto::kAeadKeyBytes);
+}
+
 /// The last chunk is shorter than the others, and may be empty, which reveals a truncation.
-Result<void> seal_chunks(BytesView key, const io::ByteSource& source, io::SpoolFile& file) {
+Result<void> seal_chunks(
+    const std::string& secret,
+    const std::string& name,
+    const io::ByteSource& source,
+    const io::ByteSink& sink
+) {
+    const Bytes header = Bytes(kBackupMagic) + io::random_bytes(kBackupSaltBytes);
+    const Bytes key = object_key(secret, name, header);
+    NL_TRY_VOID(sink(header));
     Bytes pending;
     std::uint64_t index = 0;
     const auto flush = [&] {
@@ -39,7 +52,7 @@ Result<void> seal_chunks(BytesView key, const io::ByteSource& source, io::SpoolF
         const Bytes sealed =
             crypto::seal(key, position, position, BytesView(pending).substr(0, kPlainChunkBytes));
         pending.erase(0, kPlainChunkBytes);
-        return file.append(sealed);
+        return sink(sealed);
     };
     const auto append = [&](BytesView data) -> Result<void> {
         pending += data;
@@ -52,7 +65,69 @@ Result<void> seal_chunks(BytesView key, const io::ByteSource& source, io::SpoolF
     return flush();
 }
 
+Result<void> open_chunks(
+    const std::string& secret,
+    const std::string& name,
+    const std::function<Result<void>(const std::function<bool(BytesView)>&)>& fetch,
+    const io::ByteSink& sink,
+    const Error& damaged
+) {
+    Bytes key;
+    Bytes pending;
+    std::uint64_t index = 0;
+    const auto flush = [&]() -> Result<void> {
+        const auto plain = crypto::open(
+            key, chunk_position(index++), BytesView(pending).substr(0, kSealedChunkBytes)
+        );
+        pending.erase(0, kSealedChunkBytes);
+        return plain ? sink(*plain) : std::unexpected(damaged);
+    };
+    Result<void> delivered;
+    const auto fetched = fetch([&](BytesView data) {
+        pending += data;
+        if (key.empty() && pending.size() >= kBackupHeaderBytes) {
+            key = object_key(secret, name, BytesView(pending).substr(0, kBackupHeaderBytes));
+            pending.erase(0, kBackupHeaderBytes);
+        }
+        while (delivered && pending.size() >= kSealedChunkBytes) {
+            delivered = flush();
+        }
+        return delivered.has_value();
+    });
+    NL_TRY_VOID(delivered);
+    NL_TRY_VOID(fetched);
+    return key.empty() ? std::unexpected(damaged) : flush();
+}
+
 }  // namespace
+
+Bytes seal_backup_object(const std::string& secret, const std::string& name, BytesView plain) {
+    Bytes out;
+    const auto sealed = seal_chunks(secret, name, io::source_of(plain), [&](BytesView chunk) {
+        out += chunk;
+        return Result<void>();
+    });
+    NL_ASSERT(sealed.has_value());
+    return out;
+}
+
+Result<Bytes> open_backup_object(
+    const std::string& secret, const std::string& name, BytesView sealed
+) {
+    Bytes out;
+    const auto fetch = [&](const auto& take) {
+        take(sealed);
+        return Result<void>();
+    };
+    const auto append = [&](BytesView chunk) {
+        out += chunk;
+        return Result<void>();
+    };
+    NL_TRY_VOID(
+        open_chunks(secret, name, fetch, append, {ErrorCode::Corruption, name + " is damaged"})
+    );
+    return out;
+}
 
 BackupArchive::BackupArchive(
     drivers::OutputStore& store, std::string recovery_key, std::string spool
@@ -66,15 +141,11 @@ BackupArchive::BackupArchive(
           "/"
       ) {}
 
-Bytes BackupArchive::object_key(const std::string& name, BytesView header) const {
-    return crypto::hkdf_sha256(recovery_key_, header, name, crypto::kAeadKeyBytes);
-}
-
 Result<void> BackupArchive::write(const std::string& name, const io::ByteSource& source) {
-    const Bytes header = Bytes(kBackupMagic) + io::random_bytes(kBackupSaltBytes);
     NL_TRY(const auto file, io::SpoolFile::create_for(spool_));
-    NL_TRY_VOID(file->append(header));
-    NL_TRY_VOID(seal_chunks(object_key(name, header), source, *file));
+    NL_TRY_VOID(seal_chunks(recovery_key_, name, source, [&](BytesView chunk) {
+        return file->append(chunk);
+    }));
     NL_TRY_VOID(file->commit());
     bool has_parts = false;
     const auto uploaded =
@@ -94,33 +165,11 @@ Result<void> BackupArchive::write(const std::string& name, const io::ByteSource&
 }
 
 Result<void> BackupArchive::read(const std::string& name, const io::ByteSink& sink) {
-    const auto damaged =
-        fail(ErrorCode::Corruption, "the backup object {}{} is damaged", prefix_, name);
-    Bytes key;
-    Bytes pending;
-    std::uint64_t index = 0;
-    const auto flush = [&]() -> Result<void> {
-        const auto plain = crypto::open(
-            key, chunk_position(index++), BytesView(pending).substr(0, kSealedChunkBytes)
-        );
-        pending.erase(0, kSealedChunkBytes);
-        return plain ? sink(*plain) : Result<void>(damaged);
+    const auto fetch = [&](const auto& take) { return store_.get(prefix_ + name, take); };
+    const Error damaged{
+        ErrorCode::Corruption, fmt::format("the backup object {}{} is damaged", prefix_, name)
     };
-    Result<void> delivered;
-    const auto fetched = store_.get(prefix_ + name, [&](BytesView data) {
-        pending += data;
-        if (key.empty() && pending.size() >= kBackupHeaderBytes) {
-            key = object_key(name, BytesView(pending).substr(0, kBackupHeaderBytes));
-            pending.erase(0, kBackupHeaderBytes);
-        }
-        while (delivered && pending.size() >= kSealedChunkBytes) {
-            delivered = flush();
-        }
-        return delivered.has_value();
-    });
-    NL_TRY_VOID(delivered);
-    NL_TRY_VOID(fetched);
-    return key.empty() ? Result<void>(damaged) : flush();
+    return open_chunks(recovery_key_, name, fetch, sink, damaged);
 }
 
 Result<std::set<std::string>> BackupArchive::objects() {

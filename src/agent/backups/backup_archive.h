@@ -41,6 +41,13 @@ struct BackupManifest {
     )
 };
 
+/// These encrypt and decrypt one object in memory, in the format of cluster backups. Errors:
+/// Corruption, also for another secret or name.
+Bytes seal_backup_object(const std::string& secret, const std::string& name, BytesView plain);
+Result<Bytes> open_backup_object(
+    const std::string& secret, const std::string& name, BytesView sealed
+);
+
 class BackupArchive {
 public:
     /// `store` must outlive the archive. Uploads are staged in the file `spool`.
@@ -65,8 +72,6 @@ public:
     Result<void> prune(std::size_t keep, const std::string& current);
 
 private:
-    Bytes object_key(const std::string& name, BytesView header) const;
-
     drivers::OutputStore& store_;
     std::string recovery_key_;
     std::string spool_;

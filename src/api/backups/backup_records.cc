@@ -13,6 +13,7 @@ namespace {
 
 constexpr const char* kBackupKeysPath = "nomad/backup-key";
 constexpr const char* kBackupRecordsPath = "nomad/backups/";
+constexpr const char* kArchiveRecordsPath = "nomad/backups/_wal/";
 
 BytesView secret_bytes(const Context& context) {
     return {context.secret_entropy.data(), context.secret_entropy.size()};
@@ -34,6 +35,11 @@ Result<BackupKeys> backup_keys(const Context& context) {
 Result<BackupRecord> backup_record(const Context& context, const std::string& repository) {
     NL_TRY(const std::string json, read_internal_record(context, kBackupRecordsPath + repository));
     return wire::from_json<BackupRecord>(json);
+}
+
+Result<ArchiveRecords> archive_records(const Context& context, const std::string& repository) {
+    NL_TRY(const std::string json, read_internal_record(context, kArchiveRecordsPath + repository));
+    return wire::from_json<ArchiveRecords>(json);
 }
 
 Outcome change_backup_keys(
@@ -65,6 +71,23 @@ Outcome change_backup_record(
         return wire::to_json(record);
     };
     return write_internal_record({kBackupRecordsPath + repository, make, std::move(then)}, context);
+}
+
+Outcome change_archive_records(
+    const Context& context,
+    const std::string& repository,
+    std::function<void(ArchiveRecords&)> change,
+    AfterBackupWrite then
+) {
+    const auto make = [repository,
+                       change = std::move(change)](const Context& c) -> Result<std::string> {
+        NL_TRY(ArchiveRecords records, archive_records(c, repository));
+        change(records);
+        return wire::to_json(records);
+    };
+    return write_internal_record(
+        {kArchiveRecordsPath + repository, make, std::move(then)}, context
+    );
 }
 
 Result<OutputStoreConfig> backup_store(const Context& context) {

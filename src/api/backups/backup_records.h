@@ -37,6 +37,12 @@ struct BackupSeries {
     /// restored.
     std::string replaces;
     std::string continues;
+    /// The last restore test that passed, and the time and the error of the last one that ran.
+    std::int64_t test_time{};
+    std::int64_t test_tried_time{};
+    std::string test_error;
+    /// True if a user has removed the schedule, so that the leader does not set the default again.
+    bool is_unscheduled{};
     NL_FIELDS(
         BackupSeries,
         (1, backup_time),
@@ -47,7 +53,11 @@ struct BackupSeries {
         (6, error),
         (7, warning),
         (8, replaces),
-        (9, continues)
+        (9, continues),
+        (10, test_time),
+        (11, test_tried_time),
+        (12, test_error),
+        (13, is_unscheduled)
     )
 };
 
@@ -71,6 +81,31 @@ struct BackupRecord {
     )
 };
 
+/// The last report of a volume's WAL archiver.
+struct ArchiveRecord {
+    model::ArchiveProgress progress;
+    std::string error;
+    /// When the servers first heard of this archive, and when they last did.
+    std::int64_t start_time{};
+    std::int64_t report_time{};
+    /// The last time at which nothing was waiting to be archived, also during a recovery.
+    std::int64_t current_time{};
+    NL_FIELDS(
+        ArchiveRecord,
+        (1, progress),
+        (2, error),
+        (3, start_time),
+        (4, report_time),
+        (5, current_time)
+    )
+};
+
+/// These records change every few seconds, so they are kept apart from the larger BackupRecord.
+struct ArchiveRecords {
+    Map<ArchiveRecord> series;
+    NL_FIELDS(ArchiveRecords, (1, series))
+};
+
 /// Returns the repository's relative path, "NAMESPACE/TYPE/NAME".
 std::string backup_repository_name(
     std::string_view ns, std::string_view type, std::string_view name
@@ -80,9 +115,10 @@ std::string backup_repository_name(
 /// value if nothing is stored. Errors: Unavailable if this server cannot decrypt it.
 Result<BackupKeys> backup_keys(const Context& context);
 Result<BackupRecord> backup_record(const Context& context, const std::string& repository);
+Result<ArchiveRecords> archive_records(const Context& context, const std::string& repository);
 
 using AfterBackupWrite = std::function<Outcome(const Context&)>;
-/// Both functions apply `change` to the latest value, store the result, and call `then`. A key is
+/// These functions apply `change` to the latest value, store the result, and call `then`. A key is
 /// generated if the cluster would otherwise have none.
 Outcome change_backup_keys(
     const Context& context, std::function<void(BackupKeys&)> change, AfterBackupWrite then
@@ -91,6 +127,12 @@ Outcome change_backup_record(
     const Context& context,
     const std::string& repository,
     std::function<void(BackupRecord&)> change,
+    AfterBackupWrite then
+);
+Outcome change_archive_records(
+    const Context& context,
+    const std::string& repository,
+    std::function<void(ArchiveRecords&)> change,
     AfterBackupWrite then
 );
 

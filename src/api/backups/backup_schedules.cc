@@ -8,6 +8,7 @@
 #include "server/backups/backup_jobs.h"
 #include "state/commands/job.h"
 
+#include <algorithm>
 #include <optional>
 #include <utility>
 
@@ -18,11 +19,29 @@ server::BackupVolume volume_on_node(const model::HostVolume& volume, const std::
     return {volume.namespace_, "host", volume.name, node_id, false, volume.id};
 }
 
-std::optional<model::BackupOrder> scheduled_order(
-    const Context& context, const server::BackupVolume& volume
+/// Returns true if the backup that `order` will probably select is known to be consistent.
+bool selects_consistent_backup(const BackupRecord& record, const model::BackupOrder& order) {
+    const auto& all = record.backups;
+    const auto selected = std::ranges::find_if(all.rbegin(), all.rend(), [&](const auto& backup) {
+        return (backup.id.starts_with(order.backup_id) || backup.series == order.backup_id) &&
+               (order.target_time == 0 || backup.time <= order.target_time);
+    });
+    return selected != all.rend() && selected->consistency == model::kConsistentBackup;
+}
+
+model::Job complete_backup_job(
+    const std::string& ns, const std::string& id, model::BackupOrder order, const Context& context
 ) {
-    const auto job = backup_schedule(context, volume);
-    return job == nullptr ? std::nullopt : server::backup_order(*job);
+    if (order.action == model::kRestoreBackup) {
+        const auto record =
+            backup_record(context, backup_repository_name(ns, order.from_type, order.from_name));
+        order.is_consistent = record && selects_consistent_backup(*record, order);
+    }
+    model::Job job = server::backup_job(context.state, ns, id, order);
+    job.region = context.agent->region;
+    job.priority = context.agent->limits.job_priority_default;
+    job.submit_time = context.wall.unix_ns;
+    return job;
 }
 
 Outcome register_schedule(
@@ -72,10 +91,7 @@ Outcome register_backup_job(
     const Context& context,
     std::function<Outcome(const Context&, const Uuid& eval, Index index)> next
 ) {
-    model::Job job = server::backup_job(context.state, ns, id, order);
-    job.region = context.agent->region;
-    job.priority = context.agent->limits.job_priority_default;
-    job.submit_time = context.wall.unix_ns;
+    model::Job job = complete_backup_job(ns, id, order, context);
     job.nomad_token_id = submitter(context);
     const auto old = context.state.job(ns, id);
     if (old != nullptr && !server::is_backup_job(*old)) {
@@ -99,6 +115,36 @@ Outcome register_backup_job(
             return next(c, eval, applied.index);
         }
     );
+}
+
+Outcome register_unattended_backup_job(
+    const std::string& ns,
+    const std::string& id,
+    const model::BackupOrder& order,
+    const Context& context
+) {
+    model::Job job = complete_backup_job(ns, id, order, context);
+    commands::JobRegister command;
+    command.keep_versions = context.agent->job_tracked_versions;
+    if (!job.periodic) {
+        command.eval = new_eval(job, "job-register", context);
+    }
+    command.job = std::make_shared<const model::Job>(std::move(job));
+    return propose(command, context, answer_index);
+}
+
+std::string new_backup_job_id(const model::BackupOrder& order, const Context& context) {
+    return fmt::format(
+        "{}{}-{:.8}",
+        server::backup_job_prefix(order.type, order.name),
+        order.action,
+        new_id(context, 1).str()
+    );
+}
+
+bool runs_commands(const model::BackupPlan& plan) {
+    return !plan.before.empty() || !plan.after.empty() || !plan.check.empty() ||
+           plan.database == model::kPostgres;
 }
 
 Outcome move_backup_schedule(
@@ -156,12 +202,7 @@ Outcome inherit_backup_schedule(
         backup_schedule(context, volume) != nullptr) {
         return next(context);
     }
-    model::BackupOrder order;
-    order.action = model::kBackUp;
-    order.type = order.from_type = volume.type;
-    order.name = order.from_name = volume.name;
-    order.node_id = volume.node_id;
-    order.is_static = volume.is_static;
+    model::BackupOrder order = backup_order_for(model::kBackUp, volume);
     order.node_exec = may(context, ns, policy::Capability::AllocNodeExec);
     order.plan = record.ended_plan;
     for (const auto& other :
@@ -170,9 +211,8 @@ Outcome inherit_backup_schedule(
             order.plan = scheduled->plan;
         }
     }
-    const bool runs_commands = !order.plan.before.empty() || !order.plan.after.empty();
     if (order.plan.schedule.empty() ||
-        (runs_commands && !may(context, ns, policy::Capability::AllocExec))) {
+        (runs_commands(order.plan) && !may(context, ns, policy::Capability::AllocExec))) {
         return next(context);
     }
     return register_schedule(volume, order, context, std::move(next));

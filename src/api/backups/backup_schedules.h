@@ -21,6 +21,21 @@ Outcome register_backup_job(
     std::function<Outcome(const Context&, const Uuid& eval, Index index)> next
 );
 
+/// Registers a backup job that the leader starts by itself. Like the launch of a periodic job, it
+/// has no caller whose admission could be checked.
+Outcome register_unattended_backup_job(
+    const std::string& ns,
+    const std::string& id,
+    const model::BackupOrder& order,
+    const Context& context
+);
+/// Returns a random ID for a job that runs once.
+std::string new_backup_job_id(const model::BackupOrder& order, const Context& context);
+
+/// Returns true if the plan runs commands in the user's tasks, so that setting it needs
+/// `alloc-exec`.
+bool runs_commands(const model::BackupPlan& plan);
+
 /// Moves the schedule that the volume had on `old_node_id`, if any, to the volume's node.
 Outcome move_backup_schedule(
     const model::HostVolume& volume,

@@ -2,8 +2,10 @@
 
 #include "api/backups/backup_records.h"
 #include "model/allocation/end_reason.h"
+#include "server/backups/backup_databases.h"
 #include "server/backups/backup_jobs.h"
 #include "server/runs/periodic.h"
+#include "state/features.h"
 
 #include <algorithm>
 
@@ -12,6 +14,40 @@ namespace {
 
 /// A scheduled backup that is not running is reported as missed after this delay.
 constexpr Duration kBackupOverdueAfter = minutes(10);
+/// Archiving is reported as stalled after this time. An idle archiver reports every 30 seconds.
+constexpr Duration kArchiveStalledAfter = seconds(90);
+
+void add_backup_problem(model::VolumeBackupStatus& out, const std::string& problem) {
+    out.problem += out.problem.empty() || problem.empty() ? problem : "; " + problem;
+}
+
+/// Returns why the last restore test failed or cannot start, or "".
+std::string restore_test_problem(
+    const Context& context, const server::BackupVolume& volume, const BackupSeries& own
+) {
+    std::string error = own.test_error;
+    const std::string prefix = server::backup_job_prefix(volume.type, volume.name) + "test-";
+    for (const state::JobRow& row : context.state.jobs(volume.namespace_, prefix)) {
+        const model::Job& job = *row.job;
+        const auto order = job.stop ? std::nullopt : server::backup_order(job);
+        if (!order || order->node_id != volume.node_id) {
+            continue;
+        }
+        for (const model::Evaluation& eval : context.state.evals_of_job(job.namespace_, job.id)) {
+            if (eval.status == model::EvalStatus::Blocked) {
+                return fmt::format("the restore test cannot start: see `job status {}`", job.id);
+            }
+        }
+        // The backup task reports nothing if its helper cannot start.
+        for (const state::AllocView alloc : context.state.allocs_of_job(job.namespace_, job.id)) {
+            if (alloc.client_status() == model::AllocClientStatus::Failed &&
+                alloc.create_time() > own.test_tried_time) {
+                error = model::end_reason(alloc.task_states());
+            }
+        }
+    }
+    return error.empty() ? "" : "the last restore test failed: " + error;
+}
 
 /// Adds the status of the volume's jobs, including jobs that failed without reporting a result.
 void add_backup_jobs(
@@ -54,7 +90,9 @@ void add_backup_schedule(
     out.job_id = job.id;
     out.schedule = job.periodic->spec;
     out.time_zone = job.periodic->time_zone;
-    out.keep = server::backup_order(job).value_or(model::BackupOrder{}).plan.keep;
+    const model::BackupPlan plan = server::backup_order(job).value_or(model::BackupOrder{}).plan;
+    out.keep = plan.keep;
+    out.test_schedule = plan.test_schedule;
     const auto launches = server::Launches::of(*job.periodic, context.agent->zones.get());
     if (!launches) {
         return;
@@ -75,6 +113,86 @@ std::shared_ptr<const model::Job> backup_schedule(
     auto job = context.state.job(volume.namespace_, server::backup_schedule_id(volume));
     return job != nullptr && server::is_launched(*job) && server::is_backup_job(*job) ? job
                                                                                       : nullptr;
+}
+
+std::optional<model::BackupOrder> scheduled_order(
+    const Context& context, const server::BackupVolume& volume
+) {
+    const auto job = backup_schedule(context, volume);
+    return job == nullptr ? std::nullopt : server::backup_order(*job);
+}
+
+model::BackupOrder backup_order_for(std::string_view action, const server::BackupVolume& volume) {
+    model::BackupOrder out;
+    out.action = action;
+    out.type = out.from_type = volume.type;
+    out.name = out.from_name = volume.name;
+    out.node_id = volume.node_id;
+    out.is_static = volume.is_static;
+    return out;
+}
+
+std::string backup_database(
+    const Context& context, const server::BackupVolume& volume, const model::BackupPlan& plan
+) {
+    if (!state::has_continuous_backups(context.state) ||
+        !server::has_database_backups(context.state, volume.node_id)) {
+        return "";
+    }
+    const auto scheduled = plan.database.empty() ? scheduled_order(context, volume) : std::nullopt;
+    return server::declared_database(context.state, volume, scheduled ? scheduled->plan : plan);
+}
+
+bool is_archived(const Context& context, const server::BackupVolume& volume) {
+    return backup_schedule(context, volume) != nullptr &&
+           backup_database(context, volume) == model::kPostgres;
+}
+
+bool has_base_backup(const BackupRecord& record, const model::ArchiveProgress& archive) {
+    return !archive.id.empty() &&
+           std::ranges::any_of(record.backups, [&](const model::VolumeBackup& backup) {
+               return backup.archive == archive.id || backup.id == archive.base;
+           });
+}
+
+std::string archiving_problem(const server::BackupVolume& volume, const Context& context) {
+    const auto schedule = backup_schedule(context, volume);
+    const auto order = scheduled_order(context, volume);
+    if (!order || !state::has_continuous_backups(context.state) ||
+        server::declared_database(context.state, volume, order->plan) != model::kPostgres) {
+        return "";
+    }
+    const auto tasks = server::volume_tasks(context.state, volume, order->plan.task);
+    if (!is_archived(context, volume)) {
+        return tasks.empty() ? ""
+                             : "WAL is not archived: upgrade the agent on the volume's node, and "
+                               "install restic there";
+    }
+    auto records = archive_records(
+        context, backup_repository_name(volume.namespace_, volume.type, volume.name)
+    );
+    if (!records) {
+        return "";
+    }
+    const ArchiveRecord& own = records->series[volume.series];
+    if (!own.error.empty()) {
+        return "WAL archiving fails: " + own.error;
+    }
+    if (tasks.empty()) {
+        return "";
+    }
+    const WallTime since{
+        std::max({own.current_time, schedule->submit_time, tasks.front().started_at.unix_ns})
+    };
+    if (since + kArchiveStalledAfter >= context.wall) {
+        return "";
+    }
+    return fmt::format(
+        "no WAL has been archived since {}: see `job status {}{}`",
+        to_rfc3339(WallTime{since.unix_ns - since.unix_ns % seconds(1).ns}),
+        server::backup_job_prefix(volume.type, volume.name),
+        model::kArchiveWal
+    );
 }
 
 Result<void> check_volume_unused(const Context& context, const server::BackupVolume& volume) {
@@ -117,6 +235,13 @@ Result<model::VolumeBackupStatus> backup_status(
     out.replaces = own.replaces;
     out.last_verify_time = record.verify_time;
     out.key_saved = keys.saved;
+    out.database = backup_database(context, volume);
+    out.archives = is_archived(context, volume);
+    out.last_test_time = own.test_time;
+    NL_TRY(ArchiveRecords archives, archive_records(context, repository));
+    const model::ArchiveProgress& archive = archives.series[volume.series].progress;
+    out.restorable_time =
+        std::max(own.backup_time, has_base_backup(record, archive) ? archive.time : 0);
     out.backups = std::move(record.backups);
     if (!own.error.empty()) {
         out.problem = "the last backup failed: " + own.error;
@@ -126,12 +251,10 @@ Result<model::VolumeBackupStatus> backup_status(
         add_backup_schedule(context, *job, out);
     }
     if (!record.verify_error.empty()) {
-        out.problem += fmt::format(
-            "{}the last verification failed: {}",
-            out.problem.empty() ? "" : "; ",
-            record.verify_error
-        );
+        add_backup_problem(out, "the last verification failed: " + record.verify_error);
     }
+    add_backup_problem(out, archiving_problem(volume, context));
+    add_backup_problem(out, restore_test_problem(context, volume, own));
     return out;
 }
 

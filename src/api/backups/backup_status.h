@@ -1,11 +1,13 @@
 #pragma once
 // Reports a volume's backup status from the cluster state, without accessing the store.
 
+#include "api/backups/backup_records.h"
 #include "api/context.h"
 #include "model/volume_backup.h"
 #include "server/backups/backup_volumes.h"
 
 #include <memory>
+#include <optional>
 
 namespace nl::api {
 
@@ -13,6 +15,25 @@ namespace nl::api {
 std::shared_ptr<const model::Job> backup_schedule(
     const Context& context, const server::BackupVolume& volume
 );
+
+/// Returns the parameters of that job.
+std::optional<model::BackupOrder> scheduled_order(
+    const Context& context, const server::BackupVolume& volume
+);
+/// Returns the parameters of a job that does `action` to the volume, without a plan.
+model::BackupOrder backup_order_for(std::string_view action, const server::BackupVolume& volume);
+
+/// Returns the database whose own programs back up and check the volume, or "". `plan` overrides
+/// the volume's schedule. There is none until all servers and the volume's node support it.
+std::string backup_database(
+    const Context& context, const server::BackupVolume& volume, const model::BackupPlan& plan = {}
+);
+/// Returns true if the volume's WAL is to be archived while its database runs.
+bool is_archived(const Context& context, const server::BackupVolume& volume);
+/// Returns true if the store has a backup that the volume's current WAL archive continues.
+bool has_base_backup(const BackupRecord& record, const model::ArchiveProgress& archive);
+/// Returns why the database's WAL does not reach the store, or "" if it does.
+std::string archiving_problem(const server::BackupVolume& volume, const Context& context);
 
 /// Checks that every allocation that uses the volume is stopping. Errors: Conflict.
 Result<void> check_volume_unused(const Context& context, const server::BackupVolume& volume);

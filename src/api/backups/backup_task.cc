@@ -11,7 +11,9 @@
 #include "base/strings.h"
 #include "jobspec/driver_options.h"
 #include "model/csi_use.h"
+#include "server/backups/backup_databases.h"
 #include "server/backups/backup_jobs.h"
+#include "server/backups/database_commands.h"
 #include "state/commands/records.h"
 #include "wire/json.h"
 
@@ -23,6 +25,10 @@ namespace {
 
 /// Cannot collide with the output directories of namespaces, whose names have no underscore.
 constexpr std::string_view kBackupDirectory = "_backups";
+constexpr std::string_view kWalDirectory = "_wal";
+constexpr std::size_t kRecordedArchiversMax = 16;
+constexpr Duration kArchiveCommandTimeout = seconds(30);
+constexpr Duration kLoadDumpTimeout = hours(24);
 constexpr std::size_t kRecordedBackupsMax = 200;
 constexpr std::size_t kRecordedSeriesMax = 200;
 constexpr std::size_t kBackupErrorBytesMax = 1024;
@@ -38,7 +44,10 @@ struct BackupTask {
 Result<BackupTask> calling_backup_task(const Request& request, const Context& context) {
     const auto alloc = context.state.alloc(alloc_of_identity(request, context));
     auto order = alloc ? server::backup_order(alloc->job()) : std::nullopt;
-    if (!order) {
+    // A helper task runs the user's image, and must not get the keys.
+    const auto caller = authenticate(token_of(request), context);
+    if (!order || !caller || !(*caller)->workload ||
+        (*caller)->workload->task == server::kBackupHelperTask) {
         return fail(
             ErrorCode::PermissionDenied,
             "{}. This request requires the workload identity of a backup job",
@@ -67,9 +76,19 @@ Result<server::BackupVolume> volume_of_task(const BackupTask& task, const Contex
 // ---- credentials
 
 bool orders_exclude(const model::BackupOrder& a, const model::BackupOrder& b) {
-    return a.action != model::kListBackups && b.action != model::kListBackups &&
-           ((a.from_type == b.from_type && a.from_name == b.from_name) ||
-            (a.type == b.type && a.name == b.name && a.node_id == b.node_id));
+    const auto has = [&](std::string_view action) {
+        return a.action == action || b.action == action;
+    };
+    const bool shares_volume = a.type == b.type && a.name == b.name && a.node_id == b.node_id;
+    if (has(model::kArchiveWal)) {
+        // An archiver does not use restic. A restore waits until it has uploaded the last WAL.
+        return shares_volume && (has(model::kRestoreBackup) || a.action == b.action);
+    }
+    // A test only reads, and must not delay a real restore.
+    if (has(model::kListBackups) || (has(model::kTestRestore) && has(model::kRestoreBackup))) {
+        return false;
+    }
+    return shares_volume || (a.from_type == b.from_type && a.from_name == b.from_name);
 }
 
 /// Jobs run in allocation order, because restic does not wait for locks, and two jobs that create a
@@ -107,11 +126,10 @@ Result<void> permit_store(
         );
     }
     out.keys = std::move(all.keys);
-    const std::string name = fmt::format(
-        "{}/{}",
-        kBackupDirectory,
-        backup_repository_name(task.alloc.namespace_(), task.order.from_type, task.order.from_name)
-    );
+    const std::string repository =
+        backup_repository_name(task.alloc.namespace_(), task.order.from_type, task.order.from_name);
+    const std::string name = fmt::format("{}/{}", kBackupDirectory, repository);
+    out.wal_directory = fmt::format("{}/{}/", kWalDirectory, repository);
     if (store.kind == "volume") {
         const auto directory = node.host_volumes.find(store.volume);
         if (directory == node.host_volumes.end()) {
@@ -133,6 +151,13 @@ Result<void> permit_store(
         store.prefix.empty() ? "" : store.prefix + "/",
         name
     );
+    out.bucket = {
+        {"endpoint", store.endpoint},
+        {"bucket", store.bucket},
+        {"region", store.region},
+        {"prefix", store.prefix},
+        {"addressing", store.addressing},
+    };
     out.environment = {
         {"AWS_ACCESS_KEY_ID", store.access_key_id},
         {"AWS_SECRET_ACCESS_KEY", store.secret_access_key},
@@ -196,36 +221,6 @@ Result<std::vector<std::string>> backup_volume_paths(
     );
 }
 
-/// Returns the running tasks that can execute the plan's commands, in order of preference.
-std::vector<std::pair<state::AllocView, std::string>> backup_command_tasks(
-    const BackupTask& task, const server::BackupVolume& volume, const Context& context
-) {
-    std::vector<std::pair<state::AllocView, std::string>> out;
-    const std::string& named = task.order.plan.task;
-    for (const state::AllocView& user : server::volume_users(context.state, volume)) {
-        if (user.namespace_() != volume.namespace_) {
-            continue;
-        }
-        const std::string label = server::volume_label(user, volume);
-        const auto states = user.task_states();
-        for (const model::Task& one : user.group().tasks) {
-            const auto state = states.find(one.name);
-            const auto mount =
-                std::ranges::find(one.volume_mounts, label, &model::VolumeMount::volume);
-            const bool mounts = mount != one.volume_mounts.end();
-            if (state == states.end() || state->second.state != "running" ||
-                (named.empty() ? !mounts : one.name != named)) {
-                continue;
-            }
-            const auto request = user.group().volumes.find(label);
-            const bool writes = mounts && !mount->read_only &&
-                                request != user.group().volumes.end() && !request->second.read_only;
-            out.emplace(writes && !one.lifecycle ? out.begin() : out.end(), user, one.name);
-        }
-    }
-    return out;
-}
-
 /// Allocations of other namespaces are left out, because the backup's submitter must not be able to
 /// pause them.
 std::vector<std::string> volume_writers(
@@ -246,6 +241,27 @@ std::vector<std::string> volume_writers(
     return out;
 }
 
+/// An older agent would restore the base backup alone, and lose what was written after it.
+Result<void> check_can_replay(
+    const BackupRecord& record,
+    const model::BackupOrder& order,
+    const model::Node& node,
+    const Context& context
+) {
+    const bool wants_latest = order.backup_id.empty() || Uuid::parse(order.backup_id);
+    const bool has_wal = !record.backups.empty() && !record.backups.back().archive.empty();
+    if ((order.target_time == 0 && !(wants_latest && has_wal)) ||
+        server::has_database_backups(context.state, node.id.str())) {
+        return {};
+    }
+    return fail(
+        ErrorCode::InvalidArgument,
+        "the agent on node \"{}\" is too old to replay the archived WAL: upgrade it, or select a "
+        "base backup with -backup",
+        node.name
+    );
+}
+
 Result<void> permit_volume(
     const BackupTask& task,
     const model::Node& node,
@@ -254,7 +270,8 @@ Result<void> permit_volume(
 ) {
     NL_TRY(const server::BackupVolume volume, volume_of_task(task, context));
     if (const auto* row = context.state.host_volume(volume.namespace_, volume.series);
-        row != nullptr && row->state == model::kVolumeMoving) {
+        row != nullptr && row->state == model::kVolumeMoving &&
+        task.order.action != model::kTestRestore) {
         return fail(ErrorCode::InvalidArgument, "volume \"{}\" is being moved", volume.name);
     }
     out.series = volume.series;
@@ -277,8 +294,10 @@ Result<void> permit_volume(
             return {};
         }
     }
-    NL_TRY(out.paths, backup_volume_paths(task, volume, node, context));
-    out.writers = volume_writers(volume, node, context);
+    if (task.order.action != model::kTestRestore) {
+        NL_TRY(out.paths, backup_volume_paths(task, volume, node, context));
+        out.writers = volume_writers(volume, node, context);
+    }
     NL_TRY(
         BackupRecord record,
         backup_record(
@@ -286,15 +305,24 @@ Result<void> permit_volume(
             backup_repository_name(volume.namespace_, task.order.from_type, task.order.from_name)
         )
     );
-    const bool restores = task.order.action == model::kRestoreBackup;
-    out.continues = record.series[restores ? task.order.backup_id : volume.series].continues;
-    const model::BackupPlan& plan = task.order.plan;
-    if ((plan.before.empty() && plan.after.empty()) ||
-        server::volume_users(context.state, volume).empty()) {
+    const model::BackupOrder& order = task.order;
+    const bool is_other = order.action == model::kRestoreBackup && !order.backup_id.empty();
+    const BackupSeries& series = record.series[is_other ? order.backup_id : volume.series];
+    out.continues = series.continues;
+    out.size_bytes = series.size_bytes;
+    if (order.action == model::kRestoreBackup) {
+        out.database = server::deployed_database(context.state, volume.namespace_, order.from_name);
+        return check_can_replay(record, order, node, context);
+    }
+    out.database = backup_database(context, volume, order.plan);
+    out.archives = is_archived(context, volume);
+    if (order.action == model::kTestRestore) {
         return {};
     }
-    const auto tasks = backup_command_tasks(task, volume, context);
-    if (tasks.empty()) {
+    const model::BackupPlan& plan = order.plan;
+    const bool has_hooks = !plan.before.empty() || !plan.after.empty();
+    const auto tasks = server::volume_tasks(context.state, volume, plan.task);
+    if (has_hooks && tasks.empty() && !server::volume_users(context.state, volume).empty()) {
         return fail(
             ErrorCode::InvalidArgument,
             "volume \"{}\" is in use, but the `before` and `after` commands cannot run: no task {} "
@@ -303,9 +331,37 @@ Result<void> permit_volume(
             plan.task.empty() ? "that mounts it" : fmt::format("\"{}\"", plan.task)
         );
     }
-    out.command_alloc = tasks.front().first.id().str();
-    out.command_task = tasks.front().second;
+    if (!tasks.empty()) {
+        out.command_alloc = tasks.front().alloc.id().str();
+        out.command_task = tasks.front().task;
+    }
     return {};
+}
+
+/// An archiver exits when its permit has no writers, or when `archives` is false.
+Result<void> permit_archiver(
+    const BackupTask& task,
+    const model::Node& node,
+    const Context& context,
+    model::BackupPermit& out
+) {
+    const auto volume = volume_of_task(task, context);
+    if (!volume) {
+        return {};
+    }
+    out.series = volume->series;
+    const auto tasks = server::volume_tasks(context.state, *volume, task.order.plan.task);
+    if (!tasks.empty()) {
+        out.command_alloc = tasks.front().alloc.id().str();
+        out.command_task = tasks.front().task;
+    }
+    out.archives = is_archived(context, *volume) && backup_store(context);
+    if (!out.archives) {
+        return {};
+    }
+    out.writers = volume_writers(*volume, node, context);
+    NL_TRY(out.paths, backup_volume_paths(task, *volume, node, context));
+    return permit_store(task, node, context, out);
 }
 
 Outcome give_backup_permit(const Request& request, const PathValues&, const Context& context) {
@@ -317,16 +373,20 @@ Outcome give_backup_permit(const Request& request, const PathValues&, const Cont
     model::BackupPermit out;
     out.order = task.order;
     out.waits_for = earlier_backup_job(task, context);
-    if (out.waits_for.empty()) {
+    out.helper_task = task.alloc.group().tasks.size() > 1 ? server::kBackupHelperTask : "";
+    const std::string& action = task.order.action;
+    if (out.waits_for.empty() && action == model::kArchiveWal) {
+        NL_TRY_VOID(permit_archiver(task, *node, context, out));
+    } else if (out.waits_for.empty()) {
         NL_TRY_VOID(permit_store(task, *node, context, out));
-        if (task.order.action == model::kBackUp || task.order.action == model::kRestoreBackup) {
+        if (action != model::kVerifyBackups && action != model::kListBackups) {
             NL_TRY_VOID(permit_volume(task, *node, context, out));
         }
     }
     return json_response(wire::to_json(out));
 }
 
-// ---- before and after commands
+// ---- commands
 
 /// Streams empty lines while the command runs, then "ok" or an error. Only the tail of stderr is
 /// forwarded, because the output can be an entire database.
@@ -378,34 +438,78 @@ private:
     std::optional<std::int64_t> code_;
 };
 
+struct BackupCommand {
+    /// Empty if there is no such command.
+    std::vector<std::string> arguments;
+    /// The allocations in which it may run.
+    std::vector<state::AllocView> allocs;
+};
+
+Result<BackupCommand> requested_backup_command(
+    const Request& request, const BackupTask& task, const Context& context
+) {
+    NL_TRY(const server::BackupVolume volume, volume_of_task(task, context));
+    const model::BackupOrder& order = task.order;
+    const std::string which = text_param(request, "which");
+    const std::string name = text_param(request, "task");
+    const std::string data = text_param(request, "data");
+    BackupCommand out;
+    if (order.action == model::kRestoreBackup || order.action == model::kTestRestore) {
+        const std::string database = order.action == model::kRestoreBackup
+                                         ? std::string(model::kPostgres)
+                                         : backup_database(context, volume, order.plan);
+        out.arguments = server::helper_command(which, database, data, order.plan.check);
+        if (name == server::kBackupHelperTask) {
+            out.allocs.push_back(task.alloc);
+        }
+        return out;
+    }
+    if (which == "before" || which == "after") {
+        out.arguments = which == "before" ? order.plan.before : order.plan.after;
+    } else if (order.action == model::kArchiveWal ||
+               backup_database(context, volume, order.plan) == model::kPostgres) {
+        out.arguments = server::postgres_command(
+            which, {data, text_param(request, "free"), text_param(request, "switch")}
+        );
+    }
+    for (const auto& one : server::volume_tasks(context.state, volume, order.plan.task)) {
+        if (one.task == name) {
+            out.allocs.push_back(one.alloc);
+        }
+    }
+    return out;
+}
+
 Outcome run_backup_command(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const BackupTask task, calling_backup_task(request, context));
-    NL_TRY(const server::BackupVolume volume, volume_of_task(task, context));
+    NL_TRY(const BackupCommand command, requested_backup_command(request, task, context));
     const model::BackupPlan& plan = task.order.plan;
-    const auto& command = text_param(request, "which") == "before" ? plan.before : plan.after;
     const std::string name = text_param(request, "task");
-    for (const auto& [user, one] : backup_command_tasks(task, volume, context)) {
+    for (const state::AllocView& user : command.allocs) {
         const auto found = std::ranges::find(user.group().tasks, name, &model::Task::name);
-        if (command.empty() || one != name || found == user.group().tasks.end() ||
-            user.id().str() != text_param(request, "alloc")) {
+        const bool is_meant =
+            user.id() == task.alloc.id() || user.id().str() == text_param(request, "alloc");
+        if (command.arguments.empty() || found == user.group().tasks.end() || !is_meant) {
             continue;
         }
         if (jobspec::isolation_of(found->driver) == jobspec::DriverIsolation::None &&
             !task.order.node_exec) {
-            return denied(policy::bit(policy::Capability::AllocNodeExec), volume.namespace_);
+            return denied(policy::bit(policy::Capability::AllocNodeExec), user.namespace_());
         }
         NodeSource source;
         source.node = user.node_id();
         source.request.method = protocol::CallMethod::Exec;
         source.request.alloc_id = user.id();
         source.request.task = name;
-        source.request.command = command;
+        source.request.command = command.arguments;
         Stream stream;
         stream.headers = {{"Content-Type", "text/plain; charset=utf-8"}};
         stream.source = std::move(source);
-        stream.machine = std::make_unique<BackupCommandStream>(
-            context.now, plan.timeout == Duration{} ? kBackupCommandTimeout : plan.timeout
-        );
+        const Duration timeout = task.order.action == model::kArchiveWal ? kArchiveCommandTimeout
+                                 : task.order.action == model::kRestoreBackup ? kLoadDumpTimeout
+                                 : plan.timeout == Duration{} ? kBackupCommandTimeout
+                                                              : plan.timeout;
+        stream.machine = std::make_unique<BackupCommandStream>(context.now, timeout);
         return stream;
     }
     return text_response(404, fmt::format("task \"{}\" is no longer running", name));
@@ -419,7 +523,8 @@ void record_replacement(
     BackupRecord& record, const model::BackupOrder& order, const model::BackupReport& report
 ) {
     const model::VolumeBackup& restored = report.restored;
-    if (restored.id.empty() || !Uuid::parse(order.backup_id) || order.backup_id == report.series ||
+    if (order.action != model::kRestoreBackup || restored.id.empty() ||
+        !Uuid::parse(order.backup_id) || order.backup_id == report.series ||
         order.from_name != order.name || order.from_type != order.type) {
         return;
     }
@@ -451,6 +556,12 @@ void record_backup_report(
         record.verify_error = error;
         record.verify_time = error.empty() ? now.unix_ns : record.verify_time;
     }
+    if (action == model::kTestRestore && !report.series.empty()) {
+        BackupSeries& tested = record.series[report.series];
+        tested.test_tried_time = now.unix_ns;
+        tested.test_time = error.empty() ? now.unix_ns : tested.test_time;
+        tested.test_error = error;
+    }
     if (action != model::kBackUp || report.series.empty()) {
         return;
     }
@@ -468,6 +579,26 @@ void record_backup_report(
     if (record.series.size() > kRecordedSeriesMax) {
         record.series.erase(std::ranges::min_element(record.series, {}, [](const auto& entry) {
             return entry.second.tried_time;
+        }));
+    }
+}
+
+void record_archive_report(
+    ArchiveRecords& records, const model::BackupReport& report, WallTime now
+) {
+    ArchiveRecord& record = records.series[report.series];
+    // An archiver that has just started, or that cannot reach the store, knows no archive.
+    if (!report.archive.id.empty()) {
+        record.start_time =
+            report.archive.id == record.progress.id ? record.start_time : now.unix_ns;
+        record.progress = report.archive;
+    }
+    record.error = report.error.substr(0, kBackupErrorBytesMax);
+    record.report_time = now.unix_ns;
+    record.current_time = std::max(record.current_time, report.archive.time);
+    if (records.series.size() > kRecordedArchiversMax) {
+        records.series.erase(std::ranges::min_element(records.series, {}, [](const auto& entry) {
+            return entry.second.report_time;
         }));
     }
 }
@@ -500,8 +631,19 @@ Outcome handle_backup_report(const Request& request, const PathValues&, const Co
     }
     const std::string repository =
         backup_repository_name(task.alloc.namespace_(), task.order.from_type, task.order.from_name);
+    if (task.order.action == model::kArchiveWal) {
+        return change_archive_records(
+            context,
+            repository,
+            [report, now = context.wall](ArchiveRecords& all) {
+                record_archive_report(all, report, now);
+            },
+            [](const Context&) -> Outcome { return json_response("{}"); }
+        );
+    }
     NL_TRY(const BackupRecord known, backup_record(context, repository));
-    if (task.order.action != model::kBackUp && !report.listed && known.backups.empty()) {
+    if (task.order.action != model::kBackUp && task.order.action != model::kTestRestore &&
+        !report.listed && known.backups.empty()) {
         return json_response("{}");  // A mistyped name leaves no record.
     }
     return change_backup_record(
@@ -526,8 +668,12 @@ constexpr Route kBackupTaskRoutes[] = {
     {{kGet, "/v1/volume/backup-task/permit", Where::Leader, "own-ns", ""},
      "Read a backup task's parameters and credentials.",
      give_backup_permit},
-    {{kGet, "/v1/volume/backup-task/command", Where::Server, "own-ns", "which alloc task"},
-     "Run the before or after command for a backup task.",
+    {{kGet,
+      "/v1/volume/backup-task/command",
+      Where::Server,
+      "own-ns",
+      "which alloc task data free switch"},
+     "Run a hook or a database's program for a backup task.",
      run_backup_command},
     {{kPut, "/v1/volume/backup-task/report", Where::Leader, "own-ns", ""},
      "Report a backup task's result.",

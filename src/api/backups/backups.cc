@@ -10,14 +10,18 @@
 #include "api/jobs/job_handlers.h"
 #include "api/status.h"
 #include "api/volumes/volume_nodes.h"
+#include "base/value_access.h"
 #include "model/csi.h"
+#include "server/backups/backup_databases.h"
 #include "server/backups/backup_jobs.h"
 #include "server/runs/periodic.h"
 #include "state/commands/job.h"
+#include "state/features.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
+#include <utility>
 
 namespace nl::api {
 namespace {
@@ -112,16 +116,6 @@ Result<void> check_mount_permission(
     return {};
 }
 
-model::BackupOrder order_for(std::string_view action, const BackupVolume& volume) {
-    model::BackupOrder out;
-    out.action = action;
-    out.type = out.from_type = volume.type;
-    out.name = out.from_name = volume.name;
-    out.node_id = volume.node_id;
-    out.is_static = volume.is_static;
-    return out;
-}
-
 // ---- node selection
 
 Result<void> check_backup_node(const model::Node& node, const OutputStoreConfig& store) {
@@ -213,12 +207,7 @@ Outcome start_backup_job(
         );
     }
     if (id.empty()) {
-        id = fmt::format(
-            "{}{}-{}",
-            server::backup_job_prefix(order.type, order.name),
-            order.action,
-            new_id(context, 1).str().substr(0, 8)
-        );
+        id = new_backup_job_id(order, context);
     }
     NL_TRY(const BackupKeys known, backup_keys(context));
     const auto then = [ns, id, order](const Context& c) {
@@ -242,6 +231,69 @@ Outcome start_backup_job(
     return change_backup_keys(context, [](BackupKeys&) {}, then);
 }
 
+/// Checks that the servers and the volume's node are recent enough for `feature`.
+Result<void> check_database_support(
+    const Context& context, const std::string& node_id, std::string_view feature
+) {
+    if (!state::has_continuous_backups(context.state)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "some servers are too old for {}: upgrade all servers first",
+            feature
+        );
+    }
+    const model::Node* node = node_by_id(context, node_id);
+    if (node != nullptr && !server::has_database_backups(context.state, node_id)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "node \"{}\" does not support {}: upgrade its agent, and install restic there",
+            node->name,
+            feature
+        );
+    }
+    return {};
+}
+
+Result<void> check_backup_schedule(
+    const std::string& schedule, const model::BackupPlan& plan, const Context& context
+) {
+    model::PeriodicConfig periodic;
+    periodic.spec = schedule;
+    periodic.time_zone = plan.time_zone;
+    const auto launches = server::Launches::of(periodic, context.agent->zones.get());
+    if (!launches || !launches->next(context.wall)) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "invalid schedule \"{}\": {}",
+            schedule,
+            launches ? "it matches no future time" : launches.error().message
+        );
+    }
+    return {};
+}
+
+Result<void> check_database_settings(const model::BackupOrder& order, const Context& context) {
+    const model::BackupPlan& plan = order.plan;
+    if (!plan.database.empty() && plan.database != model::kPostgres &&
+        plan.database != model::kNoDatabase) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "database must be postgres or none, got \"{}\"; other databases need no setting",
+            plan.database
+        );
+    }
+    if (plan.database == model::kPostgres && order.type != "host") {
+        return fail(ErrorCode::InvalidArgument, "database = \"postgres\" requires a host volume");
+    }
+    if (!plan.test_schedule.empty()) {
+        NL_TRY_VOID(check_backup_schedule(plan.test_schedule, plan, context));
+    }
+    if (plan.database.empty() && plan.test_schedule.empty() && plan.check.empty()) {
+        return {};
+    }
+    return check_database_support(context, order.node_id, "database backups and restore tests");
+}
+
 /// Parses and validates the plan in the request body, and stores it in `order`.
 Result<void> parse_backup_plan(
     const Request& request, const Context& context, model::BackupOrder& order
@@ -262,16 +314,17 @@ Result<void> parse_backup_plan(
             to_string(model::kBackupPauseMax)
         );
     }
+    NL_TRY_VOID(check_database_settings(order, context));
     if (wire::to_json(plan).size() > kBackupCommandBytesMax) {
         return fail(
             ErrorCode::InvalidArgument,
-            "the before and after commands are limited to {} bytes in total",
+            "the before, after and check commands are limited to {} bytes in total",
             kBackupCommandBytesMax
         );
     }
     const std::string ns = namespace_of(request);
     const policy::CapabilitySet exec = policy::bit(Capability::AllocExec);
-    if ((!plan.before.empty() || !plan.after.empty()) && !may(context, ns, exec)) {
+    if (runs_commands(plan) && !may(context, ns, exec)) {
         return std::unexpected(missing_capability(exec, ns));
     }
     order.node_exec = may(context, ns, Capability::AllocNodeExec);
@@ -296,17 +349,16 @@ Outcome back_up_volume(const Request& request, const PathValues& path, const Con
     NL_TRY(const BackupVolume volume, requested_volume(request, path[0], context));
     NL_TRY_VOID(check_mount_permission(context, volume.namespace_, volume.type, volume.name, false)
     );
-    model::BackupOrder order = order_for(model::kBackUp, volume);
+    model::BackupOrder order = backup_order_for(model::kBackUp, volume);
     NL_TRY_VOID(parse_backup_plan(request, context, order));
-    const auto schedule = backup_schedule(context, volume);
-    const auto scheduled = schedule != nullptr ? server::backup_order(*schedule) : std::nullopt;
+    const auto scheduled = scheduled_order(context, volume);
     const std::optional<Duration> max_pause =
         order.plan.max_pause || !scheduled ? order.plan.max_pause : scheduled->plan.max_pause;
     if (scheduled && order.plan.before.empty() && order.plan.after.empty()) {
         // Reuse the schedule's commands, so that a manual backup is equivalent to a scheduled one.
-        const std::int64_t keep = order.plan.keep;
-        order.plan = scheduled->plan;
-        order.plan.keep = keep;
+        const model::BackupPlan given = std::exchange(order.plan, scheduled->plan);
+        order.plan.keep = given.keep;
+        order.plan.database = given.database.empty() ? order.plan.database : given.database;
         order.node_exec = scheduled->node_exec;
     }
     order.plan.max_pause = max_pause;
@@ -319,19 +371,16 @@ Outcome schedule_backups(const Request& request, const PathValues& path, const C
     NL_TRY(const BackupVolume volume, requested_volume(request, path[0], context));
     NL_TRY_VOID(check_mount_permission(context, volume.namespace_, volume.type, volume.name, false)
     );
-    model::BackupOrder order = order_for(model::kBackUp, volume);
+    model::BackupOrder order = backup_order_for(model::kBackUp, volume);
     NL_TRY_VOID(parse_backup_plan(request, context, order));
-    model::PeriodicConfig periodic;
-    periodic.spec = order.plan.schedule;
-    periodic.time_zone = order.plan.time_zone;
-    const auto launches = server::Launches::of(periodic, context.agent->zones.get());
-    if (!launches || !launches->next(context.wall)) {
-        return fail(
-            ErrorCode::InvalidArgument,
-            "invalid schedule \"{}\": {}",
-            periodic.spec,
-            launches ? "it matches no future time" : launches.error().message
-        );
+    NL_TRY_VOID(check_backup_schedule(order.plan.schedule, order.plan, context));
+    if (const auto scheduled = scheduled_order(context, volume)) {
+        // What the volume holds and how it is tested do not change with the schedule.
+        model::BackupPlan& plan = order.plan;
+        const model::BackupPlan& old = scheduled->plan;
+        plan.database = plan.database.empty() ? old.database : plan.database;
+        plan.test_schedule = plan.test_schedule.empty() ? old.test_schedule : plan.test_schedule;
+        plan.check = plan.check.empty() ? old.check : plan.check;
     }
     NL_TRY_VOID(check_backup_place(context, volume));
     return start_backup_job(volume.namespace_, server::backup_schedule_id(volume), order, context);
@@ -347,7 +396,51 @@ Outcome unschedule_backups(const Request& request, const PathValues& path, const
     command.namespace_ = job->namespace_;
     command.job_id = job->id;
     command.purge = true;
-    return propose(command, context, answer_index);
+    const AfterBackupWrite remove = [command](const Context& c) {
+        return propose(command, c, answer_index);
+    };
+    if (server::deployed_database(context.state, volume.namespace_, volume.name).empty()) {
+        return remove(context);
+    }
+    return change_backup_record(
+        context,
+        backup_repository_name(volume.namespace_, volume.type, volume.name),
+        [id = volume.series](BackupRecord& record) { record.series[id].is_unscheduled = true; },
+        remove
+    );
+}
+
+/// Starts a restore test, or changes the schedule of tests if the body has one.
+Outcome test_backups(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(const BackupVolume volume, requested_volume(request, path[0], context));
+    NL_TRY_VOID(check_mount_permission(context, volume.namespace_, volume.type, volume.name, false)
+    );
+    model::BackupOrder given = backup_order_for(model::kTestRestore, volume);
+    NL_TRY_VOID(parse_backup_plan(request, context, given));
+    NL_TRY_VOID(check_backup_place(context, volume));
+    NL_TRY_VOID(check_database_support(context, volume.node_id, "restore tests"));
+    const auto scheduled = scheduled_order(context, volume);
+    model::BackupOrder order = scheduled.value_or(given);
+    if (!given.plan.check.empty()) {
+        order.plan.check = given.plan.check;
+        order.node_exec = given.node_exec;
+    }
+    const std::string& schedule = given.plan.schedule;
+    if (schedule.empty()) {
+        order.action = model::kTestRestore;
+        order.plan.schedule.clear();
+        return start_backup_job(volume.namespace_, "", order, context);
+    }
+    if (!scheduled) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "volume \"{}\" has no backup schedule: set one with `volume backup -schedule` first",
+            volume.name
+        );
+    }
+    order.plan.test_schedule = schedule == "off" ? "" : schedule;
+    NL_TRY_VOID(check_database_settings(order, context));
+    return start_backup_job(volume.namespace_, server::backup_schedule_id(volume), order, context);
 }
 
 /// Verifying and listing need only the store, so the volume may be deleted or in another cluster.
@@ -361,7 +454,7 @@ Outcome read_backup_store(
         return text_response(404, fmt::format("namespace \"{}\" not found", ns));
     }
     const auto found = server::find_backup_volumes(context.state, ns, name, type, "");
-    model::BackupOrder order = order_for(
+    model::BackupOrder order = backup_order_for(
         action,
         found.empty() ? BackupVolume{ns, type.empty() ? "host" : type, name, "", false, ""}
                       : found.front()
@@ -386,11 +479,35 @@ Outcome list_backups(const Request& request, const PathValues& path, const Conte
     return read_backup_store(model::kListBackups, request, path[0], context);
 }
 
+Result<void> parse_restore_target(
+    const Value& body, const Context& context, model::BackupOrder& order
+) {
+    order.as_is = bool_member(body, "AsIs");
+    const Value& time = value_or_null_at(body, {"TargetTime"});
+    if (!time.is_null() && time.as_int() == nullptr) {
+        return fail(
+            ErrorCode::InvalidArgument, "TargetTime must be an integer of Unix nanoseconds"
+        );
+    }
+    order.target_time = int_at(body, {"TargetTime"});
+    if (order.target_time == 0) {
+        return {};
+    }
+    if (order.target_time < 0 || order.target_time > context.wall.unix_ns) {
+        return fail(
+            ErrorCode::InvalidArgument,
+            "cannot restore to {}: the time must be after 1970 and not in the future",
+            to_rfc3339(WallTime{order.target_time})
+        );
+    }
+    return check_database_support(context, order.node_id, "restoring to a time");
+}
+
 Outcome restore_volume(const Request& request, const PathValues& path, const Context& context) {
     NL_TRY(const BackupVolume volume, requested_volume(request, path[0], context));
     NL_TRY(const Value body, optional_body(request));
     const std::string& ns = volume.namespace_;
-    model::BackupOrder order = order_for(model::kRestoreBackup, volume);
+    model::BackupOrder order = backup_order_for(model::kRestoreBackup, volume);
     if (std::string name = text_member(body, "From"); !name.empty()) {
         order.from_name = std::move(name);
     }
@@ -407,6 +524,7 @@ Outcome restore_volume(const Request& request, const PathValues& path, const Con
     NL_TRY_VOID(check_mount_permission(context, ns, order.from_type, order.from_name, false));
     NL_TRY_VOID(check_volume_unused(context, volume));
     NL_TRY_VOID(check_backup_place(context, volume));
+    NL_TRY_VOID(parse_restore_target(body, context, order));
     const AfterBackupWrite start = [volume, order](const Context& c) {
         return start_backup_job(volume.namespace_, "", order, c);
     };
@@ -424,6 +542,9 @@ constexpr Route kBackupRoutes[] = {
     {{kPut, "/v1/volume/backup/{name}/verify", Where::Leader, "ns:submit-job", "type"},
      "Start a job that verifies all data in a volume's backups.",
      verify_backups},
+    {{kPut, "/v1/volume/backup/{name}/test", Where::Leader, "ns:submit-job", "type node_id"},
+     "Start a job that restores and checks a volume's newest backup, or schedule such jobs.",
+     test_backups},
     {{kPut, "/v1/volume/backup/{name}/list", Where::Leader, "ns:submit-job", "type node_id"},
      "Start a job that lists a volume's backups in the store.",
      list_backups},
@@ -448,21 +569,11 @@ Outcome start_volume_backup(
     const BackupVolume& volume, const std::string& job_id, std::int64_t keep, const Context& context
 ) {
     NL_TRY_VOID(check_backup_place(context, volume));
-    const auto schedule = backup_schedule(context, volume);
-    const auto scheduled = schedule != nullptr ? server::backup_order(*schedule) : std::nullopt;
-    model::BackupOrder order = scheduled.value_or(order_for(model::kBackUp, volume));
+    const auto scheduled = scheduled_order(context, volume);
+    model::BackupOrder order = scheduled.value_or(backup_order_for(model::kBackUp, volume));
     order.plan.schedule.clear();
     order.plan.keep = keep;
-    // Like the launch of a periodic job, this has no caller whose admission could be checked.
-    model::Job job = server::backup_job(context.state, volume.namespace_, job_id, order);
-    job.region = context.agent->region;
-    job.priority = context.agent->limits.job_priority_default;
-    job.submit_time = context.wall.unix_ns;
-    commands::JobRegister command;
-    command.keep_versions = context.agent->job_tracked_versions;
-    command.eval = new_eval(job, "job-register", context);
-    command.job = std::make_shared<const model::Job>(std::move(job));
-    return propose(command, context, answer_index);
+    return register_unattended_backup_job(volume.namespace_, job_id, order, context);
 }
 
 std::span<const Route> backup_routes() {

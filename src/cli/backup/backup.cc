@@ -14,8 +14,18 @@ namespace nl::cli {
 namespace {
 
 constexpr std::int64_t kBackupsKeptDefault = 7;
-constexpr std::array<std::string_view, 8> kBackupBlockKeys{
-    "schedule", "time_zone", "keep", "before", "after", "task", "timeout", "max_pause"
+constexpr std::array<std::string_view, 11> kBackupBlockKeys{
+    "schedule",
+    "time_zone",
+    "keep",
+    "before",
+    "after",
+    "task",
+    "timeout",
+    "max_pause",
+    "database",
+    "test_schedule",
+    "check"
 };
 
 /// Converts a hook to an argument list. A string runs in the task's shell; a list is used as is.
@@ -37,6 +47,9 @@ Result<Value> backup_plan(const Value& given) {
         {"Before", backup_command(block["before"])},
         {"After", backup_command(block["after"])},
         {"Task", block["task"].text()},
+        {"Database", block["database"].text()},
+        {"TestSchedule", block["test_schedule"].text()},
+        {"Check", backup_command(block["check"])},
     };
     if (repeats) {
         NL_TRY_VOID_OR(expr::Cron::parse(block["schedule"].text()), "invalid schedule");
@@ -88,9 +101,21 @@ void warn_of_unsaved_key(const Context& context, Doc status) {
     }
 }
 
+/// Older servers ignore the fields that they do not know.
+Result<void> check_servers_know_databases(Api& api, const std::string& name, const Query& query) {
+    const auto status = api.get({"volume", "backup", name}, query);
+    if (status && Doc(*status)["RestorableTime"].is_null()) {
+        return failure("the servers are too old for this setting: upgrade them first");
+    }
+    return {};
+}
+
 Result<void> set_backup_schedule(
     Context& context, Api& api, const std::string& name, const Query& query, const Value& plan
 ) {
+    if (!Doc(plan)["Database"].text().empty() || !Doc(plan)["TestSchedule"].text().empty()) {
+        NL_TRY_VOID(check_servers_know_databases(api, name, query));
+    }
     NL_TRY_VOID(api.put({"volume", "backup", name, "schedule"}, query, plan));
     NL_TRY(const Value response, api.get({"volume", "backup", name}, query));
     const Doc status(response);
@@ -106,7 +131,8 @@ Result<void> set_backup_schedule(
 /// Prints the backup status. Returns false if there is nothing to print.
 bool show_backup_status(const Context& context, Doc status, const Pairs& head = {}) {
     if (status["LastBackupTime"].integer() == 0 && status["Schedule"].text().empty() &&
-        status["Problem"].text().empty() && status["RunningJobID"].text().empty()) {
+        status["Problem"].text().empty() && status["RunningJobID"].text().empty() &&
+        status["Database"].text() != model::kPostgres) {
         return false;
     }
     const auto when = [&](const char* key) {
@@ -115,6 +141,21 @@ bool show_backup_status(const Context& context, Doc status, const Pairs& head = 
                                    : fmt::format("{} ({})", context.time(time), context.ago(time));
     };
     Pairs pairs{{"Last Backup", when("LastBackupTime")}, {"Last Verified", when("LastVerifyTime")}};
+    if (!status["RestorableTime"].is_null()) {
+        pairs.emplace(pairs.begin(), "Restorable To", when("RestorableTime"));
+        pairs.emplace_back("Last Tested", when("LastTestTime"));
+    }
+    if (status["Database"].text() == model::kPostgres) {
+        pairs.emplace_back(
+            "Method",
+            status["Archives"].flag() ? "base backups and WAL archiving"
+                                      : fmt::format(
+                                            "base backups only; to archive WAL, run `volume backup "
+                                            "-schedule \"0 3 * * *\" {}`",
+                                            status["Name"].text()
+                                        )
+        );
+    }
     if (status["LastBackupTime"].integer() != 0) {
         pairs.emplace_back("Backup ID", status["LastBackupID"].text());
         pairs.emplace_back(
@@ -130,6 +171,9 @@ bool show_backup_status(const Context& context, Doc status, const Pairs& head = 
             "Keep", status["Keep"].integer() == 0 ? "all" : status["Keep"].integer_text()
         );
     }
+    if (const std::string schedule = status["TestSchedule"].text(); !schedule.empty()) {
+        pairs.emplace_back("Test Schedule", schedule);
+    }
     if (const std::string job = status["RunningJobID"].text(); !job.empty()) {
         pairs.emplace_back("Running", job);
     }
@@ -144,7 +188,9 @@ bool show_backup_status(const Context& context, Doc status, const Pairs& head = 
     }
     context.ui().section("Backups");
     context.ui().line(key_values(pairs));
-    warn_of_unsaved_key(context, status);
+    if (status["LastBackupTime"].integer() != 0 || !status["Schedule"].text().empty()) {
+        warn_of_unsaved_key(context, status);
+    }
     return true;
 }
 
@@ -172,14 +218,47 @@ Value backup_flags(const Context& context) {
          {"after", "after"},
          {"task", "task"},
          {"timeout", "timeout"},
-         {"max-pause", "max_pause"}}
+         {"max-pause", "max_pause"},
+         {"database", "database"},
+         {"check", "check"}}
     );
     return given;
+}
+
+Result<int> run_restore_test(Context& context, Api& api, const std::string& name, Doc given) {
+    const bool has_other = std::ranges::any_of(given.map(), [](const auto& flag) {
+        return flag.first != "schedule" && flag.first != "check";
+    });
+    if (has_other || context.on("verify") || context.on("list")) {
+        return context.usage_error("-test can be combined only with -check and -schedule");
+    }
+    const std::string schedule = given["schedule"].text();
+    const Value::Map body{{"Schedule", schedule}, {"Check", backup_command(given["check"])}};
+    NL_TRY_OR(
+        const Value started,
+        api.put({"volume", "backup", name, "test"}, backup_query(context), body),
+        "Error testing the backups"
+    );
+    if (schedule.empty()) {
+        return follow_backup_job(context, api, started);
+    }
+    context.line(
+        "Restore tests of \"{}\" {}",
+        name,
+        schedule == "off" ? "are disabled" : fmt::format("run on the schedule \"{}\"", schedule)
+    );
+    return 0;
 }
 
 Result<int> run_volume_backup(Context& context, Api& api) {
     const std::string name = context.argument(0);
     const Value given = backup_flags(context);
+    if (context.on("test")) {
+        return run_restore_test(context, api, name, given);
+    }
+    if (context.flags().given("check") && !context.flags().given("schedule")) {
+        return context.usage_error("-check requires -test or -schedule");
+    }
     if (context.on("verify") || context.on("list")) {
         if ((context.on("verify") && context.on("list")) || !Doc(given).map().empty()) {
             return context.usage_error(
@@ -288,11 +367,26 @@ Result<int> run_volume_restore(Context& context, Api& api) {
             "-create supports only host volumes; create a CSI volume with `volume create` first"
         );
     }
+    Value::Map body{{"Replace", context.on("replace")}, {"AsIs", context.on("as-is")}};
+    if (context.flags().given("time")) {
+        const auto time = parse_rfc3339(context.text("time"));
+        if (!time || time->unix_ns <= 0) {
+            return context.usage_error(fmt::format(
+                "-time must have a date, a time and a zone, as in 2027-01-31T14:05:00Z, got \"{}\"",
+                context.text("time")
+            ));
+        }
+        body["TargetTime"] = time->unix_ns;
+    }
     const bool is_lost = context.flags().given("to") || context.on("cancel");
     if (context.on("create") && !is_lost) {
         NL_TRY_OR(name, create_restore_volume(context, api), "Error creating volume \"{}\"", name);
     }
-    Value::Map body{{"Replace", context.on("replace")}};
+    if (body.contains("TargetTime")) {
+        NL_TRY_VOID_OR(
+            check_servers_know_databases(api, name, backup_query(context)), "Error restoring"
+        );
+    }
     context.set_given(body, {{"from", "From"}, {"from-type", "FromType"}, {"backup", "BackupID"}});
     if (is_lost) {
         return restore_lost_volume(context, api, std::move(body));
@@ -411,7 +505,11 @@ bool show_static_volume_backups(const Context& context, Api& api, const std::str
 
 void add_backup_commands(Registry& registry) {
     registry
-        .add("volume backup", "Back up a volume, or list or verify its backups", run_volume_backup)
+        .add(
+            "volume backup",
+            "Back up a volume, or list, verify or test its backups",
+            run_volume_backup
+        )
         .argument("name")
         .help(
             "Writes an encrypted, incremental backup of a host or CSI volume to the cluster's "
@@ -419,13 +517,26 @@ void add_backup_commands(Registry& registry) {
             "Tasks that are writing to the volume are paused briefly, so that the backup is "
             "consistent. "
             "Without -before and -after, the commands from the volume's schedule are used. `volume "
-            "status` shows when a volume was last backed up and verified."
+            "status` shows when a volume was last backed up, verified and tested."
         )
         .example("volume backup db")
         .example("volume backup -schedule \"0 3 * * *\" -keep 14 db")
         .example("volume backup -verify db")
+        .example("volume backup -test -schedule \"0 5 * * 0\" db")
         .bool_flag("list", "List the volume's backups, even if the volume was deleted.")
         .bool_flag("verify", "Read all of the volume's backups in full and check their integrity.")
+        .bool_flag(
+            "test",
+            "Restore the newest backup into a scratch directory and check it; with -schedule, do "
+            "so regularly."
+        )
+        .text_flag(
+            "check", "A shell command that checks the restored files in a test, in the job's image."
+        )
+        .text_flag(
+            "database",
+            "postgres makes base backups and, with a schedule, archives WAL; none copies files."
+        )
         .text_flag(
             "schedule", "Back up on this cron schedule instead of now; off removes the schedule."
         )
@@ -450,12 +561,20 @@ void add_backup_commands(Registry& registry) {
     registry.add("volume restore", "Restore a backup into a volume", run_volume_restore)
         .argument("name")
         .help(
-            "Restores the latest backup into a volume that no job is using. To restore another "
+            "Restores the latest backup into a volume that no job is using. A PostgreSQL whose WAL "
+            "is archived recovers to its latest transaction, or to -time. To restore another "
             "cluster's backups, configure the same storage and import that cluster's key with "
             "`operator store key -import`."
         )
         .example("volume restore -replace db")
         .example("volume restore -create -from db -backup 4f1c09aa db-copy")
+        .example("volume restore -replace -time 2027-01-31T14:05:00Z shop-postgres_data")
+        .text_flag("time", "Restore the data as it was at this time, such as 2027-01-31T14:05:00Z.")
+        .bool_flag(
+            "as-is",
+            "Restore the files unchanged: replay no WAL, load no dump, and let PostgreSQL start on "
+            "an inconsistent backup."
+        )
         .text_flag("backup", "The backup's ID, as shown by `volume backup -list`.")
         .text_flag(
             "from", "The volume from which the backup was taken. Defaults to the target volume."

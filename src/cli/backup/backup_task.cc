@@ -1,71 +1,38 @@
 // The task of a backup job (model/volume_backup.h). The driver starts this hidden command on the
 // volume's node, with the task's own socket as the API's address and its identity as the token.
 #include "api/backups/empty_volume.h"
-#include "base/strings.h"
+#include "cli/backup/backup_session.h"
 #include "cli/backup/consistent_copy.h"
-#include "cli/backup/restic.h"
-#include "cli/backup/volume_directory.h"
-#include "cli/context.h"
-#include "wire/json.h"
+#include "cli/backup/postgres_directory.h"
+#include "cli/backup/recovery_plan.h"
+#include "server/backups/database_commands.h"
 
 #include <algorithm>
-#include <csignal>
-#include <thread>
 #include <utility>
 
 namespace nl::cli {
 namespace {
 
-constexpr Duration kBackupRetryInterval = seconds(1);
-/// How long to retry while no server is reachable, such as during an election or an agent restart.
-constexpr Duration kBackupServerTimeout = minutes(10);
-constexpr Duration kBackupQueueTimeout = hours(24);
-/// How often the task checks that it still has access to the volume.
-constexpr Duration kBackupWatchInterval = seconds(2);
-constexpr std::size_t kBackupVerdictBytesMax = 4096;
-constexpr std::size_t kReportedBackupsMax = 200;
 /// A volume that is larger than this and has been idle for this long is read in place, which takes
 /// no space and skips unchanged files.
 constexpr std::int64_t kAlwaysCopiedBytesMax = 256 << 20;
 constexpr Duration kIdleVolumeAge = minutes(10);
-
-volatile std::sig_atomic_t backup_task_stopped = 0;
-
-void catch_backup_stop() {
-    struct sigaction action{};
-    action.sa_handler = [](int) { backup_task_stopped = 1; };
-    action.sa_flags = SA_RESTART;
-    ::sigaction(SIGINT, &action, nullptr);
-    ::sigaction(SIGTERM, &action, nullptr);
-}
-
-/// Returns the warning for the restore of a backup that is not known to be consistent, or "".
-std::string restore_warning(const model::VolumeBackup& backup, bool has_dump) {
-    if (backup.consistency == model::kConsistentBackup) {
-        return "";
-    }
-    return fmt::format(
-        "Warning: backup {} {}, so a database in it may be corrupt even if it starts. {}",
-        backup.id,
-        backup.consistency.empty() ? "was not checked for files that changed while they were read"
-                                   : "is inconsistent: files changed while they were read",
-        has_dump ? "Load the restored dump.sql before the database is used; see \"Consistency\" in "
-                   "docs/guides/backups.md."
-                 : "Check the database before it is used, or restore a consistent backup with "
-                   "-backup."
-    );
-}
+/// The database keeps this much space, and a quarter of its size, while its base backup exists.
+constexpr std::int64_t kBaseBackupReserveBytes = 128 << 20;
 
 class BackupTaskRun {
 public:
-    BackupTaskRun(Context& context, Api& api) : context_(context), api_(api) {}
+    explicit BackupTaskRun(BackupSession& session)
+        : session_(session),
+          context_(session.context),
+          permit_(session.permit),
+          report_(session.report) {}
 
     /// Performs the requested operation and reports the result to the servers.
     Result<void> run() {
         Result<void> done = work();
-        report_.error = done ? "" : done.error().message;
-        const auto told =
-            send_request("PUT", "report", wire::to_json(report_), kBackupServerTimeout);
+        report_.error = done ? report_.error : done.error().message;
+        const auto told = session_.send_report(kBackupServerTimeout);
         if (done && !told) {
             return failure_of(
                 told.error(),
@@ -76,113 +43,18 @@ public:
     }
 
 private:
-    WallTime now() const { return context_.env().now(); }
-
-    /// Sends a request, retrying until the timeout. Errors: Unavailable if no server responded; any
-    /// other error is the server's rejection.
-    Result<std::string> send_request(
-        const char* method, const char* what, const std::string& body, Duration timeout
-    ) {
-        constexpr int kFirstServerError = 500;
-        for (const WallTime until = now() + timeout;; context_.env().sleep(kBackupRetryInterval)) {
-            auto reply = api_.exchange(method, {"volume", "backup-task", what}, {}, body);
-            if (reply && reply->status == 200) {
-                return std::move(reply->body);
-            }
-            if (reply && reply->status < kFirstServerError && reply->status != 429) {
-                return fail(ErrorCode::InvalidArgument, "{}", reply->body);
-            }
-            if (now() >= until || backup_task_stopped != 0) {
-                return fail(
-                    ErrorCode::Unavailable, "{}", reply ? reply->body : reply.error().message
-                );
-            }
-        }
-    }
-
-    Result<model::BackupPermit> fetch_permit(Duration timeout) {
-        NL_TRY(const std::string json, send_request("GET", "permit", "", timeout));
-        return wire::from_json<model::BackupPermit>(json);
-    }
-
-    Result<void> await_turn() {
-        std::string told;
-        for (const WallTime until = now() + kBackupQueueTimeout;;) {
-            NL_TRY(permit_, fetch_permit(kBackupServerTimeout));
-            if (permit_.waits_for.empty()) {
-                return {};
-            }
-            if (now() >= until || backup_task_stopped != 0) {
-                return failure("gave up waiting for job \"{}\" to finish", permit_.waits_for);
-            }
-            if (std::exchange(told, permit_.waits_for) != permit_.waits_for) {
-                // Use the same stream as the result, so that the two appear in order.
-                context_.line("Waiting for job \"{}\" to finish", told);
-            }
-            context_.env().sleep(kBackupRetryInterval);
-        }
-    }
-
-    /// Returns an error if the operation must stop. A mounted volume must be released when the
-    /// allocation that mounted it stops, and a restore must stop when a job claims the volume.
-    Result<void> check_can_continue() {
-        if (backup_task_stopped != 0) {
-            return fail(ErrorCode::Cancelled, "the backup or restore job was stopped");
-        }
-        if (!watches_ || now() < watched_ + kBackupWatchInterval) {
-            return {};
-        }
-        watched_ = now();
-        const Result<void> still = check_permit(Duration{});
-        return !still && still.error().code == ErrorCode::Unavailable ? Result<void>() : still;
-    }
-
-    Result<void> check_permit(Duration timeout) {
-        NL_TRY(const model::BackupPermit permit, fetch_permit(timeout));
-        if (!permit.waits_for.empty() || permit.paths != permit_.paths) {
-            return failure("the volume was claimed or released by another job during the operation"
-            );
-        }
-        return {};
-    }
-
-    Restic make_restic() {
-        StringMap environment = context_.env().variables_with_prefix("");
-        std::erase_if(environment, [](const auto& one) { return one.first.starts_with("NOMAD_"); });
-        environment.insert(permit_.environment.begin(), permit_.environment.end());
-        if (permit_.order.action != model::kRestoreBackup) {
-            // Limit the CPUs as well: priorities apply only within a cgroup, and container engines
-            // use separate cgroups.
-            const unsigned half = std::max(std::thread::hardware_concurrency() / 2, 1U);
-            environment["GOMAXPROCS"] = fmt::format("{}", half);
-        }
-        return Restic(
-            {.program = context_.text("restic"),
-             .cache = context_.text("cache"),
-             .repository = permit_.repository,
-             .environment = std::move(environment),
-             .store_options = permit_.store_options,
-             .keys = permit_.keys,
-             .check_can_continue = [this] { return check_can_continue(); }}
-        );
-    }
-
-    Result<VolumeDirectory> volume() const {
-        std::string path = context_.text("mount");
-        for (const std::string& one : permit_.paths) {
-            path = one.starts_with('/') ? one : fmt::format("{}/{}", context_.text("state"), one);
-            if (context_.env().file_exists(path)) {
-                break;
-            }
-        }
-        return inspect_volume_directory(path, permit_.store_path);
-    }
+    WallTime now() const { return session_.now(); }
 
     Result<void> work() {
-        NL_TRY_VOID(await_turn());
+        NL_TRY_VOID(session_.await_turn());
         report_.series = permit_.series;
         const std::string& action = permit_.order.action;
-        Restic restic = make_restic();
+        if (action == model::kArchiveWal) {
+            // The archiver keeps its priority, because it must keep up with the database.
+            return archive_wal(session_);
+        }
+        yield_to_other_tasks();
+        Restic restic = session_.make_restic();
         if (action == model::kBackUp) {
             return back_up(restic);
         }
@@ -193,12 +65,20 @@ private:
             return {};
         }
         NL_TRY(const auto all, std::move(opened));
-        note_list(all);
+        session_.note_list(all);
         if (action == model::kRestoreBackup) {
-            return restore(restic, all);
+            return restore_backup(session_, restic, all);
+        }
+        if (action == model::kTestRestore) {
+            return test_restore(session_, restic, all);
         }
         if (action == model::kListBackups) {
             print_list(all);
+            if (const auto printed = print_archives(all); !printed) {
+                context_.line(
+                    "Warning: cannot list the WAL archives: {}.", printed.error().message
+                );
+            }
             return {};
         }
         if (all.empty()) {
@@ -211,15 +91,6 @@ private:
             all.size()
         );
         return {};
-    }
-
-    void note_list(const std::vector<ResticSnapshot>& all) {
-        report_.listed = true;
-        report_.backups.clear();
-        for (std::size_t i = all.size() - std::min(all.size(), kReportedBackupsMax); i < all.size();
-             ++i) {
-            report_.backups.push_back(all[i].backup);
-        }
     }
 
     void print_list(const std::vector<ResticSnapshot>& all) const {
@@ -243,37 +114,26 @@ private:
         }
     }
 
-    /// Runs a hook command. Errors: Unavailable if no server reported its exit status.
-    Result<void> run_command_once(const char* which, bool stoppable) {
-        std::string verdict;
-        const auto streamed = api_.stream(
-            {"volume", "backup-task", "command"},
-            {{"which", which}, {"alloc", permit_.command_alloc}, {"task", permit_.command_task}},
-            [&](std::string_view bytes) {
-                verdict += verdict.empty() ? strings::trim_left(bytes) : bytes;
-                return verdict.size() < kBackupVerdictBytesMax &&
-                       !(stoppable && backup_task_stopped != 0);
-            }
-        );
-        if (verdict == "ok") {
+    Result<void> print_archives(const std::vector<ResticSnapshot>& all) const {
+        if (std::ranges::all_of(all, [](const auto& one) { return one.backup.archive.empty(); })) {
             return {};
         }
-        const ErrorCode code = streamed ? ErrorCode::Unavailable : streamed.error().code;
-        const bool refused = code == ErrorCode::NotFound || code == ErrorCode::PermissionDenied;
-        const bool timed_out = verdict.starts_with(model::kBackupTimeoutPrefix);
-        const bool ran = timed_out || verdict.starts_with("exit code");
-        if (timed_out) {
-            verdict = "timed out after " + verdict.substr(model::kBackupTimeoutPrefix.size());
+        NL_TRY(WalStore store, session_.open_wal_store());
+        NL_TRY(auto archives, store.archives());
+        std::ranges::sort(archives, {}, &WalArchive::start_time);
+        std::vector<Row> rows{{"Restorable From", "Last Change", "Timeline", "Volume ID"}};
+        for (const WalArchive& one : archives) {
+            if (const auto from = earliest_recovery_time(all, archives, one)) {
+                rows.push_back(
+                    {context_.time(*from + seconds(1)),
+                     context_.time(WallTime{one.end_time}),
+                     fmt::format("{}", one.timeline),
+                     one.series}
+                );
+            }
         }
-        return fail(
-            refused || ran ? ErrorCode::Aborted : ErrorCode::Unavailable,
-            "the command `{}` in task \"{}\" failed: {}",
-            which,
-            permit_.command_task,
-            !streamed         ? streamed.error().message
-            : verdict.empty() ? "it was interrupted"
-                              : verdict
-        );
+        context_.line("\nWAL archives, for `volume restore -time`:\n{}", table(rows));
+        return {};
     }
 
     /// Runs the `after` hook. It thaws what `before` froze, so it is retried until a server runs
@@ -283,7 +143,7 @@ private:
             return {};
         }
         for (const WallTime until = now() + kBackupServerTimeout;;) {
-            Result<void> done = run_command_once("after", false);
+            Result<void> done = session_.run_command("after", permit_.command_task, false);
             if (done || done.error().code != ErrorCode::Unavailable || now() >= until) {
                 return done;
             }
@@ -293,28 +153,35 @@ private:
 
     Result<Restic::BackupResult> snapshot(Restic& restic, const std::vector<ResticSnapshot>& all) {
         if (!permit_.command_alloc.empty() && !permit_.order.plan.before.empty()) {
-            NL_TRY_VOID(run_command_once("before", true));
+            NL_TRY_VOID(session_.run_command("before", permit_.command_task, true));
         }
-        NL_TRY(const VolumeDirectory directory, volume());
+        NL_TRY(const VolumeDirectory directory, session_.volume());
         if (directory.empty) {
             return failure("{}", api::kEmptyVolumeError);
         }
         for (const ResticSnapshot& one : all) {
             parent_ = one.backup.series == permit_.series ? one.backup.id : parent_;
         }
-        watches_ = permit_.order.type == "csi" && !permit_.paths.empty();
+        if (auto base = try_base_backup(restic, directory)) {
+            return *base;
+        }
+        session_.watches = permit_.order.type == "csi" && !permit_.paths.empty();
         auto made = upload_consistently(restic, directory);
-        watches_ = false;
+        session_.watches = false;
         return made;
+    }
+
+    ResticSnapshot labels_of(const std::string& root, std::string_view consistency) const {
+        const model::VolumeBackup backup{
+            .node = permit_.node, .series = permit_.series, .consistency = std::string(consistency)
+        };
+        return {backup, root, permit_.continues};
     }
 
     Result<Restic::BackupResult> upload(
         Restic& restic, const std::string& path, const std::string& root, std::string_view label
     ) {
-        const model::VolumeBackup backup{
-            .node = permit_.node, .series = permit_.series, .consistency = std::string(label)
-        };
-        return restic.back_up(path, {backup, root, permit_.continues}, parent_);
+        return restic.back_up(path, labels_of(root, label), parent_);
     }
 
     Result<ConsistentCopy> copy_volume(const std::string& path, std::int64_t disk_bytes) {
@@ -324,7 +191,7 @@ private:
              .parent = context_.text("state") + "/backups/copies",
              .writers = permit_.writers,
              .max_pause = permit_.order.plan.max_pause.value_or(model::kBackupPauseDefault),
-             .check_can_continue = [this] { return check_can_continue(); }}
+             .check_can_continue = [this] { return session_.check_can_continue(); }}
         );
         if (copy && copy->pause > Duration{}) {
             context_.line(
@@ -385,10 +252,102 @@ private:
         return *in_place;
     }
 
+    /// Has pg_basebackup write a copy of the volume, and uploads it.
+    Result<Restic::BackupResult> upload_base_backup(
+        Restic& restic, const VolumeDirectory& directory, const PostgresDirectory& data
+    ) {
+        const auto size_of = [](const std::string& path) {
+            return survey_volume(path).value_or(VolumeSurvey{}).disk_bytes;
+        };
+        const auto wal = data.files.subdirectory("pg_wal");
+        const std::int64_t size = size_of(directory.path) - (wal ? size_of(wal->path() + "/.") : 0);
+        const std::int64_t needed = size + size / 4 + kBaseBackupReserveBytes;
+        if (const std::int64_t free = free_disk_bytes(directory.path); free < needed) {
+            return failure(
+                "pg_basebackup needs {} of free space in the volume, which has {}",
+                binary_size(static_cast<std::uint64_t>(needed)),
+                binary_size(static_cast<std::uint64_t>(free))
+            );
+        }
+        // The archive must have begun before the backup does.
+        const ArchiveMarker marker = data.marker(permit_.series);
+        NL_TRY_VOID(
+            session_.run_command("base", permit_.command_task, true, {{"data", data.relative}})
+        );
+        NL_TRY_OR(
+            const ConfinedDirectory copy,
+            data.files.subdirectory(fmt::format("{}/volume", server::kBaseBackupDirectory)),
+            "the running PostgreSQL does not use the data directory in this volume"
+        );
+        NL_TRY(ConfinedDirectory files, copy.subdirectory(data.relative));
+        NL_TRY(const WalSegment start, (PostgresDirectory{std::move(files), ""}.backup_start()));
+        ResticSnapshot labels = labels_of(directory.root, model::kConsistentBackup);
+        labels.backup.archive = permit_.archives && marker.parent.empty() ? marker.id : "";
+        labels.wal_start = start.name();
+        return restic.back_up(copy.path(), labels, parent_);
+    }
+
+    /// Returns nothing if the files must be copied instead.
+    std::optional<Restic::BackupResult> try_base_backup(
+        Restic& restic, const VolumeDirectory& directory
+    ) {
+        if (permit_.database != model::kPostgres || permit_.command_alloc.empty()) {
+            return std::nullopt;
+        }
+        const auto data = PostgresDirectory::find(directory.path);
+        if (!data || data->is_recovering()) {
+            base_backup_error_ = data ? "" : data.error().message;
+            return std::nullopt;
+        }
+        static_cast<void>(data->files.remove(server::kBaseBackupDirectory));
+        const auto made = upload_base_backup(restic, directory, *data);
+        static_cast<void>(data->files.remove(server::kBaseBackupDirectory));
+        base_backup_error_ = made ? "" : made.error().message;
+        return made ? std::optional(*made) : std::nullopt;
+    }
+
+    /// Removes expired backups, and the WAL that only they needed.
+    Result<void> remove_expired(Restic& restic, const std::string& newest) {
+        NL_TRY(auto all, restic.snapshots(false));
+        session_.note_list(all);
+        auto expired = expired_snapshots(all, permit_.series, permit_.order.plan.keep);
+        // This node's clock may lag that of the node that took the previous backup.
+        std::erase(expired, newest);
+        const auto base = std::ranges::find_if(all.rbegin(), all.rend(), [&](const auto& one) {
+            return one.backup.series == permit_.series && !one.backup.archive.empty();
+        });
+        const bool has_wal = base != all.rend();
+        if (has_wal && permit_.archives) {
+            // Copies of a stopped database must not displace the backup that its archive needs.
+            std::erase(expired, base->backup.id);
+        }
+        if (expired.empty()) {
+            return {};
+        }
+        NL_TRY_VOID(restic.forget(expired));
+        std::erase_if(all, [&](const ResticSnapshot& one) {
+            return std::ranges::count(expired, one.backup.id) > 0;
+        });
+        session_.note_list(all);
+        context_.line("Removed older backups: {}", join(expired, ", "));
+        if (!has_wal) {
+            return {};
+        }
+        NL_TRY(WalStore store, session_.open_wal_store());
+        NL_TRY(const auto archives, store.archives());
+        for (const ExpiredWal& one : expired_wal(all, archives, permit_.series)) {
+            NL_TRY_VOID(
+                one.keep_from ? store.remove_before(one.archive, *one.keep_from)
+                              : store.remove(one.archive)
+            );
+        }
+        return {};
+    }
+
     Result<void> back_up(Restic& restic) {
         // Run the checks that can fail early before anything is frozen.
-        NL_TRY_VOID(volume());
-        NL_TRY(auto all, restic.open(true));
+        NL_TRY_VOID(session_.volume());
+        NL_TRY(const auto all, restic.open(true));
         auto made = snapshot(restic, all);
         const Result<void> thawed = run_after();
         if (!made) {
@@ -421,82 +380,31 @@ private:
                 "the backup succeeded, but its first attempt could not be removed"
             );
         }
-        NL_TRY(all, restic.snapshots(false));
-        note_list(all);
-        auto expired = expired_snapshots(all, permit_.series, permit_.order.plan.keep);
-        // This node's clock may lag that of the node that took the previous backup.
-        std::erase(expired, made->id);
-        if (expired.empty()) {
-            return {};
-        }
         NL_TRY_VOID_OR(
-            restic.forget(expired), "the backup succeeded, but older backups could not be removed"
+            remove_expired(restic, made->id),
+            "the backup succeeded, but older backups could not be removed"
         );
-        std::erase_if(all, [&](const ResticSnapshot& one) {
-            return std::ranges::count(expired, one.backup.id) > 0;
-        });
-        note_list(all);
-        context_.line("Removed older backups: {}", join(expired, ", "));
-        return {};
-    }
-
-    Result<void> restore(Restic& restic, const std::vector<ResticSnapshot>& all) {
-        const model::BackupOrder& order = permit_.order;
-        NL_TRY(
-            const ResticSnapshot chosen,
-            choose_snapshot(all, order.backup_id, permit_.series, permit_.continues)
-        );
-        NL_TRY(const VolumeDirectory directory, volume());
-        if (!directory.empty && !order.replace) {
+        if (!base_backup_error_.empty()) {
             return failure(
-                "volume \"{}\" is not empty; use -replace to overwrite its contents with the "
-                "backup",
-                order.name
+                "the files were copied instead of a base backup, which the archived WAL needs: {}",
+                base_backup_error_
             );
-        }
-        watches_ = true;
-        const auto fill = [&](const std::string& into) -> Result<void> {
-            NL_TRY_VOID(restic.restore(chosen.backup.id, into));
-            return check_permit(kBackupServerTimeout);
-        };
-        NL_TRY_VOID(replace_volume_content(directory, chosen.root, fill));
-        context_.line(
-            "Restored backup {} of {} into \"{}\". Data written after that time is not included.",
-            chosen.backup.id,
-            context_.time(WallTime{chosen.backup.time}),
-            order.name
-        );
-        report_.restored = chosen.backup;
-        if (const model::VolumeBackup& newest = all.back().backup;
-            newest.series != chosen.backup.series) {
-            context_.line(
-                "The store has a newer backup of another volume with this name: {} of {}, from "
-                "node \"{}\".",
-                newest.id,
-                context_.time(WallTime{newest.time}),
-                newest.node
-            );
-        }
-        const bool has_dump = context_.env().file_exists(directory.path + "/dump.sql");
-        if (const std::string warning = restore_warning(chosen.backup, has_dump);
-            !warning.empty()) {
-            context_.line("{}", warning);
         }
         return {};
     }
 
+    BackupSession& session_;
     Context& context_;
-    Api& api_;
-    model::BackupPermit permit_;
-    model::BackupReport report_;
+    const model::BackupPermit& permit_;
+    model::BackupReport& report_;
+    /// Why the files were copied although the volume is declared to hold PostgreSQL.
+    std::string base_backup_error_;
     /// The volume's previous backup.
     std::string parent_;
     /// The backup was read in place, and no file changed meanwhile.
     bool is_unchanged_{false};
     /// An inconsistent backup that this task has replaced with a consistent one.
     std::string superseded_;
-    bool watches_{false};
-    WallTime watched_;
 };
 
 Result<int> run_backup_task(Context& context, Api& api) {
@@ -506,8 +414,8 @@ Result<int> run_backup_task(Context& context, Api& api) {
         );
     }
     catch_backup_stop();
-    yield_to_other_tasks();
-    const Result<void> done = BackupTaskRun(context, api).run();
+    BackupSession session(context, api);
+    const Result<void> done = BackupTaskRun(session).run();
     if (done) {
         return 0;
     }

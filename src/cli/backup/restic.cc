@@ -36,6 +36,8 @@ constexpr std::string_view kSeriesTag = "series=";
 constexpr std::string_view kRootTag = "root=";
 constexpr std::string_view kConsistencyTag = "consistency=";
 constexpr std::string_view kContinuesTag = "continues=";
+constexpr std::string_view kArchiveTag = "wal-archive=";
+constexpr std::string_view kWalStartTag = "wal-start=";
 
 struct ResticProcess {
     pid_t pid{-1};
@@ -137,7 +139,9 @@ std::string tags_of(const ResticSnapshot& labels) {
          {std::pair(kSeriesTag, labels.backup.series),
           std::pair(kRootTag, labels.root),
           std::pair(kConsistencyTag, labels.backup.consistency),
-          std::pair(kContinuesTag, labels.continues)}) {
+          std::pair(kContinuesTag, labels.continues),
+          std::pair(kArchiveTag, labels.backup.archive),
+          std::pair(kWalStartTag, labels.wal_start)}) {
         if (!value.empty()) {
             tags.push_back(fmt::format("{}{}", tag, value));
         }
@@ -196,6 +200,10 @@ Result<std::vector<ResticSnapshot>> read_restic_snapshots(std::string_view json)
                 one.backup.consistency = tag.substr(kConsistencyTag.size());
             } else if (tag.starts_with(kContinuesTag)) {
                 one.continues = tag.substr(kContinuesTag.size());
+            } else if (tag.starts_with(kArchiveTag)) {
+                one.backup.archive = tag.substr(kArchiveTag.size());
+            } else if (tag.starts_with(kWalStartTag)) {
+                one.wal_start = tag.substr(kWalStartTag.size());
             }
         }
     }
@@ -246,6 +254,9 @@ Result<ResticSnapshot> choose_snapshot(
     }
     if (!fitting.empty()) {
         return *fitting.back();
+    }
+    if (const ResticSnapshot* restored = newest_of_volume(all, series, continues)) {
+        return *restored;
     }
     if (all.empty()) {
         return fail(ErrorCode::NotFound, "no backup of this volume was found in the store");

@@ -20,6 +20,8 @@ struct ResticSnapshot {
     std::string continues{};
     /// The ID that the snapshot had before its tags were changed.
     std::string original{};
+    /// For a base backup of PostgreSQL, the name of the WAL segment at which its recovery starts.
+    std::string wal_start{};
 };
 
 /// Parses the output of `restic snapshots --json`, oldest first. Errors: InvalidArgument.
@@ -31,9 +33,10 @@ std::vector<std::string> expired_snapshots(
 );
 
 /// Returns the snapshot whose ID starts with `id`. If `id` is empty, returns the newest snapshot of
-/// `series`, or else the newest overall, provided that all come from one node or one series.
-/// `id` can also be a series, which selects the newest snapshot of that volume or of the volumes
-/// that replaced it; `continues` is as in model::BackupPermit. Errors: NotFound, InvalidArgument.
+/// `series`, or else `continues`, or else the newest overall, provided that all come from one node
+/// or one series. `id` can also be a series, which selects the newest snapshot of that volume or of
+/// the volumes that replaced it; `continues` is as in model::BackupPermit. Errors: NotFound,
+/// InvalidArgument.
 Result<ResticSnapshot> choose_snapshot(
     const std::vector<ResticSnapshot>& all,
     const std::string& id,

@@ -70,23 +70,6 @@ Result<void> check_no_mounts_in(const std::string& path) {
     return {};
 }
 
-Result<void> set_volume_root(const std::string& path, const std::string& root) {
-    std::istringstream fields(root);
-    uid_t uid = 0;
-    gid_t gid = 0;
-    mode_t mode = 0;
-    char colon = 0;
-    if (!(fields >> uid >> colon >> gid >> colon >> std::oct >> mode)) {
-        return {};
-    }
-    // Ignore EPERM, as restic does when it may not change ownership.
-    if ((::chown(path.c_str(), uid, gid) != 0 || ::chmod(path.c_str(), mode) != 0) &&
-        errno != EPERM) {
-        return volume_io_error("set the owner and mode of", path);
-    }
-    return {};
-}
-
 /// Moves the volume's contents to the empty directory `old`, then moves those of `fresh` in.
 Result<void> swap_volume_content(
     const std::string& volume, const std::string& fresh, const std::string& old
@@ -130,6 +113,23 @@ Result<VolumeDirectory> inspect_volume_directory(
     out.empty = names.empty();
     out.root = fmt::format("{}:{}:{:o}", info.st_uid, info.st_gid, info.st_mode & ALLPERMS);
     return out;
+}
+
+Result<void> set_volume_root(const std::string& path, const std::string& root) {
+    std::istringstream fields(root);
+    uid_t uid = 0;
+    gid_t gid = 0;
+    mode_t mode = 0;
+    char colon = 0;
+    if (!(fields >> uid >> colon >> gid >> colon >> std::oct >> mode)) {
+        return {};
+    }
+    // Ignore EPERM, as restic does when it may not change ownership.
+    if ((::chown(path.c_str(), uid, gid) != 0 || ::chmod(path.c_str(), mode) != 0) &&
+        errno != EPERM) {
+        return volume_io_error("set the owner and mode of", path);
+    }
+    return {};
 }
 
 Result<void> replace_volume_content(

@@ -25,6 +25,9 @@ struct VolumeDirectory {
 /// InvalidArgument (not a directory, or it contains the store), Unavailable.
 Result<VolumeDirectory> inspect_volume_directory(const std::string& path, const std::string& store);
 
+/// Applies the owner and mode in `root`, unless it is empty.
+Result<void> set_volume_root(const std::string& path, const std::string& root);
+
 /// Replaces the volume's contents with the files that `fill` writes to a staging directory, and
 /// applies the owner and mode in `root` unless it is empty. Nothing is removed until the new files
 /// are durable. On error, the volume keeps its old contents.

@@ -22,7 +22,7 @@ constexpr std::int64_t kDatabaseBackupsRetained = 14;
 struct DatabaseKind {
     std::string_view name;
     const char* check;
-    /// Writes a consistent copy of the data to the volume.
+    /// Writes a consistent copy of the data to the volume, unless the cluster makes base backups.
     const char* dump;
 };
 
@@ -249,38 +249,41 @@ private:
 
     void schedule_backups() {
         const std::string volume = id_ + "_data";
-        const auto status = api_.get({"volume", "backup", volume});
-        if (status ? !Doc(*status)["Schedule"].text().empty() : !before_.is_null()) {
+        const auto response = api_.get({"volume", "backup", volume});
+        const Doc status = response ? Doc(*response) : Doc();
+        // The servers make base backups of such a volume, and schedule them once they have a store.
+        const bool archives = status["Database"].text() == "postgres";
+        const bool is_scheduled = !status["Schedule"].text().empty();
+        if (!before_.is_null() && (is_scheduled || !response)) {
             return;
         }
-        const auto scheduled = api_.put(
-            {"volume", "backup", volume, "schedule"},
-            {},
-            Value::Map{
-                {"Schedule", "0 3 * * *"},
-                {"Keep", kDatabaseBackupsRetained},
-                {"Before", Value::List{"/bin/sh", "-c", kind_.dump}}
-            }
-        );
+        Value::Map plan{{"Schedule", "0 3 * * *"}, {"Keep", kDatabaseBackupsRetained}};
+        if (!archives) {
+            plan["Before"] = Value::List{"/bin/sh", "-c", kind_.dump};
+        }
+        const auto scheduled = is_scheduled
+                                   ? Result<Value>()
+                                   : api_.put({"volume", "backup", volume, "schedule"}, {}, plan);
         if (scheduled) {
             print_progress(
                 context_,
                 fmt::format(
-                    "{} is backed up every night at 03:00 UTC. Keep the encryption key outside the "
-                    "cluster: nomad-lite operator store key",
-                    volume
+                    "{} is backed up {}. Keep the encryption key outside the cluster: nomad-lite "
+                    "operator store key",
+                    volume,
+                    archives ? "continuously" : "every night at 03:00 UTC"
                 )
             );
-        } else {
-            const std::string& why = scheduled.error().message;
-            context_.ui().warn(fmt::format(
-                "{} is not backed up: {}",
-                id_,
-                why.contains("no backup store")
-                    ? "configure a store with nomad-lite operator store apply, and deploy again."
-                    : why
-            ));
+            return;
         }
+        std::string why = scheduled.error().message;
+        if (why.contains("no backup store")) {
+            why = fmt::format(
+                "configure a store with nomad-lite operator store apply, and {}.",
+                archives ? "backups start by themselves" : "deploy again"
+            );
+        }
+        context_.ui().warn(fmt::format("{} is not backed up: {}", id_, why));
     }
 
     const Context& context_;

@@ -60,8 +60,9 @@ public:
     }
 
     void fingerprint(Ticket ticket) override {
+        const StringMap features{{std::string(model::kDatabaseBackupsAttribute), "true"}};
         report_fingerprint(
-            ticket, io::find_program("restic").empty() ? undetected(kNoRestic) : healthy()
+            ticket, io::find_program("restic").empty() ? undetected(kNoRestic) : healthy(features)
         );
     }
     void start(const client::TaskSpec& task, Ticket ticket) override {

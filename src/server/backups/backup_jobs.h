@@ -16,6 +16,8 @@ namespace nl::server {
 
 /// The ID prefix of all backup jobs.
 inline constexpr std::string_view kBackupJobPrefix = "backup.";
+/// The task that gives a restore or a test the programs of the volume's job.
+inline constexpr std::string_view kBackupHelperTask = "database";
 
 /// Escapes a volume name for use in a job ID or path: "db[0]" becomes "db=5B0=5D".
 std::string backup_name_part(std::string_view name);

@@ -6,6 +6,8 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
+
 namespace nl::server {
 namespace {
 
@@ -99,6 +101,37 @@ std::vector<state::AllocView> volume_users(
             if (const auto alloc = snapshot.alloc(claim.alloc_id)) {
                 consider(*alloc);
             }
+        }
+    }
+    return out;
+}
+
+std::vector<VolumeTask> volume_tasks(
+    const state::Snapshot& snapshot, const BackupVolume& volume, const std::string& named
+) {
+    std::vector<VolumeTask> out;
+    for (const state::AllocView& user : volume_users(snapshot, volume)) {
+        if (user.namespace_() != volume.namespace_) {
+            continue;
+        }
+        const std::string label = volume_label(user, volume);
+        const auto states = user.task_states();
+        for (const model::Task& one : user.group().tasks) {
+            const auto state = states.find(one.name);
+            const auto mount =
+                std::ranges::find(one.volume_mounts, label, &model::VolumeMount::volume);
+            const bool mounts = mount != one.volume_mounts.end();
+            if (state == states.end() || state->second.state != "running" ||
+                (named.empty() ? !mounts : one.name != named)) {
+                continue;
+            }
+            const auto request = user.group().volumes.find(label);
+            const bool writes = mounts && !mount->read_only && !one.lifecycle &&
+                                request != user.group().volumes.end() && !request->second.read_only;
+            out.insert(
+                writes ? out.begin() : out.end(),
+                VolumeTask{user, one.name, state->second.started_at, writes}
+            );
         }
     }
     return out;

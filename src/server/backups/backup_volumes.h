@@ -43,4 +43,17 @@ std::vector<state::AllocView> volume_users(
 /// Returns the volume's label in the allocation's group, or "" if the group does not request it.
 std::string volume_label(const state::AllocView& alloc, const BackupVolume& volume);
 
+struct VolumeTask {
+    state::AllocView alloc;
+    std::string task;
+    WallTime started_at;
+    /// True for a main task that can write to the volume.
+    bool writes{};
+};
+/// Returns the running tasks of the volume's namespace that mount it, or those called `named` if
+/// that is not empty. Those that write come first.
+std::vector<VolumeTask> volume_tasks(
+    const state::Snapshot& snapshot, const BackupVolume& volume, const std::string& named
+);
+
 }  // namespace nl::server

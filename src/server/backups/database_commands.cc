@@ -1,0 +1,184 @@
+#include "server/backups/database_commands.h"
+
+#include <fmt/format.h>
+
+namespace nl::server {
+namespace {
+
+constexpr std::string_view kPostgresPrelude = R"sh(
+for bin in /usr/lib/postgresql/*/bin; do PATH="$PATH:$bin"; done
+export PGUSER="${PGUSER:-${POSTGRES_USER:-postgres}}" PGCONNECT_TIMEOUT=10
+export PGPASSWORD="${PGPASSWORD:-$POSTGRES_PASSWORD}"
+sql() { psql -XqAtw -v ON_ERROR_STOP=1 -d postgres "$@"; }
+)sh";
+
+// The volume's other files are copied too, so that the backup has the volume's layout.
+constexpr std::string_view kBaseBackupScript = R"sh(
+tries=30
+until pg_isready -q -d postgres || [ $((tries -= 1)) = 0 ]; do sleep 1; done
+data=$(sql -c 'show data_directory')
+from=${data%/"$1"} to=$data/$work/volume rest=$1
+while [ -n "$rest" ]; do
+  next=${rest%%/*}
+  mkdir -p "$to"
+  find "$from" -mindepth 1 -maxdepth 1 ! -name "$next" ! -name lost+found ! -name .nomad-restore \
+    -exec sh -c 'cp -a "$@" "$0"' "$to" {} +
+  from=$from/$next to=$to/$next rest=${rest#"$next"}
+  rest=${rest#/}
+done
+pg_basebackup -w -D "$to" --wal-method=stream --checkpoint=fast --no-sync
+[ "$(id -u)" != 0 ] || chown -R "$(stat -c %u:%g "$data")" "$to"
+)sh";
+
+// PostgreSQL itself gives up the slot when its WAL exceeds the limit, so the disk cannot fill even
+// if nothing else runs. The limit is a quarter of the available space, from 64 MiB to 10 GiB.
+// A reload also ends the wal_keep_size of a recovery, so it waits until the slot covers that WAL.
+constexpr std::string_view kSlotScript = R"sh(
+sql -v position="$1" -v free="$2" -v switch="$3" > /dev/null <<'END'
+select pg_drop_replication_slot(slot_name) from pg_replication_slots
+  where slot_name = 'nomad_lite_archive' and wal_status = 'lost';
+select count(*) = 0 as is_new, coalesce(max(restart_lsn) <= :'position', false) as covers,
+    least(10240, greatest(64, (:'free'::bigint +
+      coalesce(max(pg_current_wal_lsn() - restart_lsn), 0) / 1048576) / 4))::int as megabytes
+  from pg_replication_slots where slot_name = 'nomad_lite_archive' \gset
+select source <> 'command line' and (setting = '-1' or :'covers'::bool) and
+    setting::int not between :megabytes / 2 and :megabytes * 2 as is_stale
+  from pg_settings where name = 'max_slot_wal_keep_size' \gset
+\if :is_stale
+alter system set max_slot_wal_keep_size = :megabytes;
+\endif
+select pg_reload_conf() from pg_settings where name = 'wal_keep_size' and (:'is_stale'::bool or
+  :'covers'::bool and source = 'configuration file' and name not in (select name
+    from pg_file_settings where name is not null));
+select pg_create_physical_replication_slot('nomad_lite_archive', true) where :'is_new'::bool;
+select pg_replication_slot_advance(slot_name, :'position') from pg_replication_slots
+  where slot_name = 'nomad_lite_archive' and restart_lsn < :'position';
+select pg_switch_wal() where :'switch'::bool;
+END
+)sh";
+
+constexpr std::string_view kReleaseScript = R"sh(
+sql -c "select pg_drop_replication_slot(slot_name) from pg_replication_slots
+  where slot_name = 'nomad_lite_archive'"
+)sh";
+
+// Only the standard error of a command is reported.
+constexpr std::string_view kHelperPrelude = R"sh(
+exec >&2
+cd "$NOMAD_ALLOC_DIR/$work"
+data=$PWD/$1
+shift
+)sh";
+
+// The copy must not act as the original, so it has no network, archiving or subscriptions.
+constexpr std::string_view kScratchServerPrelude = R"sh(
+owner=$(stat -c %u:%g "$data")
+as_owner() {
+  if [ "$(id -u)" != 0 ]; then "$@"
+  elif switch=$(command -v gosu || command -v su-exec); then "$switch" "$owner" "$@"
+  else setpriv --reuid "${owner%:*}" --regid "${owner#*:}" --clear-groups "$@"; fi
+}
+unset PGHOSTADDR PGDATABASE
+PGHOST=$(mktemp -d /tmp/postgres.XXXXXX)
+export PGHOST PGPORT=5432
+echo 'local all all trust' > "$PGHOST/hba"
+[ "$(id -u)" != 0 ] || chown -R "$owner" "$PGHOST"
+start() {
+  rm -f "$data/postmaster.pid"
+  as_owner pg_ctl start -s -t 86400 -D "$data" -l "$PGHOST/log" -o "-h '' -k $PGHOST -p $PGPORT \
+    -c hba_file=$PGHOST/hba -c ssl=off -c fsync=off -c archive_mode=off -c logging_collector=off \
+    -c max_logical_replication_workers=0 -c synchronous_standby_names=" || :
+  until pg_isready -q -d postgres; do
+    [ -e "$data/postmaster.pid" ] || { tail -n 4 "$PGHOST/log"; return 1; }
+    sleep 0.2
+  done
+}
+stop() { as_owner pg_ctl stop -s -t 86400 -D "$data" -m "$1"; }
+trap 'stop immediate 2> /dev/null || :; rm -r "$PGHOST"' EXIT
+)sh";
+
+constexpr std::string_view kPostgresCheckScript = R"sh(
+start
+pg_amcheck --all --install-missing --heapallindexed
+"$@"
+)sh";
+
+constexpr std::string_view kRedisCheckScript = R"sh(
+if [ -d appendonlydir ]; then redis-check-aof appendonlydir/*.manifest
+else redis-check-rdb dump.rdb; fi
+"$@"
+)sh";
+
+// The dump has no roles. They change rarely, so they are read from the copied files.
+constexpr std::string_view kLoadDumpScript = R"sh(
+database=${POSTGRES_DB:-$PGUSER}
+start 2> /dev/null || { as_owner pg_resetwal -f "$data"; start; }
+pg_dumpall --roles-only > "$PGHOST/roles.sql"
+names=$(sql -c "select datname from pg_database where not datistemplate and datname <> 'postgres'")
+if [ -n "$names" ] && [ "$names" != "$database" ]; then
+  echo "the dump has only the database $database, but the backup has:" $names
+  exit 1
+fi
+stop immediate
+mv "$data" "$data.copied"
+as_owner initdb --no-sync -U "$PGUSER" -D "$data" > /dev/null 2> "$PGHOST/initdb" ||
+  { cat "$PGHOST/initdb"; exit 1; }
+cp -p "$data.copied"/*.conf "$data"
+rm -r "$data.copied"
+start
+psql -Xq -d postgres -f "$PGHOST/roles.sql" > /dev/null 2>&1
+[ "$database" = postgres ] || createdb "$database"
+sql -d "$database" -f dump.sql -c analyze > /dev/null
+stop fast
+)sh";
+
+std::vector<std::string> database_script(
+    std::string_view work,
+    std::initializer_list<std::string_view> parts,
+    const std::vector<std::string>& arguments
+) {
+    std::vector<std::string> out{
+        "/bin/sh", "-ec", fmt::format("work={}{}", work, fmt::join(parts, "")), "sh"
+    };
+    out.insert(out.end(), arguments.begin(), arguments.end());
+    return out;
+}
+
+}  // namespace
+
+std::vector<std::string> postgres_command(
+    std::string_view which, const std::vector<std::string>& arguments
+) {
+    const std::string_view script = which == "base"      ? kBaseBackupScript
+                                    : which == "slot"    ? kSlotScript
+                                    : which == "release" ? kReleaseScript
+                                                         : "";
+    return script.empty()
+               ? std::vector<std::string>()
+               : database_script(kBaseBackupDirectory, {kPostgresPrelude, script}, arguments);
+}
+
+std::vector<std::string> helper_command(
+    std::string_view which,
+    std::string_view database,
+    const std::string& data,
+    const std::vector<std::string>& check
+) {
+    std::vector<std::string> arguments{data};
+    arguments.insert(arguments.end(), check.begin(), check.end());
+    if (which != "load" && which != "check") {
+        return {};
+    }
+    if (database == model::kPostgres) {
+        const std::string_view script = which == "load" ? kLoadDumpScript : kPostgresCheckScript;
+        return database_script(
+            kScratchDirectory,
+            {kHelperPrelude, kPostgresPrelude, kScratchServerPrelude, script},
+            arguments
+        );
+    }
+    const std::string_view script = database == model::kRedis ? kRedisCheckScript : "\"$@\"";
+    return database_script(kScratchDirectory, {kHelperPrelude, script}, arguments);
+}
+
+}  // namespace nl::server

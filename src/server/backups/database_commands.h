@@ -1,0 +1,39 @@
+#pragma once
+// The commands with which backup jobs use a database's own programs. They run in a task of the
+// user's image, so they need only a POSIX shell and what the official images have. Pure.
+
+#include "model/volume_backup.h"
+
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace nl::server {
+
+/// Returns the command `which` for the database's own task, or nothing if there is no such command.
+/// - "base" writes a copy of the volume with a base backup to `kBaseBackupDirectory` in the data
+///   directory. Its argument is that directory's path in the volume.
+/// - "slot" maintains the replication slot that retains WAL until it is archived. Its arguments are
+///   the oldest position that is still needed, the disk's free MiB, and whether to end the segment.
+/// - "release" drops that slot.
+std::vector<std::string> postgres_command(
+    std::string_view which, const std::vector<std::string>& arguments
+);
+
+/// Returns the command `which` for the helper task of a restore or a test, or nothing. It works on
+/// `kScratchDirectory` in the allocation's shared directory. `data` is the path of PostgreSQL's
+/// data directory in it.
+/// - "check" runs the database's check, and then the user's `check` if there is one.
+/// - "load" replaces PostgreSQL's files with a new database that is loaded from dump.sql.
+std::vector<std::string> helper_command(
+    std::string_view which,
+    std::string_view database,
+    const std::string& data,
+    const std::vector<std::string>& check
+);
+
+/// pg_basebackup skips names that start with "pgsql_tmp", so it does not copy its own output.
+inline constexpr const char* kBaseBackupDirectory = "pgsql_tmp.nomad-backup";
+inline constexpr const char* kScratchDirectory = "restored";
+
+}  // namespace nl::server
