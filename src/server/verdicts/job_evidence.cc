@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "base/strings.h"
 #include "model/runs/steps.h"
+#include "overlay/callers.h"
 #include "server/evals/parent_gates.h"
 #include "server/runs/run_waits.h"
 #include "server/updates/replacements.h"
@@ -322,7 +323,12 @@ private:
                                          ? advice_for_unusable_volume(state_, job_)
                                          : "";
                 !advice.empty()) {
-                seen_.room.hint.help = std::move(advice);
+                seen_.room.hint.help = "{argument}";
+                seen_.room.hint.argument = std::move(advice);
+            } else if (problem.message.contains(overlay::kOutsideNetworkPhrase)) {
+                seen_.room.hint.help =
+                    "It calls a service on the private network. See why the "
+                    "nodes are outside it: nomad-lite network status";
             }
         }
     }
