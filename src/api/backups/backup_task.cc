@@ -44,10 +44,7 @@ struct BackupTask {
 Result<BackupTask> calling_backup_task(const Request& request, const Context& context) {
     const auto alloc = context.state.alloc(alloc_of_identity(request, context));
     auto order = alloc ? server::backup_order(alloc->job()) : std::nullopt;
-    // A helper task runs the user's image, and must not get the keys.
-    const auto caller = authenticate(token_of(request), context);
-    if (!order || !caller || !(*caller)->workload ||
-        (*caller)->workload->task == server::kBackupHelperTask) {
+    if (!order) {
         return fail(
             ErrorCode::PermissionDenied,
             "{}. This request requires the workload identity of a backup job",

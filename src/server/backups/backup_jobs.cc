@@ -72,7 +72,8 @@ const model::Task* helper_source(
 }
 
 /// Returns an idle task with the image, user and environment of `source`, in which the backup task
-/// has commands run. It gets none of the volumes, secrets and privileges of `source`.
+/// has commands run. It gets none of the volumes, secrets and privileges of `source`. It must
+/// not get an identity token either, with which it could request the keys.
 Value helper_task(const model::Task& source) {
     const Value idle = "trap 'exit 0' TERM; while :; do sleep 3600 & wait $!; done";
     ValueMap config;
