@@ -4,6 +4,8 @@
 // allocations live in the end, each name once, and nothing else runs on any node.
 
 #include "server/testing/cluster.h"
+#include "state/commands/settings.h"
+#include "state/features.h"
 
 #include <fmt/format.h>
 #include <gtest/gtest.h>
@@ -371,6 +373,26 @@ TEST(Disconnect, ANewVersionWinsOverAnOriginalOfTheOld) {
     for (const Uuid& id : live) {
         EXPECT_EQ(snapshot.alloc(id)->job().version, 1U);
     }
+}
+
+TEST(Disconnect, AJobThatFinishesAfterItsNodeReturnsIsNotKeptPending) {
+    Cluster cluster;
+    cluster.lead();
+    ASSERT_TRUE(cluster.command(state::commands::ClusterMetaSet{.feature_level = state::kFeatureLevel}));
+    cluster.add_node(make_node(Uuid::derived(Uuid{}, 1), "n1", 4000, 8192));
+    model::Job job = patient("work", "batch", 1, "best_score");
+    job.task_groups[0].disconnect->replace = false;
+    job.task_groups[0].disconnect->lost_after = hours(12);
+    cluster.run_job(job);
+    const Uuid first = cluster.live("work").front();
+    FakeNode& node = cluster.node_of(first);
+    cluster.silence(node);
+    cluster.advance(minutes(3));
+    cluster.wake(node);
+    cluster.advance(minutes(1));
+    cluster.end_alloc(node, first, AllocClientStatus::Complete);
+    cluster.advance(minutes(1));
+    EXPECT_EQ(cluster.snapshot().job("default", "work")->status, "dead");
 }
 
 TEST(Disconnect, BatchWorkThatWasDoneElsewhereIsDone) {

@@ -6,6 +6,7 @@
 #include "state/apply/disk_records.h"
 #include "state/apply/stop_proofs.h"
 
+#include <set>
 #include <utility>
 
 namespace nl::state::commands {
@@ -80,7 +81,38 @@ Box<model::AllocRollout> rollout_after(
     return now;
 }
 
-void take_report(Applying& a, const model::AllocStatus& report, const AllocRow& old) {
+/// From this feature level on, an allocation that reconnects gives up its follow-up evaluation.
+constexpr std::uint64_t kLevelOfCanceledFollowUps = 9;
+
+/// Cancels a delayed evaluation that no allocation waits for. It would keep a finished job pending.
+void cancel_unused_follow_up(Applying& a, const Uuid& id) {
+    const model::Evaluation* eval = a.tables().evals.find<EvalById>({id});
+    if (eval == nullptr || eval->status != model::EvalStatus::Pending || eval->wait_until <= a.time()) {
+        return;
+    }
+    const auto owns = [&](const AllocRow& row) {
+        const model::Job& job = *row.origin->share->job;
+        return job.id == eval->job_id && job.namespace_ == eval->namespace_;
+    };
+    for (const AllocView alloc : a.tables().allocs.owned<AllocByJob>(
+             JobOwnedKey::of(eval->namespace_, eval->job_id, Uuid{}),
+             JobOwnedKey::of(eval->namespace_, eval->job_id, kLastUuid),
+             owns
+         )) {
+        if (alloc.details().followup_eval_id == id) {
+            return;
+        }
+    }
+    model::Evaluation canceled = *eval;
+    canceled.status = model::EvalStatus::Canceled;
+    canceled.status_description = "allocs reconnected";
+    a.put_eval(std::move(canceled));
+}
+
+/// Adds the follow-up evaluation that the allocation no longer needs to `released`.
+void take_report(
+    Applying& a, const model::AllocStatus& report, const AllocRow& old, std::set<Uuid>& released
+) {
     AllocRow row = old;
     AllocDetails details = all_details(old);
     const bool was_unknown = old.client == AllocClientStatus::Unknown;
@@ -89,6 +121,10 @@ void take_report(Applying& a, const model::AllocStatus& report, const AllocRow& 
         details.alloc_states.push_back(
             {0, std::string(model::to_string(report.client_status)), a.time()}
         );
+    }
+    if (was_unknown && !is_unknown && report.client_status != AllocClientStatus::Failed &&
+        !details.followup_eval_id.is_nil() && feature_level(a.tables()) >= kLevelOfCanceledFollowUps) {
+        released.insert(std::exchange(details.followup_eval_id, Uuid{}));
     }
     row.client = report.client_status;
     prove_by_report(row, report);
@@ -139,10 +175,14 @@ void request_replacement(AllocDetails& details, const TransitionItem& item) {
 
 Result<void> apply(Applying& a, const AllocClientUpdate& command) {
     a.expect_allocs(command.reports.size());
+    std::set<Uuid> released;
     for (const model::AllocStatus& report : command.reports) {
         if (const AllocRow* old = a.alloc(report.alloc_id)) {
-            take_report(a, report, *old);
+            take_report(a, report, *old, released);
         }
+    }
+    for (const Uuid& id : released) {
+        cancel_unused_follow_up(a, id);
     }
     for (const model::Evaluation& eval : command.evals) {
         a.put_eval(eval);
