@@ -30,10 +30,12 @@ HealthWatch::Rule AllocRunner::health_rule() const {
 
 HealthWatch::Seen AllocRunner::seen_health(const RunnerContext& c) const {
     const auto runs = [](const TaskRunner& runner) {
-        return runner.running() || runner.rests() || runner.succeeded();
+        return runner.serving() || runner.rests() || runner.succeeded();
     };
+    // Deregistered services have no checks that could fail, so that time does not count.
     return {
-        .tasks_run = every(Role::Main, runs) && every(Role::PrestartSidecar, runs),
+        .tasks_run = every(Role::Main, runs) && every(Role::PrestartSidecar, runs) &&
+                     !rollout_.is_deregistered(),
         .checks_pass = services_.checks().all_pass(),
         .any_failed = std::ranges::any_of(
             tasks_, [](const auto& runner) { return runner->dead() && runner->failed(); }

@@ -171,8 +171,7 @@ void AllocRunner::watch_rollout(RunnerContext& c) {
         rollout_.trial.pause();
         return;
     }
-    HealthWatch::Seen seen = seen_health(c);
-    seen.tasks_run = seen.tasks_run && rollout_.stage == Stage::Idle;
+    const HealthWatch::Seen seen = seen_health(c);
     model::AllocRollout& reported = rollout_.said;
     if (reported.healthy.value_or(false) && !seen.tasks_run) {
         // The tasks may exit again, so pause the rollout until they are healthy.
