@@ -74,9 +74,11 @@ void prove_failed_allocs_of(Applying& a, const Uuid& node) {
             failed.push_back(alloc.row());
         }
     }
+    // The indexes stay as they are, because older servers do not change these rows.
     for (AllocRow& row : failed) {
         prove_by_loss(row);
-        a.put_alloc(std::move(row), false);
+        const Slot slot = a.tables().allocs.slot_of<AllocById>({row.id});
+        a.tables().allocs.put(a.heap(), slot, std::move(row));
     }
 }
 
