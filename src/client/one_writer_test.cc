@@ -248,8 +248,19 @@ TEST_F(OrphanedDisk, IsKeptForTheGracePeriodAcrossRestarts) {
     w.advance(minutes(59));
     EXPECT_EQ(count_calls<env::RemoveAllocDir>(), 0);
     w.advance(minutes(2));
+    EXPECT_EQ(count_calls<env::RemoveAllocDir>(), 0) << "the servers are asked first";
+    w.tell(protocol::WatchKind::Alloc, nothing_known);
     EXPECT_EQ(count_calls<env::RemoveAllocDir>(), 1);
     EXPECT_TRUE(w.state.empty());
+}
+
+TEST_F(OrphanedDisk, IsKeptWhileTheServersHaveItsRecord) {
+    orphan("service");
+    w.advance(kOrphanedDiskKept);
+    w.tell(
+        protocol::WatchKind::Alloc, protocol::AllocAnswer{.locates_data = true, .disk_needed = true}
+    );
+    EXPECT_EQ(count_calls<env::RemoveAllocDir>(), 0);
 }
 
 TEST_F(OrphanedDisk, GoesBackToASystemJob) {
@@ -281,6 +292,45 @@ TEST_F(OneWriter, AnAllocationThatRanBeforeAndHasNoFilesIsReported) {
         alloc.client_status = model::AllocClientStatus::Running;
     });
     EXPECT_EQ(w.events(alloc_id(1), "main"), "Received, Data Replaced, Task Setup, Started");
+}
+
+TEST_F(OneWriter, ADirectoryThatIsMissingAfterARebootIsReported) {
+    const Uuid id = w.push(with_sticky_disk());
+    w.crash();
+    w.running.clear();
+    w.alloc_data_made = true;
+    w.boot();
+    w.connect();
+    w.push_full_set({id});
+    EXPECT_THAT(w.events(id, "main"), HasSubstr("Data Replaced"));
+}
+
+TEST_F(OneWriter, ALeaseRunsOnThroughARestartOfTheAgentAndEndsWithAKill) {
+    const auto job = service();
+    job->task_groups[0].disconnect.ensure().stop_on_client_after = minutes(1);
+    const Uuid id = w.push(job);
+    w.feed(SessionDown{});
+    w.advance(seconds(50));
+    w.crash();
+    w.boot();
+    w.advance(seconds(11));
+    EXPECT_THAT(w.events(id, "main"), HasSubstr("Killing"));
+    w.advance(seconds(20));
+    w.crash();
+    w.boot();
+    w.advance(seconds(12));
+    EXPECT_EQ(std::get<CallStop>(w.calls.back().what).signal, 9);
+}
+
+TEST_F(OneWriter, ARestartRepeatsASignalThatTheDriverCouldNotSend) {
+    const auto job = service();
+    const Uuid id = w.push(job);
+    w.call({.method = protocol::CallMethod::Restart, .alloc_id = id});
+    const DriverCall first = w.calls.back();
+    w.feed(DriverEvent{first.ticket, first.id, CallDone{fail(ErrorCode::Unavailable, "down")}});
+    w.advance(kStopGrace);
+    EXPECT_NE(w.calls.back().ticket, first.ticket);
+    EXPECT_TRUE(std::holds_alternative<CallStop>(w.calls.back().what));
 }
 
 }  // namespace

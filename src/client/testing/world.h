@@ -249,6 +249,8 @@ public:
     bool rebooted{false};
     /// What a task's directory lacks when it is asked for (env::kMadeSecrets), once.
     Bytes directory_lacks;
+    /// Whether the data directory of an allocation has to be created when it is asked for.
+    bool alloc_data_made{false};
     /// The driver's answers about tasks to recover are put aside, for the test to feed.
     std::optional<std::vector<DriverEvent>> held_recoveries;
     /// Watches of this node's allocations get the response of an older server at once: it has ended.
@@ -316,6 +318,8 @@ private:
                 task_files[write->path] = write->content;
             } else if (std::holds_alternative<env::MakeTaskDir>(file.work)) {
                 done.data = std::exchange(directory_lacks, {});
+            } else if (std::holds_alternative<env::MakeAllocDir>(file.work) && alloc_data_made) {
+                done.data = env::kMadeAllocData;
             } else if (std::holds_alternative<env::MeasureAlloc>(file.work)) {
                 done.data = std::to_string(disk_bytes);
             } else if (std::holds_alternative<env::FetchArtifact>(file.work) && artifact_error) {

@@ -41,6 +41,10 @@ bool meta_differs(const FieldScope& before, const FieldScope& after) {
            combined_meta(after.job, after.group, *after.task);
 }
 
+bool gang_differs(const FieldScope& before, const FieldScope& after) {
+    return before.job.gang != after.job.gang;
+}
+
 bool networks_differ(const std::vector<NetworkResource>& a, const std::vector<NetworkResource>& b) {
     // The order of the ports does not matter.
     return !std::ranges::equal(a, b, [](const NetworkResource& x, const NetworkResource& y) {
@@ -112,12 +116,12 @@ using enum FieldEffect;
 // clang-format off
 constexpr FieldRule kFieldRules[] = {
     {"job.meta", Replaces, meta_differs},
+    {"job.gang", Replaces, gang_differs},
     {"job.max_run_duration", Applies},
     {"job.ttl", Applies},
     {"job.name", None},
     {"job.priority", None},
     {"job.all_at_once", None},
-    {"job.gang", None},
     {"job.datacenters", None},
     {"job.node_pool", None},
     {"job.constraints", None},
@@ -239,6 +243,7 @@ constexpr FieldRule kFieldRules[] = {
     {"service.tagged_addresses", Applies},
     {"service.enable_tag_override", Applies},
     {"service.publish", Applies},
+    // The first rule moves the group into the private network, for which the scheduler replaces it.
     {"service.allow", Applies},
     {"service.check_restart", Applies},
     {"service.on_update", Applies},

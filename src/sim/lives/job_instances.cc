@@ -86,7 +86,19 @@ private:
     }
     void violate(const std::string& id, const std::string& what) {
         if (life_.good()) {
-            const std::string state = picture(cluster().snapshot(), id);
+            const state::Snapshot snapshot = cluster().snapshot();
+            std::string state = picture(snapshot, id);
+            for (const model::Evaluation& eval : snapshot.evals()) {
+                if (eval.job_id == id && faults_.trace) {
+                    state += fmt::format(
+                        "  evaluation {} at {}: {} {}\n",
+                        eval.triggered_by,
+                        eval.create_index,
+                        model::to_string(eval.status),
+                        eval.status_description
+                    );
+                }
+            }
             life_.violate(fmt::format("{}seed {}, job {}: {}\n{}", story_, seed_, id, what, state));
         }
     }
@@ -204,7 +216,8 @@ private:
 
     /// Returns true for the edits after which other instances, or more of them, may be missing.
     static bool changes_promise(std::string_view path) {
-        return path == "group.name" || path == "group.count" || path == "group.migrate";
+        return path == "group.name" || path == "group.count" || path == "group.migrate" ||
+               path == "job.gang";
     }
 
     // ---- the cluster
@@ -228,9 +241,15 @@ private:
         } else if (saved_.empty()) {
             trace("save a snapshot");
             saved_ = cluster().save();
+            saved_writes_ = writes_;
         } else {
             trace("restore the snapshot");
             restored_at_ = cluster().now;
+            for (const auto& [index, write] : newest_) {
+                if (write > saved_writes_) {
+                    forgotten_.insert(write);
+                }
+            }
             cluster().restore(std::exchange(saved_, {}));
         }
     }
@@ -399,7 +418,7 @@ private:
             life_.outcome.successful += is_first && expected != 0 ? 1U : 0U;
         } else if (std::ranges::count(events, "Data Replaced", &model::TaskEvent::type) > 0) {
             ++life_.outcome.failed;
-        } else {
+        } else if (!is_first || !forgotten_.contains(expected)) {
             violate(
                 kStoreJob,
                 fmt::format(
@@ -410,7 +429,7 @@ private:
                 )
             );
         }
-        if (is_first) {
+        if (is_first || found != expected) {
             own = newest = ++writes_;
         }
         found = own;
@@ -490,6 +509,9 @@ private:
     std::map<Uuid, std::uint64_t> written_;
     std::map<std::string, std::uint64_t> newest_;
     std::uint64_t writes_{0};
+    /// The last write before the saved snapshot, and the later ones that a restore has forgotten.
+    std::uint64_t saved_writes_{0};
+    std::set<std::uint64_t> forgotten_;
     int number_{0};
     bool is_faulty_{false};
     std::string story_;

@@ -1,9 +1,10 @@
 """One writer, and data that is never silently replaced (docs/reference/guarantees.md), with real agents."""
 import os
 import signal
+import subprocess
 
 import pytest
-from harness import Cluster, until
+from harness import BINARY, Cluster, until
 
 S = 1_000_000_000
 STICKY = {"EphemeralDisk": {"Sticky": True, "SizeMB": 300}}
@@ -196,4 +197,51 @@ def test_an_agent_that_drains_on_shutdown_stays_until_its_disk_is_copied():
         leaving.popen.send_signal(signal.SIGTERM)
         assert db.lines(3) == ["start0:", "end0", "start0:0"]
         until("the agent to leave", lambda: not leaving.alive())
+        db.stop()
+
+
+def test_a_renamed_group_is_announced_and_reported_and_a_revert_gets_the_disk_back(cluster):
+    db = Service(cluster, "renamed", **STICKY)
+    db.release()
+    db.run(0)
+    db.lines(1)
+    job = db.api.get("/v1/job/renamed")
+    job["TaskGroups"][0]["Name"] = "other"
+    job["TaskGroups"][0]["Tasks"][0]["Env"]["V"] = "1"
+    for path in ("/v1/job/renamed/plan", "/v1/jobs"):
+        assert 'Group "g" has a sticky disk' in db.api.put(path, {"Job": job})["Warnings"]
+    assert 'without the data of group "g"' in db.verdict("data-replaced")["Reason"]
+    db.lines(3)
+    db.api.put("/v1/system/gc")
+    db.run(2)
+    assert "start2:0" in db.lines(5)
+
+
+def test_a_second_agent_does_not_attach_to_the_tasks_of_a_node(cluster):
+    second = subprocess.run([BINARY, "agent", "-config", cluster.clients[0].config_path], capture_output=True, text=True, timeout=60, check=False)
+    assert second.returncode == 1 and "another agent is using" in second.stdout + second.stderr
+
+
+@pytest.mark.parametrize("old", [path for path in os.environ.get("NL_OLD_BINARY", "").split(":") if path])
+def test_the_sticky_disk_of_a_released_version_is_adopted(old):
+    with Cluster(old) as cluster:
+        start(cluster, 1)
+        db = Service(cluster, "db", **STICKY)
+        db.release()
+        for version in (0, 1):
+            db.run(version)
+            db.lines(2 * version + 1)
+        db.stop()
+        db.api.wait_allocs("db", lambda allocs: all(a["ClientStatus"] == "complete" for a in allocs))
+        for agent in cluster.servers + cluster.clients:
+            agent.terminate()
+            agent.arguments[0] = BINARY
+            agent.start()
+            db.api = cluster.servers[0].api()
+            db.api.wait_leader()
+            until("the feature level to rise", lambda: "enabled feature level" in cluster.servers[0].log())
+            db.api.put("/v1/system/gc")
+        for version in (2, 3):
+            db.run(version)
+            assert db.lines(2 * version + 1)[-1] == f"start{version}:{version - 1}"
         db.stop()
