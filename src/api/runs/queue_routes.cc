@@ -3,6 +3,7 @@
 #include "api/handling/body.h"
 #include "api/handling/params.h"
 #include "api/handling/writing.h"
+#include "api/request_bodies.h"
 #include "api/routes.h"
 #include "api/status.h"
 #include "jobspec/step_graph.h"
@@ -271,13 +272,16 @@ constexpr Route kQueueRoutes[] = {
      list_queue_tenants},
     {{kPut, "/v1/job/{id*}/children/pause", Where::Leader, "ns:submit-job", ""},
      "Keep a job's children from starting, or resume them with End.",
-     pause_children},
+     pause_children,
+     {.body = "?{End:boolean}"}},
     {{kPut, "/v1/job/{id*}/children/stop", Where::Leader, "ns:submit-job|ns:deregister-job", ""},
      "Stop all waiting and running children of a job.",
-     change_children<stop_child>},
+     change_children<stop_child>,
+     {.body = kNoBody}},
     {{kPut, "/v1/job/{id*}/children/retry", Where::Leader, "ns:submit-job", ""},
      "Retry all failed children of a job.",
-     change_children<retry_child>},
+     change_children<retry_child>,
+     {.body = kNoBody}},
 };
 
 }  // namespace

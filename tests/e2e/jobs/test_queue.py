@@ -28,7 +28,10 @@ if [ $NOMAD_GANG_RANK = 0 ]; then
   hosts=$(seq -s , -f 'member%g' $NOMAD_GANG_SIZE)
   MPIEXEC_PORT_RANGE=$NOMAD_PORT_control:$NOMAD_PORT_control mpiexec.hydra -launcher manual -hosts $hosts -n $NOMAD_GANG_SIZE PROGRAM < /dev/null &
 fi
-hydra_pmi_proxy --control-port $first --rmk user --launcher manual --demux poll --pgid 0 --retries 60 --usize -2 --proxy-id $NOMAD_GANG_RANK || exit
+until hydra_pmi_proxy --control-port $first --rmk user --launcher manual --demux poll --pgid 0 --usize -2 --proxy-id $NOMAD_GANG_RANK; do
+  [ $? = 5 ] || exit 1  # 5: the launcher does not listen yet.
+  sleep 0.1
+done
 [ $NOMAD_GANG_RANK != 0 ] || wait $!
 """
 
