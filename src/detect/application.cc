@@ -392,6 +392,12 @@ private:
         }
         if (has_postgres || !options_.volumes.empty()) {
             out_.release = plan.migration;
+        } else if (plan.needs_database_url && !options_.release) {
+            out_.data_warning = fmt::format(
+                "The application needs DATABASE_URL: deploy with -with postgres. For an external "
+                "database, set it with nomad-lite var set, and use -release \"{}\".",
+                plan.migration
+            );
         } else if (!plan.migration.empty() && !options_.release) {
             out_.data_warning = fmt::format(
                 "No database is set up, and files in the container, such as an SQLite database, "

@@ -102,7 +102,7 @@ struct Application {
     PostgresDriver postgres_driver{};
     /// Warnings, such as files that are ignored.
     std::vector<std::string> notes{};
-    /// A warning that data is lost with each version, which is worth repeating.
+    /// A warning that the application has no lasting database, which is worth repeating.
     std::string data_warning{};
 };
 

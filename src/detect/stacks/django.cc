@@ -267,7 +267,10 @@ std::optional<StackPlan> plan_django(
     }
     std::set<std::string> placeholders = required;
     placeholders.insert(plan.generated_secrets.begin(), plan.generated_secrets.end());
-    if (!required.erase("DATABASE_URL") && site->has("(sqlite)")) {
+    plan.needs_database_url =
+        required.erase("DATABASE_URL") > 0 ||
+        (plan.ignores_database_url.empty() && site->has("^(DATABASES)") && !site->has("(sqlite)"));
+    if (!plan.needs_database_url && site->has("(sqlite)")) {
         plan.temporary_database =
             "# Without a database, each version starts with this one. No other kind is "
             "touched.\nRUN " +

@@ -20,6 +20,7 @@ constexpr const char* kDevelopmentServers =
     R"(|vue-cli-service serve|webpack serve|webpack-dev-server|(astro|next|nux[ti]|vitepress) (dev|preview))"
     R"(|gatsby (develop|serve)|\S*eleventy|ember serve|hugo|npm run dev)( |$))";
 
+constexpr const char* kHostedSvelteAdapters = "auto|vercel|netlify|cloudflare";
 constexpr const char* kServerLibraries[] = {"express", "fastify", "koa", "hono", "@hapi/hapi"};
 
 struct NodePackage {
@@ -98,9 +99,13 @@ NodePackageManager node_package_manager(const SourceTree& tree, const NodePackag
     const bool is_old = tree.find(lock, R"re("lockfileVersion":\s*(\d+))re") == "1";
     return {
         "npm",
-        lock.empty() ? "npm install"
-        : is_old     ? "npm ci --legacy-peer-deps"
-                     : "npm ci",
+        // Many projects have conflicting peer dependencies or an outdated lock file, which their
+        // authors' npm tolerated. The second attempt still prefers the locked versions.
+        fmt::format(
+            "(npm {0}{1} || npm install --force{1})",
+            lock.empty() ? "install" : "ci",
+            is_old ? " --legacy-peer-deps" : ""
+        ),
         "",
         " && npm cache clean --force"
     };
@@ -151,10 +156,12 @@ std::string node_tool_option(
     );
 }
 
-/// A new SvelteKit project has an adapter that only knows certain hosting providers.
-bool needs_svelte_adapter(const NodePackage& package) {
-    return package.uses("@sveltejs/adapter-auto") && !package.uses("@sveltejs/adapter-node") &&
-           !package.uses("@sveltejs/adapter-static");
+/// Returns true if SvelteKit is configured for a hosting provider, as a new project is.
+bool needs_svelte_adapter(const SourceTree& tree) {
+    return expr::contains_match(
+        node_tool_config(tree, "svelte") + node_tool_config(tree, "vite"),
+        fmt::format(R"(^import .*@sveltejs/adapter-({})["'])", kHostedSvelteAdapters)
+    );
 }
 
 std::string node_start_command(
@@ -183,7 +190,7 @@ std::string node_start_command(
             return command;
         }
     }
-    if (needs_svelte_adapter(package)) {
+    if (needs_svelte_adapter(tree)) {
         return "node build";
     }
     const std::string main = text_at(package.json, {"main"});
@@ -304,13 +311,17 @@ std::pair<std::string, std::string> node_install_steps(
     constexpr const char* kCopyAll = "COPY --chown=node . .\n";
     std::string command = manager.install;
     std::string rest;
-    if (needs_svelte_adapter(package)) {
+    if (needs_svelte_adapter(tree)) {
         command += fmt::format(
             " && {} @sveltejs/adapter-node@{}",
-            manager.program == "npm" ? "npm install --no-save" : manager.program + " add -D",
+            manager.program == "npm" ? "npm install --no-save --force"
+                                     : manager.program + " add -D",
             package.uses_before("@sveltejs/kit", 2) ? 1 : 5
         );
-        rest = "RUN sed -i s/adapter-auto/adapter-node/ *.config.*\n";
+        rest = fmt::format(
+            "RUN sed -i -E 's#sveltejs/adapter-({})#sveltejs/adapter-node#' *.config.*\n",
+            kHostedSvelteAdapters
+        );
     }
     bool reads_source =
         tree.has("prisma/schema.prisma") ||

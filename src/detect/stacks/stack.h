@@ -29,6 +29,8 @@ struct StackPlan {
     std::string health{};
     /// The step that creates an SQLite database in the image, for a job that has no other.
     std::string temporary_database{};
+    /// True if the application cannot start without DATABASE_URL.
+    bool needs_database_url{};
     /// The settings file of a framework, if it is known not to use DATABASE_URL.
     std::string ignores_database_url{};
     std::int64_t memory_mb{512};
