@@ -156,8 +156,8 @@ protected:
         // A node starts the allocations of one log entry in any order.
         const state::Snapshot state = cluster.snapshot();
         std::map<std::string, std::uint64_t> placed_at;
-        for (const model::Allocation& alloc : state.allocs()) {
-            placed_at[alloc.job_id] = alloc.create_index.value;
+        for (const state::AllocView alloc : state.allocs()) {
+            placed_at[alloc.job().id] = alloc.create_index().value;
         }
         EXPECT_EQ(started.size(), kJobs);
         EXPECT_TRUE(std::ranges::is_sorted(expected, {}, [&](const std::string& id) {
