@@ -9,6 +9,7 @@
 #include "sim/history.h"
 #include "sim/lives/job_backlogs.h"
 #include "sim/lives/job_life.h"
+#include "sim/lives/job_operations.h"
 #include "sim/replica_world.h"
 
 #include <fmt/format.h>
@@ -44,6 +45,7 @@ constexpr std::array kLives{
     NamedLife{"drains", nl::sim::run_drains},
     NamedLife{"batches", nl::sim::run_batches},
     NamedLife{"backlogs", nl::sim::run_backlogs},
+    NamedLife{"operations", nl::sim::run_operations},
     NamedLife{"services", nl::sim::run_services},
     NamedLife{"schedules", nl::sim::run_schedules},
     NamedLife{"steps", nl::sim::run_steps},
