@@ -378,6 +378,19 @@ def test_cards_reach_the_container(place):
     purge(agent, f"{driver}-card")
 
 
+def test_the_tasks_of_a_bridge_network_share_a_writable_hosts_file(place):
+    _, agent, driver, config = place
+    if not (os.path.exists("/usr/lib/cni/bridge") and shutil.which("iptables")):
+        pytest.skip("containernetworking-plugins or iptables is not installed")
+    request = job(f"{driver}-hosts", driver, config("cat /etc/hosts", network_mode=""), group={"Networks": [{"Mode": "bridge"}]})
+    tasks = request["Job"]["TaskGroups"][0]["Tasks"]
+    tasks.append({**tasks[0], "Name": "first", "Lifecycle": {"Hook": "prestart"},
+                  "Config": config("echo 192.0.2.7 added >> /etc/hosts", network_mode="")})
+    alloc, _ = finished(agent, run(agent, request), 120)
+    assert "192.0.2.7 added" in output(agent, alloc["ID"])
+    purge(agent, f"{driver}-hosts")
+
+
 @pytest.mark.parametrize("mode", ["bridge", "none"])
 def test_the_groups_network_is_joined(place, mode):
     engine, agent, driver, config = place

@@ -2,6 +2,7 @@
 
 #include "drivers/engine/options/engine_sockets.h"
 #include "drivers/engine/options/container_network.h"
+#include "drivers/engine/options/hosts_file.h"
 #include "drivers/oci/file_volumes.h"
 #include "drivers/oci/oci_files.h"
 #include "io/files.h"
@@ -304,19 +305,8 @@ Result<void> add_name_mounts(
         NL_TRY_VOID(add("resolv.conf"));
     }
     if (joins_allocation(policy.engine, task, c) && !network.ip.empty()) {
-        NL_TRY_VOID(io::make_directories(files, 0711));
-        std::string hosts = host_lines(
-            network.ip,
-            network.hostname.empty() ? task.id.alloc.str().substr(0, 8) : network.hostname
-        );
-        for (const std::string& extra : c.extra_hosts) {
-            const std::size_t colon = extra.find(':');
-            if (colon != std::string::npos) {
-                hosts += extra.substr(colon + 1) + " " + extra.substr(0, colon) + "\n";
-            }
-        }
-        NL_TRY_VOID(io::write_file_atomic(files + "/hosts", hosts, 0644));
-        NL_TRY_VOID(add("hosts"));
+        NL_TRY(const std::string hosts, write_allocation_hosts(task, c.extra_hosts));
+        NL_TRY_VOID(add_bind_mount({hosts, "/etc/hosts", false, ""}, label_of_agent_files(policy), out, binds));
     }
     return {};
 }
