@@ -3,6 +3,8 @@
 #include "server/network/controller.h"
 
 #include "base/rng.h"
+#include "overlay/callers.h"
+#include "state/commands/records.h"
 #include "state/queries/network.h"
 #include "state/testing/world.h"
 
@@ -24,6 +26,7 @@ protected:
         model::Job job = state::testing::job("web");
         job.task_groups[0].networks.emplace_back().mode = "bridge";
         job.task_groups[0].services.emplace_back().name = "web";
+        job.task_groups[0].services[0].port_label = "8080";
         world.add_job(job);
     }
 
@@ -237,6 +240,62 @@ TEST_F(NetworkSimulation, AnAddressIsReusedOnlyAfterItsAllocationHasStopped) {
     }
     expect_convergence();
     EXPECT_GT(reused, 0);
+}
+
+TEST_F(NetworkSimulation, TheLastInstanceStaysUntilItIsReplaced) {
+    add_nodes(2, 2);
+    place(1, 1);
+    const Uuid last = allocs.back();
+    const overlay::Address address = settle().member(last)->address;
+    model::AllocStatus status;
+    status.alloc_id = last;
+    status.client_status = model::AllocClientStatus::Lost;
+    status.network_status =
+        model::AllocNetworkStatus{.private_address = overlay::format_address(address)};
+    set_lost(1, true);
+    notify(world.apply(state::commands::AllocClientUpdate{{status}, {}}));
+    for (const bool leader_changes : {false, true}) {
+        step(leader_changes);
+        const overlay::View view = settle();
+        const auto instances = view.instances_of("service/default/web");
+        ASSERT_EQ(instances.size(), 1U);
+        EXPECT_EQ(instances.front()->address, address);
+        EXPECT_FALSE(view.node_at(address)->down) << "callers would reset their connections";
+    }
+
+    place(0, 1);
+    model::ServiceRegistration successor;
+    successor.id = "successor";
+    successor.service_name = successor.job_id = "web";
+    successor.namespace_ = "default";
+    successor.node_id = node_id(0);
+    successor.alloc_id = allocs.back();
+    notify(world.apply(state::commands::ServiceUpsert{{successor}}));
+    EXPECT_EQ(settle().member(last), nullptr);
+    notify(world.apply(state::commands::ServiceDelete{{{"default", successor.id}}}));
+    const overlay::View view = settle();
+    EXPECT_TRUE(view.instances_of("service/default/web").empty());
+    EXPECT_TRUE(view.node_at(address)->down);
+}
+
+TEST_F(NetworkSimulation, TheCallersThatAllowNamesAreRecorded) {
+    add_nodes(1, 1);
+    model::Job job = *world.store.snapshot().job("default", "web");
+    const auto callers_with = [&](std::vector<std::string> allow) {
+        job.task_groups[0].services[0].allow = std::move(allow);
+        notify(world.add_job(job));
+        settle();
+        std::vector<std::string> out;
+        for (const auto& entry : state::network_records<overlay::Caller>(world.store.snapshot())) {
+            out.push_back(entry.first);
+        }
+        return out;
+    };
+    EXPECT_EQ(
+        callers_with({"job:shop", "ops/Api", "*", "peer:laptop"}),
+        (std::vector<std::string>{"default/job:shop", "ops/api"})
+    );
+    EXPECT_TRUE(callers_with({"job:shop", "node:*"}).empty());
 }
 
 TEST_F(NetworkSimulation, AFullNodeGetsMoreSubnets) {

@@ -8,6 +8,7 @@
 #include "server/network/leases.h"
 #include "server/notifications/outage_watch.h"
 #include "server/verdicts/verdicts.h"
+#include "state/commands/eval.h"
 #include "state/queries/network.h"
 #include "state/testing/world.h"
 
@@ -194,6 +195,9 @@ TEST_F(Outages, AFailedBackupNeedsNoAttentionAfterALaterOneHasSucceeded) {
         world_.report(
             world_.place(id, 1, 1).front(), status, status == model::AllocClientStatus::Failed
         );
+        model::Evaluation eval = state::testing::eval(world_.evals, id);
+        eval.status = model::EvalStatus::Complete;
+        world_.apply(state::commands::EvalUpsert{{eval}});
         return id;
     };
     run("1", model::AllocClientStatus::Complete);

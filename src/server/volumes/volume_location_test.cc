@@ -71,13 +71,25 @@ TEST_F(VolumeLocation, TheSourceOfAMoveIsNeverTakenForTheCurrentCopy) {
     EXPECT_EQ(found_on(), "");
 }
 
+TEST_F(VolumeLocation, ACopyThatARestoreHasReplacedOrIsFillingIsNeverTakenForTheCurrentOne) {
+    report(1, false);
+    report(2, true);
+    mark_superseded(volume_, state::testing::node(2).id.str());
+    EXPECT_EQ(found_on(), "");
+    model::Node filling = state::testing::node(3);
+    filling.host_volumes["data"] = {.name = "data", .id = volume_.id, .restoring = true};
+    world_.apply(state::commands::NodeRegister{filling, {}});
+    EXPECT_EQ(found_on(), "");
+}
+
 TEST_F(VolumeLocation, TheAdviceNamesWhatKeepsAnExistingVolumeAway) {
-    EXPECT_EQ(advice(), "");
+    // Without advice, the hint would say to create the volume.
+    EXPECT_TRUE(advice().starts_with("Its volumes exist")) << advice();
     volume_.state = model::kVolumeMoving;
     EXPECT_TRUE(advice().contains("volume move")) << advice();
     volume_.state = model::kVolumeReady;
     volume_.node_id = state::testing::node(9).id.str();
-    EXPECT_TRUE(advice().contains("volume restore")) << advice();
+    EXPECT_TRUE(advice().contains("volume restore -to NODE data")) << advice();
 }
 
 }  // namespace
