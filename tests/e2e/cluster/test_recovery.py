@@ -1,13 +1,15 @@
 """Installed machines that are removed, copied or lost, and restores from a backup that is out of date."""
 
+import base64
 import json
 import os
 import shutil
+import subprocess
 from pathlib import Path
 
 import pytest
 from backup_support import TIMEOUT, static_volumes
-from harness import Cluster, free_port, until
+from harness import BINARY, Cluster, free_port, until
 from installed import ON_LOOPBACK, Machine
 from private_network import long_test
 
@@ -105,6 +107,41 @@ def test_removed_servers_do_not_form_a_second_cluster():
         assert voters(first) == ["first"] and STOPPED not in first.log()
 
 
+def test_the_leader_is_removed_with_its_token():
+    with Cluster() as cluster:
+        first, a, _ = three_servers(cluster)
+        said = a.cli("node", "remove", "-yes", "first").stdout
+        assert "servers left: 2" in said and "Deleted its administrator token" in said, said
+        assert voters(a) == ["a", "b"] and sorted(one["Name"] for one in a.get("/v1/acl/tokens")) == ["Administrator of a", "Administrator of b"]
+        until("the removed server to stop", lambda: STOPPED in first.log())
+
+
+@long_test
+def test_a_login_prefers_the_servers_with_the_newest_ca(tmp_path):
+    with Cluster() as cluster:
+        first, *lost = three_servers(cluster)
+        invitation = first.cli("user", "invite", "-policy", "deploy", "ci").stdout.split()[-1]
+        for server in lost:
+            server.kill()
+        until("the loss of quorum", lambda: "no quorum" in first.cli("server", "members", check=False).stderr)
+        first.cli("server", "recover", "-yes")
+        first.popen.wait()
+        first.start()
+        until("a leader", lambda: voters(first) == ["first"])
+        first.cli("cluster", "rotate-ca")
+        # Nothing has barred the others, so they form a second cluster, and the invitation names them first.
+        for server in lost:
+            server.start()
+        until("the second cluster", lambda: lost[0].get("/v1/status/leader"))
+        prefix, encoded = invitation.split(".")
+        login = json.loads(base64.urlsafe_b64decode(encoded + "=" * (-len(encoded) % 4)))
+        login["Addresses"].sort(key=lambda address: address.endswith((first.files / "address").read_text().strip().rsplit(":", 1)[1]))
+        invitation = prefix + "." + base64.urlsafe_b64encode(json.dumps(login).encode()).decode().rstrip("=")
+        for command in (["login", invitation], ["var", "put", "nomad/jobs/shop", "KEY=new"]):
+            subprocess.run([BINARY, *command], env={"HOME": str(tmp_path), "NOMAD_LITE_ROOT": str(tmp_path)}, check=True, timeout=TIMEOUT)
+        assert first.get("/v1/var/nomad/jobs/shop")["Items"] == {"KEY": "new"}
+
+
 @long_test
 def test_three_voters_remain_through_a_reboot():
     with Cluster() as cluster:
@@ -136,6 +173,7 @@ def test_a_restore_finds_what_happened_after_the_cluster_backup(tmp_path):
         old.cli("volume", "backup", "-schedule", "0 3 1 1 *", "moved")
         old.cli("cluster", "backup")
         backups = old.get("/v1/cluster/backup")["Backups"]
+        identities = {name: volume(old, name)["ID"] for name in ("replaced", "moved", "late")}
 
         lost.kill()
         old.cli("node", "remove", "-yes", "-restore-to", "old", "lost")
@@ -150,13 +188,11 @@ def test_a_restore_finds_what_happened_after_the_cluster_backup(tmp_path):
         new = Machine(cluster, "new", ports)
         restore = ("install", "-restore", str(tmp_path / "store"), "-key", str(tmp_path / "key"))
         new.install(*restore).cli(*restore)
-        # This is what an interrupted command leaves: the restore job finishes, and the old volume remains.
-        body = {"Replace": True, "BackupID": volume(new, "replaced")["ID"]}
-        spec = {"Volume": {"Name": "replaced", "PluginID": "mkdir", "NodeID": node_id(new, "new")}, "ForRestore": True}
-        created = put(new, "/v1/volume/host/create", spec)["Volume"]["ID"]
-        put(new, f"/v1/volume/restore/{created}", body)
-        until("the restore job", lambda: new.get(f"/v1/volume/host/{created}")["State"] == "ready", TIMEOUT)
-        assert "is already restored" in new.cli("node", "remove", "-yes", "-restore-to", "new", "lost").stdout
+        # The removal continues without the command, which shows its result when it is run again.
+        new.cli("node", "remove", "-yes", "-detach", "-restore-to", "new", "lost")
+        until("the removal", lambda: new.get("/v1/operations")[-1]["Status"] == "complete", TIMEOUT)
+        assert 'Removed "lost"' in new.cli("node", "remove", "-yes", "-restore-to", "new", "lost").stdout
+        assert {name: volume(new, name)["ID"] for name in identities} == identities
         until("the moved volume to be found", lambda: volume(new, "moved")["NodeID"] == node_id(new, "target"))
         assert [rows_of(new, name).read_text() for name in ("replaced", "moved", "late")] == ["newer"] * 3
         assert new.get("/v1/volume/backup/moved")["Schedule"] == "0 3 1 1 *"

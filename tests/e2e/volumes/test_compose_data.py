@@ -214,7 +214,7 @@ def test_postgresql_in_a_compose_project_loses_no_confirmed_row(tmp_path):
             world.engines[second].call("POST", f"/containers/{container['Id']}/kill")
         said = shell(server, f"nomad-lite volume restore -create -node {third} blog_pgdata")
         assert re.search(r"Restored backup \w+ of 20.* Data written after that time is not included", said), said
-        assert f"volume delete -type host {dead['ID']}" in said and 'is backed up on the schedule "0 3 1 1 *"' in said, said
+        assert f"with the ID {dead['ID']}" in said and 'is backed up on the schedule "0 3 1 1 *"' in said, said
         server.api().wait("the node to be down", f"/v1/node/{dead['NodeID']}", lambda node: node["Status"] == "down", 3 * DEADLINE)
         server.api().wait_allocs("blog", lambda allocs: any(a["ClientStatus"] == "lost" for a in allocs))
         server.cli("volume", "delete", "-type", "host", "-force", dead["ID"])

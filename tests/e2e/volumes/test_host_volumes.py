@@ -5,12 +5,14 @@ import os
 import random
 import re
 import stat
+import subprocess
 from pathlib import Path
 
 import pytest
 from backup_support import TIMEOUT, shell, static_volumes
-from harness import ApiError, Cluster, until
+from harness import BINARY, ApiError, Cluster, until
 from marks import needs_exec
+from private_network import long_test
 
 NOBODY = 65534
 # Prints a number once it is in both volumes.
@@ -163,7 +165,7 @@ def test_an_interrupted_move_continues_or_is_cancelled(cluster):
     restart(target)
     for name in ("data", "wal"):
         advance(server, name, target, "verified")
-    # One volume has arrived, and the other has not, when every agent dies.
+    # The old copies are still there when every agent dies.
     advance(server, "data", target, "switched")
     for agent in (source, target, server):
         restart(agent)
@@ -171,6 +173,75 @@ def test_an_interrupted_move_continues_or_is_cancelled(cluster):
     server.cli("volume", "move", "data", target.name)
     assert_no_write_is_lost(server, target)
     assert os.listdir(Path(source.data_dir, "host_volumes")) == []
+
+
+def operations(server):
+    return server.api().get("/v1/operations")
+
+
+@needs_exec
+def test_a_move_outlives_its_command_and_its_leader(cluster):
+    server, source, target = start_job(cluster)
+    identity = volume(server, "data")["ID"]
+    # The move starts, but cannot finish while the target's agent is away.
+    target.kill()
+    environment = dict(os.environ, NOMAD_ADDR="http://" + server.addresses()["http"])
+    with subprocess.Popen([BINARY, "volume", "move", "data", target.name], env=environment, stdout=subprocess.DEVNULL) as command:
+        until("the move", lambda: operations(server))
+        command.kill()
+    assert "is in progress" in server.cli("volume", "move", "data", source.name, check=False).stderr
+    restart(server)
+    target.start()
+    until("the end of the move", lambda: [one["Status"] for one in operations(server)] == ["complete"])
+    assert_no_write_is_lost(server, target)
+    assert volume(server, "data")["ID"] == identity and os.listdir(Path(source.data_dir, "host_volumes")) == []
+
+
+@long_test
+@needs_exec
+def test_a_stalled_move_is_shown_until_it_is_cancelled(cluster):
+    server, source, target = start_job(cluster)
+    target.kill()
+    server.cli("volume", "move", "-detach", "data", target.name)
+    shown = until("the stall", lambda: [one for one in server.api().get("/v1/overview")["Problems"] if one["Kind"] == "operation"], 60)
+    assert 'the move of "data", "wal"' in server.cli("top", "-once").stdout
+    server.cli(*shown[0]["Verdict"]["Help"].split("nomad-lite ")[-1].split())
+    assert not [one for one in server.api().get("/v1/overview")["Problems"] if one["Kind"] == "operation"]
+    assert_no_write_is_lost(server, source)
+
+
+@needs_exec
+def test_a_lost_volume_is_restored_under_its_id_and_its_old_copy_is_kept(tmp_path):
+    with Cluster() as cluster:
+        cluster.start_servers(1, lambda _: 'min_heartbeat_ttl = "2s"\nheartbeat_grace = "2s"')
+        cluster.start_clients(2, client=static_volumes(shared=tmp_path / "shared"))
+        server, (lost, target) = cluster.servers[0], cluster.clients
+        server.api().wait("two nodes", "/v1/nodes", lambda nodes: sum(n["Status"] == "ready" for n in nodes) == 2)
+        server.api().put("/v1/operator/store", {"Kind": "volume", "Volume": "shared"})
+        create(server, "data", lost.name)
+        before = volume(server, "data")
+        (rows := Path(before["HostPath"], "rows")).write_text("saved")
+        until("a schedule", lambda: server.cli("volume", "backup", "-schedule", "0 3 1 1 *", "data", check=False).returncode == 0)
+        shell(server, "nomad-lite volume backup data")
+        rows.write_text("never saved")
+        assert "use `volume move`" in shell(server, f"nomad-lite volume restore -to {target.name} data", fails=True)
+        lost.kill()
+        server.api().wait("the node to be down", f"/v1/node/{before['NodeID']}", lambda node: node["Status"] == "down")
+
+        failed = shell(server, f"nomad-lite volume restore -to {target.name} -backup 00000000 data", fails=True)
+        assert "no backups match" in failed and f"volume restore -to {target.name} data" in failed and "volume delete" not in failed, failed
+        assert volume(server, "data")["NodeID"] == before["NodeID"] and os.listdir(Path(target.data_dir, "host_volumes")) == []
+        assert "Restored backup" in shell(server, f"nomad-lite volume restore -to {target.name} data")
+        lost.start()
+        server.api().wait("the node's return", f"/v1/node/{before['NodeID']}", lambda node: node["Status"] == "ready")
+        after = volume(server, "data")
+        assert (after["ID"], after["State"], after["NodeID"]) == (before["ID"], "ready", node_id(server, target.name))
+        assert Path(after["HostPath"], "rows").read_text() == "saved" and rows.read_text() == "never saved"
+        status = server.api().get("/v1/volume/backup/data")
+        assert status["Schedule"] == "0 3 1 1 *" and status["LastBackupID"]
+        # The old copy is in the way of a move back, and survives it.
+        assert "already exists" in server.cli("volume", "move", "data", lost.name, check=False).stderr
+        assert rows.read_text() == "never saved" and volume(server, "data")["NodeID"] == after["NodeID"]
 
 
 @needs_exec
