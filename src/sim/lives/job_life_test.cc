@@ -100,6 +100,15 @@ TEST(JobLife, ClustersConvergeWithoutANewRelease) {
     ASSERT_EQ(all(run_convergence, kEverything, 60).violation, "");
 }
 
+TEST(JobLife, InstancesKeepTheirDataAndConverge) {
+    const LifeOutcome out = all(run_instances, kEverything, 60);
+    ASSERT_EQ(out.violation, "");
+    EXPECT_GT(out.successful, 100U) << "disks handed over";
+    EXPECT_GT(out.failed, 50U) << "replaced data reported";
+    EXPECT_GT(out.promoted, 50U) << "planned stops checked";
+    EXPECT_GT(out.reverted, 0U) << "remedies applied";
+}
+
 TEST(JobLife, GroupsAreDeployedTogether) {
     const LifeOutcome out = all(run_groups, {}, 100);
     ASSERT_EQ(out.violation, "");
