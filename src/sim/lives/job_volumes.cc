@@ -26,7 +26,8 @@ constexpr Duration kReleasedWithin = protocol::kCsiCallTimeout * 2 + minutes(1);
 /// The time from a node going down until the database runs elsewhere, beyond the job's configured
 /// wait.
 constexpr Duration kMovedWithin = seconds(3);
-constexpr Duration kSelfStopTakes = kSelfStop + seconds(5);
+/// The lease includes five seconds for stopping, and the scheduler adds a margin of five more.
+constexpr Duration kSelfStopTakes = kSelfStop + seconds(10);
 
 struct VolumeUse {
     const char* volume;
