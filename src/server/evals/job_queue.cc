@@ -57,6 +57,16 @@ bool may_have_met_reservation(const model::Plan& plan) {
            std::ranges::any_of(plan.eval->failed_tg_allocs, is_in_doubt);
 }
 
+/// Passes that run at once choose the same device or core, and a later job could win the retry.
+bool takes_named_resources(GroupList groups) {
+    return std::ranges::any_of(groups, [](const model::TaskGroup* group) {
+        return std::ranges::any_of(group->tasks, [](const model::Task& task) {
+            return task.resources &&
+                   (!task.resources->devices.empty() || task.resources->cores > 0);
+        });
+    });
+}
+
 std::array<std::int64_t, 3> dimensions_of(const NodeRoom& room) {
     return {room.cpu, room.memory_mb, room.disk_mb};
 }
@@ -617,6 +627,9 @@ std::vector<JobQueue::EvalPtr> JobQueue::take_ready(Instant now) {
                 scan_at_ = needs_sweep_ ? next_timeout : Instant{};
             }
             return std::exchange(ready_, {});
+        }
+        if (active > 0 && !line->out.empty() && takes_named_resources(line->groups)) {
+            break;
         }
         const std::size_t before = attempts_.size();
         hand_out(*line, now);
