@@ -117,6 +117,7 @@ ELSEWHERE = {
     "job import compose docker-compose.yml": "tests/e2e/commands/test_compose.py",
     "job status ID": "tests/e2e/batch_queue/test_batch_queue.py",
     "job restart -no-shutdown-delay": "tests/e2e/jobs/test_restart_delay.py",
+    "job restart -rolling": "tests/e2e/deploy/test_everyday_commands.py",
     "job stop -global": "tests/e2e/cluster/test_multiregion.py",
     "nomad-lite alloc keep ID": "tests/e2e/workflows/test_outputs.py",
     "nomad-lite operator import -from-consul http://127.0.0.1:8500": "tests/e2e/consul/test_consul_keys.py",
