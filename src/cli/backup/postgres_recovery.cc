@@ -12,6 +12,8 @@ constexpr const char* kRecoveryWalDirectory = "nomad-recovery";
 /// Unlike postgresql.conf, this file is always in the data directory, and it is read last.
 constexpr const char* kPostgresSettingsFile = "postgresql.auto.conf";
 constexpr const char* kRecoverySettingSuffix = "# nomad-lite recovery";
+/// A running database may share the disk with a copy or a test.
+constexpr std::int64_t kRecoveryReserveBytes = 128 << 20;
 
 class WalDownload {
 public:
@@ -42,6 +44,11 @@ public:
                     segment.name(),
                     reader.last_commit().is_zero() ? "-backup " + plan_.snapshot.backup.id
                                                    : "-time " + to_rfc3339(reader.last_commit())
+                );
+            }
+            if (free_disk_bytes(into.path()) < kRecoveryReserveBytes) {
+                return fail(
+                    ErrorCode::ResourceExhausted, "the disk is too full for the WAL to replay"
                 );
             }
             NL_TRY_VOID(into.write(segment.name(), content, segment.bytes));

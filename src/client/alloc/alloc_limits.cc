@@ -4,14 +4,18 @@
 #include "model/allocation/event_cause.h"
 #include "model/allocation/task_event_words.h"
 #include "model/runs/steps.h"
+#include "model/volume_backup.h"
 
 #include <fmt/format.h>
 
 namespace nl::client {
 
 bool AllocRunner::may_measure() const {
+    // A backup job restores a volume of unknown size here, and checks the free space itself.
+    const bool is_backup =
+        !group_->tasks.empty() && group_->tasks.front().driver == model::kBackupDriver;
     // Incoming data is temporarily stored twice.
-    return directory_ready_ && !measuring_ticket_ && !handover_.transfer;
+    return directory_ready_ && !measuring_ticket_ && !handover_.transfer && !is_backup;
 }
 
 void AllocRunner::watch_limits(RunnerContext& c) {
