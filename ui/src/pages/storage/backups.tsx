@@ -19,8 +19,12 @@ interface BackupState {
   NextBackupTime: number;
   LastBackupTime: number;
   LastVerifyTime: number;
+  LastTestTime: number;
+  RestorableTime: number;
+  Archives: boolean;
   SizeBytes: number;
   Problem: string;
+  Warning: string;
   RunningJobID: string;
   KeySaved: boolean;
 }
@@ -59,8 +63,19 @@ export function Backups({ name, namespace, node }: { name: string; namespace: st
           <StatusIcon tone="bad" /> {data.Problem}
         </p>
       )}
+      {data.Warning && (
+        <p>
+          <StatusIcon tone="wait" /> The last backup is inconsistent: {data.Warning}.
+        </p>
+      )}
       <Pairs
         values={{
+          'Restorable to': (
+            <>
+              <Time at={time(data.RestorableTime)} never="never" />
+              {data.Archives && ', archived continuously'}
+            </>
+          ),
           'Last backup': (
             <>
               <Time at={time(data.LastBackupTime)} never="never" />
@@ -68,6 +83,7 @@ export function Backups({ name, namespace, node }: { name: string; namespace: st
             </>
           ),
           'Last verified': <Time at={time(data.LastVerifyTime)} never="never" />,
+          'Last tested': <Time at={time(data.LastTestTime)} never="never" />,
           ...(data.NextBackupTime > 0 && { 'Next backup': <Time at={time(data.NextBackupTime)} /> }),
         }}
       />
