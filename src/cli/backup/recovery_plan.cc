@@ -142,7 +142,7 @@ Result<RecoveryPlan> plan_recovery(
     const RecoveryRequest& request
 ) {
     const RecoveryCatalog catalog(snapshots, archives);
-    const bool names_volume = Uuid::parse(request.id).has_value();
+    const bool names_volume = !request.id.empty() && Uuid::parse(request.id).has_value();
     const std::string& wanted = names_volume ? request.id : request.series;
     const bool names_backup = !request.id.empty() && !names_volume;
     // A restored volume has an archive before it has a backup of its own.
