@@ -41,6 +41,27 @@ def test_an_existing_cluster_enables_and_disables_it():
         assert site.allocs("old")[0].id == old.id
 
 
+def test_allowed_callers_are_attached_and_stay_on_the_network():
+    with Site(2) as site:
+        a = site.machine("a")
+        site.machine("outside", "client {\nprivate_network {\nenabled = false\n}\n}\n")
+        site.install(network=False)
+        old = site.run("web", "a")
+        a.cli("network", "enable")
+        until("the network", lambda: site.links()["a"] is not None)
+        database = site.run("db", "a", 'allow = ["job:web", "job:pinned"]')
+        web = until("the caller's successor", lambda: [one for one in site.allocs("web") if one.address])[0]
+        assert old.address is None
+        web.reaches(site.address("db"), database)
+        assert a.api("/v1/job/web/verdict")["Cause"] != "cut-off"
+
+        site.submit(site.job("pinned", "outside"))
+        verdict = until("the verdict", lambda: (now := a.api("/v1/job/pinned/verdict"))["Problem"] and now)
+        assert "outside the private network" in verdict["Reason"] and "network status" in verdict["Help"], verdict
+        assert "-endpoint must be" in a.refused("network", "peer", "add", "-endpoint", "x\nPostUp = y:1", "laptop")
+        assert "Endpoint = vpn.example.org:4649\n" in a.cli("network", "peer", "add", "-endpoint", "vpn.example.org:4649", "laptop").stdout
+
+
 @long_test
 def test_an_upgraded_machine_is_unchanged_without_the_network():
     """With NL_OLD_BINARY (see test_upgrade.py), that release installs the machine."""
@@ -88,6 +109,7 @@ def test_links_recover_and_a_lost_node_is_removed():
         caller, web, address = site.run("caller", "a"), site.run("web", "b", ""), site.address("web")
         until("the problem", lambda: "node b: it has no link to a; allow UDP port 4649 between them" in site.status()["Problems"])
         a.refused("network", "status")
+        assert [one["Kind"] for one in a.api("/v1/overview")["Problems"]] == ["link"] and "UDP port 4649" in a.cli("top", "-once").stdout
         with a.capture() as packets:
             assert caller.call(address, text="confidential", kind=socket.SOCK_DGRAM, timeout=1) == "silent"
         assert b"confidential" not in packets
