@@ -39,7 +39,9 @@ protected:
         group().migrate = model::MigrateStrategy{
             .max_parallel = 1, .min_healthy_time = seconds(10), .healthy_deadline = minutes(1)
         };
-        group().services.push_back({.name = "web", .checks = {{.name = "up", .path = "/"}}});
+        model::Service& service = group().services.emplace_back();
+        service.name = "web";
+        service.checks.emplace_back().name = "up";
     }
     model::TaskGroup& group() { return job.task_groups[0]; }
     Uuid run_first(std::uint64_t level = state::kFeatureLevel) {
