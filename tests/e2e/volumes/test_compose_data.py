@@ -235,6 +235,7 @@ CMD ["sh", "-c", "{COUNTER}"]
         server, builder = world.server, {"DOCKER_HOST": "unix://" + world.engines["client1"].socket}
         app = write(tmp_path / "app", {"Dockerfile": dockerfile, "seed/log": "from the image\n"})
         assert "main stores data in the volume app_data" in deploy(server, app, "-port", "0", **builder).stderr
+        edit(app / "app.nomad.hcl", "# Written", "# Edited, but written")
         said = deploy(server, write(app, {"Dockerfile": dockerfile + "VOLUME /later\n"}), **builder).stderr
         assert "Dockerfile has VOLUME /later, but app.nomad.hcl mounts nothing there" in said and "VOLUME /data" not in said
         assert data_log(server, running(server, "app"), "main") == "from the image\nstarted\nstarted\n"
