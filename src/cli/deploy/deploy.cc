@@ -350,7 +350,7 @@ private:
         auto stored = add_job_secrets(context_, api_, id_, items);
         if (!stored) {
             // A token that may only submit jobs can deploy once the secrets exist.
-            const bool is_optional = !before_.is_null() && !has_changed_files() &&
+            const bool is_optional = !before_.is_null() && !is_new_file() &&
                                      stored.error().code == ErrorCode::PermissionDenied;
             return is_optional ? Result<void>() : std::unexpected(stored.error());
         }

@@ -76,7 +76,9 @@ Result<ImageBuilder> find_builder(const Context& context, bool needs_buildkit) {
                 name, {program, "build", "--layers"}, {program, "push", "--tls-verify=false"}
             };
         } else if (context.env().variable("DOCKER_BUILDKIT") != "0" &&
-                   builder_problem({program, "buildx", "version"}).empty()) {
+                   builder_problem({program, "buildx", "version"}).empty() &&
+                   // Before version 23, `build` does not use the plugin even if it is installed.
+                   builder_problem({program, "build", "--load", "--help"}).empty()) {
             // Build attestations would give the same image a different digest each time.
             return ImageBuilder{
                 name,

@@ -122,6 +122,14 @@ def test_an_unchanged_image_is_found_although_the_builder_skips_its_manifest(age
     assert "Nothing has changed" in deploy(agent, app, PATH=str(docker.parent)).stderr
 
 
+def test_an_old_client_builds_although_buildx_is_installed(agent, tmp_path):
+    script = f"#!{sys.executable}\nimport sys\nassert '--load' not in sys.argv\n{CONTAINERD_STORE}"
+    docker = write(tmp_path / "bin", {"docker": script}) / "docker"
+    docker.chmod(0o755)
+    app = write(tmp_path / "older", {"Dockerfile": "FROM scratch\n"})
+    assert "version 0: runs at" in deploy(agent, app, "-schedule", "@yearly", PATH=str(docker.parent)).stderr
+
+
 @pytest.mark.parametrize(
     ("name", "program", "cause"),
     [("large", 'data = bytearray(b"x") * (200 << 20)', "ran out of memory"), ("brief", "app = None", "exited with code 0")],
