@@ -5,7 +5,7 @@
 #include "cli/backup/consistent_copy.h"
 #include "cli/backup/postgres_directory.h"
 #include "cli/backup/recovery_plan.h"
-#include "server/backups/database_commands.h"
+#include "model/backup_directories.h"
 
 #include <algorithm>
 #include <utility>
@@ -276,7 +276,7 @@ private:
         );
         NL_TRY_OR(
             const ConfinedDirectory copy,
-            data.files.subdirectory(fmt::format("{}/volume", server::kBaseBackupDirectory)),
+            data.files.subdirectory(fmt::format("{}/volume", model::kBaseBackupDirectory)),
             "the running PostgreSQL does not use the data directory in this volume"
         );
         NL_TRY(ConfinedDirectory files, copy.subdirectory(data.relative));
@@ -299,9 +299,9 @@ private:
             base_backup_error_ = data ? "" : data.error().message;
             return std::nullopt;
         }
-        static_cast<void>(data->files.remove(server::kBaseBackupDirectory));
+        static_cast<void>(data->files.remove(model::kBaseBackupDirectory));
         const auto made = upload_base_backup(restic, directory, *data);
-        static_cast<void>(data->files.remove(server::kBaseBackupDirectory));
+        static_cast<void>(data->files.remove(model::kBaseBackupDirectory));
         base_backup_error_ = made ? "" : made.error().message;
         return made ? std::optional(*made) : std::nullopt;
     }

@@ -6,7 +6,7 @@
 #include "io/files.h"
 #include "io/program_lookup.h"
 #include "io/spawn.h"
-#include "server/backups/database_commands.h"
+#include "model/backup_directories.h"
 
 #include <sys/stat.h>
 
@@ -261,7 +261,7 @@ private:
     /// The helper sees the files only while its command runs, so it cannot redirect what this task
     /// writes as root.
     Result<void> run_in_helper(const char* which, const std::string& data) {
-        const std::string shared = fmt::format("../alloc/{}", server::kScratchDirectory);
+        const std::string shared = fmt::format("../alloc/{}", model::kScratchDirectory);
         NL_TRY_VOID(set_volume_root(kPrivateScratchPath, plan_.snapshot.root));
         NL_TRY_VOID(rename_scratch(kPrivateScratchPath, shared));
         const auto done = session_.run_command(which, permit_.helper_task, true, {{"data", data}});

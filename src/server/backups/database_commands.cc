@@ -1,6 +1,9 @@
 #include "server/backups/database_commands.h"
 
+#include "model/backup_directories.h"
+
 #include <fmt/format.h>
+#include <fmt/ranges.h>
 
 namespace nl::server {
 namespace {
@@ -153,9 +156,10 @@ std::vector<std::string> postgres_command(
                                     : which == "slot"    ? kSlotScript
                                     : which == "release" ? kReleaseScript
                                                          : "";
-    return script.empty()
-               ? std::vector<std::string>()
-               : database_script(kBaseBackupDirectory, {kPostgresPrelude, script}, arguments);
+    return script.empty() ? std::vector<std::string>()
+                          : database_script(
+                                model::kBaseBackupDirectory, {kPostgresPrelude, script}, arguments
+                            );
 }
 
 std::vector<std::string> helper_command(
@@ -172,13 +176,13 @@ std::vector<std::string> helper_command(
     if (database == model::kPostgres) {
         const std::string_view script = which == "load" ? kLoadDumpScript : kPostgresCheckScript;
         return database_script(
-            kScratchDirectory,
+            model::kScratchDirectory,
             {kHelperPrelude, kPostgresPrelude, kScratchServerPrelude, script},
             arguments
         );
     }
     const std::string_view script = database == model::kRedis ? kRedisCheckScript : "\"$@\"";
-    return database_script(kScratchDirectory, {kHelperPrelude, script}, arguments);
+    return database_script(model::kScratchDirectory, {kHelperPrelude, script}, arguments);
 }
 
 }  // namespace nl::server

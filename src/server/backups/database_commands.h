@@ -32,8 +32,4 @@ std::vector<std::string> helper_command(
     const std::vector<std::string>& check
 );
 
-/// pg_basebackup skips names that start with "pgsql_tmp", so it does not copy its own output.
-inline constexpr const char* kBaseBackupDirectory = "pgsql_tmp.nomad-backup";
-inline constexpr const char* kScratchDirectory = "restored";
-
 }  // namespace nl::server

@@ -1,0 +1,13 @@
+#pragma once
+// The directories through which a backup task and the commands in a database's image exchange
+// files.
+
+namespace nl::model {
+
+/// In PostgreSQL's data directory. pg_basebackup skips names that start with "pgsql_tmp", so it
+/// does not copy its own output.
+inline constexpr const char* kBaseBackupDirectory = "pgsql_tmp.nomad-backup";
+/// In the allocation's shared directory.
+inline constexpr const char* kScratchDirectory = "restored";
+
+}  // namespace nl::model
