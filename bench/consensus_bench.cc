@@ -38,8 +38,6 @@ namespace {
 constexpr int kSnapshotSecondsMax = 600;
 constexpr int kSnapshotPollMs = 500;
 constexpr int kSimulatedNodes = 100;
-/// Nomad uses its faster log store instead of the default, BoltDB.
-constexpr const char* kNomadSettings = "  raft_logstore {\n    backend = \"wal\"\n  }\n";
 
 struct Options {
     std::string what;
@@ -307,7 +305,7 @@ std::function<Rate()> target(
     decltype(WriteLoad::protocol) protocol
 ) {
     return [=] {
-        Servers servers(binary, o.servers, binary == o.nomad ? kNomadSettings : "");
+        Servers servers(binary, o.servers);
         // Simulated nodes cannot join Nomad, so neither side has nodes in a comparison with it.
         const bool has_nodes = protocol == job_registrations && o.nomad.empty();
         if (has_nodes) {
