@@ -122,9 +122,10 @@ if [ -n "$names" ] && [ "$names" != "$database" ]; then
   echo "the dump has only the database $database, but the backup has:" $names
   exit 1
 fi
+segment=$(sql -c "select setting::int / 1048576 from pg_settings where name = 'wal_segment_size'")
 stop immediate
 mv "$data" "$data.copied"
-as_owner initdb --no-sync -U "$PGUSER" -D "$data" > /dev/null 2> "$PGHOST/initdb" ||
+as_owner initdb -N --wal-segsize="$segment" -U "$PGUSER" -D "$data" > "$PGHOST/initdb" 2>&1 ||
   { cat "$PGHOST/initdb"; exit 1; }
 cp -p "$data.copied"/*.conf "$data"
 rm -r "$data.copied"

@@ -191,7 +191,7 @@ def test_redis_of_an_earlier_release_is_restored_from_its_dump(tmp_path):
         (tmp_path / "db").chmod(0o777)
         inside = run_service(agent, "shop-redis", REDIS)
         until("Redis", lambda: inside(f"{REDIS_CLI} set a dumped"))
-        shell(agent, f"nomad-lite volume backup -before '{REDIS_CLI} save; {REDIS_CLI} set a later' shop-redis_data; nomad-lite job stop shop-redis")
+        shell(agent, f"nomad-lite volume backup -before '{REDIS_CLI} save; {REDIS_CLI} set a later' shop-redis_data; nomad-lite job stop -detach shop-redis")
         agent.terminate()
         agent.arguments[0] = BINARY
         agent.start()
