@@ -13,6 +13,7 @@ import threading
 from agent.test_agent_start import tls
 from aiosmtpd.smtp import SMTP, AuthResult
 from harness import Cluster, until
+from private_network import long_test
 
 TOKEN = "t0ken-never-shown"
 PASSWORD = "passw0rd-never-shown"
@@ -225,6 +226,21 @@ def test_deployments_runs_and_nodes():
         node.kill()
         (down,) = until("the node", lambda: hook.about(kind="node-down"))
         assert down["title"].startswith('node "client1" (') and down["job"] == ""
+
+
+@long_test
+def test_a_service_without_an_instance_is_reported_and_resolved():
+    with Webhook().listen() as hook, Cluster() as cluster:
+        agent = cluster.ready(webhook(hook.port))
+        service = job("shop", "exec sleep 1000")
+        service["Job"]["Type"] = "service"
+        agent.api().put("/v1/jobs", service)
+        agent.api().wait_allocs("shop", lambda allocs: any(one["ClientStatus"] == "running" for one in allocs))
+        agent.cli("node", "drain", "-self", "-enable", "-force", "-yes", "-detach")
+        (down,) = until("the outage", lambda: hook.about(kind="service-down", job="shop"), 60)
+        assert 'no reachable instance of group "g"' in down["title"] and not down["notices"][0]["resolved"]
+        agent.cli("node", "drain", "-self", "-disable", "-yes")
+        until("its end", lambda: hook.about(kind="service-down")[-1]["notices"][0]["resolved"], 60)
 
 
 def test_a_certificate_that_ends_soon():
