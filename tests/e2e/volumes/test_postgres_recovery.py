@@ -6,9 +6,9 @@ from datetime import UTC, datetime
 from pathlib import Path
 
 import pytest
-from backup_support import TIMEOUT, backup_agent, shell, wait_status
+from backup_support import TIMEOUT, backup_agent, shell, static_volumes, wait_status
 from harness import BINARY, Cluster, earlier_release, free_port, stop_leftovers, until
-from installed import Machine
+from installed import ON_LOOPBACK, Machine
 from postgres_support import IS_USABLE, Database
 from private_network import long_test
 from s3_server import KEY, SECRET, S3Server
@@ -105,6 +105,31 @@ def test_every_restore_path_loses_at_most_a_minute(tmp_path):
         assert re.search(r"Restorable To += 20.* ago.*Last Tested += 20.* ago", shown, re.S) and "Problem" not in shown, shown
 
 
+@long_test
+def test_the_archive_continues_through_a_move(tmp_path):
+    with Cluster() as cluster:
+        database, store = Database(), f"client {{\n{static_volumes(shared=tmp_path / 'store')}}}\n"
+        server = Machine(cluster, "server", ON_LOOPBACK + store).install()
+        server.cli("operator", "store", "apply", "-", given='volume {\n  name = "shared"\n}\n')
+        until("the node", server.ready_nodes)
+        server.cli("job", "run", "-detach", "-", given=database.job)
+        database.wait_ready()
+        database.run("pgbench", "-iq")
+        node = Machine(cluster, "node", ON_LOOPBACK + store).install(*server.invite())
+
+        def status():
+            return server.get(f"/v1/volume/backup/{database.volume}")
+
+        until("the first base backup", lambda: status()["LastBackupID"] and len(server.ready_nodes()) == 2, TIMEOUT)
+        with database.under_load():
+            server.cli("volume", "move", database.volume, "node")
+        database.wait_ready()
+        check = lose(database, node, status)
+        server.cli("node", "remove", "-yes", "-restore-to", "server", "node")
+        check()
+        assert len(status()["Backups"]) == 1
+
+
 def started(cluster, tmp_path, database, more=""):
     """Returns an agent on which the database has its first base backup."""
     agent = backup_agent(cluster, more, shared=tmp_path / "shared")
@@ -139,7 +164,7 @@ def test_copies_retention_and_damage(tmp_path):
         assert copy.sql("table orders") == "plain words\nsecond"
         assert (data_directory(agent, copy.volume).parent / "notes").read_text() == "next to the data"
         assert "nomad" not in (data_directory(agent, copy.volume) / "postgresql.auto.conf").read_text()
-        agent.cli("job", "stop", copy.id)
+        agent.cli("job", "stop", "-detach", copy.id)
         assert "no backup is as old as" in shell(agent, f"nomad-lite volume restore -replace -from {name} -time {too_early} {copy.volume}", fails=True)
         assert "not in the future" in shell(agent, f"nomad-lite volume restore -replace -time 2200-01-01T00:00:00Z {copy.volume}", fails=True)
         assert "-time must have" in shell(agent, f"nomad-lite volume restore -replace -time yesterday {copy.volume}", fails=True)
@@ -154,7 +179,7 @@ def test_copies_retention_and_damage(tmp_path):
 
         # A time after the last transaction restores everything, although PostgreSQL never reaches it.
         database.sql("create table large as select generate_series(1, 100000)")
-        shell(agent, f"nomad-lite job stop {database.id}; nomad-lite volume restore -replace -time {now()} {name}; nomad-lite job start -detach {database.id}")
+        shell(agent, f"nomad-lite job stop -detach {database.id}; nomad-lite volume restore -replace -time {now()} {name}; nomad-lite job start -detach {database.id}")
         database.assert_intact()
         assert database.sql("select count(*) from large") == "100000"
 
@@ -169,7 +194,8 @@ def test_copies_retention_and_damage(tmp_path):
         max((one for one in segments() if one.name.startswith("00000001")), key=lambda one: one.stat().st_size).unlink()
         assert "the archived WAL is missing the segment" in shell(agent, f"nomad-lite volume backup -test {name}", fails=True)
         (backup,) = agent.api().get(f"/v1/volume/backup/{name}")["Backups"]
-        shell(agent, f"nomad-lite job stop {database.id}; nomad-lite volume restore -replace -backup {backup['ID']} {name}; nomad-lite job start -detach {database.id}")
+        shell(agent, f"nomad-lite job stop -detach {database.id}; nomad-lite volume restore -replace -backup {backup['ID']} {name}")
+        agent.cli("job", "start", "-detach", database.id)
         database.assert_intact()
         assert database.sql("select to_regclass('large')") == ""
 
@@ -218,7 +244,7 @@ def test_an_unreachable_store_is_reported_and_does_not_fill_the_disk(tmp_path):
         until("an upload", lambda: int(re.findall(r"logical size: *(\d+)", s3.shell(objects))[-1]) > before + 300_000, TIMEOUT)
         agent.start()
         agent.api().wait_leader()
-        shell(agent, f"nomad-lite job stop {database.id}; nomad-lite volume restore -replace {database.volume}; nomad-lite job start -detach {database.id}")
+        shell(agent, f"nomad-lite job stop -detach {database.id}; nomad-lite volume restore -replace {database.volume}; nomad-lite job start -detach {database.id}")
         database.assert_intact()
         assert database.sql("select count(*) from early", "select count(*) from late", "select count(*) from unattended") == "100000\n1000000\n20000"
 
@@ -249,7 +275,7 @@ def test_a_database_of_an_earlier_release_is_restored_from_its_dump_and_then_arc
         status = wait_status(agent, name, "a base backup", lambda status: status["Backups"][-1]["Archive"])
         assert status["Schedule"] == "0 3 1 1 *" and database.sql("select pg_postmaster_start_time()") == started_at
 
-        said = shell(agent, f"nomad-lite job stop {database.id}; nomad-lite volume restore -replace -backup {without_dump} {name}")
+        said = shell(agent, f"nomad-lite job stop -detach {database.id}; nomad-lite volume restore -replace -backup {without_dump} {name}")
         assert "PostgreSQL will not start on these files" in said, said
         agent.cli("job", "start", "-detach", database.id)
         logs = ("alloc", "logs", "-stderr", "-job", database.id)
