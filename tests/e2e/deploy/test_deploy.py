@@ -92,6 +92,7 @@ def test_a_site_is_served_as_browsers_expect(agent, tmp_path):
     job = site / "our-site.nomad.hcl"
     os.utime(site / "public/about.html", (1, 1))
     assert "Nothing has changed since version 0.\n" in deploy(agent, site).stderr
+    edit(job, "# Written", "# Edited, but written")
     assert f'change "hosts" in our-site.nomad.hcl, line {line_of(job, "hosts")}' in deploy(agent, site, "-host", "other.test", code=1).stderr
     assert "Use nomad-lite deploy -no-build to run this file with the currently running image" in agent.cli("job", "run", str(job), check=False).stderr
     edit(job, "# fallback", "fallback")
