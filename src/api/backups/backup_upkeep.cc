@@ -10,6 +10,7 @@
 #include "server/runs/periodic.h"
 #include "state/commands/job.h"
 #include "state/features.h"
+#include "state/tables.h"
 
 #include <algorithm>
 
@@ -201,6 +202,20 @@ private:
     BackupRecord record_;
 };
 
+/// Takes one lookup for each result, however many jobs and empty namespaces there are.
+std::vector<std::string> namespaces_with_jobs(const state::Snapshot& snapshot) {
+    std::vector<std::string> out;
+    for (std::string from;; from = out.back() + '\x01') {
+        const auto rest = snapshot.tables().jobs.range<state::JobById>(
+            {from, {}, {}}, {state::kLastText, {}, {}}
+        );
+        if (rest.empty()) {
+            return out;
+        }
+        out.push_back((*rest.begin()).job->namespace_);
+    }
+}
+
 }  // namespace
 
 std::vector<server::BackupVolume> volumes_with_upkeep(const Context& context) {
@@ -223,8 +238,8 @@ std::vector<server::BackupVolume> volumes_with_upkeep(const Context& context) {
             add({row.namespace_, "host", row.name, row.node_id, false, row.id});
         }
     }
-    for (const model::Namespace& space : context.state.namespaces()) {
-        for (const state::JobRow& row : context.state.jobs(space.name, server::kBackupJobPrefix)) {
+    for (const std::string& space : namespaces_with_jobs(context.state)) {
+        for (const state::JobRow& row : context.state.jobs(space, server::kBackupJobPrefix)) {
             const bool is_stranded = server::is_unplaced_backup(context.state, *row.job);
             const auto order =
                 row.job->periodic || is_stranded ? server::backup_order(*row.job) : std::nullopt;
@@ -232,9 +247,9 @@ std::vector<server::BackupVolume> volumes_with_upkeep(const Context& context) {
                            order->plan.test_schedule.empty())) {
                 continue;
             }
-            add(server::backup_target_volume(context.state, space.name, *order)
+            add(server::backup_target_volume(context.state, space, *order)
                     .value_or(server::BackupVolume{
-                        space.name, order->type, order->name, order->node_id, order->is_static, ""
+                        space, order->type, order->name, order->node_id, order->is_static, ""
                     }));
         }
     }

@@ -1,4 +1,6 @@
 // Routes for the health of jobs, nodes, services and the cluster. Nomad does not have them.
+#include "api/backups/backup_status.h"
+#include "api/backups/backup_upkeep.h"
 #include "api/handling/access.h"
 #include "api/handling/listing.h"
 #include "api/handling/params.h"
@@ -186,6 +188,21 @@ void add_cluster_problems(const Context& c, VisibleVerdicts& verdicts, std::vect
     }
 }
 
+/// Returns true if the result can change without a change to the jobs.
+bool add_archiving_problems(const Context& c, const std::string& ns, std::vector<Subject>& out) {
+    const std::vector<server::BackupVolume> volumes = volumes_with_upkeep(c);
+    for (const server::BackupVolume& volume : volumes) {
+        if ((ns != "*" && ns != volume.namespace_) ||
+            !may(c, volume.namespace_, policy::Capability::HostVolumeRead)) {
+            continue;
+        }
+        if (const std::string problem = archiving_problem(volume, c); !problem.empty()) {
+            out.push_back(server::archiving_subject(volume.namespace_, volume.name, problem));
+        }
+    }
+    return !volumes.empty();
+}
+
 Result<Look> query_overview(const Context& c, const std::string& ns, Duration runs_within) {
     model::Overview out;
     VisibleVerdicts verdicts(c);
@@ -201,6 +218,7 @@ Result<Look> query_overview(const Context& c, const std::string& ns, Duration ru
         visit_node_health(c, "", add);
     }
     add_cluster_problems(c, verdicts, problems);
+    const bool has_archives = add_archiving_problems(c, ns, problems);
     out.problems_total = std::ssize(problems);
     ReadOptions first;
     first.per_page = kProblemsMax;
@@ -216,9 +234,9 @@ Result<Look> query_overview(const Context& c, const std::string& ns, Duration ru
     watch_nodes(c, look);
     look.index = std::max(look.index, operations_index(c));
     look.keys.push_back(watch_operations());
-    if (!out.runs.empty()) {
-        // Runs age out of the time window without a state change.
-        const WallTime soon = c.wall + minutes(1);
+    if (!out.runs.empty() || has_archives) {
+        // Runs age out of the time window, and archives fall behind, without a state change.
+        const WallTime soon = c.wall + (has_archives ? seconds(15) : minutes(1));
         look.good_until = look.good_until.is_zero() ? soon : std::min(look.good_until, soon);
     }
     return look;

@@ -204,6 +204,8 @@ private:
         const bool is_node = entry.kind == "node";
         if (entry.kind == "link") {
             leave_for(entry, {"network", "status"}, {"--", entry.id}, true);
+        } else if (entry.kind == "volume") {
+            leave_for(entry, {"volume", "status"}, {"--", entry.id}, true);
         } else if (entry.kind == "operation") {
             note_ = "Run the command that started it again to follow it.";
         } else if (key == '\r' || key == '\n') {

@@ -240,7 +240,10 @@ TopScreen::Drawn TopScreen::draw_problems(const Ui& ui, std::size_t width, WallT
         const std::string since =
             verdict["Since"].integer() == 0 ? "" : " for " + ago.substr(0, ago.find(' '));
         const std::size_t rest = width - std::min(width - 1, word.size() + since.size() + 2);
-        const char* kind = entry.kind == "node" ? "node " : entry.kind == "link" ? "link of " : "";
+        const bool names_kind = entry.kind == "node" || entry.kind == "volume";
+        const std::string kind = names_kind             ? entry.kind + " "
+                                 : entry.kind == "link" ? "link of "
+                                                        : "";
         const std::string name = kind + shown_name(entry);
         auto& lines = out.entries.emplace_back();
         lines.push_back(fmt::format(

@@ -223,6 +223,7 @@ def test_an_unreachable_store_is_reported_and_does_not_fill_the_disk(tmp_path):
         s3.stop()
         database.sql("create table early as select generate_series(1, 100000)", "checkpoint", "checkpoint")
         wait_status(agent, database.volume, "the problem", lambda status: "WAL archiving fails" in status["Problem"])
+        assert "WAL archiving fails" in agent.cli("top", check=False).stdout
         s3.start()
         wait_restorable(lambda: agent.api().get(f"/v1/volume/backup/{database.volume}"))
         assert len(wait_status(agent, database.volume, "recovery", lambda status: not status["Problem"])["Backups"]) == 1

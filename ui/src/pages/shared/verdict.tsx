@@ -4,7 +4,12 @@ import { to } from '../../router';
 import './verdict.css';
 
 /** The pages of subjects that have none of their own. The list of nodes shows the private network's links. */
-const OVERVIEWS: Record<string, string> = { server: '/ui/servers', link: '/ui/clients', operation: '/ui/storage' };
+const OVERVIEWS: Record<string, string> = {
+  server: '/ui/servers',
+  link: '/ui/clients',
+  operation: '/ui/storage',
+  volume: '/ui/storage',
+};
 
 export const targetOf = ({ Kind, ID, Namespace }: Subject): string =>
   Kind === 'node' ? to.node(ID) : (OVERVIEWS[Kind] ?? to.job(ID, Namespace));
