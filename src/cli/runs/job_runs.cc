@@ -90,9 +90,13 @@ Result<int> retry_allocations(Context& context, Api& api, const std::string& job
         })) {
         return failure("Job \"{}\" has no failed allocations to run again", job);
     }
-    const Value::Map request{{"JobID", job}, {"EvalOptions", Value::Map{{"ForceReschedule", true}}}};
+    const Value::Map request{
+        {"JobID", job}, {"EvalOptions", Value::Map{{"ForceReschedule", true}}}
+    };
     NL_TRY_OR(
-        const Value response, api.put({"job", job, "evaluate"}, {}, request), "Error retrying the job"
+        const Value response,
+        api.put({"job", job, "evaluate"}, {}, request),
+        "Error retrying the job"
     );
     context.line("Running the failed allocations of \"{}\" again", job);
     return context.on("detach") ? 0
@@ -197,8 +201,10 @@ void add_job_runs_commands(Registry& registry) {
         .help(
             "Reruns the failed steps of a workflow's last run and all steps that depend on them, "
             "and monitors\n"
-            "the run. Other steps keep their results. The exit codes are the same as for `job run`.\n\n"
-            "For any other batch job, it reruns the failed allocations. With -children, it reruns all\n"
+            "the run. Other steps keep their results. The exit codes are the same as for `job "
+            "run`.\n\n"
+            "For any other batch job, it reruns the failed allocations. With -children, it reruns "
+            "all\n"
             "failed children of a parameterized or periodic job."
         )
         .example("job again etl")
@@ -215,8 +221,10 @@ void add_job_runs_commands(Registry& registry) {
         .argument("job")
         .usage("[-children] [-end] <job>")
         .help(
-            "Pauses a run. Running steps continue, but no new step starts until `job pause -end`.\n\n"
-            "With -children, it pauses all children of a parameterized or periodic job, including later\n"
+            "Pauses a run. Running steps continue, but no new step starts until `job pause "
+            "-end`.\n\n"
+            "With -children, it pauses all children of a parameterized or periodic job, including "
+            "later\n"
             "ones. That is the default if the children are not workflows."
         )
         .example("job pause etl")

@@ -138,7 +138,8 @@ void find_slow_checks(
 /// Returns true if a container mounts exactly this file of its task directory.
 bool mounts_single_file(const model::Task& task, std::string_view destination) {
     const auto is_file = [&](std::string_view source) {
-        return source == destination || (source.starts_with("./") && source.substr(2) == destination);
+        return source == destination ||
+               (source.starts_with("./") && source.substr(2) == destination);
     };
     const auto is_mount = [&](const Value& entry) {
         if (const std::string* text = entry.as_string()) {
@@ -170,7 +171,8 @@ void find_task_conflicts(const model::TaskGroup& group, const model::Task& task,
         if (one_of(file.change_mode, {"signal", "script"}) &&
             mounts_single_file(task, file.dest_path)) {
             out.add(
-                "Task {} cannot see changes of template {}, because it is mounted as a single file; "
+                "Task {} cannot see changes of template {}, because it is mounted as a single "
+                "file; "
                 "mount its directory",
                 name,
                 jobspec::quoted(file.dest_path)

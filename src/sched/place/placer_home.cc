@@ -47,9 +47,9 @@ std::optional<Placer::Home> Placer::home_of(Pass& pass, const PlaceRequest& requ
     // The stopping allocation's resources, such as a static port, are about to be released.
     const bool frees_room = has_own_volume && home.position && pass.feasible[*home.position] != 0 &&
                             last && last->server_terminal() && last->holds_resources();
-    home.is_required = frees_room || (disk != nullptr && pass.feasibility.is_pinned_by_disk(
-                                                             *disk, request.name_index
-                                                         ));
+    home.is_required =
+        frees_room ||
+        (disk != nullptr && pass.feasibility.is_pinned_by_disk(*disk, request.name_index));
     return home;
 }
 

@@ -150,8 +150,8 @@ void locate_disk(
     }
     const state::Instance instance = state::Instance::of(own);
     const auto previous = snapshot.alloc(own.details().previous_allocation);
-    const bool becomes_sticky = previous && !model::has_sticky_disk(previous->group()) &&
-                                state::has_started(*previous);
+    const bool becomes_sticky =
+        previous && !model::has_sticky_disk(previous->group()) && state::has_started(*previous);
     if (becomes_sticky && (disk == nullptr || !disk->collected_at.is_zero())) {
         const state::StickyDisk plain{
             .owner = previous->id(),

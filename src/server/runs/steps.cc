@@ -390,8 +390,8 @@ void Steps::evaluate_step(Run& run, std::uint32_t number, const state::Snapshot&
         jobspec::allowed_failures(run.job->task_groups[number].max_failed, step.count);
     const bool failed = step.failed > allowed.value_or(0);
     // With on_failure = "stop", the remaining items could not save the run.
-    const bool is_lost = failed && run.job->on_failure == "stop" &&
-                         !run.job->task_groups[number].max_failed.empty();
+    const bool is_lost =
+        failed && run.job->on_failure == "stop" && !run.job->task_groups[number].max_failed.empty();
     if (serves && step.failed > 0) {
         set(run, number, StepState::Failed, false, step.why);
     } else if (!serves && (ended >= step.count || is_lost)) {

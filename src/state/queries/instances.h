@@ -37,9 +37,9 @@ bool has_started(const AllocView& alloc);
 /// Orders the allocations of an instance by how current their data is.
 bool ran_before(const AllocView& a, const AllocView& b);
 
-/// Returns the allocation whose volumes a new allocation of the instance continues with: the nearest
-/// one that started in the chain from `previous`, or else the one that ran last. `previous` may be
-/// nil. `except` is never returned.
+/// Returns the allocation whose volumes a new allocation of the instance continues with: the
+/// nearest one that started in the chain from `previous`, or else the one that ran last. `previous`
+/// may be nil. `except` is never returned.
 std::optional<AllocView> last_started(
     const Snapshot& snapshot,
     const Instance& instance,
@@ -55,8 +55,8 @@ std::optional<AllocView> started_before(const Snapshot& snapshot, const AllocVie
 /// purges, until its node reports its end or an operator gives it up with `alloc stop`.
 bool needs_confirmed_stop(const AllocView& alloc);
 
-/// Returns true if the allocation is the last of an instance with data whose name index is not below
-/// the count, as after scaling down while a lower one had failed. It keeps that index after a stop.
+/// Returns true if the allocation is the last of an instance with data whose name index is not
+/// below the count, as after scaling down while a lower one had failed. A stop keeps that index.
 bool keeps_high_index(const Snapshot& snapshot, const AllocView& alloc);
 
 }  // namespace nl::state
