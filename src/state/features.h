@@ -21,7 +21,7 @@
 //        starts have distinct IDs; a bootstrap token can be replaced
 //     8  the private network; options of published services; transactions of Consul keys;
 //        cluster settings; revoked certificates
-//     9  records of stopped allocations and sticky disks; operations that the leader carries out;
+//     9  records of stopped allocations and sticky disks; operations that the leader executes;
 //        continuous archiving and restore tests; gangs and paused parents; planned replacements
 
 #include "state/snapshot.h"
@@ -146,7 +146,7 @@ inline bool has_planned_replacements(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 9;
 }
 
-/// The leader may carry out moves, removals and restores.
+/// The leader may execute moves, removals and restores.
 inline bool has_operations(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 9;
 }

@@ -81,7 +81,7 @@ bool selects_steps(const Context& context) {
            !context.text("only").empty();
 }
 
-/// Reschedules the failed allocations of a batch job that is no workflow.
+/// Reschedules the failed allocations of a batch job that is not a workflow.
 Result<int> retry_allocations(Context& context, Api& api, const std::string& job) {
     NL_TRY_OR(const Value allocs, api.get({"job", job, "allocations"}), "Error querying the job");
     if (std::ranges::none_of(Doc(allocs).list(), [](Doc alloc) {

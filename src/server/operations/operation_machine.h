@@ -34,7 +34,7 @@ private:
     using MaybeStep = std::optional<OperationStep>;
     using Rows = std::vector<const model::HostVolume*>;
 
-    /// One batch of a volume's files on its way to the target.
+    /// One batch of a volume's files in flight to the target.
     struct Transfer {
         std::string pass{};
         protocol::VolumeStep step{protocol::VolumeStep::Prepare};

@@ -490,7 +490,7 @@ private:
     server::OperationRunner runner_;
     bool has_leader_{true};
     Instant leader_returns_;
-    /// The calls of dead leaders that are still on their way.
+    /// The calls of dead leaders that are still in flight.
     std::multimap<Instant, server::step::CallNode> late_calls_;
 
     /// By volume ID: the node of its schedule, and its backup.

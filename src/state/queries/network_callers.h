@@ -10,7 +10,7 @@
 namespace nl::state {
 
 struct CalledServices {
-    /// As "NAMESPACE/NAME". Empty if the group is no caller.
+    /// As "NAMESPACE/NAME". Empty if the group is not a caller.
     std::vector<std::string> services;
     /// When the leader first recorded one of these dependencies, or 0 if it has not yet.
     Index since;
