@@ -154,7 +154,7 @@ TEST(TaskFiles, SecretsThatWentWithTheMachineComeBackInMemoryAlone) {
     const env::MakeTaskDir link{.alloc = kKept, .task = "linked", .link_secrets = true};
     const auto answers =
         perform(root, {env::MakeAllocDir{kKept}, own, link, word, linked, own, link});
-    EXPECT_THAT(answers, ::testing::ElementsAre("", "task", "task", "", "", "", ""));
+    EXPECT_THAT(answers, ::testing::ElementsAre(env::kMadeAllocData, "task", "task", "", "", "", ""));
     unmount_all(root);
     // What an agent that trusted the directory would have left on the disk.
     std::ofstream(root / kKept.str() / "own/secrets/left") << "w";
