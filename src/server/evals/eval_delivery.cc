@@ -54,6 +54,15 @@ void EvalDelivery::feed(std::vector<EvalWork>& work, Instant now, WallTime wall)
             return;
         }
         attempts_[delivery->token] = 1;
+        // The broker releases a job when its evaluation is canceled, even if that one's plan is in
+        // flight. A pass that does not see the plan would place the same allocations again.
+        if (const auto planned =
+                planned_.find({delivery->eval->namespace_, delivery->eval->job_id});
+            planned != planned_.end()) {
+            evals_[delivery->token] = delivery->eval;
+            planned->second.push_back(delivery->token);
+            continue;
+        }
         dispatch_eval(work, delivery->token, delivery->eval, now, wall);
     }
 }
@@ -109,6 +118,8 @@ void EvalDelivery::done(EvalDone done, Instant now) {
         return;
     }
     const auto* steps = parts_.step_plans.changes_of(done.plan->eval_id);
+    const model::Evaluation& eval = *evals_.at(done.token);
+    planned_.try_emplace({eval.namespace_, eval.job_id});
     parts_.applier.submit(done.token, std::move(*done.plan), steps);
 }
 
@@ -123,6 +134,9 @@ void EvalDelivery::plan_ended(const PlanOutcome& outcome, Instant now) {
     const auto eval = evals_.find(outcome.token);
     if (eval == evals_.end()) {
         return;
+    }
+    if (const auto held = planned_.extract({eval->second->namespace_, eval->second->job_id})) {
+        again_.insert(again_.end(), held.mapped().begin(), held.mapped().end());
     }
     Broker& broker = parts_.broker;
     if (const Uuid id = eval->second->id; parts_.step_plans.changes_of(id) != nullptr) {

@@ -69,6 +69,8 @@ private:
     std::map<std::uint64_t, int> attempts_;
     /// Deliveries whose plans were only partly applied and must be scheduled again.
     std::deque<std::uint64_t> again_;
+    /// The jobs that have a plan in flight, each with the deliveries that wait for its outcome.
+    std::map<JobKey, std::vector<std::uint64_t>> planned_;
     /// Deliveries of batch jobs that have lost too often, and join the queue with their next pass.
     std::set<std::uint64_t> yielding_;
     Contention contention_;
