@@ -108,6 +108,8 @@ def test_the_log_tells_what_the_cluster_did():
         api.put("/v1/jobs", job(3))
         api.wait_allocs("web", lambda allocs: len(allocs) == 3)
         api.put("/v1/job/web/scale", {"Count": 4, "Target": {"Group": "g"}})
+        # The log describes a job as it is after a batch of writes.
+        until("the log to tell of the scaling", lambda: 'job "web" scaled, version 1' in agent.log())
         api.delete("/v1/job/web")
         api.put("/v1/jobs", job(1, {"Constraints": [{"LTarget": "${attr.kernel.name}", "RTarget": "plan9", "Operand": "="}]}))
         node = api.get("/v1/nodes")[0]["ID"]
