@@ -126,8 +126,11 @@ void ClusterEventLog::jobs(const state::Effects& effects, LineBuffer& out) const
     std::size_t reaped = 0;
     for (const Change& change : effects.changes) {
         // Users and rollbacks create versions. Other job changes affect only the status.
-        const bool is_version =
-            change.table == TableId::JobVersions && change.kind == Change::Kind::Create;
+        const bool may_amend =
+            effects.command == CommandType::JobScale || effects.command == CommandType::JobRegister;
+        const bool is_version = change.table == TableId::JobVersions &&
+                                (change.kind == Change::Kind::Create ||
+                                 (may_amend && change.kind == Change::Kind::Update));
         const bool is_gone = change.table == TableId::Jobs && change.kind == Change::Kind::Delete;
         if (is_gone && effects.command == CommandType::JobsReap) {
             ++reaped;

@@ -108,14 +108,14 @@ def test_the_log_tells_what_the_cluster_did():
         api.put("/v1/jobs", job(3))
         api.wait_allocs("web", lambda allocs: len(allocs) == 3)
         api.put("/v1/job/web/scale", {"Count": 4, "Target": {"Group": "g"}})
-        # The log describes a job as it is after a batch of writes.
-        until("the log to tell of the scaling", lambda: 'job "web" scaled, version 1' in agent.log())
+        # Scaling an array in progress amends its version.
+        until("the log to tell of the scaling", lambda: 'job "web" scaled, version 0' in agent.log())
         api.delete("/v1/job/web")
         api.put("/v1/jobs", job(1, {"Constraints": [{"LTarget": "${attr.kernel.name}", "RTarget": "plan9", "Operand": "="}]}))
         node = api.get("/v1/nodes")[0]["ID"]
         api.put(f"/v1/node/{node}/drain", {"DrainSpec": {"Deadline": 1000000000}})
         wanted = ["is a member", "is the leader in term", "(node1) registered and is ready", 'job "web" registered, version 0', "3 placed, 0 stopped",
-                  'job "web" scaled, version 1', 'job "web" stopped', 'filtered by "${attr.kernel.name} = plan9"', "(node1) is draining"]
+                  'job "web" scaled, version 0', 'job "web" stopped', 'filtered by "${attr.kernel.name} = plan9"', "(node1) is draining"]
         until("the log to tell all", lambda: not [line for line in wanted if line not in agent.log()])
         assert "swordfish" not in agent.log()
 
