@@ -119,7 +119,9 @@ void EvalDelivery::done(EvalDone done, Instant now) {
     }
     const auto* steps = parts_.step_plans.changes_of(done.plan->eval_id);
     const model::Evaluation& eval = *evals_.at(done.token);
-    planned_.try_emplace({eval.namespace_, eval.job_id});
+    if (eval.type == "batch") {
+        planned_.try_emplace({eval.namespace_, eval.job_id});
+    }
     parts_.applier.submit(done.token, std::move(*done.plan), steps);
 }
 
