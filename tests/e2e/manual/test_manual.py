@@ -112,22 +112,11 @@ def test_every_command_is_listed():
 
 
 def test_figures_of_the_readme():
-    """The README's figures must equal the rounded figures of the benchmark page."""
-    page, readme = read(f"{ROOT}/docs/development/benchmarks.md"), read(f"{ROOT}/README.md")
-
-    def number(pattern):
-        return float(re.search(pattern, page)[1].replace(",", ""))
-    writes, etcd = number(r"\| Writes \| ([\d,]+)"), number(r"Writes to etcd 3.4 \| ([\d,]+)")
-    placements = number(r"([\d,]+) placements/s")
-    started = number(r"submit → the process runs, one node \| p50 ([\d.]+) ms")
-    failover = number(r"next write accepted \| p50 (\d+) ms")
-    for figure in (
-        f"{writes / etcd:.1f} times the rate of etcd 3.4",
-        f"simulated nodes | {placements:,.0f} per second",
-        f"the process runs | {started:.0f} ms",
-        f"next write accepted | {failover / 1000:.1f} s",
-    ):
-        assert figure in readme
+    """The README's chart must show the figures of the benchmark page."""
+    assert "docs/images/headline.svg" in read(f"{ROOT}/README.md")
+    table = re.search(r"\| Measurement \| nomad-lite \|.*?\n\n", read(f"{ROOT}/docs/development/benchmarks.md"), re.S)[0]
+    in_chart = re.findall(r">([\d,.]+)</text>", read(f"{ROOT}/docs/images/headline.svg"))
+    assert in_chart and in_chart == re.findall(r"(?<=\| )([\d,.]+) ", table)
 
 
 PROVIDER = f"""{sys.executable} {E2E}/manual_provider.py > provider.log 2>&1 &
