@@ -405,6 +405,11 @@ private:
                 "-with postgres or -volume PATH. For an external database, use -release \"{}\".",
                 plan.migration
             );
+        } else if (plan.uses_sqlite && !options_.release) {
+            out_.data_warning =
+                "Files in the container, such as the SQLite database, are lost with each version. "
+                "To keep the database, put it in a directory of its own, and deploy with -volume "
+                "PATH.";
         }
     }
 

@@ -3,6 +3,7 @@
 //   case NAME
 //   file PATH                         followed by its text and a line with a dot
 //   deploy [JSON]                     detects, with options as a generated file records them
+//   failure                           takes advice on the output that follows, up to a dot
 //   has TEXT, lacks TEXT              checks all results; \n is a line break
 //   output, dockerfile, job           one whole result, followed by a line with a dot
 //
@@ -14,6 +15,7 @@
 #include "detect/application.h"
 #include "detect/generated_file.h"
 #include "detect/stacks/stack.h"
+#include "detect/startup_advice.h"
 #include "detect/toml_adapter.h"
 #include "expr/capture_adapter.h"
 #include "jobspec/jobspec.h"
@@ -138,6 +140,10 @@ std::string run_scenarios(const std::filesystem::path& path) {
             options.name = "app";
             result = generate(files, options);
             check_properties(files, options);
+        } else if (word == "failure") {
+            const std::string text = block();
+            out += text + ".\n";
+            result = {{"output", startup_advice(text, "app")}};
         } else if (word == "has" || word == "lacks") {
             const std::string all =
                 result["output"] + result["dockerfile"] + result["job"] + result["ignored"];

@@ -1,6 +1,7 @@
 #include "cli/deploy/rollout.h"
 
 #include "cli/follow/failure.h"
+#include "detect/startup_advice.h"
 
 #include <algorithm>
 #include <set>
@@ -280,7 +281,7 @@ private:
             if (is_lost || task["Restarts"].integer() >= kRestartsMax) {
                 print_log_tail(failed->allocation, failed->task);
                 return fmt::format(
-                    "task {} failed ({})", failed->task, last_lines(failed->text, 3)
+                    "task {} failed ({}){}", failed->task, last_lines(failed->text, 3), advice_
                 );
             }
             if (print_once(fmt::format(
@@ -392,7 +393,7 @@ private:
             lacks_page_ = code == 401 || code == 404 || code == 405;
             return is_wrong_path
                        ? message + (code < 400 ? ": " : ". ") + advice_for_status(code, check)
-                       : message;
+                       : message + advice_;
         }
         if (has_lasted("error " + id, code >= 500, seconds(3)) &&
             print_once(fmt::format("The application responds with an error: {}.", message))) {
@@ -500,6 +501,11 @@ private:
             if (const std::string lines = last_lines(text.value_or(""), kTaskLinesShown);
                 !lines.empty()) {
                 print_progress(context_, lines);
+                // Only such a job file passes the job's variable to the application.
+                if (const std::string advice = detect::startup_advice(*text, deployed_.job);
+                    !advice.empty() && file_.text.contains("nomadVarExists $own")) {
+                    advice_ = ". " + advice;
+                }
                 if (lines.contains(".service.nomad") && !file_.text.contains("\"bridge\"")) {
                     print_once(fmt::format(
                         "Service names resolve only with mode = \"bridge\" in the network block of "
@@ -532,6 +538,8 @@ private:
     Value::List allocs_;
     Map<WallTime> since_;
     std::set<std::string> printed_;
+    /// Ends the message of a failure, if a task's output showed its cause.
+    std::string advice_;
     bool lacks_page_{};
 };
 

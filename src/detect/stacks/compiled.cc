@@ -99,6 +99,21 @@ std::string newest_java_for_gradle(const SourceTree& tree) {
                                                                             : "8";
 }
 
+/// Returns the version of Spring Boot's parent in a pom.xml; empty if it has another parent.
+std::vector<long> spring_parent_version(const std::string& pom) {
+    return version_numbers(
+        expr::first_capture(pom, R"(spring-boot-starter-parent</artifactId>\s*<version>([\d.]+))")
+    );
+}
+
+/// Returns true if Maven's `package` leaves a Spring Boot archive without its dependencies.
+bool needs_spring_repackage(const std::string& pom) {
+    const bool has_plugin = pom.contains("spring-boot-maven-plugin");
+    const bool has_parent = !spring_parent_version(pom).empty();
+    return has_plugin != has_parent &&
+           !expr::contains_match(pom, "(repackage|shade-plugin|assembly-plugin|<modules>)");
+}
+
 }  // namespace
 
 DetectedStack detect_go(const SourceTree& tree, const std::string& command) {
@@ -174,6 +189,24 @@ DetectedStack detect_go(const SourceTree& tree, const std::string& command) {
             "mod init app && go mod tidy"
         );
     }
+    const std::string module = tree.text("go.mod");
+    if (module.contains("/godotenv ")) {
+        plan.values["build"] = kEmptyEnvFileStep;
+    }
+    // Many projects do not commit the code that templ generates.
+    if (const std::string templ =
+            expr::first_capture(module, R"(github\.com/a-h/templ (v[\w.-]+))");
+        !templ.empty()) {
+        plan.values["build"] += fmt::format(
+            "RUN find . -name '*_templ.go' | grep -q . || go run github.com/a-h/templ/cmd/templ@{} "
+            "generate",
+            templ
+        );
+    }
+    if (has_module && module.contains("require") && !tree.has("go.sum") && !tree.has("vendor")) {
+        plan.values["packages"].insert(0, "-mod=mod ");
+    }
+    plan.uses_sqlite = module.contains("sqlite");
     return plan;
 }
 
@@ -260,6 +293,7 @@ DetectedStack detect_java(const SourceTree& tree, const std::string& command) {
         .memory_mb = 768,
         .ignored = "target\nbuild\n.gradle\n"
     };
+    const std::vector<long> spring = spring_parent_version(text);
     const std::string wanted = first_nonempty(
         {tree.find("system.properties", R"(^java.runtime.version\s*=\s*(\S+))"),
          tree.text(".java-version"),
@@ -268,6 +302,10 @@ DetectedStack detect_java(const SourceTree& tree, const std::string& command) {
              text,
              R"((?:<(?:java\.version|(?:maven\.compiler\.)?(?:release|target))>|JavaLanguageVersion\.of\(|jvmToolchain\(|Compatibility\s*=\s*(?:JavaVersion\.VERSION_|["'])?)([\d._]+))"
          ),
+         // These are the defaults of Spring Boot's parent.
+         spring.empty()       ? ""
+         : spring.front() < 3 ? "8"
+                              : "17",
          newest_java_for_gradle(tree)}
     );
     const std::string version = choose_runtime_version(
@@ -285,7 +323,11 @@ DetectedStack detect_java(const SourceTree& tree, const std::string& command) {
              has_modules
                  ? "COPY . ."
                  : dependency_steps(tree, {"pom.xml"}, "mvn -B -q dependency:resolve", false, "")},
-            {"build", "mvn -B -q -Dmaven.test.skip=true package"}
+            {"build",
+             fmt::format(
+                 "mvn -B -q -Dmaven.test.skip=true package{}",
+                 needs_spring_repackage(text) ? " spring-boot:repackage" : ""
+             )}
         };
     } else {
         // Running the wrapper's archive directly works even if gradlew has Windows line endings.

@@ -177,11 +177,23 @@ std::string django_production_step(
     }
     if (serves_files) {
         lines.emplace_back("STATIC_ROOT = globals().get('STATIC_ROOT') or '/app/.static'");
+        // Git does not store empty directories, and Django before 4.0 fails on a missing one.
+        if (site.has("^(STATICFILES_DIRS)")) {
+            lines.emplace_back("import os");
+            lines.emplace_back(
+                "STATICFILES_DIRS = [d for d in STATICFILES_DIRS if isinstance(d, (tuple, list)) "
+                "or os.path.isdir(str(d))]"
+            );
+            lines.emplace_back(
+                "STATIC_ROOT = '/app/.static' if os.path.abspath(str(STATIC_ROOT)) in "
+                "[os.path.abspath(str(d)) for d in STATICFILES_DIRS] else STATIC_ROOT"
+            );
+        }
         lines.emplace_back("_static = 'whitenoise.middleware.WhiteNoiseMiddleware'");
-        lines.emplace_back(
-            "MIDDLEWARE = MIDDLEWARE if _static in MIDDLEWARE else [*MIDDLEWARE[:1], _static, "
-            "*MIDDLEWARE[1:]]"
-        );
+        lines.push_back(fmt::format(
+            "{0} = {0} if _static in {0} else list({0}[:1]) + [_static] + list({0}[1:])",
+            site.has(R"(^(MIDDLEWARE)\b)") ? "MIDDLEWARE" : "MIDDLEWARE_CLASSES"
+        ));
     }
     plan.notes.push_back(fmt::format(
         "In the image, {} gets DEBUG = False{} accepts the published host names{}. To change that, "
@@ -195,6 +207,26 @@ std::string django_production_step(
         fmt::join(lines, "\" \\\n    \""),
         site.file
     );
+}
+
+/// Returns the step that creates the SQLite database, also for applications without migrations.
+std::string django_database_step(
+    const PythonProject& project, const DjangoSite& site, const std::string& variables
+) {
+    // Before 1.10, the shell reads commands only from its input.
+    const bool is_old = project.pins_before("django", "1.10");
+    const std::string code = fmt::format(
+        "\"from django.core.management import call_command; from django.db import connection; "
+        "connection.vendor == 'sqlite' and call_command({})\"",
+        project.pins_before("django", "1.9") ? "'syncdb', interactive=False"
+                                             : "'migrate', run_syncdb=True"
+    );
+    return "# Without a database, each version starts with this one. No other kind is "
+           "touched.\nRUN " +
+           (is_old ? fmt::format(
+                         "echo {} \\\n    | ({})", code, site.manage(variables, "shell --plain")
+                     )
+                   : site.manage(variables, "shell -c \\\n    " + code));
 }
 
 }  // namespace
@@ -212,7 +244,8 @@ std::optional<StackPlan> plan_django(
     // Settings in classes, as with django-configurations, are not affected by appended lines.
     const bool can_append = site->has(R"(^(INSTALLED_APPS)\b)");
     const bool has_files = site->has(R"((django\.contrib\.staticfiles))");
-    const bool serves_files = can_append && has_files && site->has(R"(^(MIDDLEWARE)\b)") &&
+    const bool serves_files = can_append && has_files &&
+                              site->has(R"(^(MIDDLEWARE)(_CLASSES)?\b)") &&
                               site->has(R"(^(STATIC_URL)\b)");
     StackPlan plan = python_environment(
         tree,
@@ -272,14 +305,7 @@ std::optional<StackPlan> plan_django(
         (plan.ignores_database_url.empty() && site->has("^(DATABASES)") && !site->has("(sqlite)"));
     if (!plan.needs_database_url && site->has("(sqlite)")) {
         plan.temporary_database =
-            "# Without a database, each version starts with this one. No other kind is "
-            "touched.\nRUN " +
-            site->manage(
-                django_placeholders(project, placeholders),
-                "shell -c \\\n    \"from django.core.management import call_command; from "
-                "django.db import connection; connection.vendor == 'sqlite' and "
-                "call_command('migrate')\""
-            );
+            django_database_step(project, *site, django_placeholders(project, placeholders));
     }
     if (!required.empty()) {
         plan.notes.push_back(fmt::format(

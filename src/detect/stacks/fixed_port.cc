@@ -25,7 +25,8 @@ constexpr ListenPattern kListenPatterns[] = {
     },
     {"go",
      "go",
-     R"re((?:(?:ListenAndServe|Listen|Run|Start)\(|Server\{\s*Addr:\s*)"(?:0\.0\.0\.0)?:)re"},
+     R"re((?:(?:ListenAndServe|Listen|Run|Start)\(|Server\{[^{}]*?\bAddr:\s*|\b(?:port|PORT|addr|address|listenAddr) :?= )"(?:0\.0\.0\.0)?:)re"
+    },
     {"rust", "rs", R"("0\.0\.0\.0(?::|",\s*)|\[0, ?0, ?0, ?0\],\s*)"},
     {"python", "py", R"(["']0\.0\.0\.0["'],\s*(?:port\s*=\s*)?|Server\(\(["']{2},\s*)"},
 };
@@ -37,18 +38,33 @@ std::int64_t fixed_port_in_source(const SourceTree& tree, const StackPlan& plan)
         return 0;
     }
     std::set<std::string> ports;
+    if (plan.base == "node" && plan.command.ends_with(" start")) {
+        const auto found = expr::all_captures(
+            text_at(tree.json("package.json"), {"scripts", "start"}),
+            R"((?:\bPORT=| -p | --port[ =])([1-9]\d{1,4})\b)"
+        );
+        ports.insert(found.begin(), found.end());
+    }
     for (const ListenPattern& language : kListenPatterns) {
         if (language.base != plan.base) {
             continue;
         }
-        const std::string entry_point =
-            fmt::format(R"(^(main|index|server|app)\.({})$)", language.extensions);
+        // All the files of a Go package make up the program.
+        const std::string entry_point = fmt::format(
+            R"(^({})\.({})$)",
+            language.base == "go" ? ".*" : "main|index|server|app",
+            language.extensions
+        );
         // The line must not be a comment.
         const std::string listen =
             fmt::format(R"(^[^/#*\n]*?(?:{})([1-9]\d{{1,4}})\b)", language.prefix);
-        for (const std::string directory : {"", "src/"}) {
+        std::vector<std::string> directories{"", "src/"};
+        if (language.base == "go") {
+            directories = {"", "cmd/", "cmd/" + plan.command + "/", plan.command + "/"};
+        }
+        for (const std::string& directory : directories) {
             for (const std::string& name : tree.list(directory)) {
-                if (expr::contains_match(name, entry_point)) {
+                if (expr::contains_match(name, entry_point) && !name.ends_with("_test.go")) {
                     const auto found = expr::all_captures(tree.text(directory + name), listen);
                     ports.insert(found.begin(), found.end());
                 }

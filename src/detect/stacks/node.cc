@@ -18,27 +18,52 @@ namespace {
 constexpr const char* kDevelopmentServers =
     R"((^|[ &])(vite|parcel|ng serve|(react-scripts|craco|react-app-rewired|docusaurus) start)"
     R"(|vue-cli-service serve|webpack serve|webpack-dev-server|(astro|next|nux[ti]|vitepress) (dev|preview))"
-    R"(|gatsby (develop|serve)|\S*eleventy|ember serve|hugo|npm run dev)( |$))";
+    R"(|gatsby (develop|serve)|\S*eleventy|ember serve|svelte-kit (dev|preview)|hugo|npm run dev)( |$))";
 
 constexpr const char* kHostedSvelteAdapters = "auto|vercel|netlify|cloudflare";
 constexpr const char* kServerLibraries[] = {"express", "fastify", "koa", "hono", "@hapi/hapi"};
 
 struct NodePackage {
     Value json;
+    /// The text of the lock files.
+    std::string locks{};
 
     std::string script(std::string_view name) const { return text_at(json, {"scripts", name}); }
     bool uses(std::string_view name) const {
         return !value_or_null_at(json, {"dependencies", name}).is_null() ||
                !value_or_null_at(json, {"devDependencies", name}).is_null();
     }
-    /// Returns true if the package is a dependency with a major version below `major`.
-    bool uses_before(std::string_view name, long major) const {
+    /// Returns the locked version of a dependency, or else its range; empty for other packages.
+    std::string version(std::string_view name) const {
         const std::string range =
             text_at(json, {"dependencies", name}) + text_at(json, {"devDependencies", name});
-        const std::vector<long> numbers = version_numbers(range);
-        return !numbers.empty() && numbers.front() < major && !range.starts_with('>');
+        // The formats are those of npm, Yarn and pnpm.
+        const std::string pattern = fmt::format(
+            R"re((?:^    "(?:node_modules/)?{0}": \{{\s*"version": "|^"?{0}@.*:\n  version:? "?|^  ['/]*{0}[@/])(\d[\w.-]*))re",
+            name
+        );
+        // Several versions may be locked, in which case the range tells more.
+        const auto locked = expr::all_captures(range.empty() ? "" : locks, pattern);
+        const bool is_unique =
+            !locked.empty() && std::ranges::count(locked, locked.front()) == std::ssize(locked);
+        return is_unique ? locked.front() : range;
     }
+    /// Returns true if the package is a dependency with a major version below `major`.
+    bool uses_before(std::string_view name, long major) const {
+        const std::string found = version(name);
+        const std::vector<long> numbers = version_numbers(found);
+        return !numbers.empty() && numbers.front() < major && !found.starts_with('>');
+    }
+    /// No adapter that can be installed today fits these versions of SvelteKit.
+    bool uses_svelte_prerelease() const { return version("@sveltejs/kit").contains("1.0.0-next"); }
 };
+
+NodePackage read_node_package(const SourceTree& tree, Value json) {
+    return {
+        std::move(json),
+        tree.text(tree.first_of({"pnpm-lock.yaml", "yarn.lock", "package-lock.json"}))
+    };
+}
 
 struct NodePackageManager {
     std::string program;
@@ -65,7 +90,8 @@ NodePackageManager node_package_manager(const SourceTree& tree, const NodePackag
         const std::string format = tree.find("pnpm-lock.yaml", R"(^lockfileVersion: '?(\d+))");
         return {
             "pnpm",
-            locked ? "pnpm install --frozen-lockfile" : "pnpm install",
+            locked ? "(pnpm install --frozen-lockfile || pnpm install --no-frozen-lockfile)"
+                   : "pnpm install",
             setup(
                 "pnpm@" + first_nonempty(
                               {version,
@@ -87,7 +113,12 @@ NodePackageManager node_package_manager(const SourceTree& tree, const NodePackag
                 setup("corepack") + "ENV YARN_ENABLE_GLOBAL_CACHE=false\n"
             };
         }
-        return {"yarn", "yarn install --frozen-lockfile", setup("yarn@1"), " && yarn cache clean"};
+        return {
+            "yarn",
+            "(yarn install --frozen-lockfile || yarn install --ignore-engines)",
+            setup("yarn@1"),
+            " && yarn cache clean"
+        };
     }
     if (chosen("bun", tree.has("bun.lock") || tree.has("bun.lockb"))) {
         return {
@@ -128,12 +159,23 @@ std::string node_runtime_version(
     // webpack 4 uses a hash function that Node 17 removed, and node-sass has no later binaries.
     const bool is_old =
         package.uses_before("webpack", 5) || package.uses_before("react-scripts", 5) ||
-        package.uses_before("@vue/cli-service", 5) || package.uses_before("next", 11) ||
+        package.uses_before("@vue/cli-service", 5) || package.uses_before("next", 12) ||
         package.uses_before("nuxt", 3) || package.uses_before("gatsby", 3) ||
-        package.uses_before("@angular/core", 13) || package.uses_before("node-sass", 8);
+        package.uses_before("@angular/core", 13) || package.uses_before("node-sass", 8) ||
+        package.uses_svelte_prerelease();
     std::vector<std::string> preferred{"22", "24", "20", "18", "16"};
     if (is_old) {
         std::ranges::rotate(preferred, preferred.end() - 1);
+    }
+    if (package.uses_before("node-sass", 6)) {
+        const std::string sass = package.version("node-sass");
+        const std::vector<long> exact = version_numbers(sass.starts_with('^') ? "5" : sass);
+        preferred.insert(
+            preferred.begin(),
+            exact < std::vector<long>{4, 12}   ? "10"
+            : exact < std::vector<long>{4, 14} ? "12"
+                                               : "14"
+        );
     }
     // In nvm, lts/-1 is the long-term release before the newest.
     return choose_runtime_version(wanted.starts_with("lts/-") ? "lts" : wanted, preferred, plan);
@@ -156,12 +198,18 @@ std::string node_tool_option(
     );
 }
 
-/// Returns true if SvelteKit is configured for a hosting provider, as a new project is.
-bool needs_svelte_adapter(const SourceTree& tree) {
+/// Returns true if SvelteKit's configuration imports one of `adapters`, a regular expression.
+bool imports_svelte_adapter(const SourceTree& tree, std::string_view adapters) {
     return expr::contains_match(
         node_tool_config(tree, "svelte") + node_tool_config(tree, "vite"),
-        fmt::format(R"(^import .*@sveltejs/adapter-({})["'])", kHostedSvelteAdapters)
+        fmt::format(R"(^import .*@sveltejs/adapter-({})["'])", adapters)
     );
+}
+
+/// Returns true if SvelteKit is configured for a hosting provider, as a new project is.
+bool needs_svelte_adapter(const SourceTree& tree) {
+    return imports_svelte_adapter(tree, kHostedSvelteAdapters) &&
+           !imports_svelte_adapter(tree, "static|node");
 }
 
 std::string node_start_command(
@@ -174,10 +222,25 @@ std::string node_start_command(
         return manager + " run start:prod";
     }
     const std::string start = package.script("start");
+    // nodemon is often installed only on the author's machine, and it hides crashes.
+    if (const std::string file =
+            expr::first_capture(start, R"(\Anodemon (\w[\w./-]*|\./[\w./-]+)\z)");
+        !file.empty() && !file.ends_with("ts") && !tree.has("nodemon.json")) {
+        return "node " + file;
+    }
     // In "vite build && node server.js", the last command is the one that keeps running.
     if (!start.empty() &&
         !expr::contains_match(strings::split(start, "&&").back(), kDevelopmentServers)) {
         return manager + " start";
+    }
+    if (imports_svelte_adapter(tree, "static") && !imports_svelte_adapter(tree, "node")) {
+        return "";
+    }
+    if (needs_svelte_adapter(tree) && package.uses_svelte_prerelease()) {
+        return fmt::format(
+            "{} preview --port $PORT --host 0.0.0.0",
+            package.script("preview").contains("vite") ? "vite" : "svelte-kit"
+        );
     }
     constexpr std::pair<const char*, const char*> kServers[] = {
         {"next", "next start"},
@@ -255,7 +318,9 @@ void set_front_end_output(const SourceTree& tree, const NodePackage& package, St
         {"next", "out", false},
         {"gatsby", "public", false},
         {"@docusaurus/core", "build", false},
-        {"@sveltejs/adapter-static", "build", false},
+        {"@sveltejs/adapter-static",
+         first_nonempty({node_tool_option(tree, "svelte", "pages"), "build"}),
+         node_tool_option(tree, "svelte", "fallback") == "index.html"},
         {"@11ty/eleventy",
          first_nonempty({node_tool_option(tree, "eleventy", "output"), "_site"}),
          false},
@@ -266,7 +331,9 @@ void set_front_end_output(const SourceTree& tree, const NodePackage& package, St
         {"@angular/core", angular_output(tree), true},
         {"@react-router/dev", "build/client", true},
         {"react-scripts", "build", true},
-        {"@vue/cli-service", "dist", true},
+        {"@vue/cli-service",
+         first_nonempty({node_tool_option(tree, "vue", "outputDir"), "dist"}),
+         true},
         {"vite", first_nonempty({node_tool_option(tree, "vite", "outDir"), "dist"}), true},
         {"parcel", "dist", true},
         {"webpack", "dist", true},
@@ -311,7 +378,7 @@ std::pair<std::string, std::string> node_install_steps(
     constexpr const char* kCopyAll = "COPY --chown=node . .\n";
     std::string command = manager.install;
     std::string rest;
-    if (needs_svelte_adapter(tree)) {
+    if (needs_svelte_adapter(tree) && !package.uses_svelte_prerelease()) {
         command += fmt::format(
             " && {} @sveltejs/adapter-node@{}",
             manager.program == "npm" ? "npm install --no-save --force"
@@ -367,10 +434,38 @@ std::string site_base_arguments(
     return !has_base ? "" : manager == "npm" ? " -- --base /" : " --base /";
 }
 
+/// Returns the step that puts the built files where the site's page expects them; empty if they
+/// are there already. It may change the plan's output directory.
+std::string site_layout_step(const SourceTree& tree, const NodePackage& package, StackPlan& plan) {
+    // Without this plugin, webpack builds only the scripts that a page at the top refers to.
+    if (package.uses("webpack") && !package.uses("html-webpack-plugin") &&
+        expr::contains_match(tree.text("index.html"), R"(src=["'][./]*(dist)/)")) {
+        std::vector<std::string> paths{"static", "assets", "css", "img", "images"};
+        std::erase_if(paths, std::not_fn(tree.has));
+        paths.insert(paths.begin(), {"index.html", "dist"});
+        plan.site_output = ".site";
+        return fmt::format("\nRUN mkdir .site && cp -r {} .site", fmt::join(paths, " "));
+    }
+    const std::string base = expr::first_capture(
+        node_tool_config(tree, "vue") + node_tool_config(tree, "vite") +
+            tree.text("config/index.js"),
+        R"(^[^/\n]*\b(?:publicPath|assetsPublicPath|baseUrl|base)\s*:[^,;]*?["']/(\w[\w.-]*)/?["'])"
+    );
+    if (base.empty() || !plan.is_single_page) {
+        return "";
+    }
+    return fmt::format(
+        "\n# The site is built for /{1}/, so it is served there too.\n"
+        "RUN cp -r {0} /tmp/site && cp -rT /tmp/site {0}/{1}",
+        compose::shell_word(plan.site_output),
+        base
+    );
+}
+
 }  // namespace
 
 void add_node_assets(const SourceTree& tree, StackPlan& plan, std::string_view owner) {
-    const NodePackage package{tree.json("package.json")};
+    const NodePackage package = read_node_package(tree, tree.json("package.json"));
     const std::string script = package.script("build").empty() ? "production" : "build";
     if (package.script(script).empty()) {
         return;
@@ -404,7 +499,7 @@ DetectedStack detect_node(const SourceTree& tree, const std::string& command) {
             ErrorCode::InvalidArgument, "cannot parse package.json: {}", json.error().message
         );
     }
-    const NodePackage package{std::move(*json)};
+    const NodePackage package = read_node_package(tree, std::move(*json));
     const NodePackageManager manager = node_package_manager(tree, package);
     const std::string build = !package.script("heroku-postbuild").empty() ? "heroku-postbuild"
                               : package.script("build").empty() && package.uses("vitepress")
@@ -461,17 +556,29 @@ DetectedStack detect_node(const SourceTree& tree, const std::string& command) {
         package.uses("react-scripts") ? " PUBLIC_URL=/" : ""
     );
     if (!package.script(build).empty()) {
+        const std::string base = site_base_arguments(tree, package.script(build), manager.program);
         steps += fmt::format(
             "RUN @secrets@{} run {}{}",
             manager.program,
             build,
-            plan.site_output.empty()
-                ? " && rm -rf .next/cache node_modules/.cache ~/.npm"
-                : site_base_arguments(tree, package.script(build), manager.program)
+            plan.site_output.empty() ? " && rm -rf .next/cache node_modules/.cache ~/.npm"
+            : base.empty()           ? site_layout_step(tree, package, plan)
+                                     : base
         );
     } else if (manager.setup.contains("corepack")) {
         steps += "RUN yarn --version";
     }
+    if (package.script("start").contains("--env-file")) {
+        steps += fmt::format("{}{}", steps.ends_with('\n') ? "" : "\n", kEmptyEnvFileStep);
+    }
+    if (package.uses_svelte_prerelease() && plan.command.contains(" preview ")) {
+        plan.notes.emplace_back(
+            "This prerelease of SvelteKit runs on its preview server. For production, update "
+            "SvelteKit, or select @sveltejs/adapter-node."
+        );
+    }
+    plan.uses_sqlite =
+        !plan.command.empty() && (package.uses("sqlite3") || package.uses("better-sqlite3"));
     plan.values[plan.site_output.empty() ? "build" : "site"] = steps;
     return plan;
 }

@@ -24,20 +24,62 @@ constexpr std::pair<const char*, const char*> kPythonLibraries[] = {
     {"weasyprint", "libpango-1.0-0 libpangoft2-1.0-0"},
 };
 
-/// Returns the releases that an old Flask needs. Its own requirements allow newer ones, from which
-/// names that it imports were removed.
-std::string flask_compatibility_pins(const PythonProject& project) {
+/// Releases of `package` before `release` import names that `dependency` removed in `limit`,
+/// although their own requirements allow that version.
+struct PythonConflict {
+    const char* package;
+    const char* release;
+    const char* dependency;
+    const char* limit;
+};
+constexpr PythonConflict kPythonConflicts[] = {
+    {"flask", "1.0", "werkzeug", "1"},
+    {"flask-wtf", "0.14.3", "werkzeug", "1"},
+    {"flask", "2.0", "jinja2", "3.1"},
+    {"flask", "2.0", "itsdangerous", "2.1"},
+    {"flask", "2.0", "markupsafe", "2.1"},
+    {"flask", "2.1", "werkzeug", "2.1"},
+    {"flask", "2.3", "werkzeug", "3"},
+    {"flask-sqlalchemy", "2.5", "sqlalchemy", "1.4"},
+    {"flask-sqlalchemy", "3.0", "sqlalchemy", "2"},
+    {"pandas", "2.2.2", "numpy", "2"},
+};
+
+/// Returns arguments for pip that limit the dependencies that the project does not pin itself.
+std::string python_compatibility_pins(const PythonProject& project) {
     std::string out;
-    const auto limit = [&](const char* flask, const char* package, const char* version) {
-        if (project.pins_before("flask", flask) && !project.pins_before(package, "99999")) {
-            out += fmt::format(" '{}<{}'", package, version);
+    for (const PythonConflict& conflict : kPythonConflicts) {
+        if (project.pins_before(conflict.package, conflict.release) &&
+            !project.pins_before(conflict.dependency, "99999") &&
+            !out.contains(fmt::format("'{}<", conflict.dependency))) {
+            out += fmt::format(" '{}<{}'", conflict.dependency, conflict.limit);
         }
-    };
-    limit("2.0", "jinja2", "3.1");
-    limit("2.0", "itsdangerous", "2.1");
-    limit("2.0", "markupsafe", "2.1");
-    limit("2.3", "werkzeug", project.pins_before("flask", "2.1") ? "2.1" : "3");
+    }
     return out;
+}
+
+/// Returns the command that installs a requirements file. The output of `pip freeze` often has
+/// lines that work only on its author's machine.
+std::string pip_install_command(const SourceTree& tree, const std::string& file, StackPlan& plan) {
+    constexpr const char* kWindowsOrUbuntuOnly =
+        "^(pywin32|pypiwin32|pywinpty|windows-curses|twisted-iocpsupport|pkg[-_]resources)==[0-9.]*"
+        " *$";
+    constexpr const char* kCondaPath = " @ file:///.*(conda|croot|/ci|/tmp/build).*";
+    const std::string text = tree.text(file);
+    if (!expr::contains_match(text, fmt::format("(?i){}|{}", kWindowsOrUbuntuOnly, kCondaPath))) {
+        return "pip install -r " + file;
+    }
+    plan.notes.push_back(
+        file + " has packages or paths that exist only on another system. The build omits them."
+    );
+    // tr also converts the UTF-16 that PowerShell writes.
+    return fmt::format(
+        "tr -cd '\\n -~' < {0} | sed -E '/{1}/Id; s#{2}##' > {0}.linux \\\n && pip install -r "
+        "{0}.linux",
+        file,
+        kWindowsOrUbuntuOnly,
+        kCondaPath
+    );
 }
 
 /// Returns true if the project must itself be installed, and not only its dependencies.
@@ -106,7 +148,7 @@ std::string add_python_install(
         );
         install(
             {"requirements.txt"},
-            "pip install -r " + requirements + flask_compatibility_pins(project),
+            pip_install_command(tree, requirements, plan) + python_compatibility_pins(project),
             reads_source
         );
     } else if (is_python_package(tree, project)) {
@@ -135,6 +177,25 @@ std::string python_library_step(const PythonProject& project) {
     return packages.empty() ? "" : apt_install_step(fmt::format("{}", fmt::join(packages, " ")));
 }
 
+/// Returns the step that creates the tables of Flask-SQLAlchemy, which many projects do only by
+/// hand or in their development server. A failure is left for the running application to report.
+std::string flask_database_step(const std::string& target, const StackPlan& plan) {
+    std::string variables = "FLASK_APP=" + target;
+    for (const std::string& name : plan.generated_secrets) {
+        variables += " " + name + "=0";
+    }
+    return fmt::format(
+        "# Without a database, each version starts with this one. No other kind is touched.\n"
+        "RUN printf '%s\\n' \"db = app.extensions['sqlalchemy']; db = getattr(db, 'db', db)\" \\\n"
+        "{}    \"db.engine.name == 'sqlite' and db.create_all()\" \\\n"
+        "    | {} timeout 60 flask shell || true",
+        plan.migration.starts_with("flask ")
+            ? "    \"db.engine.name == 'sqlite' and __import__('flask_migrate').upgrade()\" \\\n"
+            : "",
+        variables
+    );
+}
+
 std::optional<StackPlan> plan_python_server(
     const SourceTree& tree, const PythonProject& project, const std::string& command
 ) {
@@ -161,15 +222,21 @@ std::optional<StackPlan> plan_python_server(
     }
     // Only Flask's key is certain to belong to no other service.
     if (project.uses({"flask"})) {
-        for (const std::string& file :
-             {server.file, std::string("config.py"), directory_of(server.file) + "config.py"}) {
-            for (const std::string& name : expr::all_captures(
-                     tree.text(file),
-                     R"((?:getenv|environ(?:\.get)?)[\[(]["']((?:FLASK_)?SECRET_KEY)["'])"
-                 )) {
+        for (const std::string& name : python_variables(project.source)) {
+            if (name == "SECRET_KEY" || name == "FLASK_SECRET_KEY") {
                 append_missing(plan.generated_secrets, {name});
             }
         }
+        // Otherwise, importing the module would start the development server.
+        if (start.starts_with("gunicorn ") &&
+            expr::contains_match(tree.text(server.file), R"(^(\w+)\.run\()")) {
+            plan.values["environment"] += " FLASK_RUN_FROM_CLI=true";
+        }
+    }
+    plan.uses_sqlite =
+        expr::contains_match(project.source, R"(^[^#\n]*(sqlite[+\w]*://|sqlite3\.connect))");
+    if (plan.uses_sqlite && project.uses({"flask-sqlalchemy"}) && !server.target.empty()) {
+        plan.temporary_database = flask_database_step(server.target, plan);
     }
     return plan;
 }
@@ -191,8 +258,27 @@ StackPlan python_environment(
         version.lacks_wheels || is_old || project.uses({"uwsgi"}) ? "" : "-slim";
     plan.values["runtime"] = is_old ? "" : plan.values["runtime"];
     plan.values["environment"] = tree.has("src") ? "PYTHONPATH=/app:/app/src" : "PYTHONPATH=/app";
-    const std::string manager =
-        add_python_install(tree, project, extra.empty() ? "" : " && pip install " + extra, plan);
+    // The pip of old environments knows no recent kind of wheel.
+    plan.values["venv"] = version.series.starts_with('2') ? "virtualenv /opt/venv"
+                          : is_old ? "python -m venv /opt/venv && /opt/venv/bin/pip install -U pip"
+                                   : "python -m venv /opt/venv";
+    std::string packages = extra.empty() ? "" : " " + extra;
+    // Environments no longer contain pkg_resources and distutils, which older releases import.
+    if (version_numbers(version.series) >= std::vector<long>{3, 12} &&
+        (version.has_old_pins || project.uses({"coreapi"})) && !project.uses({"setuptools"})) {
+        packages += " 'setuptools<81'";
+    }
+    if (!project.unlocked.empty()) {
+        packages += fmt::format(" {}", fmt::join(project.unlocked, " "));
+        plan.notes.push_back(fmt::format(
+            "The lock file lacks {} of {}, so the build adds that. Update the lock file.",
+            fmt::join(project.unlocked, ", "),
+            project.requirements
+        ));
+    }
+    const std::string manager = add_python_install(
+        tree, project, packages.empty() ? "" : " && pip install" + packages, plan
+    );
     if (!manager.empty()) {
         plan.values["tools"] = fmt::format(
             "RUN pip install --no-cache-dir {}\n{}",

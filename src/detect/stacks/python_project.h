@@ -14,8 +14,12 @@ struct PythonProject {
     Value lock{};
     /// The path of the requirements file; empty if there is none.
     std::string requirements{};
-    /// Maps normalized names to pinned versions, which are empty for a range.
+    /// Maps normalized names to the newest allowed versions, which are empty if they are unknown.
     StringMap packages{};
+    /// The requirements that the source imports, but that are missing from the lock file.
+    std::vector<std::string> unlocked{};
+    /// The text of the modules near the top of the project, without tests.
+    std::string source{};
 
     bool uses(std::initializer_list<const char*> names) const {
         return std::ranges::any_of(names, [&](const char* name) {
@@ -35,6 +39,8 @@ struct PythonVersion {
     std::string series;
     /// True if a pinned dependency predates that version, so it may be built from source.
     bool lacks_wheels{};
+    /// True if a pinned dependency predates Python 3.13.
+    bool has_old_pins{};
 };
 PythonVersion choose_python_version(
     const SourceTree& tree, const PythonProject& project, StackPlan& plan

@@ -76,8 +76,9 @@ PythonServer server_in_file(
     if (asgi.empty() && wsgi.empty() && (uses_asgi || uses_wsgi)) {
         const bool is_asgi = uses_asgi && !(uses_wsgi && text.contains("flask"));
         // A factory qualifies if all its parameters have defaults.
-        const std::string factory =
-            expr::first_capture(text, R"(^def ((?:create|make)_app)\((?:[^=,()]+=[^,]*,?\s*)*\))");
+        const std::string factory = expr::first_capture(
+            text, R"(^def ((?:create|make)_app)\((?:(?:[^=,()]+=[^,]*|\*+\w+),?\s*)*\))"
+        );
         (is_asgi ? asgi : wsgi) = first_nonempty(
             {object_of(R"((?:create|make|get|init|build)_app\w*)"),
              factory.empty() ? ""

@@ -13,6 +13,10 @@
 
 namespace nl::detect {
 
+/// A project's own .env is not part of the build, and some programs do not start without one.
+inline constexpr const char* kEmptyEnvFileStep =
+    "# The values of .env come from nomad-lite var set instead.\nRUN touch .env\n";
+
 struct StackPlan {
     /// The language or tool, such as "Python 3.12".
     std::string title{};
@@ -29,6 +33,7 @@ struct StackPlan {
     std::string health{};
     /// The step that creates an SQLite database in the image, for a job that has no other.
     std::string temporary_database{};
+    bool uses_sqlite{};
     /// True if the application cannot start without DATABASE_URL.
     bool needs_database_url{};
     /// The settings file of a framework, if it is known not to use DATABASE_URL.

@@ -3,6 +3,7 @@ ENV GOTOOLCHAIN=auto
 WORKDIR /app
 @arguments@
 @install@
+@build@
 RUN @secrets@go build -trimpath -o bin/ @packages@
 
 FROM debian:stable-slim

@@ -1,7 +1,7 @@
 FROM python:@version@ AS build
 ENV PIP_NO_CACHE_DIR=1 PYTHONDONTWRITEBYTECODE=1
 @tools@
-RUN python -m venv /opt/venv
+RUN @venv@
 ENV VIRTUAL_ENV=/opt/venv PATH=/opt/venv/bin:$PATH
 WORKDIR /app
 @arguments@

@@ -141,6 +141,14 @@ def test_the_cause_of_a_failure_is_named(agent, tmp_path, name, program, cause):
     agent.cli("job", "stop", "-detach", name)
 
 
+def test_a_missing_setting_is_named(agent, tmp_path):
+    app = write(tmp_path / "needy", {"app.py": 'import os; os.environ["MAIL_HOST"]'})
+    job = deploy(agent, app, "-output").stdout.replace("update {", 'restart {\nattempts = 0\nmode = "fail"\n}\nupdate {')
+    write(app, {"needy.nomad.hcl": job})
+    assert "var set nomad/jobs/needy MAIL_HOST=VALUE" in last_line(deploy(agent, app, code=1))
+    agent.cli("job", "stop", "-detach", "needy")
+
+
 def test_a_release_command_runs_once_per_version_with_the_volume(agent, tmp_path):
     procfile = "release: sh migrate\nweb: python3 app.py\nmail: sleep 1000\n"
     program = server('(500 if os.path.exists("/data/broken") else 200), " ".join(open("/data/log").read().split())')
