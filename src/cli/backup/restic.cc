@@ -1,6 +1,7 @@
 #include "cli/backup/restic.h"
 
 #include "base/strings.h"
+#include "cli/backup/confined_directory.h"
 #include "cli/backup/volume_directory.h"
 #include "cli/output/format.h"
 #include "cli/requests/json.h"
@@ -24,6 +25,9 @@ namespace {
 
 constexpr std::size_t kResticOutputMax = 32U << 20;
 constexpr std::size_t kResticErrorShownMax = 600;
+/// restic fills one pack of 16 MiB for each of its connections, and stores a few more.
+constexpr std::int64_t kResticScratchBytes = 256 << 20;
+constexpr const char* kMemoryDirectory = "/dev/shm";
 constexpr int kResticPollMs = 500;
 /// The number of polls that an interrupted restic gets to release its lock.
 constexpr int kResticGracePolls = 20;
@@ -286,7 +290,19 @@ Result<Restic::ProcessResult> Restic::run_once(
         "RESTIC_PASSWORD=" + options_.keys.at(key_),
         "RESTIC_CACHE_DIR=" + options_.cache,
     };
-    for (const auto& [name, value] : options_.environment) {
+    StringMap environment = options_.environment;
+    // A backup is needed most when the disk is full. restic's temporary files are a few encrypted
+    // packs, which it unlinks at once.
+    if (free_disk_bytes(options_.cache) < kResticScratchBytes) {
+        argv.emplace_back("--no-cache");
+    }
+    if (const auto scratch = environment.find("TMPDIR");
+        scratch != environment.end() &&
+        free_disk_bytes(scratch->second) <
+            std::min(kResticScratchBytes, free_disk_bytes(kMemoryDirectory))) {
+        scratch->second = kMemoryDirectory;
+    }
+    for (const auto& [name, value] : environment) {
         env.push_back(fmt::format("{}={}", name, value));
     }
     NL_TRY_VOID(options_.check_can_continue());

@@ -7,12 +7,14 @@ import re
 import shutil
 import sqlite3
 import stat
+import subprocess
 import time
 from pathlib import Path
 
 import harness
 import pytest
 from backup_support import TIMEOUT, backup_agent, bytes_below, shell, static_volumes, wait_status
+from driver_support import wait_driver
 from harness import ROOT, ApiError, Cluster, until
 from manual_pages import steps
 from marks import needs_exec
@@ -273,6 +275,21 @@ def test_a_node_without_restic_says_so(tmp_path, monkeypatch):
         monkeypatch.undo()
         agent.api().put("/v1/operator/store", {"Kind": "volume", "Volume": "shared"})
         until("the message", lambda: "restic is not installed; on Debian, run" in shell(agent, "nomad-lite volume backup db", fails=True))
+
+
+@pytest.mark.skipif(os.geteuid() != 0, reason="mounts require root")
+def test_a_node_with_a_full_disk_makes_backups(tmp_path):
+    with Cluster() as cluster:
+        disk = Path(cluster.folder, "client1")
+        disk.mkdir()
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=20g,mode=711", "none", disk], check=True)
+        (server,) = cluster.start_servers(1)
+        cluster.start_clients(1, client=static_volumes(shared=tmp_path / "shared", db=disk / "db"))
+        wait_driver(server, "volume_backup")
+        server.api().put("/v1/operator/store", {"Kind": "volume", "Volume": "shared"})
+        (disk / "db/file").write_bytes(random.randbytes(8 * MIB))
+        subprocess.run(["mount", "-o", f"remount,size={shutil.disk_usage(disk).used + MIB}", disk], check=True)
+        assert "8.0 MiB" in shell(server, "nomad-lite volume backup db")
 
 
 def test_with_acls_on_nodes_without_a_server(tmp_path):
