@@ -5,11 +5,13 @@
 #include "drivers/network/open_connections.h"
 #include "io/curl_handle.h"
 #include "io/router_socket.h"
+#include "io/unique_fd.h"
 #include "io/url.h"
 
 #include <arpa/inet.h>
 
 #include <algorithm>
+#include <cerrno>
 #include <cstring>
 #include <memory>
 
@@ -207,12 +209,26 @@ Answer probe_endpoint(const client::CheckSpec& spec) {
     return {false, 0, fmt::format("nomad: unsupported check type \"{}\"", spec.type)};
 }
 
-/// A firewall reload removes port mappings for a few seconds. The private network still reaches the
-/// instance then, so it stays healthy.
+bool is_foreign_ipv4_address(const std::string& text) {
+    sockaddr_in address{};
+    address.sin_family = AF_INET;
+    if (::inet_pton(AF_INET, text.c_str(), &address.sin_addr) != 1) {
+        return false;
+    }
+    const io::UniqueFd socket(::socket(AF_INET, SOCK_DGRAM | SOCK_CLOEXEC, 0));
+    return ::bind(socket.get(), reinterpret_cast<const sockaddr*>(&address), sizeof address) != 0 &&
+           errno == EADDRNOTAVAIL;
+}
+
+/// A firewall reload removes port mappings for a few seconds, and after a change of address they are
+/// on an address that may be another machine's. The private network still reaches the instance in
+/// both cases, so it stays healthy.
 Answer probe_once(client::CheckSpec spec) {
-    Answer answer = probe_endpoint(spec);
-    if (spec.private_address.empty() || answer.output != failure(CURLE_COULDNT_CONNECT).output) {
-        return answer;
+    if (spec.private_address.empty() || !is_foreign_ipv4_address(spec.address)) {
+        Answer answer = probe_endpoint(spec);
+        if (spec.private_address.empty() || answer.output != failure(CURLE_COULDNT_CONNECT).output) {
+            return answer;
+        }
     }
     spec.is_private = true;
     spec.address = spec.private_address;

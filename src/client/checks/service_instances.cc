@@ -310,8 +310,10 @@ ServiceInstances service_instances(const ServiceInputs& in) {
                           )
                         : inside(in, instance.private_address, check_label);
             }
+            const auto mapped = find_port(in, check_label);
             if (const auto direct = inside(in, instance.private_address, check_label);
-                direct && !spec.is_private && find_port(in, check_label)) {
+                direct && !spec.is_private && target && mapped &&
+                target->address == (mapped->host_ip.empty() ? host_address(in) : mapped->host_ip)) {
                 spec.private_address = direct->address;
                 spec.private_port = direct->port;
             }

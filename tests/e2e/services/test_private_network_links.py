@@ -1,10 +1,11 @@
 """The private network on difficult networks, and when it is enabled, disabled or damaged."""
 import socket
+import time
 from pathlib import Path
 
 import netns
 from harness import BINARY, DEADLINE, earlier_release, stop_leftovers, until
-from private_network import Site, long_test, say, within
+from private_network import CHECK, Site, long_test, say, within
 
 
 def test_an_existing_cluster_enables_and_disables_it():
@@ -152,3 +153,18 @@ def test_links_recover_and_a_lost_node_is_removed():
         assert {caller.call(address) for _ in range(20)} == {spare.id}
         a.api(f"/v1/node/{web.record['NodeID']}/purge", "PUT")
         until("the key to be withdrawn", lambda: not a.router.sh(f"wg show {a.tunnel} peers"))
+
+
+def test_a_check_passes_after_a_change_of_address():
+    with Site(2) as site:
+        a, b = site.machine("a"), site.machine("b")
+        site.install()
+        web = site.run("web", "b", CHECK)
+        # The old address stays on the link, and is silent.
+        b.sh("ip address flush dev eth0; ip address add 10.9.0.12/24 dev eth0; ip neighbor add 10.9.0.2 lladdr 02:00:00:00:00:01 dev eth0")
+        changed = time.time()
+
+        def later_result():
+            return next(one["Status"] for one in a.api(f"/v1/client/allocation/{web.id}/checks").values() if one["Timestamp"] > changed + 1)
+
+        assert until("a check after the change", lambda: later_result() in ("success", "failure") and later_result()) == "success"
