@@ -140,6 +140,7 @@ void NotificationHost::try_to_lead() {
     }
     const state::Snapshot snapshot = std::exchange(leads_from_, {});
     plan_.lead(server::SentRecord::parse(*items), snapshot.index(), io::now(), io::wall_now());
+    outages_.load(*items, io::now());
     add_certificates(certificates_);
     add_certificates(std::exchange(published_certificates_, {}));
     watch_outages();
@@ -222,7 +223,9 @@ void NotificationHost::act() {
         send(**receiver, std::move(message));
     }
     if (auto record = plan_.take_record()) {
-        parts_.store_sent_record(record->items(), [this](bool is_kept) {
+        StringMap items = record->items();
+        outages_.save(items);
+        parts_.store_sent_record(std::move(items), [this](bool is_kept) {
             if (!is_kept) {
                 loop_.must_post([this] {
                     loop_.run_at(io::now() + kRecordRetry, [this] {

@@ -1,7 +1,9 @@
 #include "server/notifications/outage_watch.h"
 
+#include "base/value_access.h"
 #include "server/verdicts/outages.h"
 #include "server/verdicts/verdicts.h"
+#include "wire/value_json.h"
 
 #include <fmt/format.h>
 
@@ -9,6 +11,10 @@
 
 namespace nl::server {
 namespace {
+
+constexpr const char* kOpenOutagesItem = "open_outages";
+/// The record is a variable, whose size is limited.
+constexpr std::size_t kSavedOutagesMax = 50;
 
 Notice outage_notice(NoticeKind kind, std::string object, std::string text, std::string help) {
     return {
@@ -38,7 +44,48 @@ OutageWatch::Outage* OutageWatch::observe(
 ) {
     Outage& outage = outages_.try_emplace(key, Outage{now, now}).first->second;
     outage.seen = now;
-    return !outage.resolution && now >= outage.began + reported_after ? &outage : nullptr;
+    const bool is_due = now >= outage.began + reported_after &&
+                        !std::exchange(outage.is_reported_by_this_leader, true);
+    return is_due ? &outage : nullptr;
+}
+
+void OutageWatch::save(StringMap& items) const {
+    Value::List saved;
+    for (const auto& [key, outage] : outages_) {
+        if (outage.resolution && saved.size() < kSavedOutagesMax) {
+            const Notice& notice = *outage.resolution;
+            saved.emplace_back(Value::Map{
+                {"key", key},
+                {"kind", std::string(to_string(notice.kind))},
+                {"namespace", notice.namespace_},
+                {"job", notice.job_id},
+                {"object", notice.object},
+                {"text", notice.text}
+            });
+        }
+    }
+    if (!saved.empty()) {
+        items.emplace(kOpenOutagesItem, wire::write_json(Value(std::move(saved))));
+    }
+}
+
+void OutageWatch::load(const StringMap& items, Instant now) {
+    const auto item = items.find(kOpenOutagesItem);
+    const Value saved =
+        item == items.end() ? Value() : wire::parse_json(item->second).value_or(Value());
+    if (saved.as_list() == nullptr) {
+        return;
+    }
+    for (const Value& one : *saved.as_list()) {
+        if (const auto kind = parse_notice_kind(text_at(one, {"kind"}))) {
+            Notice notice =
+                outage_notice(*kind, text_at(one, {"object"}), text_at(one, {"text"}), "");
+            notice.namespace_ = text_at(one, {"namespace"});
+            notice.job_id = text_at(one, {"job"});
+            notice.is_resolved = true;
+            outages_.emplace(text_at(one, {"key"}), Outage{now, now, std::move(notice)});
+        }
+    }
 }
 
 void OutageWatch::check_job(

@@ -1,7 +1,7 @@
 #pragma once
 // Turns outages (server/verdicts/outages.h) into notices: one when an outage has lasted long
 // enough, and one when it has ended. Only the leader watches, so a new one reports open outages
-// again. Pure.
+// again, and the end of those that the previous one has reported. Pure.
 
 #include "server/notifications/notices.h"
 #include "server/operations/operation_list.h"
@@ -23,12 +23,18 @@ public:
         const state::Snapshot& snapshot, const OperationList& operations, Instant now, WallTime wall
     );
 
+    /// Adds the reported outages that have not ended to the items of the stored SentRecord.
+    void save(StringMap& items) const;
+    /// Takes over the outages that an earlier leader has saved. Skips what it cannot parse.
+    void load(const StringMap& items, Instant now);
+
 private:
     struct Outage {
         Instant began;
         Instant seen;
-        /// Set once it has been reported: the notice that reports its end.
+        /// Set once any leader has reported it: the notice that reports its end.
         std::optional<Notice> resolution{};
+        bool is_reported_by_this_leader{};
     };
 
     /// Returns the outage if it has to be reported now, or null.

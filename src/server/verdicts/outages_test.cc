@@ -124,6 +124,36 @@ TEST_F(Outages, AServiceWithoutAnInstanceIsReportedOnceAndThenResolved) {
     );
 }
 
+TEST_F(Outages, ANewLeaderReportsAnOutageAgainOrElseItsEnd) {
+    const auto elect = [&] {
+        StringMap items;
+        watch_.save(items);
+        watch_ = {};
+        watch_.load(items, now_);
+    };
+    add_web();
+    stop(run_web(""));
+    ASSERT_EQ(watch_for(minutes(1)).size(), 1U);
+    elect();
+    ASSERT_EQ(watch_for(minutes(1)).size(), 1U);
+    elect();
+    run_web("");
+    EXPECT_EQ(
+        watch_for(seconds(30)),
+        std::vector<std::string>{"service-down resolved: the outage of job \"web\" has ended"}
+    );
+    elect();
+    EXPECT_TRUE(watch_for(minutes(1)).empty());
+}
+
+TEST_F(Outages, ADownNodeNamesTheCommandThatRemovesIt) {
+    model::Node node = state::testing::node(1);
+    node.status = model::NodeStatus::Down;
+    EXPECT_TRUE(
+        node_verdict(node).help.ends_with("nomad-lite node remove " + node.id.str().substr(0, 8))
+    );
+}
+
 TEST_F(Outages, ACallerWithoutAnAddressIsReportedAndReplacedOnce) {
     add_web();
     const Uuid old = run_web("");

@@ -152,7 +152,7 @@ struct NodeRule {
 
 constexpr NodeRule kNodeRules[] = {
     {{Contact::Down}, {}, {},
-     {"node-down", "down", "it has stopped sending heartbeats", "Check that the machine is on, and that its agent runs and can reach the servers. Its allocations are rescheduled if other nodes have capacity."}},
+     {"node-down", "down", "it has stopped sending heartbeats", "Check that the machine is on, and that its agent runs and can reach the servers. Its allocations are rescheduled if other nodes have capacity. If the machine is lost, remove it: nomad-lite node remove {node}"}},
     {{Contact::Disconnected}, {}, {},
      {"node-disconnected", "disconnected", "it has stopped sending heartbeats; its allocations may still reconnect", "Check that the machine is on, and that its agent runs and can reach the servers."}},
     {{Contact::Lost}, {}, {},
