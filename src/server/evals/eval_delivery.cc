@@ -119,9 +119,7 @@ void EvalDelivery::done(EvalDone done, Instant now) {
     }
     const auto* steps = parts_.step_plans.changes_of(done.plan->eval_id);
     const model::Evaluation& eval = *evals_.at(done.token);
-    if (eval.type == "batch") {
-        planned_.try_emplace({eval.namespace_, eval.job_id});
-    }
+    planned_.try_emplace({eval.namespace_, eval.job_id});
     parts_.applier.submit(done.token, std::move(*done.plan), steps);
 }
 
@@ -178,6 +176,7 @@ void EvalDelivery::plan_ended(const PlanOutcome& outcome, Instant now) {
     }
     const bool has_lost = attempt >= sched::max_attempts(eval->second->type);
     if (has_lost && (eval->second->type != "batch" || !yielding_.insert(outcome.token).second)) {
+        planned_.try_emplace({eval->second->namespace_, eval->second->job_id});
         parts_.applier.submit(
             outcome.token, sched::give_up(*eval->second, parts_.snapshot.index(), parts_.rng.fork())
         );

@@ -10,6 +10,7 @@
 #include "server/leader.h"
 #include "state/store.h"
 
+#include <algorithm>
 #include <deque>
 #include <functional>
 #include <map>
@@ -327,6 +328,17 @@ private:
         Ticket ticket;
     };
 
+    bool has_plan_in_log(const model::Evaluation& eval) const {
+        return std::ranges::any_of(log_, [&](const Proposed& entry) {
+            return entry.command.type == state::CommandType::PlanResults &&
+                   std::ranges::any_of(
+                       decode<state::commands::PlanResults>(entry.command.body.bytes)->plans,
+                       [&](const state::commands::AcceptedPlan& plan) {
+                           return plan.namespace_ == eval.namespace_ && plan.job_id == eval.job_id;
+                       }
+                   );
+        });
+    }
     void commit_due() {
         while (!log_.empty() && log_.front().due <= now) {
             const Proposed entry = std::move(log_.front());
@@ -389,6 +401,8 @@ private:
         }
         scheduled += effects.work.size();
         for (const EvalWork& work : effects.work) {
+            // A scheduler that does not see the job's last plan would repeat its placements.
+            NL_ASSERT(!has_plan_in_log(*work.eval));
             model::Plan plan = sched::schedule(
                 {.eval = *work.eval,
                  .snapshot = work.snapshot,
