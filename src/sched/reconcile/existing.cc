@@ -80,7 +80,8 @@ void fill(
     a.may_reschedule =
         wish.reschedule.value_or(false) && (view.client_terminal() || wish.migrate.has_value());
     a.no_replacement = wish.migrate_disable_placement.value_or(false);
-    if (details.replacement && details.replacement->pending) {
+    // Nothing relies on a canary, so it is replaced at once.
+    if (details.replacement && details.replacement->pending && !a.canary) {
         a.awaits_successor = true;
         a.successor = details.replacement->successor;
     }

@@ -7,6 +7,7 @@
 #include "state/commands/alloc.h"
 #include "state/commands/deployment.h"
 #include "state/commands/eval.h"
+#include "state/commands/replacement.h"
 
 #include <fmt/format.h>
 
@@ -232,7 +233,7 @@ Instant progress_by(Deadline& known, const model::DeploymentState& state, const 
 bool has_its_canaries(const state::Snapshot& snapshot, const model::DeploymentState& s) {
     return std::ranges::count_if(s.placed_canaries, [&](const Uuid& id) {
                const auto alloc = snapshot.alloc(id);
-               return alloc && !alloc->terminal() && alloc->healthy().value_or(false);
+               return alloc && state::commands::is_promotable(snapshot.tables(), *alloc);
            }) >= s.desired_canaries;
 }
 

@@ -70,7 +70,8 @@ std::optional<std::string> outcome_of_successor(
 }  // namespace
 
 bool is_replaced_beside(const state::Snapshot& snapshot, const state::AllocView& alloc) {
-    return model::starts_successor_first(alloc.job(), alloc.group()) && !alloc.canary() &&
+    // This includes a canary, which may be promoted before the request is applied.
+    return model::starts_successor_first(alloc.job(), alloc.group()) &&
            alloc.client_status() == model::AllocClientStatus::Running &&
            state::has_planned_replacements(snapshot);
 }

@@ -1,6 +1,7 @@
 #include "state/commands/deployment.h"
 
 #include "state/apply/applying.h"
+#include "state/commands/replacement.h"
 
 #include <algorithm>
 #include <utility>
@@ -97,8 +98,7 @@ Result<void> apply(Applying& a, const DeploymentPromote& command) {
         std::int64_t healthy = 0;
         for (const Uuid& id : state.placed_canaries) {
             const AllocRow* row = a.alloc(id);
-            if (row != nullptr && !AllocView(*row).terminal() &&
-                AllocView(*row).healthy().value_or(false)) {
+            if (row != nullptr && is_promotable(a.tables(), AllocView(*row))) {
                 ++healthy;
             }
         }

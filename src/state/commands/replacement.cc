@@ -1,5 +1,6 @@
 #include "state/commands/replacement.h"
 
+#include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 
 #include <string_view>
@@ -7,6 +8,8 @@
 
 namespace nl::state::commands {
 namespace {
+
+constexpr std::uint64_t kLevelOfPlannedReplacements = 9;
 
 void stop_replaced(Applying& a, AllocRow row, AllocDetails details, std::string_view description) {
     row.desired = model::AllocDesiredStatus::Stop;
@@ -42,6 +45,14 @@ void abandon_replacement(Applying& a, AllocRow old, const ReplacementEnd& item) 
 }
 
 }  // namespace
+
+bool is_promotable(const Tables& tables, const AllocView& canary) {
+    const AllocDetails& details = canary.details();
+    const bool is_about_to_stop = details.desired_transition.migrate.value_or(false) ||
+                                  (details.rollout && model::is_tried(*details.rollout));
+    return !canary.terminal() && canary.healthy().value_or(false) &&
+           !(is_about_to_stop && feature_level(tables) >= kLevelOfPlannedReplacements);
+}
 
 Result<void> apply(Applying& a, const ReplacementsEnd& command) {
     for (const ReplacementEnd& item : command.items) {

@@ -10,8 +10,10 @@
 #include <vector>
 
 namespace nl::state {
+class AllocView;
 class Applying;
-}
+struct Tables;
+}  // namespace nl::state
 
 namespace nl::state::commands {
 
@@ -34,5 +36,9 @@ struct ReplacementsEnd {
 };
 
 Result<void> apply(Applying& a, const ReplacementsEnd& command);
+
+/// Returns true if the canary is healthy and is not about to be replaced or restarted, so that its
+/// promotion may stop the instance that serves.
+bool is_promotable(const Tables& tables, const AllocView& canary);
 
 }  // namespace nl::state::commands
