@@ -205,7 +205,7 @@ void Reconciler::roll_out(GroupPass& pass) {
     const bool is_step = pass.updates_in_steps && !pass.destructive.empty() && !versions.is_held();
     std::size_t limit =
         std::min(is_step ? step_limit(group, pass.sorted) : pass.places.count, pass.parallel);
-    if (!is_paused() && (!versions.has_failed() || versions.has_fallback())) {
+    if (!is_paused()) {
         limit = place_missing(pass, limit);
     }
     const bool goes_on = !has_failed() && !is_paused();

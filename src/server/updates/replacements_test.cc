@@ -132,6 +132,65 @@ TEST_F(PlannedChanges, SingleWriterDataAndOlderServersStopTheOldAllocationFirst)
     EXPECT_FALSE(model::starts_successor_first(job, group()));
 }
 
+TEST_F(PlannedChanges, ACanaryThatIsAboutToStopCannotBePromoted) {
+    const Uuid first = run_first();
+    group().tasks[0].env["RELEASE"] = "2";
+    cluster.run_job(job);
+    cluster.advance(seconds(30));
+    const state::Snapshot snapshot = cluster.snapshot();
+    const model::Deployment& deployment = *snapshot.latest_deployment("default", "web");
+    const Uuid canary = deployment.task_groups.begin()->second.placed_canaries.at(0);
+    state::commands::AllocDesiredTransition request;
+    request.items.push_back(planned_replacement(snapshot, *snapshot.alloc(canary)));
+    ASSERT_TRUE(cluster.command(request));
+    state::commands::DeploymentPromote promotion;
+    promotion.deployment_id = deployment.id;
+    EXPECT_FALSE(cluster.command(promotion));
+    admin.force_reschedule("web");
+    cluster.advance(seconds(30));
+    EXPECT_TRUE(cluster.snapshot().alloc(canary)->terminal());
+    EXPECT_FALSE(cluster.snapshot().alloc(first)->terminal());
+    EXPECT_TRUE(cluster.command(promotion));
+}
+
+TEST_F(PlannedChanges, AnInstanceThatWaitsForANodeIsPlacedAfterTheFirstDeploymentHasFailed) {
+    group().update->progress_deadline = minutes(2);
+    group().count = 4;
+    group().tasks[0].resources->cpu = 5000;
+    run_first();
+    cluster.advance(minutes(10));
+    ASSERT_EQ(
+        cluster.snapshot().latest_deployment("default", "web")->status,
+        model::DeploymentStatus::Failed
+    );
+    cluster.add_node(sched::testing::make_node(Uuid::derived(Uuid{}, 4), "4", 8000, 8192));
+    cluster.advance(minutes(5));
+    EXPECT_EQ(cluster.live("web").size(), 4U);
+}
+
+TEST_F(PlannedChanges, ARestartOfAJobThatWaitsForANodeLeavesItWaiting) {
+    group().tasks[0].resources->cpu = 9000;
+    cluster.run_job(job);
+    const Uuid eval = restart();
+    cluster.advance(seconds(30));
+    ASSERT_EQ(cluster.snapshot().eval(eval)->status, model::EvalStatus::Complete);
+    cluster.add_node(sched::testing::make_node(Uuid::derived(Uuid{}, 4), "4", 16'000, 8192));
+    cluster.advance(seconds(30));
+    EXPECT_EQ(cluster.live("web").size(), 1U);
+}
+
+TEST_F(PlannedChanges, AJobIsNotScheduledWhileThePlanOfACanceledEvaluationIsInTheLog) {
+    cluster.log_delay = [] { return seconds(1); };
+    cluster.run_job(job);
+    model::Evaluation canceled = *cluster.snapshot().evals().begin();
+    canceled.status = model::EvalStatus::Canceled;
+    ASSERT_TRUE(cluster.command(state::commands::EvalUpsert{{canceled}}));
+    admin.force_reschedule("web");
+    cluster.advance(minutes(1));
+    const state::Snapshot snapshot = cluster.snapshot();
+    EXPECT_EQ(std::ranges::distance(snapshot.allocs()), 1);
+}
+
 TEST_F(PlannedChanges, AStoppedJobTakesTheSuccessorWithIt) {
     run_first();
     restart();

@@ -154,9 +154,13 @@ std::vector<state::Command> Restarts::tick(
         ended.status = status;
         ended.status_description = std::move(why);
         ended.modify_time = wall.unix_ns;
-        commands.push_back(
-            state::make_command(state::commands::EvalUpsert{{std::move(ended)}}, wall, rng.next())
-        );
+        state::commands::EvalUpsert upsert{{std::move(ended)}};
+        if (status == model::EvalStatus::Complete) {
+            // A complete evaluation cancels the job's blocked one, so a scheduler must renew that.
+            const auto job = snapshot.job(restart.namespace_, restart.job_id);
+            upsert.evals.push_back(job_evaluation(*job, "alloc-stop", wall, rng));
+        }
+        commands.push_back(state::make_command(upsert, wall, rng.next()));
     };
     std::erase_if(evals_, [&](const Uuid& id) { return snapshot.eval(id) == nullptr; });
     // Sort by age, so that the first of two concurrent restarts wins.

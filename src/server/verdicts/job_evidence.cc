@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/strings.h"
+#include "model/job/restart_modes.h"
 #include "model/runs/steps.h"
 #include "overlay/callers.h"
 #include "server/evals/parent_gates.h"
@@ -102,7 +103,10 @@ private:
             ended_ = std::max(ended_, WallTime{alloc.modify_time()});
             const bool is_replaced = !alloc.details().next_allocation.is_nil();
             if (status == AllocClientStatus::Complete) {
-                done_ += is_this_version && !alloc.server_terminal() ? 1 : 0;
+                // A service's allocation is also complete when its node has stopped it.
+                const bool may_finish = model::runs_to_completion(alloc.job(), alloc.group()) ||
+                                        model::runs_until_success(alloc.group());
+                done_ += may_finish && is_this_version && !alloc.server_terminal() ? 1 : 0;
             } else if (!is_replaced && (is_this_version || !alloc.server_terminal())) {
                 given_up_.push_back(alloc);
             }
@@ -178,10 +182,15 @@ private:
     bool needs_operator(const AllocView& failed) const {
         const model::Evaluation* retry = state_.eval(failed.details().followup_eval_id);
         const auto& attempts = failed.details().reschedule_tracker;
+        const bool waits_for_node =
+            attempts && attempts->last_reschedule == "no placement" &&
+            std::ranges::any_of(
+                state_.evals_of_job(job_.namespace_, job_.id),
+                [](const model::Evaluation& eval) { return !model::is_terminal(eval.status); }
+            );
         return seen_.states.kind == Kind::Service && !is_deploying() &&
                !model::runs_to_completion(failed.job(), failed.group()) &&
-               (retry == nullptr || model::is_terminal(retry->status)) &&
-               !(attempts && attempts->last_reschedule == "no placement");
+               (retry == nullptr || model::is_terminal(retry->status)) && !waits_for_node;
     }
 
     void inspect_tasks() {
