@@ -146,7 +146,8 @@ void Node::begin(AllocRunner& r, Effects& out) {
 
 std::optional<std::pair<Uuid, std::string>> Node::find_blocker(const AllocRunner& r) const {
     const auto is_stopping = [](const AllocRunner& one) {
-        return one.stopping() || one.alloc().desired_status != model::AllocDesiredStatus::Run;
+        return one.stopping() || one.is_orphan() ||
+               one.alloc().desired_status != model::AllocDesiredStatus::Run;
     };
     if (r.has_started() || r.terminal() || is_stopping(r) ||
         !may_have_to_wait(r.alloc(), r.group())) {

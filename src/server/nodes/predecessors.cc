@@ -39,6 +39,23 @@ bool runs_alone(const model::TaskGroup& group) {
     return model::has_sticky_disk(group) || model::lease_of(group).ns > 0;
 }
 
+/// Returns the owner of the sticky disk if it was given up, and its node is back but has yet to
+/// report what became of it. A node that has lost its records never does, so this holds only until
+/// `own` reports that it is waiting, which takes two seconds.
+std::optional<AllocView> unconfirmed_owner(const state::Snapshot& snapshot, const AllocView& own) {
+    const state::StickyDisk* disk =
+        model::has_sticky_disk(own.group()) ? state::disk_to_continue(snapshot, own) : nullptr;
+    const auto owner = disk != nullptr ? snapshot.alloc(disk->owner) : std::nullopt;
+    if (!owner || !owner->has_stopped() || owner->row().stop_proof == state::StopProof::Driver ||
+        !is_ready_node(snapshot, owner->node_id())) {
+        return std::nullopt;
+    }
+    const bool has_waited = std::ranges::any_of(own.task_states(), [](const auto& task) {
+        return std::ranges::count(task.second.events, "Waiting", &model::TaskEvent::type) > 0;
+    });
+    return has_waited || state::has_started(own) ? std::nullopt : owner;
+}
+
 std::optional<AllocView> stopping_predecessor(
     const state::Snapshot& snapshot, const AllocView& own
 ) {
@@ -62,7 +79,7 @@ std::optional<AllocView> stopping_predecessor(
             }
         }
     }
-    return std::nullopt;
+    return unconfirmed_owner(snapshot, own);
 }
 
 std::string short_id(const Uuid& alloc) {
@@ -136,6 +153,32 @@ void offer_disk(
     }
 }
 
+/// Returns the group under whose name the instance has newer data than `disk`, or "".
+std::string former_group(
+    const state::Snapshot& snapshot, const AllocView& own, const state::StickyDisk* disk
+) {
+    const Index since = disk != nullptr ? disk->owner_create_index : Index{};
+    const state::StickyDisk* former =
+        state::disk_of_former_group(snapshot, state::Instance::of(own));
+    if (former != nullptr && since < former->owner_create_index) {
+        return former->group;
+    }
+    // A disk has no record until its node has reported the start.
+    for (const AllocView other : snapshot.allocs_of_job(own.namespace_(), own.job_id())) {
+        if (!other.has_stopped() && since < other.create_index() &&
+            other.create_index() < own.create_index() && other.name_index() == own.name_index() &&
+            model::has_sticky_disk(other.group()) && !other.canary() &&
+            other.job().create_index == own.job().create_index &&
+            (own.job().type == "service" || other.node_id() == own.node_id()) &&
+            std::ranges::count(
+                own.job().task_groups, other.task_group(), &model::TaskGroup::name
+            ) == 0) {
+            return other.task_group();
+        }
+    }
+    return "";
+}
+
 void locate_disk(
     const state::Snapshot& snapshot, const AllocView& own, protocol::AllocAnswer& response
 ) {
@@ -174,13 +217,12 @@ void locate_disk(
             "version"
         );
     }
-    const state::StickyDisk* former = state::disk_of_former_group(snapshot, instance);
-    if (former != nullptr && reports.empty() &&
-        (disk == nullptr || disk->owner_create_index < former->owner_create_index)) {
+    if (const std::string former = reports.empty() ? former_group(snapshot, own, disk) : "";
+        !former.empty()) {
         reports.push_back(fmt::format(
             "Starting without the data of group \"{}\": a renamed group does not take its sticky "
             "disk over",
-            former->group
+            former
         ));
     }
 }

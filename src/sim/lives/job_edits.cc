@@ -78,6 +78,7 @@ bool edit_by_hand(model::Job& job, std::string_view path) {
         {"group.type", [&] { group.type = "service"; }},
         {"group.max_parallel", [&] { group.max_parallel = 100; }},
         {"task.constraints", [&] { task.constraints.push_back(always_met()); }},
+        {"task.kill_signal", [&] { task.kill_signal = "SIGTERM"; }},
         {"task.max_run_duration", [&] { task.max_run_duration = kDistantLimit; }},
         {"task.schedule", [&] { task.schedule.ensure(); }},
         {"service.checks", [&] { group.services[0].checks[0].timeout = seconds(2); }},

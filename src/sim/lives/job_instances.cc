@@ -117,6 +117,9 @@ private:
         static_cast<void>(cluster().command(
             state::commands::ClusterMetaSet{.feature_level = state::kFeatureLevel}
         ));
+        if (seed_ % 3 == 2) {
+            cluster().log_delay = [this] { return milliseconds(life_.rng.between(0, 100)); };
+        }
         static_cast<void>(write(life_, "good"));
         make_specs();
         cluster().run_job(store_);
@@ -245,10 +248,8 @@ private:
         } else {
             trace("restore the snapshot");
             restored_at_ = cluster().now;
-            for (const auto& [index, write] : newest_) {
-                if (write > saved_writes_) {
-                    forgotten_.insert(write);
-                }
+            for (std::uint64_t write = saved_writes_ + 1; write <= writes_; ++write) {
+                forgotten_.insert(write);
             }
             cluster().restore(std::exchange(saved_, {}));
         }
@@ -373,8 +374,9 @@ private:
     /// Returns true if guarantees.md lists an exception for a process on another machine.
     bool may_overlap(const Uuid& node, const client::TaskId& task, const Process& process) {
         const Harm& harm = harms_[node];
-        if (process.began.instant <= restored_at_ || !cluster().snapshot().alloc(task.alloc)) {
-            return restored_at_ != Instant{};
+        if (restored_at_ != Instant{} &&
+            (process.began.instant <= restored_at_ || !cluster().snapshot().alloc(task.alloc))) {
+            return true;
         }
         if (on_node_loss_ == OnNodeLoss::Wait || harm.unreachable_until < process.began.instant) {
             return false;
@@ -407,11 +409,15 @@ private:
 
     void check_data(Machine& machine, const client::TaskSpec& spec) {
         std::uint64_t& found = machine.directories[spec.id.alloc];
-        std::uint64_t& own = written_[spec.id.alloc];
         // A renamed group is the same instance to its user.
-        std::uint64_t& newest = newest_[spec.alloc_name.substr(spec.alloc_name.find('['))];
-        const bool is_first = own == 0;
-        const std::uint64_t expected = is_first ? newest : own;
+        auto& history = written_[spec.alloc_name.substr(spec.alloc_name.find('['))];
+        // A node that was cut off may start an allocation long after the instance has moved on, so
+        // the order of placement counts, and not that of the starts.
+        const auto [entry, is_first] =
+            history.try_emplace(machine.agent->alloc(spec.id.alloc)->create_index, 0);
+        std::uint64_t& own = entry->second;
+        const std::uint64_t expected =
+            is_first && entry != history.begin() ? std::prev(entry)->second : own;
         const auto status = machine.agent->alloc_status(spec.id.alloc);
         const auto& events = status->task_states.begin()->second.events;
         if (found == expected) {
@@ -430,7 +436,10 @@ private:
             );
         }
         if (is_first || found != expected) {
-            own = newest = ++writes_;
+            own = ++writes_;
+            if (restored_at_ != Instant{} && !cluster().snapshot().alloc(spec.id.alloc)) {
+                forgotten_.insert(own);
+            }
         }
         found = own;
     }
@@ -505,9 +514,8 @@ private:
     Instant restored_at_;
     /// The name of each allocation that has started a process.
     std::map<Uuid, std::string> names_;
-    /// The number that each allocation has written, and the newest one of each name index.
-    std::map<Uuid, std::uint64_t> written_;
-    std::map<std::string, std::uint64_t> newest_;
+    /// The number that each allocation has written, by its name index and its create index.
+    std::map<std::string, std::map<Index, std::uint64_t>> written_;
     std::uint64_t writes_{0};
     /// The last write before the saved snapshot, and the later ones that a restore has forgotten.
     std::uint64_t saved_writes_{0};

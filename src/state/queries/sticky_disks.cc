@@ -150,11 +150,14 @@ bool keeps_disk(const Snapshot& snapshot, const AllocView& alloc, WallTime now) 
     const bool is_wanted = is_disk_wanted(snapshot, *disk);
     const model::Node* node = snapshot.node(alloc.node_id());
     if (node == nullptr || node->status == model::NodeStatus::Down) {
-        // The other disks would keep a dead node from being collected. Should it return, it keeps
-        // what it has not been told to release.
-        return is_wanted && !runs_once_per_node(*job) &&
-               alloc.name_index() <
-                   std::max<std::int64_t>(sticky_group(*job, disk->group)->count, 1);
+        // These disks would keep a dead node from being collected. Should it return, it keeps what
+        // it has not been told to release.
+        const bool is_surplus =
+            is_wanted &&
+            alloc.name_index() >= std::max<std::int64_t>(sticky_group(*job, disk->group)->count, 1);
+        if (is_surplus || runs_once_per_node(*job) || !disk->superseded_at.is_zero()) {
+            return false;
+        }
     }
     if (is_wanted) {
         return true;

@@ -40,6 +40,8 @@ class Difference:
 RULES = {
     "Scaling a group to its current count": lambda d: d.operation == "scale" and d.kept_version,
     "Stopping a stopped job": lambda d: d.operation == "stop" and d.kept_version and d.keys == {"version"},
+    "of a running array": lambda d: (
+        d.job.type == "batch" and d.kept_version and (d.operation in ("count", "scale", "revert") or d.argument == "priority")),
     "`job plan` of a system or sysbatch job": lambda d: d.job.on_every_node and d.keys == {"plan"},
     "A new version of a sysbatch job": lambda d: d.job.type == "sysbatch" and d.created_more and d.operation in (*EDITS, "scale", "revert"),
     "A system or sysbatch allocation that is stopped with `alloc stop` or by a drain": lambda d: (
