@@ -39,7 +39,7 @@ Assembly::Assembly(const Input& input, std::shared_ptr<const model::Job> job, Rn
                      (job_->type == "batch" || job_->type == "service") &&
                      model::is_workflow(*job_);
         for (const auto& group : job_->task_groups) {
-            if (!job_->stop && !is_sparse_) {
+            if (!is_sparse_) {
                 eval_.queued_allocations[group.name] = 0;
             }
         }
@@ -218,7 +218,7 @@ void Assembly::note_queued(const Changes& changes) {
 void Assembly::annotate(const Changes& changes) {
     model::PlanAnnotations& annotations = eval_.plan_annotations.ensure();
     annotations = {};
-    if (is_sparse_ && !job_->stop) {
+    if (is_sparse_) {
         note_queued(changes);
     }
     for (const auto& [name, group] : changes.groups) {
