@@ -31,7 +31,7 @@ std::shared_ptr<const model::Job> proposed(
     job.create_index = old != nullptr ? old->create_index : next;
     const bool amends =
         old != nullptr && state::has_queue_controls(context.state) &&
-        state::commands::only_steers(*old, context.state.job_summary(old->namespace_, old->id), job);
+        state::commands::only_steers(*old, context.state.allocs_of_job(old->namespace_, old->id), job);
     job.version = old != nullptr ? old->version + (amends ? 0 : 1) : 0;
     job.modify_index = next;
     job.job_modify_index = next;

@@ -31,6 +31,17 @@ void put_eval(Applying& a, Box<model::Evaluation> eval, Index job_modify_index) 
     }
 }
 
+Range<AllocRow> allocs_of(Applying& a, const Job& job) {
+    return a.tables().allocs.owned<AllocByJob>(
+        JobOwnedKey::of(job.namespace_, job.id, Uuid{}),
+        JobOwnedKey::of(job.namespace_, job.id, kLastUuid),
+        [&](const AllocRow& row) {
+            const Job& of = *row.origin->share->job;
+            return of.id == job.id && of.namespace_ == job.namespace_;
+        }
+    );
+}
+
 Result<void> check_index(
     Applying& a, const std::shared_ptr<const Job>& known, const JobRegister& command
 ) {
@@ -71,15 +82,7 @@ using JobVersions = std::vector<std::pair<Slot, std::shared_ptr<const Job>>>;
 /// version rolls back to. Pruning one of these would drop placements or hide a rollback.
 std::set<std::uint64_t> versions_in_use(Applying& a, const Job& current, const JobVersions& all) {
     std::set<std::uint64_t> used{current.version};
-    const auto owns = [&](const AllocRow& row) {
-        const Job& job = *row.origin->share->job;
-        return job.id == current.id && job.namespace_ == current.namespace_;
-    };
-    for (const AllocView alloc : a.tables().allocs.owned<AllocByJob>(
-             JobOwnedKey::of(current.namespace_, current.id, Uuid{}),
-             JobOwnedKey::of(current.namespace_, current.id, kLastUuid),
-             owns
-         )) {
+    for (const AllocView alloc : allocs_of(a, current)) {
         if (!alloc.terminal() && alloc.job().create_index == current.create_index) {
             used.insert(alloc.job().version);
         }
@@ -216,15 +219,12 @@ Index amend_version(Applying& a, const Job& known, JobRegister&& command) {
     if (a.tables().runs.owned<RunByJob>(low, high, is_own_run).empty()) {
         a.begin_run(*stored, false);
     }
-    const auto is_own_live = [&](const AllocRow& row) {
-        const Job& of = *row.origin->share->job;
-        return of.id == known.id && of.namespace_ == known.namespace_ &&
-               of.create_index == known.create_index && of.version == known.version &&
-               !model::is_terminal(row.client);
-    };
     std::vector<AllocRow> live;
-    for (const AllocView alloc : a.tables().allocs.owned<AllocByJob>(low, high, is_own_live)) {
-        live.push_back(alloc.row());
+    for (const AllocView alloc : allocs_of(a, known)) {
+        if (alloc.job().create_index == known.create_index &&
+            alloc.job().version == known.version && !alloc.client_terminal()) {
+            live.push_back(alloc.row());
+        }
     }
     // Preemption and the limit read an allocation's own copy of the job.
     for (AllocRow& row : live) {
@@ -284,7 +284,7 @@ Result<void> apply(Applying& a, JobRegister&& command) {
     if (known != nullptr && !spec_changed(*known, *command.job)) {
         job_modify_index = known->job_modify_index;
     } else if (known != nullptr && feature_level(a.tables()) >= kLevelOfAmendments &&
-               only_steers(*known, a.summary(known->namespace_, known->id), *command.job)) {
+               only_steers(*known, allocs_of(a, *known), *command.job)) {
         job_modify_index = amend_version(a, *known, std::move(command));
     } else {
         job_modify_index = store_version(a, known, std::move(command));
@@ -317,15 +317,7 @@ Result<void> apply(Applying& a, const JobDeregister& command) {
     const auto known = find_job(a, command.namespace_, command.job_id);
     if (known != nullptr && command.no_shutdown_delay) {
         std::vector<AllocRow> rows;
-        const auto owns = [&](const AllocRow& row) {
-            const Job& job = *row.origin->share->job;
-            return job.id == known->id && job.namespace_ == known->namespace_;
-        };
-        for (const AllocView alloc : a.tables().allocs.owned<AllocByJob>(
-                 JobOwnedKey::of(known->namespace_, known->id, Uuid{}),
-                 JobOwnedKey::of(known->namespace_, known->id, kLastUuid),
-                 owns
-             )) {
+        for (const AllocView alloc : allocs_of(a, *known)) {
             if (!alloc.terminal()) {
                 rows.push_back(alloc.row());
             }

@@ -7,18 +7,12 @@
 
 namespace nl::state::commands {
 
-bool only_steers(
-    const model::Job& known, const model::JobSummary* summary, const model::Job& fresh
-) {
-    const bool has_started =
-        summary != nullptr && std::ranges::any_of(summary->summary, [](const auto& entry) {
-            return entry.second.starting + entry.second.running + entry.second.complete > 0;
-        });
+bool only_steers(const model::Job& known, const Range<AllocRow>& allocs, const model::Job& fresh) {
     const bool has_items =
         known.task_groups.size() > 1 || model::is_workflow(known) ||
         std::ranges::any_of(known.task_groups, [](const auto& group) { return group.count > 1; });
     if (known.type != "batch" || known.stop || known.status == "dead" || known.multiregion ||
-        !has_started || !has_items || known.task_groups.size() != fresh.task_groups.size()) {
+        !has_items || known.task_groups.size() != fresh.task_groups.size()) {
         return false;
     }
     // A workflow's run has its own record of the counts, and a gang's members know its size.
@@ -30,7 +24,24 @@ bool only_steers(
         group.max_parallel = known.task_groups[i].max_parallel;
         group.count = may_scale ? known.task_groups[i].count : group.count;
     }
-    return !spec_changed(known, rest);
+    if (spec_changed(known, rest)) {
+        return false;
+    }
+    bool has_started = false;
+    for (const AllocView alloc : allocs) {
+        if (alloc.job().create_index != known.create_index ||
+            alloc.job().version != known.version) {
+            continue;
+        }
+        const std::uint32_t group = alloc.row().origin->share->group;
+        const std::int64_t count = fresh.task_groups.at(group).count;
+        if (count < known.task_groups.at(group).count && alloc.name_index() >= count) {
+            return false;
+        }
+        has_started = has_started || !alloc.client_terminal() ||
+                      alloc.client_status() == model::AllocClientStatus::Complete;
+    }
+    return has_started;
 }
 
 }  // namespace nl::state::commands

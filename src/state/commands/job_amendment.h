@@ -3,15 +3,16 @@
 // array in progress therefore amends the current version instead.
 
 #include "model/job/job.h"
-#include "model/job/job_records.h"
+#include "state/alloc_row.h"
+#include "state/containers/range.h"
 
 namespace nl::state::commands {
 
 /// Returns true if `known` is an array or a workflow that has started and not finished, and `fresh`
 /// differs only in its priority, its groups' `max_parallel` or, outside workflows and gangs, their
-/// counts. Requires has_queue_controls() (state/features.h).
-bool only_steers(
-    const model::Job& known, const model::JobSummary* summary, const model::Job& fresh
-);
+/// counts. A lower count may drop only items that have not started, because the scheduler and the
+/// run's outcome take every allocation of the version for one of its items. `allocs` are the job's.
+/// Requires has_queue_controls() (state/features.h).
+bool only_steers(const model::Job& known, const Range<AllocRow>& allocs, const model::Job& fresh);
 
 }  // namespace nl::state::commands
