@@ -82,6 +82,12 @@ const QueueRank& JobQueue::Line::first() const {
                                                                                 : *out.begin();
 }
 
+bool JobQueue::Line::lacks_resources() const {
+    return !quota.empty() || std::ranges::any_of(reasons, [](const model::AllocMetric& reason) {
+        return reason.nodes_exhausted > 0;
+    });
+}
+
 JobQueue::JobQueue(const state::Snapshot& snapshot, NodeReachability& reach)
     : snapshot_(snapshot), reach_(reach), usage_(snapshot), gates_(snapshot) {
     for (const state::JobRow& row : snapshot_.jobs()) {
@@ -327,7 +333,8 @@ void JobQueue::holds_changed() {
 
 void JobQueue::capacity_changed(const Uuid& node) {
     if (!lines_.empty()) {
-        freed_nodes_[node] = note_change(true);
+        nodes_changed_ = note_change(false);
+        freed_nodes_[node] = nodes_changed_;
     }
 }
 
@@ -402,7 +409,9 @@ void JobQueue::applied(const state::Effects& effects, Instant now, WallTime wall
         if (!change.freed) {
             continue;
         }
-        capacity_changed(change.node_id);
+        if (!lines_.empty()) {
+            freed_nodes_[change.node_id] = note_change(true);
+        }
         note_progress(change.id, now);
         holds_changed();
         const auto alloc = snapshot_.alloc(change.id);
@@ -499,6 +508,10 @@ bool JobQueue::is_open(const Line& line, Scan& scan) const {
     }
     if (line.is_forced || line.seen < settings_changed_ ||
         (line.is_held && line.seen < holds_changed_)) {
+        return true;
+    }
+    // Even if the new node is full, the line must learn that it could use it, or it never reserves.
+    if (line.seen < nodes_changed_ && !line.lacks_resources()) {
         return true;
     }
     const auto quota = freed_quotas_.find(line.quota);

@@ -61,7 +61,7 @@ public:
     void forget_job(const JobKey& job);
     /// Follows a command's changes, except for the statuses of evaluations and nodes.
     void applied(const state::Effects& effects, Instant now, WallTime wall);
-    /// The node may be able to take more than before.
+    /// The node may be able to take other jobs, or more, than before.
     void capacity_changed(const Uuid& node);
 
     // Scheduling.
@@ -133,6 +133,8 @@ private:
         Instant cannot_reserve_until;
 
         const QueueRank& first() const;
+        /// Returns false if its last pass found no node that it could use, however empty.
+        bool lacks_resources() const;
     };
     struct Waiter {
         Line* line{nullptr};
@@ -254,6 +256,7 @@ private:
     /// The latest change of each kind.
     std::map<Uuid, Stamp> freed_nodes_;
     Map<Stamp> freed_quotas_;
+    Stamp nodes_changed_{0};
     Stamp holds_changed_{0};
     Stamp settings_changed_{0};
     Stamp usage_changed_{0};

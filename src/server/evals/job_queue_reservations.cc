@@ -193,12 +193,7 @@ std::vector<JobQueue::Line*> JobQueue::reservation_candidates(Instant now) const
     std::vector<std::pair<FairRank, Line*>> ranked;
     const auto consider = [&](Line* line) {
         // Work that ends frees resources, but satisfies no constraint.
-        const bool lacks_resources =
-            !line->quota.empty() ||
-            std::ranges::any_of(line->reasons, [](const model::AllocMetric& reason) {
-                return reason.nodes_exhausted > 0;
-            });
-        if (!lacks_resources || line->is_paused || line->cannot_reserve_until > now) {
+        if (!line->lacks_resources() || line->is_paused || line->cannot_reserve_until > now) {
             return false;
         }
         ranked.emplace_back(fair_rank(line->job->namespace_, line->first()), line);

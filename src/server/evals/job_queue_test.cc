@@ -3,6 +3,7 @@
 
 #include "server/nodes/node_evals.h"
 #include "server/testing/cluster.h"
+#include "server/testing/operator.h"
 #include "server/verdicts/verdicts.h"
 #include "state/commands/children.h"
 #include "state/commands/eval.h"
@@ -10,6 +11,7 @@
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
 #include "state/features.h"
+#include "state/queries/external_dependencies.h"
 #include "state/queries/quotas.h"
 
 #include <fmt/format.h>
@@ -199,6 +201,21 @@ TEST_F(Queueing, ABacklogForAPortDrainsInOrder) {
     });
 }
 
+TEST_F(Queueing, ABacklogForTheLimitOfAllocationsDrainsInOrder) {
+    model::Node limited = node(100);
+    limited.node_max_allocs = 4;
+    cluster.add_node(limited);
+    expect_orderly_drain([](std::string id) { return job(std::move(id)); });
+}
+
+TEST_F(Queueing, ABacklogDrainsInOrderWhilePreemptionIsOn) {
+    cluster.add_node(node(4));
+    state::commands::SchedulerConfigSet change;
+    change.config.preemption_config.ensure().batch_scheduler_enabled = true;
+    apply(change);
+    expect_orderly_drain([](std::string id) { return job(std::move(id)); });
+}
+
 TEST_F(Queueing, ABacklogOfDifferentSizesDrainsInOrder) {
     cluster.add_node(node(4));
     std::int64_t cpu = 10;
@@ -209,11 +226,15 @@ TEST_F(Queueing, ABacklogOfDifferentSizesDrainsInOrder) {
     });
 }
 
-TEST_F(Queueing, ABacklogForAnotherDatacenterCostsNothing) {
+TEST_F(Queueing, ABacklogForAnotherDatacenterOrPoolCostsNothing) {
     cluster.add_node(node(1));
     for (int i = 0; i < 50; ++i) {
         model::Job elsewhere = job(fmt::format("far{}", i));
-        elsewhere.datacenters = {"dc2"};
+        if (i % 2 == 0) {
+            elsewhere.datacenters = {"dc2"};
+        } else {
+            elsewhere.node_pool = "empty";
+        }
         cluster.run_job(elsewhere);
     }
     const std::size_t passes = cluster.scheduled;
@@ -278,6 +299,24 @@ TEST_F(Queueing, AServiceGoesBeforeOlderBatchWorkAndReservesAtOnce) {
     EXPECT_EQ(started, (Names{"a", "b", "web"}));
 }
 
+TEST_F(Queueing, AFailedServiceIsReplacedBeforeTheBacklog) {
+    cluster.add_node(node(2));
+    model::Job web = job("web");
+    web.type = "service";
+    web.task_groups[0].reschedule_policy = model::ReschedulePolicy{
+        .delay = seconds(5), .delay_function = "constant", .unlimited = true
+    };
+    cluster.run_job(web);
+    for (const char* id : {"a", "b", "c"}) {
+        cluster.run_job(job(id));
+    }
+    end("web", Status::Failed);
+    cluster.advance(seconds(6));
+    end("a");
+    EXPECT_EQ(starts("web"), 2);
+    EXPECT_EQ(starts("c"), 0);
+}
+
 TEST_F(Queueing, TheNamespaceWithTheSmallerShareGoesFirst) {
     cluster.add_node(node(4));
     for (int i = 0; i < 20; ++i) {
@@ -331,6 +370,18 @@ TEST_F(Queueing, WithoutEstimatesAJobOfEqualPriorityReservesOnlyAfterAWait) {
     EXPECT_GT(started.size(), 8U);
     cluster.advance(seconds(80));
     EXPECT_EQ(starts("large"), 1);
+}
+
+TEST_F(Queueing, AJobThatFoundNoNodeReservesOneThatOthersFilledFirst) {
+    cluster.run_job(with_priority(job("a"), 90));
+    cluster.run_job(with_priority(job("b"), 90));
+    cluster.run_job(with_priority(job("large", 2), 70));
+    cluster.add_node(node(2));
+    EXPECT_EQ(listed("large").at(0).waits_for, "memory");
+    cluster.run_job(job("small"));
+    end("a");
+    end("b");
+    EXPECT_EQ(started, (Names{"a", "b", "large"}));
 }
 
 TEST_F(Queueing, AReservationHoldsDevices) {
@@ -510,6 +561,19 @@ TEST_F(Queueing, WaitingIsAProblemOnlyIfTheQueueCannotMove) {
     EXPECT_TRUE(verdict("huge").problem);
 }
 
+TEST_F(Queueing, ABacklogIsNoProblemOnceItsFirstNodeHasJoined) {
+    for (const char* id : {"a", "b", "c", "d"}) {
+        cluster.run_job(job(id));
+    }
+    model::Job elsewhere = job("elsewhere");
+    elsewhere.datacenters = {"dc2"};
+    cluster.run_job(elsewhere);
+    EXPECT_TRUE(verdict("d").problem);
+    cluster.add_node(node(1));
+    EXPECT_FALSE(verdict("d").problem);
+    EXPECT_TRUE(verdict("elsewhere").problem);
+}
+
 TEST_F(Queueing, SteeringAnArrayKeepsItsFinishedItems) {
     cluster.add_node(node(4));
     model::Job array = job("array", 1, 20);
@@ -532,6 +596,85 @@ TEST_F(Queueing, SteeringAnArrayKeepsItsFinishedItems) {
     array.priority = 50;
     cluster.run_job(array);
     EXPECT_GT(starts("array"), 24);
+}
+
+TEST_F(Queueing, ALowerCountDropsTheItemsThatHaveNotStarted) {
+    cluster.add_node(node(4));
+    run(job("array", 1, 20), seconds(10));
+    cluster.advance(seconds(15));
+    server::testing::Operator(cluster).scale("array", 8);
+    EXPECT_TRUE(listed().empty());
+    cluster.advance(minutes(1));
+    EXPECT_EQ(starts("array"), 8);
+    EXPECT_EQ(cluster.snapshot().job("default", "array")->version, 0U);
+    EXPECT_EQ(verdict("array").word, "finished");
+}
+
+TEST_F(Queueing, ACountBelowTheStartedItemsLosesNoWork) {
+    cluster.add_node(node(4));
+    for (const bool grows_again : {false, true}) {
+        const std::string id = grows_again ? "regrown" : "shrunk";
+        run(job(id, 1, 10), seconds(10));
+        cluster.advance(seconds(15));
+        server::testing::Operator(cluster).scale(id, 6);
+        const std::uint32_t count = grows_again ? 10 : 6;
+        server::testing::Operator(cluster).scale(id, count);
+        cluster.advance(minutes(1));
+        const state::Snapshot state = cluster.snapshot();
+        std::set<std::uint32_t> done;
+        for (const state::AllocView alloc : state.allocs_of_job("default", id)) {
+            if (alloc.client_status() == Status::Complete && !alloc.server_terminal()) {
+                done.insert(alloc.name_index());
+            }
+        }
+        EXPECT_EQ(std::distance(done.begin(), done.lower_bound(count)), count);
+        EXPECT_EQ(verdict(id).word, "finished");
+        EXPECT_EQ(
+            state::dependency_job_state(state, "default", id), state::DependencyJobState::Succeeded
+        );
+    }
+}
+
+TEST_F(Queueing, AStoppedJobHasNothingQueued) {
+    for (const bool is_workflow : {false, true}) {
+        model::Job array = job(is_workflow ? "workflow" : "array", 1, 3);
+        array.on_failure = is_workflow ? "stop" : "";
+        cluster.run_job(array);
+        const auto queued = [&] {
+            return cluster.snapshot().job_summary("default", array.id)->summary.at("g").queued;
+        };
+        EXPECT_EQ(queued(), 3);
+        server::testing::Operator(cluster).stop(array.id);
+        EXPECT_EQ(queued(), 0);
+    }
+}
+
+TEST_F(Queueing, AJobWhoseTimeToLiveEndsInTheQueueIsStopped) {
+    model::Job waiting = job("a");
+    waiting.ttl = minutes(1);
+    cluster.run_job(waiting);
+    cluster.advance(minutes(2));
+    EXPECT_TRUE(listed().empty());
+    const state::Snapshot state = cluster.snapshot();
+    const auto submitted = state.job_version("default", "a", 0);
+    EXPECT_EQ(run_verdict(state, *submitted, cluster.wall, false).status, "stopped");
+}
+
+TEST_F(Queueing, ALaterStepKeepsThePlaceOfItsRun) {
+    cluster.add_node(node(1));
+    for (const char* id : {"a", "b", "c", "d"}) {
+        model::Job flow = job(id);
+        model::TaskGroup second = flow.task_groups[0];
+        second.name = "second";
+        second.after.push_back({.name = "g"});
+        flow.task_groups.push_back(second);
+        run(flow, seconds(10));
+    }
+    cluster.advance(minutes(2));
+    ASSERT_EQ(started.size(), 8U);
+    // One other job may take the slot before the next step is known to be due.
+    EXPECT_EQ(std::ranges::count(started.begin(), started.begin() + 3, "a"), 2);
+    EXPECT_EQ(std::ranges::count(started.begin(), started.begin() + 4, "b"), 2);
 }
 
 TEST_F(Queueing, AStepStopsAsSoonAsTooManyItemsHaveFailed) {

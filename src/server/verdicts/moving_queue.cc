@@ -117,8 +117,9 @@ bool is_in_moving_queue(
             return true;
         }
         const model::AllocMetric& reason = failed->second;
-        // The jobs of a resumed parent keep their reason until they are first in line.
-        const bool lacks_resources = reason.nodes_exhausted > 0 ||
+        // A job keeps its reason until it is first in line, although its parent may have been
+        // resumed, or its first node may have joined.
+        const bool lacks_resources = reason.nodes_exhausted > 0 || reason.nodes_evaluated == 0 ||
                                      !reason.quota_exhausted.empty() ||
                                      reason.constraint_filtered.contains(sched::kPausedConstraint);
         return lacks_resources && is_group_in_moving_queue(state, job, group);
