@@ -198,6 +198,10 @@ bool Reconciler::may_be_revived(const Alloc& alloc, const model::TaskGroup& grou
         needs_replacement(*alloc.job, *in_.job, group.name)) {
         return false;
     }
+    // While canaries are on trial, the replacement would get the old version, and be revived again.
+    if (group.update && group.update->canary > 0 && needs_trial(*alloc.job, *in_.job, group.name)) {
+        return false;
+    }
     return deployment_ == nullptr || deployment_->status == DeploymentStatus::Running;
 }
 

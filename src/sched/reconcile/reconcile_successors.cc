@@ -42,14 +42,14 @@ void Reconciler::place_successors(GroupPass& pass, const Allocs& on_trial) {
             std::ranges::count(changes.place, old, &PlaceRequest::previous) > 0) {
             continue;
         }
-        PlaceRequest request = replacement(*old, pass, kStoppedByMigration);
+        // A successor stays even if its version is outdated, because it may be taking over now.
         const auto next = std::ranges::find(on_trial, old->successor, &Alloc::id);
-        if (next != on_trial.end() && !wants_another(**next) &&
-            same_version(**next, *request.job)) {
+        if (next != on_trial.end() && !wants_another(**next)) {
             staying.insert(*next);
             ++changes.counts.ignore;
             continue;
         }
+        PlaceRequest request = replacement(*old, pass, kStoppedByMigration);
         request.starts_first = true;
         place(changes, std::move(request));
         ++changes.counts.migrate;

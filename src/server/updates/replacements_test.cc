@@ -215,6 +215,20 @@ TEST_F(PlannedChanges, AChangedCheckIsTriedOnACanaryAndThenAppliedInPlace) {
     EXPECT_TRUE(snapshot.job("default", "web")->stable);
 }
 
+TEST_F(PlannedChanges, AnInstanceKeepsItsRescheduleDelayWhileAChangedCheckIsOnTrial) {
+    group().reschedule_policy = model::ReschedulePolicy{
+        .delay = minutes(1), .delay_function = "constant", .unlimited = true
+    };
+    const Uuid first = run_first();
+    change_check();
+    cluster.advance(seconds(30));
+    fate.ends_after = seconds(1);
+    cluster.end_alloc(cluster.node_of(first), first, model::AllocClientStatus::Failed);
+    cluster.advance(seconds(90));
+    const state::Snapshot snapshot = cluster.snapshot();
+    EXPECT_EQ(std::ranges::distance(snapshot.allocs()), 3);
+}
+
 TEST_F(PlannedChanges, AChangedCheckDoesNotCostASingleWriterItsDisk) {
     group().ephemeral_disk->sticky = true;
     const Uuid first = run_first();
