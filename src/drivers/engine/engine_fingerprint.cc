@@ -46,7 +46,7 @@ std::string bridge_address(const EngineClient& engine, Duration timeout, const E
 }
 
 /// The attributes of podman's own driver for Nomad.
-void add_podman(const Value& info, const EnginePolicy& policy, StringMap& out) {
+void add_podman_attributes(const Value& info, const EnginePolicy& policy, StringMap& out) {
     const std::string prefix = "driver.podman.";
     out[prefix + "defaultPodman"] = "true";
     out[prefix + "health"] = "healthy";
@@ -133,7 +133,7 @@ std::optional<EngineDetails> engine_details(
         if (!info) {
             return std::nullopt;
         }
-        add_podman(*info, policy, out.attributes);
+        add_podman_attributes(*info, policy, out.attributes);
         out.rootless = flag_at(*info, {"host", "security", "rootless"});
         return out;
     }
