@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <utility>
+#include <vector>
 
 namespace nl::io {
 
@@ -31,10 +32,19 @@ std::optional<std::uint64_t> RepeatedLines::say(std::uint64_t line, Instant now)
 }
 
 void RepeatedLines::evict_oldest() {
-    if (known_.size() >= kKnownMax) {
-        known_.erase(std::ranges::min_element(known_, {}, [](const auto& item) {
-            return item.second.last_seen;
-        }));
+    if (known_.size() < kKnownMax) {
+        return;
+    }
+    // Most lines are unique, so evicting one at a time would scan the table for each of them.
+    std::vector<std::pair<Instant, std::uint64_t>> by_age;
+    by_age.reserve(known_.size());
+    for (const auto& [line, known] : known_) {
+        by_age.emplace_back(known.last_seen, line);
+    }
+    const auto kept = by_age.begin() + std::ssize(by_age) / 4;
+    std::ranges::nth_element(by_age, kept);
+    for (auto at = by_age.begin(); at != kept; ++at) {
+        known_.erase(at->second);
     }
 }
 

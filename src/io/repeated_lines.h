@@ -18,7 +18,7 @@ public:
     /// After that, one line is written per interval, which doubles up to the maximum.
     static constexpr Duration kFirstPause = minutes(1);
     static constexpr Duration kLongestPause = hours(1);
-    /// The number of distinct lines tracked. The least recently seen is evicted.
+    /// The number of distinct lines tracked. Then the least recently seen quarter is evicted.
     static constexpr std::size_t kKnownMax = 512;
 
     /// Returns nullopt to suppress the line, or else the number suppressed since it was last

@@ -34,6 +34,17 @@ TEST(RepeatedLines, FewAndRareOnesAreAllWritten) {
     }
 }
 
+TEST(RepeatedLines, ARepeatedLineStaysLimitedAmongManyDifferentOnes) {
+    RepeatedLines lines;
+    std::uint32_t written = 0;
+    for (std::int64_t i = 1; i < 10'000; ++i) {
+        const Instant now = Instant{} + milliseconds(i);
+        EXPECT_EQ(lines.say(static_cast<std::uint64_t>(i), now), 0U);
+        written += i % 100 == 0 && lines.say(0, now) ? 1U : 0U;
+    }
+    EXPECT_EQ(written, RepeatedLines::kFreeMax);
+}
+
 TEST(RepeatedLines, ManyDifferentOnesTakeBoundedRoom) {
     RepeatedLines lines;
     for (std::uint64_t line = 0; line < 10 * RepeatedLines::kKnownMax; ++line) {
