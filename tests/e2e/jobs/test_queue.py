@@ -150,6 +150,19 @@ def test_a_backlog_is_seen_bounded_and_stopped(agent, tmp_path):
     assert status_of_run(api, dispatch(api, "render", 1)[0]) == "complete"
 
 
+@pytest.mark.parametrize("command", ["stop", "cancel"])
+def test_the_children_of_a_stopped_parent_still_run_and_are_not_listed_one_by_one(agent, tmp_path, command):
+    api = agent.api()
+    fill(api, tmp_path / "go")
+    api.put("/v1/jobs", batch("render", f"echo $NOMAD_META_n >> {tmp_path}/ran", ParameterizedJob={"MetaRequired": ["n"], "MaxParallel": 1}))
+    dispatch(api, "render", 6)
+    shown = agent.cli("job", command, "render")
+    assert "Its 6 unfinished child jobs will still run" in shown.stderr and "render/dispatch" not in shown.stdout + shown.stderr
+    (tmp_path / "go").touch()
+    wait_for_children(api, "render", Dead=6)
+    assert lines(tmp_path / "ran") == list("012345")
+
+
 def test_metrics_count_waiting_children_under_their_parent(shared, agent, tmp_path):
     api = shared[0].leader().api()
     fill(api, tmp_path / "go")
@@ -202,6 +215,26 @@ def test_an_array_is_steered_and_retried_without_repeating_items(agent, tmp_path
     agent.cli("job", "again", "array")
     assert status_of_run(api, "array") == "complete"
     assert sorted(map(int, lines(tmp_path / "starts"))) == sorted([*range(12), 9])
+
+
+def test_a_lower_count_keeps_the_version_only_if_it_drops_no_started_item(agent, tmp_path):
+    api = agent.api()
+    script = f"cd {tmp_path}; i=$NOMAD_ALLOC_INDEX; echo $i >> starts; until [ $i -lt 4 ] || [ -e go ]; do sleep 0.1; done"
+    api.put("/v1/jobs", batch("array", script, 2, {"Count": 20}))
+    api.wait("four items", "/v1/job/array/summary", lambda s: s["Summary"]["g"]["Complete"] == 4 and s["Summary"]["g"]["Running"] == 4)
+
+    def planned(count):
+        updates = api.put("/v1/job/array/plan", batch("array", script, 2, {"Count": count}))["Annotations"]["DesiredTGUpdates"]["g"]
+        return updates["Place"], updates["InPlaceUpdate"]
+    assert planned(9) == (1, 0)
+    # Item 7 runs, so this would be a version that takes over the running items and repeats finished ones.
+    assert planned(7) == (3, 4)
+    agent.cli("job", "scale", "-detach", "array", "9")
+    (tmp_path / "go").touch()
+    assert status_of_run(api, "array") == "complete"
+    assert sorted(lines(tmp_path / "starts")) == list("012345678")
+    assert [(job["Version"], job["TaskGroups"][0]["Count"]) for job in api.get("/v1/job/array/versions")["Versions"]] == [(0, 9)]
+    assert [event["Count"] for event in api.get("/v1/job/array/scale")["TaskGroups"]["g"]["Events"]] == [9]
 
 
 def test_the_jobs_of_one_request_wait_in_their_order(agent, tmp_path):
