@@ -60,8 +60,14 @@ std::string filled(std::string_view text, const Evidence& e, const StatusSubject
         const std::size_t close = text.find('}', open);
         NL_ASSERT(close != text.npos);
         out += text.substr(0, open);
-        out += value_named(text.substr(open + 1, close - open - 1), e, subject);
+        const std::string_view name = text.substr(open + 1, close - open - 1);
+        const std::string value = value_named(name, e, subject);
+        out += value;
         text.remove_prefix(close + 1);
+        // A hint may end in a command, which must not run into the next sentence.
+        if (name == "hint" && !text.empty() && !value.empty() && !value.ends_with('.')) {
+            out += '.';
+        }
     }
     return out += text;
 }

@@ -35,7 +35,7 @@ constexpr HintRow kCauseHints[] = {
     {FailureCause::CheckPath, "check-path", "Correct the check's path and method, or make the task serve that path.", "logs"},
     {FailureCause::CheckRejected, "check-refused", "Add the required header to the check, or allow its path without authentication.", "logs"},
     {FailureCause::CheckPort, "check-port", "Make the task listen on the check's port and on the node's address, not only on localhost.", "logs"},
-    {FailureCause::CheckTimeout, "check-timeout", "The task did not respond. If it is overloaded, give it more cpu, or raise the check's timeout. If it hangs, or its node's address has changed, replace the allocation: nomad-lite alloc stop{namespace} {alloc}", "logs"},
+    {FailureCause::CheckTimeout, "check-timeout", "The task did not respond. If it is overloaded, give it more cpu, or raise the check's timeout. If it hangs, or its node's address has changed, replace the allocation with \"nomad-lite alloc stop{namespace} {alloc}\".", "logs"},
 
     {FailureCause::Quota, "quota-used-up", "Raise the namespace's quota, or stop another job in the namespace.", ""},
     {FailureCause::DataOnNode, "data-on-node", "Make that node available and free capacity on it. A sticky disk follows the job to another node with migrate = true.", ""},

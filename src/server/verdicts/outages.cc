@@ -25,6 +25,8 @@ constexpr std::size_t kLinkPartnersNamedMax = 5;
 // clang-format off
 constexpr verdicts::StatusRule kNoInstanceRule{
     "no-instance", "down", "{what}", "Find out what the next allocation waits for: nomad-lite job status -explain{namespace} {job}", verdicts::Source::Job, "explain"};
+constexpr verdicts::StatusRule kOutOfContactRule{
+    "node-unreachable", "unreachable", "{what}", "Check that the machine is on, and that its agent runs and can reach the servers.", verdicts::Source::Job, "alloc"};
 constexpr verdicts::StatusRule kCutOffRule{
     "cut-off", "degraded", "{what}", "{hint}", verdicts::Source::Job, "alloc"};
 constexpr verdicts::StatusRule kBrokenLinkRule{
@@ -139,6 +141,46 @@ WallTime last_served(
     return out;
 }
 
+/// An allocation is pending again while its tasks restart, so last_served() does not count it.
+WallTime last_restarted(
+    const state::Snapshot& snapshot, const model::Job& job, const std::string& group
+) {
+    WallTime out;
+    for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+        if (alloc.task_group() == group) {
+            for (const auto& [name, task] : alloc.task_states()) {
+                out = std::max(out, std::min(task.last_restart, WallTime{alloc.modify_time()}));
+            }
+        }
+    }
+    return out;
+}
+
+/// The allocations of a node count as running until it is marked down, which takes a minute or more
+/// if it was the leader. Returns evidence if the group has an allocation on such a node.
+std::optional<verdicts::Evidence> out_of_contact(
+    const state::Snapshot& snapshot, const model::Job& job, const std::string& group
+) {
+    std::optional<verdicts::Evidence> out;
+    for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+        const model::Node* node = snapshot.node(alloc.node_id());
+        const model::NodeEvent* lost = node == nullptr ? nullptr : lost_connection(*node);
+        if (lost != nullptr && alloc.task_group() == group && !alloc.client_terminal() &&
+            (!out || lost->timestamp > out->since)) {
+            out = verdicts::Evidence{
+                .what = fmt::format(
+                    "node \"{}\" is not connected to the servers, so {} may have stopped",
+                    node->name,
+                    alloc.name()
+                ),
+                .since = lost->timestamp,
+                .alloc = alloc.id()
+            };
+        }
+    }
+    return out;
+}
+
 }  // namespace
 
 const model::TaskGroup* group_without_instance(
@@ -204,14 +246,22 @@ model::Verdict with_outages(
     if (auto cut_off = cut_off_verdict(snapshot, job)) {
         return std::move(*cut_off);
     }
-    // Any other status means that an instance runs, or that none is wanted now.
+    // Any other status means that no instance is wanted now.
     const bool is_on_its_way =
         verdict.word == "starting" || verdict.word == "updating" || verdict.word == "waiting";
-    const model::TaskGroup* group = is_on_its_way ? group_without_instance(snapshot, job) : nullptr;
-    const WallTime since = group == nullptr ? WallTime{} : last_served(snapshot, job, group->name);
-    if (since.is_zero()) {
+    const model::TaskGroup* group = is_on_its_way || verdict.word == "healthy"
+                                        ? group_without_instance(snapshot, job)
+                                        : nullptr;
+    if (const auto evidence =
+            group == nullptr ? std::nullopt : out_of_contact(snapshot, job, group->name)) {
+        return verdict_of(kOutOfContactRule, *evidence, {job.namespace_, job.id});
+    }
+    group = is_on_its_way ? group : nullptr;
+    const WallTime served = group == nullptr ? WallTime{} : last_served(snapshot, job, group->name);
+    if (served.is_zero()) {
         return verdict;
     }
+    const WallTime since = std::max(served, last_restarted(snapshot, job, group->name));
     if (now < since + kServiceDownAfter) {
         verdict.until =
             verdicts::earlier(WallTime{verdict.until}, since + kServiceDownAfter).unix_ns;

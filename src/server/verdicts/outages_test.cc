@@ -7,6 +7,7 @@
 #include "server/network/attachment.h"
 #include "server/network/leases.h"
 #include "server/notifications/outage_watch.h"
+#include "server/verdicts/evidence.h"
 #include "server/verdicts/verdicts.h"
 #include "state/commands/eval.h"
 #include "state/queries/network.h"
@@ -146,6 +147,46 @@ TEST_F(Outages, ANewLeaderReportsAnOutageAgainOrElseItsEnd) {
     EXPECT_TRUE(watch_for(minutes(1)).empty());
 }
 
+TEST_F(Outages, AJobIsNotHealthyWhileItsOnlyNodeIsNotConnected) {
+    add_web();
+    run_web("");
+    const auto record = [&](const char* message) {
+        state::commands::NodeEventsAdd command;
+        command.events.push_back({state::testing::node(1).id, {.message = message}});
+        world_.apply(command);
+    };
+    record("Node connection lost");
+    EXPECT_EQ(verdict().word, "unreachable");
+    EXPECT_TRUE(verdict().reason.contains(state::testing::node(1).name)) << verdict().reason;
+    record("Node connection restored");
+    EXPECT_FALSE(verdict().problem) << verdict().reason;
+}
+
+TEST_F(Outages, ARestartIsNotAnOutageAtOnce) {
+    add_web();
+    stop(run_web(""));
+    model::AllocStatus status;
+    status.alloc_id = run_web("");
+    world_.time = world_.time + hours(1);
+    status.client_status = model::AllocClientStatus::Pending;
+    status.task_states["server"].state = "pending";
+    status.task_states["server"].last_restart = world_.time;
+    status.modify_time = world_.time.unix_ns;
+    world_.apply(state::commands::AllocClientUpdate{{status}, {}});
+    EXPECT_FALSE(verdict().problem) << verdict().reason;
+    world_.time = world_.time + minutes(1);
+    EXPECT_EQ(verdict().cause, "no-instance");
+}
+
+TEST_F(Outages, ACommandInAHintDoesNotRunIntoTheNextSentence) {
+    const verdicts::StatusRule rule{"cause", "waiting", "", "{hint} More: nomad-lite top"};
+    const verdicts::Evidence evidence{.hint = {.help = "Move it: nomad-lite volume move a b"}};
+    EXPECT_EQ(
+        verdict_of(rule, evidence, {"", ""}).help,
+        "Move it: nomad-lite volume move a b. More: nomad-lite top"
+    );
+}
+
 TEST_F(Outages, ADownNodeNamesTheCommandThatRemovesIt) {
     model::Node node = state::testing::node(1);
     node.status = model::NodeStatus::Down;
@@ -232,9 +273,17 @@ TEST_F(Outages, AFailedBackupNeedsNoAttentionAfterALaterOneHasSucceeded) {
     };
     run("1", model::AllocClientStatus::Complete);
     const std::string failed = run("2", model::AllocClientStatus::Failed);
-    EXPECT_TRUE(verdict(failed).problem);
+    EXPECT_TRUE(verdict(failed).help.ends_with("nomad-lite volume backup db"));
+    // The volume has been restored on another node.
+    order.node_id = state::testing::node(2).id.str();
     run("3", model::AllocClientStatus::Complete);
     EXPECT_FALSE(verdict(failed).problem) << verdict(failed).reason;
+
+    order.action = model::kArchiveWal;
+    const std::string archiver = run("4", model::AllocClientStatus::Failed);
+    EXPECT_TRUE(verdict(archiver).problem);
+    run("5", model::AllocClientStatus::Running);
+    EXPECT_FALSE(verdict(archiver).problem) << verdict(archiver).reason;
 }
 
 }  // namespace

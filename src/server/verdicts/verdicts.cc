@@ -80,23 +80,70 @@ verdicts::Contact contact_of(model::NodeStatus status) {
 }
 
 /// Returns true if a later job has done what this failed backup job was to do.
-bool is_backup_made_up(const state::Snapshot& state, const model::Job& job, WallTime now) {
-    const auto order = backup_order(job);
-    if (!order || job.periodic) {
-        return false;
-    }
+bool is_backup_made_up(
+    const state::Snapshot& state,
+    const model::Job& job,
+    const model::BackupOrder& order,
+    WallTime now
+) {
+    // Volumes of one name on two nodes are different, unless the volume has left this job's node.
+    const bool has_left = !backup_target_volume(state, job.namespace_, order);
     for (const state::JobRow& row :
-         state.jobs(job.namespace_, backup_job_prefix(order->type, order->name))) {
+         state.jobs(job.namespace_, backup_job_prefix(order.type, order.name))) {
         const model::Job& other = *row.job;
         const auto later = other.create_index > job.create_index && !other.periodic
                                ? backup_order(other)
                                : std::nullopt;
-        if (later && later->action == order->action && later->node_id == order->node_id &&
+        if (!later || later->action != order.action ||
+            (later->node_id != order.node_id && !has_left)) {
+            continue;
+        }
+        // An archiver runs for as long as its database, and a later one has its own status.
+        if (order.action == model::kArchiveWal ||
             verdicts::inspect_job(state, other, now, true).states.run == verdicts::Run::Succeeded) {
             return true;
         }
     }
     return false;
+}
+
+/// Users can neither edit a backup job nor run it again, so the usual advice does not apply.
+std::optional<model::Verdict> backup_job_verdict(
+    const state::Snapshot& state,
+    const model::Job& job,
+    const verdicts::JobObservation& seen,
+    WallTime now
+) {
+    // clang-format off
+    constexpr verdicts::StatusRule kMadeUp{"made-up", "finished", "it failed, but a later job has done its work"};
+    constexpr verdicts::StatusRule kUnplaced{"no-room", "waiting", "{what}", "It starts once the volume's node is ready and eligible, and has restic. To cancel it: nomad-lite job stop -purge{namespace} {job}", verdicts::Source::Room, "explain"};
+    constexpr verdicts::StatusRule kRepeatable{"run-failed", "failed", "{what}", "{hint} Then try again: nomad-lite volume backup{namespace} {argument}"};
+    constexpr verdicts::StatusRule kArchiver{"run-failed", "failed", "{what}", "{hint} While the database runs, a new archiver starts within a minute."};
+    constexpr verdicts::StatusRule kRestore{"run-failed", "failed", "{what}", "{hint} Then repeat the restore, or dismiss this: nomad-lite job stop -purge{namespace} {job}"};
+    // clang-format on
+    const bool has_failed = seen.states.run == verdicts::Run::Failed;
+    const auto order = !job.periodic && (has_failed || seen.states.room == verdicts::Room::Lacking)
+                           ? backup_order(job)
+                           : std::nullopt;
+    if (!order) {
+        return std::nullopt;
+    }
+    const verdicts::StatusSubject subject{job.namespace_, job.id};
+    if (!has_failed) {
+        return verdict_of(kUnplaced, seen.room, subject);
+    }
+    if (is_backup_made_up(state, job, *order, now)) {
+        return verdict_of(kMadeUp, seen.run, subject);
+    }
+    if (order->action == model::kArchiveWal || order->action == model::kRestoreBackup) {
+        return verdict_of(
+            order->action == model::kArchiveWal ? kArchiver : kRestore, seen.run, subject
+        );
+    }
+    verdicts::Evidence evidence = seen.run;
+    evidence.hint.argument = (order->action == model::kBackUp ? "" : "-" + order->action + " ") +
+                             verdicts::quote_hint_argument(order->name);
+    return verdict_of(kRepeatable, evidence, subject);
 }
 
 /// Identifies a job's status in the crash record. The children of a job share their parent's, or
@@ -130,11 +177,8 @@ model::Verdict job_verdict(const state::Snapshot& state, const model::Job& job, 
     return contained_verdict(status_id(state, job.namespace_, job.id), [&] {
         fault_point("status", job.id);
         const verdicts::JobObservation seen = verdicts::inspect_job(state, job, now, true);
-        if (seen.states.run == verdicts::Run::Failed && is_backup_made_up(state, job, now)) {
-            constexpr verdicts::StatusRule kMadeUp{
-                "made-up", "finished", "it failed, but a later job has succeeded"
-            };
-            return verdict_of(kMadeUp, seen.run, {job.namespace_, job.id});
+        if (auto verdict = backup_job_verdict(state, job, seen, now)) {
+            return std::move(*verdict);
         }
         return with_outages(state, job, now, verdict_from_observation(seen, job));
     });
