@@ -7,6 +7,7 @@
 #include "detect/dockerfile.h"
 #include "detect/generated_file.h"
 #include "detect/stacks/stack.h"
+#include "detect/startup_advice.h"
 #include "expr/capture_adapter.h"
 #include "wire/value_json.h"
 
@@ -367,7 +368,30 @@ private:
         return {};
     }
 
+    void warn_of_local_service(const std::string& kind) {
+        if (!kind.empty()) {
+            out_.service_warning = fmt::format(
+                "The source expects {} on localhost, but deploy starts no such server there. Read "
+                "its address from a variable, and {}.",
+                kind,
+                kind == "postgres" || kind == "redis"
+                    ? fmt::format(
+                          "deploy with -with {}, which sets {}", kind, database_url(kind).variable
+                      )
+                    : "set that with nomad-lite var set"
+            );
+        }
+    }
+
     void use_framework_settings(const StackPlan& plan) {
+        if (plan.site_output.empty()) {
+            const StringMap extensions{{"python", "py"}, {"node", "[cm]?[jt]s"}, {"go", "go"}};
+            const auto known = extensions.find(plan.base);
+            warn_of_local_service(first_nonempty(
+                {plan.local_service,
+                 known == extensions.end() ? "" : local_service_in_source(tree_, known->second)}
+            ));
+        }
         // PORT receives the same number, so this is harmless if the program does read it.
         if (const std::int64_t fixed = fixed_port_in_source(tree_, plan);
             fixed > 0 && !options_.port && out_.port == kDefaultContainerPort) {
@@ -418,6 +442,7 @@ private:
             out_.kind = Application::Kind::Program;
             out_.description = fmt::format("A program ({})", command);
             out_.command = command;
+            warn_of_local_service(local_service_in_source(tree_, "py|js"));
             return {};
         }
         // With a package.json, the top-level index.html may be a source file.

@@ -104,6 +104,9 @@ struct Application {
     std::vector<std::string> notes{};
     /// A warning that the application has no lasting database, which is worth repeating.
     std::string data_warning{};
+    /// A warning that the source expects a server that will not be there. Such an application may
+    /// start, and then fail on most pages.
+    std::string service_warning{};
 };
 
 /// Returns a name for how the application is deployed, such as "container" or "site in dist/".

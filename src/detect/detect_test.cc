@@ -3,7 +3,7 @@
 //   case NAME
 //   file PATH                         followed by its text and a line with a dot
 //   deploy [JSON]                     detects, with options as a generated file records them
-//   failure                           takes advice on the output that follows, up to a dot
+//   failure, build-failure            takes advice on the output that follows, up to a dot
 //   has TEXT, lacks TEXT              checks all results; \n is a line break
 //   output, dockerfile, job           one whole result, followed by a line with a dot
 //
@@ -68,7 +68,9 @@ StringMap generate(const StringMap& files, const DeployOptions& options) {
     for (const std::string& note : found->notes) {
         output += note + "\n";
     }
-    output += found->data_warning.empty() ? "" : found->data_warning + "\n";
+    for (const std::string& warning : {found->data_warning, found->service_warning}) {
+        output += warning.empty() ? "" : warning + "\n";
+    }
     const auto job = job_file_text(*found, options);
     EXPECT_TRUE(job.has_value());
     return {
@@ -140,10 +142,12 @@ std::string run_scenarios(const std::filesystem::path& path) {
             options.name = "app";
             result = generate(files, options);
             check_properties(files, options);
-        } else if (word == "failure") {
+        } else if (word == "failure" || word == "build-failure") {
             const std::string text = block();
             out += text + ".\n";
-            result = {{"output", startup_advice(text, "app")}};
+            result = {
+                {"output", word == "failure" ? startup_advice(text, "app") : build_advice(text)}
+            };
         } else if (word == "has" || word == "lacks") {
             const std::string all =
                 result["output"] + result["dockerfile"] + result["job"] + result["ignored"];

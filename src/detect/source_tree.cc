@@ -63,6 +63,21 @@ std::vector<std::string> source_directories(const SourceTree& tree) {
     return out;
 }
 
+std::string source_text(const SourceTree& tree, std::string_view extensions) {
+    constexpr std::size_t kSourceBytesMax = 2 << 20;
+    const std::string pattern = fmt::format(R"(\.({})\z)", extensions);
+    std::string out;
+    for (const std::string& directory : source_directories(tree)) {
+        for (const std::string& name : tree.list(directory)) {
+            if (out.size() < kSourceBytesMax && !name.contains("test") &&
+                expr::contains_match(name, pattern)) {
+                out += tree.text(directory + name) + "\n";
+            }
+        }
+    }
+    return out;
+}
+
 const Value::Map& members_at(const Value& root, ValuePath path) {
     static const Value::Map kNone;
     const Value::Map* found = value_or_null_at(root, path).as_map();

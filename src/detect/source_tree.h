@@ -42,6 +42,10 @@ std::string directory_of(const std::string& path);
 /// dependencies. Each is empty or ends in "/", and needs no quoting.
 std::vector<std::string> source_directories(const SourceTree& tree);
 
+/// Returns the text of the source files in those directories, without tests, up to a size limit.
+/// `extensions` is a regular expression such as "py|js".
+std::string source_text(const SourceTree& tree, std::string_view extensions);
+
 /// Returns the members of an object in a parsed file; empty if it is missing or not an object.
 const Value::Map& members_at(const Value& root, ValuePath path);
 

@@ -12,6 +12,8 @@ struct StartupSymptom {
     const char* advice;
 };
 
+constexpr const char* kUnreachableDatabase =
+    R"((?i)((?:connect|refused|dial|timeout).*\b(?:5432|3306|27017|6379)\b|can't connect to (?:local )?(?:mysql )?server|\.s\.PGSQL\.|ServerSelection(?:Timeout)?Error))";
 constexpr const char* kMissingVariableAdvice =
     "The application needs a setting: run nomad-lite var set nomad/jobs/{1} {0}=VALUE, and deploy "
     "again";
@@ -20,19 +22,22 @@ constexpr StartupSymptom kStartupSymptoms[] = {
     {R"((?:No module named '?|Cannot find (?:module|package) ')([\w@][\w@./-]{0,99}))",
      "The module {0} is missing: add it to the project's dependencies, or correct the import or "
      "the start command"},
-    {R"((?:KeyError: '|Set the |UndefinedValueError: )([A-Z][A-Z0-9]*_[A-Z0-9_]{1,99})\b)",
+    {R"((?:KeyError: '|Set the |UndefinedValueError: |(?i:missing (?:required )?(?:env\w* )?(?:value|var\w*|key)):? \W?)([A-Z][A-Z0-9]*_[A-Z0-9_]{1,99})\b)",
      kMissingVariableAdvice},
     {R"(\b([A-Z][A-Z0-9]*_[A-Z0-9_]{1,99})\W{0,2} (?:environment variable )?(?:is not set|is not defined|is required|must be set|not set))",
      kMissingVariableAdvice},
     {R"(validation errors? for \w*(?:Settings|Config)\w*\n(\w{1,99})\n\s+[Ff]ield required)",
      kMissingVariableAdvice},
-    {R"((?i)((?:connect|refused|dial|timeout).*\b(?:5432|3306|27017|6379)\b|can't connect to (?:local )?(?:mysql )?server|\.s\.PGSQL\.|ServerSelection(?:Timeout)?Error))",
+    {kUnreachableDatabase,
      "The application cannot connect to its database, and localhost is its own container. Deploy "
      "with -with postgres or -with redis and read DATABASE_URL or REDIS_URL, or configure the "
      "address of another server"},
     {R"(no such table: (\w{1,99}))",
      "The table {0} does not exist: put the SQLite database in a -volume, and create its tables "
      "with -release COMMAND"},
+    {R"re((got "undefined"|Received undefined|not 'NoneType'|Either 'SQLALCHEMY_DATABASE_URI'))re",
+     "A setting may be missing. Files such as .env are not uploaded, so set each value with "
+     "nomad-lite var set nomad/jobs/{1} NAME=VALUE"},
 };
 
 }  // namespace
@@ -42,6 +47,42 @@ std::string startup_advice(std::string_view output, std::string_view job) {
         if (const std::string found = expr::first_capture(output, symptom.pattern);
             !found.empty()) {
             return fmt::format(fmt::runtime(symptom.advice), found, job);
+        }
+    }
+    return "";
+}
+
+std::string build_advice(std::string_view output) {
+    if (expr::contains_match(output, kUnreachableDatabase)) {
+        return "The build connects to a database, but has none. If that step is a migration, "
+               "remove "
+               "it from the build, and pass it to -release.";
+    }
+    if (expr::contains_match(
+            output, "(?i)(to build|failed building) wheel( did not| for)|gyp ERR!"
+        )) {
+        return "A dependency had to be compiled. Upgrade it, or change the Dockerfile's FROM line: "
+               "choose an older version, or remove -slim if the stage has no compiler.";
+    }
+    return "";
+}
+
+std::string local_service_in_source(const SourceTree& tree, std::string_view extensions) {
+    const std::string source = source_text(tree, extensions);
+    // The address may be only the default of a variable, or belong to the settings for development.
+    if (expr::contains_match(
+            source,
+            R"((?:env|environ|[gG]etenv|config)\S{0,12}\s*\W?(\w*(?:DATABASE|DB|REDIS|MONGO)\w*))"
+        )) {
+        return "";
+    }
+    // Pages can work without the queue of background tasks.
+    for (const std::string& line : expr::all_captures(
+             source,
+             R"re(^([^#/*\n]*[=:(] *["'`](?:postgres|mysql|mongodb|redis)[\w+]*://(?:[^"'/@\n]*@)?(?:localhost|127\.0\.0\.1)\b))re"
+         )) {
+        if (!expr::contains_match(line, "(?i)(env|config\\(|celery|broker)")) {
+            return expr::first_capture(line, R"((postgres|mysql|mongodb|redis)[\w+]*://)");
         }
     }
     return "";

@@ -198,8 +198,11 @@ private:
             }
             return;
         }
-        if (const std::string& warning = generated_->application.data_warning; !warning.empty()) {
-            context_.ui().warn(warning);
+        const detect::Application& application = generated_->application;
+        for (const std::string& warning : {application.data_warning, application.service_warning}) {
+            if (!warning.empty()) {
+                context_.ui().warn(warning);
+            }
         }
         if (!has_changed_files()) {
             return;
@@ -427,6 +430,15 @@ private:
         if (released || !registered_ || released.error().code != ErrorCode::Unimplemented ||
             !is_health_assumed()) {
             return released;
+        }
+        // An open port is too little evidence that such an application works.
+        if (const std::string& warning = generated_->application.service_warning;
+            !warning.empty()) {
+            return failure(
+                "the application has no public page at / that would show that it works. {} If it "
+                "works without that server, name one of its pages with -health PATH",
+                warning
+            );
         }
         NL_TRY_VOID(check_only_the_port(context_, *generated_));
         file_ = generated_->file;

@@ -5,6 +5,7 @@
 #include "base/strings.h"
 #include "cli/deploy/deploy_output.h"
 #include "cli/deploy/project_files.h"
+#include "detect/startup_advice.h"
 #include "drivers/processes/run_program.h"
 #include "expr/capture_adapter.h"
 #include "io/entropy.h"
@@ -318,14 +319,8 @@ Result<agent::ManifestResponse> build_and_send(
     if (built != 0) {
         const std::string output = end_of_log(log, kBuildLinesShown);
         print_progress(context, "\n" + output);
-        if (expr::contains_match(
-                output, "(?i)(to build|failed building) wheel( did not| for)|gyp ERR!"
-            )) {
-            print_progress(
-                context,
-                "A dependency had to be compiled. Upgrade it, or change the Dockerfile's FROM "
-                "line: choose an older version, or remove -slim if the stage has no compiler."
-            );
+        if (const std::string advice = detect::build_advice(output); !advice.empty()) {
+            print_progress(context, advice);
         }
         return failure("the build failed (exit code {})", built);
     }

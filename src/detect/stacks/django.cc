@@ -303,6 +303,10 @@ std::optional<StackPlan> plan_django(
     plan.needs_database_url =
         required.erase("DATABASE_URL") > 0 ||
         (plan.ignores_database_url.empty() && site->has("^(DATABASES)") && !site->has("(sqlite)"));
+    if (!plan.ignores_database_url.empty() && !site->has("(sqlite)") &&
+        site->has(R"(["']HOST["']\s*:\s*["'](localhost|127\.0\.0\.1)["'])")) {
+        plan.local_service = expr::first_capture(site->settings, R"(backends\.(postgres|mysql))");
+    }
     if (!plan.needs_database_url && site->has("(sqlite)")) {
         plan.temporary_database =
             django_database_step(project, *site, django_placeholders(project, placeholders));

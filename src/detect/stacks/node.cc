@@ -39,7 +39,7 @@ struct NodePackage {
             text_at(json, {"dependencies", name}) + text_at(json, {"devDependencies", name});
         // The formats are those of npm, Yarn and pnpm.
         const std::string pattern = fmt::format(
-            R"re((?:^    "(?:node_modules/)?{0}": \{{\s*"version": "|^"?{0}@.*:\n  version:? "?|^  ['/]*{0}[@/])(\d[\w.-]*))re",
+            R"re((?:^[ \t]+"(?:node_modules/)?{0}": \{{\s*"version": "|^"?{0}@.*:\n  version:? "?|^  ['/]*{0}[@/])(\d[\w.-]*))re",
             name
         );
         // Several versions may be locked, in which case the range tells more.
@@ -133,7 +133,7 @@ NodePackageManager node_package_manager(const SourceTree& tree, const NodePackag
         // Many projects have conflicting peer dependencies or an outdated lock file, which their
         // authors' npm tolerated. The second attempt still prefers the locked versions.
         fmt::format(
-            "(npm {0}{1} || npm install --force{1})",
+            "(npm {0}{1} || (rm -rf node_modules && npm install --force{1}))",
             lock.empty() ? "install" : "ci",
             is_old ? " --legacy-peer-deps" : ""
         ),

@@ -61,25 +61,39 @@ std::string python_compatibility_pins(const PythonProject& project) {
 /// Returns the command that installs a requirements file. The output of `pip freeze` often has
 /// lines that work only on its author's machine.
 std::string pip_install_command(const SourceTree& tree, const std::string& file, StackPlan& plan) {
-    constexpr const char* kWindowsOrUbuntuOnly =
-        "^(pywin32|pypiwin32|pywinpty|windows-curses|twisted-iocpsupport|pkg[-_]resources)==[0-9.]*"
-        " *$";
-    constexpr const char* kCondaPath = " @ file:///.*(conda|croot|/ci|/tmp/build).*";
+    struct Repair {
+        /// An expression that sed and RE2 read alike, and what replaces its match.
+        const char* pattern;
+        const char* replacement;
+        const char* note;
+    };
+    constexpr Repair kRepairs[] = {
+        {"^(pywin32|pypiwin32|pywinpty|windows-curses|twisted-iocpsupport|pkg[-_]resources|hashlib|"
+         "distribute)==[0-9.]* *$",
+         "",
+         "omits packages that install only on another system"},
+        {" @ file:///.*(conda|croot|/ci|/tmp/build).*", "", "omits the paths of Conda"},
+        // These releases fail with the libpq of PostgreSQL 10, or with the C library of 2017.
+        {"^psycopg2==2[.]([0-6]([.][0-9]+)*|7|7[.][0-3]) *$",
+         "psycopg2==2.7.7",
+         "installs psycopg2 2.7.7, because older releases no longer work"},
+    };
     const std::string text = tree.text(file);
-    if (!expr::contains_match(text, fmt::format("(?i){}|{}", kWindowsOrUbuntuOnly, kCondaPath))) {
-        return "pip install -r " + file;
+    std::string script;
+    for (const Repair& repair : kRepairs) {
+        if (expr::contains_match(text, fmt::format("(?i)({})", repair.pattern))) {
+            script += fmt::format(" -e 's#{}#{}#I'", repair.pattern, repair.replacement);
+            plan.notes.push_back(fmt::format("For {}, the build {}.", file, repair.note));
+        }
     }
-    plan.notes.push_back(
-        file + " has packages or paths that exist only on another system. The build omits them."
-    );
     // tr also converts the UTF-16 that PowerShell writes.
-    return fmt::format(
-        "tr -cd '\\n -~' < {0} | sed -E '/{1}/Id; s#{2}##' > {0}.linux \\\n && pip install -r "
-        "{0}.linux",
-        file,
-        kWindowsOrUbuntuOnly,
-        kCondaPath
-    );
+    return script.empty() ? "pip install -r " + file
+                          : fmt::format(
+                                "tr -cd '\\n -~' < {0} | sed -E{1} > {0}.linux \\\n && pip install "
+                                "-r {0}.linux",
+                                file,
+                                script
+                            );
 }
 
 /// Returns true if the project must itself be installed, and not only its dependencies.

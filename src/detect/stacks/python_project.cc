@@ -15,7 +15,6 @@ namespace {
 
 constexpr std::size_t kRequirementFilesMax = 20;
 constexpr long kFirstListedPython = 7;
-constexpr std::size_t kPythonSourceBytesMax = 2 << 20;
 
 /// The first releases that support each Python from 3.7 to 3.13. Requirements files do not
 /// list wheels, and these packages are common enough to show when the others were pinned.
@@ -231,19 +230,6 @@ std::string requested_python(const SourceTree& tree, const PythonProject& projec
     );
 }
 
-std::string python_source_text(const SourceTree& tree) {
-    std::string out;
-    for (const std::string& directory : source_directories(tree)) {
-        for (const std::string& name : tree.list(directory)) {
-            if (name.ends_with(".py") && !name.contains("test") &&
-                out.size() < kPythonSourceBytesMax) {
-                out += tree.text(directory + name) + "\n";
-            }
-        }
-    }
-    return out;
-}
-
 /// `listed` has the packages of the requirements file. Projects that have both often forget to
 /// update the lock file.
 std::vector<std::string> imported_but_not_locked(
@@ -276,12 +262,15 @@ std::vector<std::string> imported_but_not_locked(
 
 /// `series` is the version that suits the pinned releases.
 bool needs_python_2(const PythonProject& project, const std::string& series) {
+    const auto lines = [&](std::string_view pattern) {
+        return expr::all_captures(project.source, pattern).size();
+    };
+    // A project that was ported may still have a forgotten script.
     return version_numbers(series) <= std::vector<long>{3, 8} &&
            (project.pins_before("django", "1.8") ||
             project.uses({"mysql-python", "wsgiref", "functools32"}) ||
-            expr::contains_match(
-                project.source, R"(^\s*(print ["']|except \w+, \w+:|reload\(sys\)))"
-            ));
+            lines(R"(^\s*(print ["']|except \w+, \w+:|reload\(sys\)))") >
+                lines(R"((^\s*print\(|[ (]f["']))"));
 }
 
 }  // namespace
@@ -323,7 +312,7 @@ Result<PythonProject> read_python_project(const SourceTree& tree) {
     );
     if (!out.requirements.empty() ||
         !tree.first_of({"pyproject.toml", "Pipfile", "setup.py"}).empty()) {
-        out.source = python_source_text(tree);
+        out.source = source_text(tree, "py");
     }
     add_requirement_files(tree, out);
     const Value pipenv_lock = tree.json("Pipfile.lock");

@@ -18,7 +18,7 @@ constexpr std::pair<const char*, const char*> kRubyLibraries[] = {
 
 }  // namespace
 
-StackPlan ruby_environment(const SourceTree& tree) {
+StackPlan ruby_environment(const SourceTree& tree, const std::string& usual) {
     StackPlan plan{
         .base = "ruby", .ignored = ".bundle\nvendor/bundle\nlog/*.log\ntmp/cache\ntmp/pids/*.pid\n"
     };
@@ -33,7 +33,7 @@ StackPlan ruby_environment(const SourceTree& tree) {
     const std::string version =
         expr::contains_match(wanted, R"(\A[\d.]+\z)")
             ? wanted
-            : choose_runtime_version(wanted, {"3.4", "3.3", "3.2", "3.1"}, plan);
+            : choose_runtime_version(wanted, {usual, "3.4", "3.3", "3.2", "3.1"}, plan);
     plan.title = "Ruby " + version;
     plan.values["version"] = version;
     // Bundler updates a lock file from another platform, and a later COPY would undo that.
@@ -58,7 +58,7 @@ DetectedStack detect_ruby(const SourceTree& tree, const std::string& command) {
     if (!tree.has("Gemfile") || (entry.empty() && command.empty())) {
         return std::nullopt;
     }
-    StackPlan plan = ruby_environment(tree);
+    StackPlan plan = ruby_environment(tree, "3.4");
     plan.values["environment"] =
         "RAILS_ENV=production RACK_ENV=production BUNDLE_WITHOUT=development:test";
     const std::string gems = tree.text("Gemfile") + tree.text("Gemfile.lock");

@@ -68,7 +68,8 @@ DetectedStack detect_site_generator(const SourceTree& tree, const std::string& c
         };
     }
     if (tree.has("_config.yml") || tree.text("index.html").starts_with("---\n")) {
-        StackPlan plan = ruby_environment(tree);
+        // Liquid loads base64 and bigdecimal, which Ruby 3.4 provides only if a gem requires them.
+        StackPlan plan = ruby_environment(tree, "3.3");
         plan.title = "Jekyll";
         if (!tree.has("Gemfile")) {
             // A site for GitHub Pages names its theme and plugins only in its configuration.

@@ -34,6 +34,8 @@ struct StackPlan {
     /// The step that creates an SQLite database in the image, for a job that has no other.
     std::string temporary_database{};
     bool uses_sqlite{};
+    /// The kind of database that the framework's settings expect on localhost; empty if none.
+    std::string local_service{};
     /// True if the application cannot start without DATABASE_URL.
     bool needs_database_url{};
     /// The settings file of a framework, if it is known not to use DATABASE_URL.
@@ -64,8 +66,9 @@ DetectedStack detect_stack(const SourceTree& tree, const std::string& command);
 /// Returns the port that the application's entry point listens on; 0 unless it names exactly one.
 std::int64_t fixed_port_in_source(const SourceTree& tree, const StackPlan& plan);
 
-/// Returns a plan that installs the dependencies, but starts nothing.
-StackPlan ruby_environment(const SourceTree& tree);
+/// Returns a plan that installs the dependencies, but starts nothing. `usual` is the version for a
+/// project that names none.
+StackPlan ruby_environment(const SourceTree& tree, const std::string& usual);
 /// Adds the steps that run the `build` script of package.json in another language's image.
 /// `owner` is the user of those steps, or empty for root.
 void add_node_assets(const SourceTree& tree, StackPlan& plan, std::string_view owner);

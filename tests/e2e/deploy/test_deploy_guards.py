@@ -90,6 +90,13 @@ def test_the_check_looks_like_a_visitor_and_follows_redirects_on_the_instance(ag
     assert "keeps redirecting to https://strict.localhost/login" in last_line(deploy(agent, app, code=1))
 
 
+def test_an_open_port_is_not_enough_if_the_source_expects_a_local_database(agent, tmp_path):
+    files = {"app.py": server('(200 if self.path == "/up" else 404), "up"'), "store.py": 'URL = "redis://127.0.0.1:6379"'}
+    app = write(tmp_path / "cached", files)
+    assert "expects redis on localhost" in last_line(deploy(agent, app, code=1))
+    assert "expects redis on localhost" in deploy(agent, app, "-health", "/up").stderr
+
+
 def test_an_api_needs_no_front_page(agent, tmp_path):
     app = write(tmp_path / "items", {"app.py": server('(200 if self.path == "/items" else 404), "items"')})
     done = deploy(agent, app)
