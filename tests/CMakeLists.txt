@@ -30,7 +30,10 @@ endforeach()
 set_tests_properties(e2e/prometheus PROPERTIES PROCESSORS 2 TIMEOUT 1800 COST 1000)
 
 # Long, because they wait for what users would wait for: deadlines, delays, schedules. They begin early.
-set_tests_properties(e2e/job_lives e2e/steps_cases e2e/job_operators e2e/multiregion e2e/manual e2e/first_month PROPERTIES COST 500)
+set_tests_properties(e2e/job_lives e2e/steps_cases e2e/job_operators e2e/multiregion e2e/manual e2e/first_month e2e/drill PROPERTIES COST 500)
+if(DEFINED ENV{NL_DRILL_SEEDS})
+  set_tests_properties(e2e/drill PROPERTIES TIMEOUT 18000)
+endif()
 
 # These change what the machine has only once (rules of the firewall, bridges, device files), so one of them runs at a time, beside other tests.
 # One after the other they take half of the suite's time, so they begin first.

@@ -22,6 +22,8 @@ jobs:
             command: NL_STRESS_SECONDS=300 NL_STRESS_SEED=${{ github.run_number }} ./test --all -R e2e/stress
           - name: differential
             command: NL_NOMAD=$(tools/install_nomad) NL_DIFFERENTIAL_SEEDS=${{ github.run_number }} ./test --all -R e2e/differential
+          - name: drill
+            command: NL_DRILL_SEEDS=$(seq ${{ github.run_number }}00 ${{ github.run_number }}09) ./test --all -R e2e/drill
           - name: long
             command: tools/setup test nghttp2-client && NL_LONG=1 ./test --all
     runs-on: ubuntu-24.04

@@ -46,6 +46,13 @@ ORDERS = [
 pytestmark = pytest.mark.skipif(bool(usable("docker")) or not PROGRAMS, reason="needs docker and PostgreSQL")
 
 
+def postgres_image(directory, files=None):
+    """Packs a stand-in for the official image with these additional files, and returns the arguments for `docker import`."""
+    script = POSTGRES_IMAGE.replace("psql}", "psql,pg_isready,pg_ctl,pg_basebackup,pg_amcheck,pg_dump}").replace("tar -cf", MORE_FILES)
+    subprocess.run(["bash", "-ec", script], cwd=write(directory / "image", {"bin/entry": ENTRY, "bin/gosu": GOSU, **(files or {})}), check=True)
+    return ["-c", f"ENV PATH=/bin:{PROGRAMS}", "-c", 'ENTRYPOINT ["/bin/entry"]', "-c", 'CMD ["postgres"]', directory / "postgres.tar"]
+
+
 @pytest.fixture(scope="module")
 def world():
     with contextlib.ExitStack() as stack:
@@ -70,10 +77,7 @@ def world():
 
 
 def test_a_database_keeps_its_data_and_password(world, tmp_path):
-    script = POSTGRES_IMAGE.replace("psql}", "psql,pg_isready,pg_ctl,pg_basebackup,pg_amcheck}").replace("tar -cf", MORE_FILES)
-    subprocess.run(["bash", "-ec", script], cwd=write(tmp_path / "image", {"bin/entry": ENTRY, "bin/gosu": GOSU}), check=True)
-    changes = ["-c", f"ENV PATH=/bin:{PROGRAMS}", "-c", 'ENTRYPOINT ["/bin/entry"]', "-c", 'CMD ["postgres"]']
-    world.docker("import", *changes, tmp_path / "postgres.tar", "postgres:17")
+    world.docker("import", *postgres_image(tmp_path), "postgres:17")
     server, api, shop = world.server, world.server.api(), write(tmp_path / "shop", {"README": ""})
     done = world.deploy(shop, *ORDERS)
     password = api.get("/v1/var/nomad/jobs/shop-postgres")["Items"]["password"]

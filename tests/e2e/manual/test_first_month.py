@@ -1,7 +1,7 @@
 """A team's first month on installed machines in network namespaces, with a check of its sites from outside after each step.
 
 The commands that remove, recover, back up and restore are read from the manual. No service manager runs, so the tests start agents themselves.
-The long form adds Docker, the private network and the steps in first_month_days.py.
+The drill (tests/e2e/drill) adds Docker, the private network, PostgreSQL and machine faults.
 """
 
 import contextlib
@@ -14,14 +14,13 @@ import subprocess
 import threading
 from pathlib import Path
 
-import first_month_days as days
 import netns
 import pytest
 from deploy_support import visit, write
 from harness import ROOT, Cluster, free_port, stop_leftovers, until
 from installed import ON_LOOPBACK, Machine
 from manual_pages import blocks
-from private_network import Host, Site, long_test
+from private_network import Host, Site
 from s3_server import KEY, SECRET, S3Server
 
 pytestmark = pytest.mark.skipif(os.geteuid() != 0, reason="network namespaces and volume mounts need root")
@@ -96,9 +95,6 @@ def voters(server):
 
 def power_off(machine):
     machine.kill()
-    if machine.engine:
-        machine.engine.terminate()
-        machine.engine.wait()
     stop_leftovers(f"{machine.root}/")
 
 
@@ -109,8 +105,6 @@ def take_over_address(new, old):
     netns.run("ip", "-n", new.namespace, "link", "set", "eth0", "address", mac)
     netns.run("ip", "-n", new.namespace, "address", "del", f"{new.address}/24", "dev", "eth0")
     netns.run("ip", "-n", new.namespace, "address", "add", f"{old.address}/24", "dev", "eth0")
-    if new.engine:
-        new.sh("ip route replace default dev eth0")
     new.address = old.address
     return new
 
@@ -123,8 +117,8 @@ def create_volume(server, name, node):
 class Team:
     """The machines and the laptop. `front` is the server to which the sites' names resolve."""
 
-    def __init__(self, network, work, long):
-        self.network, self.work, self.long = network, work, long
+    def __init__(self, network, work):
+        self.network, self.work = network, work
         self.store = work / "store"
         self.store.mkdir()
         self.laptop = self.machine("laptop", 6, "")
@@ -134,7 +128,7 @@ class Team:
         subprocess.run(
             shlex.split(
                 "openssl req -x509 -newkey ec -pkeyopt ec_paramgen_curve:prime256v1 -nodes -days 30 -subj /CN=example.org "
-                "-addext subjectAltName=DNS:www.example.org,DNS:orders.example.org,DNS:blog.example.org -keyout www.key -out www.crt"
+                "-addext subjectAltName=DNS:www.example.org,DNS:orders.example.org -keyout www.key -out www.crt"
             ),
             cwd=work,
             check=True,
@@ -144,10 +138,7 @@ class Team:
 
     def machine(self, name, number, settings):
         machine = Host(self.network, name, f"nl{self.network.tag}-{number}", f"{self.network.subnet}.{number}", settings)
-        machine.engine = None
         self.network.hosts.append(machine)
-        if self.long:
-            days.start_docker(self.network, machine)
         return machine
 
     def sites(self):
@@ -174,12 +165,12 @@ class Team:
         self.expected["orders"] = self.expected.get("orders", "") + order + "\n"
 
     @contextlib.contextmanager
-    def without_downtime(self, api=True):
+    def without_downtime(self):
         results, done = [], threading.Event()
 
         def watch():
             while not done.wait(0.3):
-                results.append((self.sites(), api and self.from_laptop("var", "get", "-item", "key", "app/secret", check=False).stdout.strip()))
+                results.append((self.sites(), self.from_laptop("var", "get", "-item", "key", "app/secret", check=False).stdout.strip()))
 
         watcher = threading.Thread(target=watch)
         watcher.start()
@@ -188,15 +179,13 @@ class Team:
         finally:
             done.set()
             watcher.join()
-        assert results and [one for one in results if one != (self.expected, api and "second")] == []
+        assert results and [one for one in results if one != (self.expected, "second")] == []
 
 
 def set_up_cluster(team):
     store = STORE_VOLUME % team.store
     s1, s2, s3 = (team.machine(f"s{number}", number, QUICK_PROMOTION + PUBLISH + store) for number in (1, 2, 3))
     db1, db2 = team.machine("db1", 4, store), team.machine("db2", 5, store)
-    if team.long:
-        days.prepare_first_server(s1)
     team.front = s1.install()
     for server in (s2, s3):
         server.install(*s1.invite("-server"))
@@ -284,17 +273,12 @@ def lose_last_server(team, node):
     assert "already belongs to a cluster" in team.front.refused(*restore)
 
 
-@pytest.mark.parametrize("long", [pytest.param(False, id="short"), pytest.param(True, id="long", marks=long_test)])
-def test_the_first_month(tmp_path, long):
+def test_the_first_month(tmp_path):
     with Site(7) as network:
-        team = Team(network, tmp_path, long)
+        team = Team(network, tmp_path)
         s1, s2, s3, db1, db2 = set_up_cluster(team)
         launch_sites(team)
         set_up_backups(team)
-        if long:
-            days.deploy_compose_project(team, db1)
-            days.fill_disk(team, s1, s2)
-            days.upgrade(team, (s1, s2, s3, db1, db2))
 
         with team.without_downtime():
             assert "trusts only the new CA" in confirmed(s2, ROTATE)
@@ -303,10 +287,8 @@ def test_the_first_month(tmp_path, long):
 
         retire_node(team, db1, s2)
         team.check("the removal of a node")
-        if long:
-            days.change_address(team, s2)
         team.add_order("pears")
-        assert ("3 images and 2 volumes" if long else "2 images and 1 volume") in confirmed(s3, BACK_UP)
+        assert "2 images and 1 volume" in confirmed(s3, BACK_UP)
         team.check("a backup")
 
         # The restart in `server recover` applies this, so that the lost nodes are noticed in seconds.

@@ -23,7 +23,7 @@ SECRET_PATH = "/hook-s3cret"
 class Webhook:
     """Receives JSON messages. Its port is bound from the start, and refuses connections until listen()."""
 
-    def __init__(self):
+    def __init__(self, host="127.0.0.1"):
         self.messages = []
         self.tokens = set()
         outer = self
@@ -38,7 +38,7 @@ class Webhook:
 
             def log_message(self, *args):
                 pass
-        self.server = http.server.ThreadingHTTPServer(("127.0.0.1", 0), Handler, bind_and_activate=False)
+        self.server = http.server.ThreadingHTTPServer((host, 0), Handler, bind_and_activate=False)
         self.server.server_bind()
         self.port = self.server.server_port
         self.thread = threading.Thread(target=self.server.serve_forever, daemon=True)

@@ -1,0 +1,184 @@
+"""The drill's machines. Each has its own network, processes, /run, disk and Docker engine, so it can lose any of them."""
+
+import contextlib
+import glob
+import os
+import signal
+import subprocess
+import threading
+from pathlib import Path
+
+import netns
+from deploy_support import write
+from driver_support import busybox_layer
+from harness import until
+from installed import Machine
+from private_network import Place
+
+SUBNET = "10.9.0"
+# The client, the webhook and the store are at this address. It is the machines' gateway, and has no route to anywhere else.
+OUTSIDE = f"{SUBNET}.254"
+DISK_SIZE = "20g"
+SETTINGS = """client {
+  cpu_total_compute = 8000
+  publish {
+    http = "0.0.0.0:80"
+  }
+}
+autopilot {
+  server_stabilization_time = "1s"
+}
+plugin "docker" {
+  config {
+    gc {
+      image = false
+    }
+  }
+}
+"""
+# Process 1. Like systemd, it restarts a service that exits, unless the service was stopped.
+INIT = """set -e
+mount -t tmpfs -o mode=755 none /run
+resolver=$(readlink -m /etc/resolv.conf)
+[ -e "$resolver" ] || install -D /dev/null "$resolver"
+mount --bind resolv.conf "$resolver"
+mkdir -p /var/lib/cni var/lib/cni
+mount --bind var/lib/cni /var/lib/cni
+hostname "$1"
+# Docker sets the FORWARD policy only if it has to enable forwarding.
+sysctl -qw net.ipv4.ip_forward=0
+touch booted
+set +e
+wait_for() { until [ -e "$1" ]; do sleep 0.3; done; }
+serve() {
+  while wait_for "$1.enabled"; do
+    sh -c "exec $2" >> "$3" 2>&1 &
+    echo $! > "/run/$1.service"
+    wait $!
+    rm "/run/$1.service"
+    sleep 2
+  done
+}
+wait_for /run/network
+serve docker "dockerd --data-root=$PWD/docker --cgroup-parent=/$2 --shutdown-timeout=1" docker.log &
+until docker version > /dev/null 2>&1; do sleep 0.5; done
+wait_for agent.enabled
+serve agent "$(sed -n 's/^ExecStart=//p' etc/systemd/system/nomad-lite.service)" "../$1.log"
+"""
+
+
+class Computer(Machine):
+    """`faults` maps each part that is broken to the function that repairs it. Nothing repairs a machine that `is_lost`."""
+
+    def __init__(self, room, number, is_server):
+        super().__init__(room, f"m{number}", SETTINGS + room.settings)
+        self.room, self.number, self.is_server = room, number, is_server
+        self.address, self.cable = f"{SUBNET}.{number}", f"v{number}"
+        self.faults, self.is_lost, self.init, self.stopped = {}, False, None, False
+        self.environment = {key: value for key, value in self.environment.items() if "proxy" not in key.lower() and not key.startswith("DOCKER_")}
+        self.environment |= {"HOME": str(self.root), "TZ": "UTC"}
+        self.disk = self.root / "var/lib"
+        self.disk.mkdir(parents=True)
+        netns.run("mount", "-t", "tmpfs", "-o", f"size={DISK_SIZE},mode=755", "none", str(self.disk))
+        write(self.root, {"resolv.conf": f"nameserver {OUTSIDE}\n", "docker.enabled": ""})
+        Path(self.log_path).touch()
+        self.power_on()
+        room.servers.append(self)
+        until(f"Docker on {self.name}", lambda: self.sh("docker version", check=False).returncode == 0)
+        self.sh("docker import - shop:broken", input=busybox_layer())
+        netns.run(*self.before, "docker", "--host=unix:///run/docker.sock", "import", *map(str, room.image), "postgres:17")
+        self.sh("docker tag postgres:17 shop:1; docker tag postgres:17 shop:2")
+
+    def __str__(self):
+        return self.name
+
+    def sh(self, script, check=True, **options):
+        done = subprocess.run([*self.before, "sh", "-ec", script], env=self.environment, capture_output=True, check=False, **options)
+        assert not check or done.returncode == 0, f"{self.name}: {script}: {done.stderr.decode()}"
+        return done
+
+    def power_on(self):
+        (self.root / "booted").unlink(missing_ok=True)
+        unshare = ["unshare", "--net", "--mount", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc"]
+        with open(self.root / "init.log", "ab") as log:
+            command = [*unshare, "bash", "-c", INIT, "init", self.name, f"{Path(self.room.folder).name}-{self.name}"]
+            self.popen = subprocess.Popen(command, cwd=self.root, env=self.environment, stdin=subprocess.DEVNULL, stdout=log, stderr=log)
+        until(f"{self.name} to boot", (self.root / "booted").exists)
+        self.init = int(subprocess.check_output(["pgrep", "-P", str(self.popen.pid)]))
+        self.before = ["nsenter", f"--target={self.init}", "--net", "--mount", "--pid", "--uts", f"--wdns={self.room.project}"]
+        peer = f"peer name eth0 address 02:00:00:00:00:{self.number:02x} netns {self.init}"
+        self.room.outside.sh(f"ip link add {self.cable} up {'' if 'cable' in self.faults else 'master br0'} type veth {peer}")
+        self.sh("ip link set lo up; ip link set eth0 up")
+        self.set_address(self.address)
+        self.sh("touch /run/network")
+
+    def power_off(self):
+        """The cable goes first, so that the other machines see no connection close. Unlike a real power cut, this loses no cached write."""
+        if self.init:
+            self.room.outside.sh(f"ip link delete {self.cable}")
+            os.kill(self.init, signal.SIGKILL)
+            self.popen.wait()
+            self.init = None
+
+    def set_address(self, address):
+        self.sh(f"ip -4 address flush dev eth0; ip address add {address}/24 dev eth0; ip route replace default via {OUTSIDE}")
+        self.address = address
+
+    def plug(self, is_plugged):
+        if self.init:
+            self.room.outside.sh(f"ip link set {self.cable} {'master br0' if is_plugged else 'nomaster'}")
+
+    def resize_disk(self, size):
+        netns.run("mount", "-o", f"remount,size={size}", str(self.disk))
+
+    def signal(self, service, name):
+        """Sends a signal to a service that is running, and waits for its end."""
+        self.sh(f"pid=$(cat /run/{service}.service) || exit 0; kill -{name} $pid || true; while [ -d /proc/$pid ]; do sleep 0.1; done")
+
+    def enable(self, service):
+        (self.root / f"{service}.enabled").touch()
+
+    def disable(self, service):
+        (self.root / f"{service}.enabled").unlink(missing_ok=True)
+        self.signal(service, "TERM")
+
+    def start(self):
+        (self.files / "address").unlink(missing_ok=True)
+        self.enable("agent")
+        until(f"the agent of {self.name}", (self.files / "address").exists)
+        return self
+
+    def repair(self, *parts):
+        """Repairs those of the parts that are broken, and returns their names."""
+        broken = [part for part in parts if part in self.faults and not self.is_lost]
+        for part in broken:
+            self.faults.pop(part)()
+        return broken
+
+
+class Room(netns.NetCluster):
+    """A switch with the machines on it. They share the directory `project`, in which commands run."""
+
+    def __init__(self):
+        super().__init__()
+        self.make_namespaces(0)
+        self.outside = Place(self.namespaces[0])
+        self.outside.sh(f"ip link set lo up; ip address add {OUTSIDE}/24 dev br0")
+        self.project = write(Path(self.folder, "shop"), {"README": ""})
+        self.image, self.settings = [], ""
+        self.machine_numbers, self.lock = iter(range(1, 100)), threading.Lock()
+
+    def computer(self, is_server):
+        with self.lock:
+            number = next(self.machine_numbers)
+        return Computer(self, number, is_server)
+
+    def __exit__(self, kind, value, trace):
+        for machine in self.servers:
+            machine.power_off()
+        allocations = [path.name for path in Path(self.folder).glob("*/var/lib/nomad-lite/alloc/*-*")]
+        for name in (Path(self.folder).name + "-*/*", Path(self.folder).name + "-*", *(f"nomad.slice/**/{one}*" for one in allocations)):
+            for group in glob.glob(f"/sys/fs/cgroup/{name}/", recursive=True) + glob.glob(f"/sys/fs/cgroup/*/{name}/", recursive=True):
+                with contextlib.suppress(OSError):
+                    os.rmdir(group)
+        super().__exit__(kind, value, trace)

@@ -1,0 +1,460 @@
+"""The drill's cluster, and the operator commands and machine faults from which a seed draws its steps.
+
+Steps use the API only to choose their victims. None of them repairs a fault that the status should report; judge.py does that.
+"""
+
+import collections
+import concurrent.futures
+import contextlib
+import os
+import random
+import shutil
+import signal
+import subprocess
+import time
+
+from deploy_support import write
+from drill.judge import Judge
+from drill.machines import DISK_SIZE, SUBNET
+from drill.observers import HOST
+from harness import BINARY, until
+from verdicts.faults import FAULTS, SLEEP, updated
+
+VOLUME = "shop-postgres_data"
+DEPLOY = ("deploy", "-with", "postgres", "-host", HOST, "-command", "sh /shop/start")
+# A machine that was cut off keeps running until it reaches a server, as documented. Visitors return this much later than its network.
+RECONNECTS_WITHIN = 15
+STEPS = {}
+
+
+def step(weight):
+    def register(function):
+        STEPS[function.__name__] = (function, weight)
+        return function
+
+    return register
+
+
+class Drill(Judge):
+    def __init__(self, seed, room, client, webhook, store):
+        super().__init__(seed, client, webhook)
+        self.seed, self.random, self.taken = seed, random.Random(f"{seed}/set-up"), []
+        self.room, self.store, self.image = room, store, "shop:1"
+        # Says of each machine whether it is a server.
+        self.roles = self.random.choice([(True, True, True), (True, True, True, False), (True, False, False)])
+        # Set by a step during which no request may fail.
+        self.is_seamless = False
+        self.has_cluster_backup, self.never_returning = False, []
+
+    def set_up(self):
+        with concurrent.futures.ThreadPoolExecutor() as pool:
+            first, *others = sorted(pool.map(self.room.computer, self.roles), key=lambda one: (not one.is_server, one.number))
+        self.must("install", on=first)
+        # Below a test root, `install` leaves the private network off.
+        first.config.write_text(first.config.read_text().replace("private_network = false", "private_network = true"))
+        self.members.append(first.start())
+        until("the first node", first.ready_nodes)
+        for machine in others:
+            self.join(machine)
+        self.must("operator", "store", "apply", "s3.hcl")
+        write(self.room.project, {"../recovery.key": first.cli("cluster", "backup", "-key").stdout})
+        self.must(*DEPLOY, "-image", self.image)
+        self.must("alloc", "exec", "-i=false", "-job", "shop-postgres", "psql", "-U", "app", "-c", "create table orders (id int primary key)")
+        self.must("volume", "backup", VOLUME)
+        for machine in self.members:
+            self.client.use(machine)
+        self.settle(time.time())
+
+    def join(self, machine):
+        self.must(*self.terminal().invite(*["-server"] * machine.is_server), on=machine)
+        machine.start()
+        until(f"{machine} to be ready", lambda: machine.name in self.terminal().ready_nodes())
+        self.members.append(machine)
+
+    def take(self, name):
+        self.taken.append(name)
+        self.add_missing_machines()
+        self.note(f"==== step {len(self.taken)}: {name}")
+        self.random.seed(f"{self.seed}/{len(self.taken)}")
+        began, self.is_seamless, self.may_lose_rows = time.time(), False, False
+        STEPS[name][0](self)
+        self.settle(began)
+        failed = self.client.failures(began, self.members)
+        assert not (self.is_seamless and failed), f"requests failed during planned work: {[self.describe(one) for one in failed[:5]]}"
+        self.check_rows()
+        if self.removed:
+            self.dispose_of_removed_machines()
+
+    def dispose_of_removed_machines(self):
+        """They may come back first, while visitors still have their addresses."""
+        began, removed, self.removed, self.may_lose_rows = time.time(), self.removed, [], False
+        returning = [one for one in removed if one not in self.never_returning and (not one.is_lost or self.random.random() < 0.75)]
+        for machine in returning:
+            self.note(f"the removed {machine} is running")
+            machine.is_lost = False
+            machine.repair(*machine.faults)
+            self.after(2 * RECONNECTS_WITHIN)
+        self.settle(began)
+        self.check_rows()
+        for machine in removed:
+            if machine in returning:
+                self.must("uninstall", "-purge", "-force", "-yes", on=machine)
+            machine.power_off()
+
+    def add_missing_machines(self):
+        missing = collections.Counter(self.roles) - collections.Counter(one.is_server for one in self.members)
+        for is_server in missing.elements():
+            machine = self.room.computer(is_server)
+            self.join(machine)
+            self.client.use(machine)
+        if missing:
+            self.settle(time.time())
+
+    # ---- victims
+
+    def machine_of(self, job):
+        return until(f"the machine of {job}", lambda: next(one for one in self.members if one.name in self.terminal().running(job)))
+
+    def leader(self):
+        return until("the leader", lambda: next(one for one in self.members if self.terminal().get("/v1/status/leader") == f"{one.address}:4647"))
+
+    def victim(self, spare_only_server=False):
+        role = self.random.choice(("shop-postgres", "shop-postgres", "shop", "leader", "any"))
+        machine = self.leader() if role == "leader" else self.random.choice(self.members) if role == "any" else self.machine_of(role)
+        if spare_only_server and self.servers() == [machine]:
+            machine = self.other_than(machine)
+        self.note(f"the victim is {machine}; {self.machine_of('shop-postgres')} has the database, {self.machine_of('shop')} the site, and {self.leader()} leads")
+        return machine
+
+    def other_than(self, *machines):
+        return self.random.choice([one for one in self.members if one not in machines])
+
+    def servers(self):
+        return [one for one in self.members if one.is_server]
+
+    # ---- faults
+
+    def cut_power(self, machine):
+        self.note(f"{machine} loses power")
+        machine.power_off()
+        machine.faults["power"] = machine.power_on
+
+    def cut_cable(self, machine):
+        def plug():
+            self.client.avoided[machine] = time.time() + RECONNECTS_WITHIN
+            machine.plug(True)
+
+        self.note(f"{machine} loses its network")
+        machine.plug(False)
+        machine.faults["cable"] = plug
+
+    def lose(self, *machines):
+        self.may_lose_rows |= self.machine_of("shop-postgres") in machines
+        for machine in machines:
+            self.random.choice((self.cut_power, self.cut_cable))(machine)
+            machine.is_lost = True
+
+    def reboot(self, machine):
+        self.cut_power(machine)
+        self.after(self.random.uniform(1, 25), lambda: machine.repair("power"))
+
+    def command(self, *words, is_seamless=False, interruptible=True, **options):
+        """Runs an operator's command, which may be interrupted. Returns true if it was not."""
+        if not interruptible or self.random.random() < 0.5:
+            self.must(*words, **options)
+            self.is_seamless = is_seamless
+            return True
+        delay, kind = self.random.uniform(0.2, 5), self.random.choice(("SIGINT", "SIGHUP", "agent", "reboot"))
+        machine = self.leader() if kind == "agent" else self.victim(spare_only_server=True) if kind == "reboot" else None
+
+        def interrupt(process):
+            with contextlib.suppress(subprocess.TimeoutExpired):
+                process.wait(delay)
+            self.note(f"interrupting it after {delay:.1f} s: {kind} {machine or ''}")
+            if kind == "agent":
+                machine.signal("agent", "KILL")
+            elif kind == "reboot":
+                self.reboot(machine)
+            elif process.poll() is None:
+                os.killpg(process.pid, getattr(signal, kind))
+
+        self.run(*words, meanwhile=interrupt, **options)
+        self.is_seamless = is_seamless and not machine
+        # The cluster may continue it without any sign in the status.
+        self.after(20)
+        return False
+
+    def deploy_next(self):
+        self.image = "shop:2" if self.image == "shop:1" else "shop:1"
+        return *DEPLOY, "-image", self.image
+
+
+# ---- operator commands
+
+
+@step(2)
+def deploy(drill):
+    drill.command(*drill.deploy_next(), is_seamless=True)
+
+
+@step(1)
+def deploy_and_revert(drill):
+    version = drill.terminal().get("/v1/job/shop")["Version"]
+    drill.must(*drill.deploy_next())
+    drill.deploy_next()
+    drill.command("job", "revert", "shop", str(version), is_seamless=True)
+
+
+@step(1)
+def deploy_a_broken_version(drill):
+    drill.must(*DEPLOY, "-image", "shop:broken", "-detach")
+    drill.correction = lambda: drill.must(*drill.deploy_next())
+    drill.after(15)
+    drill.is_seamless = True
+
+
+@step(1)
+def change_a_secret(drill):
+    drill.command("var", "set", "nomad/jobs/shop", f"LIMIT={drill.random.randrange(10**6)}", is_seamless=True)
+    drill.after(15)
+
+
+@step(1)
+def mistype_a_secret(drill):
+    drill.run("var", "set", "nomad/jobs/shop", "LIMIT=five")
+    drill.correction = lambda: drill.must("var", "set", "nomad/jobs/shop", f"LIMIT={drill.random.randrange(10**6)}")
+    drill.after(15)
+    drill.is_seamless = True
+
+
+@step(1)
+def scale(drill):
+    count = drill.terminal().get("/v1/job/shop")["TaskGroups"][0]["Count"]
+    drill.command("job", "scale", "shop", "web", str(count % 3 + 1), is_seamless=True)
+
+
+@step(1)
+def restart_the_database(drill):
+    drill.command("job", "restart", "-yes", "-on-error=fail", *drill.random.choice(([], ["-reschedule"])), "shop-postgres")
+
+
+@step(2)
+def drain(drill):
+    machine = drill.victim()
+    drill.command("node", "drain", "-enable", "-yes", machine.name, is_seamless=machine != drill.machine_of("shop-postgres"))
+
+
+@step(4)
+def move_the_database(drill):
+    drill.command("volume", "move", VOLUME, drill.other_than(drill.machine_of("shop-postgres")).name)
+
+
+@step(3)
+def retire_a_machine(drill):
+    machine = drill.victim(spare_only_server=True)
+    has_data = machine == drill.machine_of("shop-postgres")
+    drill.command("node", "remove", *["-move-to", drill.other_than(machine).name] * has_data, machine.name, is_seamless=not has_data)
+
+
+@step(2)
+def back_up(drill):
+    words = drill.random.choice((("volume", "backup", VOLUME), ("cluster", "backup")))
+    drill.has_cluster_backup |= drill.command(*words, is_seamless=True) and "cluster" in words
+
+
+@step(1)
+def restore_in_place(drill):
+    drill.may_lose_rows = True
+    drill.must("job", "stop", "shop-postgres")
+    drill.must("volume", "restore", "-replace", VOLUME)
+    drill.must("job", "start", "-detach", "shop-postgres")
+
+
+@step(1)
+def rotate_the_ca(drill):
+    drill.command("cluster", "rotate-ca", is_seamless=True)
+
+
+@step(1)
+def collect_garbage(drill):
+    drill.command("system", "gc", is_seamless=True, interruptible=False)
+
+
+@step(1)
+def upgrade(drill):
+    """The new program differs by one trailing byte. tests/e2e/upgrades covers upgrades from earlier releases."""
+    program = shutil.copy(BINARY, drill.room.folder)
+    os.truncate(program, os.path.getsize(program) + drill.random.randrange(1, 1000))
+    for machine in drill.members:
+        drill.must("install", on=machine, program=program)
+        machine.disable("agent")
+        machine.start()
+        until("healthy servers", lambda: drill.terminal().get("/v1/operator/autopilot/health")["Healthy"])
+    drill.is_seamless = True
+
+
+@step(1)
+def break_another_job(drill):
+    """These are the faults of the verdict drill whose advice is a command."""
+    name = drill.random.choice(("unpromoted", "canary", "no-variable"))
+    (fault,) = [one for one in FAULTS if one.name == name]
+    if name in {one["ID"] for one in drill.terminal().get("/v1/jobs")}:
+        drill.must("job", "stop", "-purge", "-detach", name)
+
+    def submit(text, *flags):
+        drill.must("job", "run", *flags, str(write(drill.room.project.parent, {"other.hcl": text}) / "other.hcl"))
+
+    if fault.before:
+        submit(fault.before(None, name))
+    submit(fault.happen(None, name), "-detach")
+    drill.correction = lambda: submit(updated(name, SLEEP + "0", ""))
+    drill.after(15)
+    drill.is_seamless = True
+
+
+# ---- machine faults
+
+
+@step(2)
+def reboot(drill):
+    drill.reboot(drill.victim(spare_only_server=True))
+
+
+@step(1)
+def reboot_everything(drill):
+    for machine in drill.members:
+        drill.cut_power(machine)
+    for machine in drill.random.sample(drill.members, len(drill.members)):
+        machine.repair("power")
+
+
+@step(2)
+def switch_off(drill):
+    drill.cut_power(drill.victim(spare_only_server=True))
+
+
+@step(2)
+def unplug(drill):
+    drill.cut_cable(drill.victim(spare_only_server=True))
+
+
+@step(3)
+def lose_a_machine(drill):
+    drill.lose(drill.victim(spare_only_server=True))
+
+
+@step(3)
+def lose_and_remove_a_machine(drill):
+    """The operator knows of the loss before the cluster does, and uses the manual's command."""
+    machine = drill.victim(spare_only_server=True)
+    drill.lose(machine)
+    words = ("node", "remove", *(["-restore-to", drill.other_than(machine).name] if drill.may_lose_rows else ["-force"]), machine.name)
+    until("a leader", lambda: drill.leader() != machine)
+    delay = drill.random.uniform(0.5, 8)
+
+    def hang_up(process):
+        with contextlib.suppress(subprocess.TimeoutExpired):
+            return process.wait(delay)
+        drill.note(f"hanging up after {delay:.1f} s")
+        os.killpg(process.pid, signal.SIGHUP)
+
+    # Only the complete output says which rows are lost.
+    if drill.random.random() < 0.5 or drill.run(*words, meanwhile=hang_up).returncode != 0:
+        drill.must(*words)
+
+
+@step(1)
+def lose_two_servers(drill):
+    if len(drill.servers()) < 3:
+        return lose_all_servers(drill)
+    drill.lose(*drill.random.sample(drill.servers(), 2))
+
+
+@step(1)
+def lose_all_servers(drill):
+    """No status is left to give advice, so the operator follows the manual, and then what `install -restore` prints."""
+    if not drill.has_cluster_backup:
+        drill.must("cluster", "backup")
+        drill.has_cluster_backup = True
+    lost = drill.servers()
+    nodes = [one for one in drill.members if one not in lost]
+    drill.may_lose_rows = drill.machine_of("shop-postgres") in lost
+    for machine in lost:
+        drill.cut_power(machine)
+        machine.is_lost = True
+    # A restore does not stop the old servers, as documented.
+    drill.never_returning += lost
+    new, restore = drill.room.computer(True), ("install", "-restore", "s3.hcl", "-key", "../recovery.key")
+    drill.must(*restore, on=new)
+    drill.members = [*lost, new.start()]
+    drill.must(*restore, on=new)
+    drill.client.use(new)
+    drill.open_outages.clear()
+    for node in nodes:
+        node.disable("agent")
+        drill.join(node)
+
+
+@step(2)
+def stop_an_agent(drill):
+    machine = drill.victim(spare_only_server=True)
+    machine.disable("agent")
+    machine.faults["agent"] = lambda: machine.enable("agent")
+
+
+@step(1)
+def kill_an_agent(drill):
+    drill.victim().signal("agent", "KILL")
+    drill.after(10)
+    drill.is_seamless = True
+
+
+@step(1)
+def restart_docker(drill):
+    drill.victim().signal("docker", "TERM")
+
+
+@step(1)
+def stop_docker(drill):
+    machine = drill.victim()
+    machine.disable("docker")
+    machine.faults["docker"] = lambda: machine.enable("docker")
+
+
+@step(2)
+def block_the_tunnel(drill):
+    machine = drill.victim()
+    machine.sh("nft 'table inet blocked { chain in { type filter hook input priority 0; udp dport 4649 drop; }; }'")
+    machine.faults["udp"] = lambda: machine.sh("nft delete table inet blocked")
+
+
+@step(1)
+def reload_the_network_settings(drill):
+    script = drill.random.choice(("nft flush ruleset", "sysctl -w net.ipv4.ip_forward=0", "ip address flush dev nomad-net"))
+    drill.victim().sh(script)
+    drill.note(script)
+    drill.after(15)
+
+
+@step(2)
+def fill_a_disk(drill):
+    machine = drill.victim()
+    machine.resize_disk(shutil.disk_usage(machine.disk).used + drill.random.choice((2**16, 2**20)))
+    machine.faults["disk"] = lambda: machine.resize_disk(DISK_SIZE)
+
+
+@step(1)
+def change_an_address(drill):
+    machine = drill.victim(spare_only_server=True)
+    machine.set_address(f"{SUBNET}.{100 + next(drill.room.machine_numbers)}")
+    drill.after(30)
+
+
+@step(1)
+def interrupt_the_store(drill):
+    def block(action):
+        drill.room.outside.sh(f"iptables -w {action} INPUT -i br0 -p tcp --dport {drill.store.port} -j REJECT --reject-with tcp-reset")
+
+    block("-A")
+    drill.after(drill.random.uniform(10, 70), lambda: block("-D"))
+    drill.is_seamless = True
