@@ -14,12 +14,16 @@ struct StartupSymptom {
 
 constexpr const char* kUnreachableDatabase =
     R"((?i)((?:connect|refused|dial|timeout).*\b(?:5432|3306|27017|6379)\b|can't connect to (?:local )?(?:mysql )?server|\.s\.PGSQL\.|ServerSelection(?:Timeout)?Error))";
+constexpr const char* kMissingModule =
+    R"((?:No module named '?|Cannot find (?:module|package) ')([\w@][\w@./-]{0,99}))";
+constexpr const char* kUndefinedSetting =
+    R"re((got "undefined"|Received undefined|not 'NoneType'|must be an instance of str|Either 'SQLALCHEMY_DATABASE_URI'))re";
 constexpr const char* kMissingVariableAdvice =
     "The application needs a setting: run nomad-lite var set nomad/jobs/{1} {0}=VALUE, and deploy "
     "again";
 
 constexpr StartupSymptom kStartupSymptoms[] = {
-    {R"((?:No module named '?|Cannot find (?:module|package) ')([\w@][\w@./-]{0,99}))",
+    {kMissingModule,
      "The module {0} is missing: add it to the project's dependencies, or correct the import or "
      "the start command"},
     {R"((?:KeyError: '|Set the |UndefinedValueError: |(?i:missing (?:required )?(?:env\w* )?(?:value|var\w*|key)):? \W?)([A-Z][A-Z0-9]*_[A-Z0-9_]{1,99})\b)",
@@ -35,7 +39,7 @@ constexpr StartupSymptom kStartupSymptoms[] = {
     {R"(no such table: (\w{1,99}))",
      "The table {0} does not exist: put the SQLite database in a -volume, and create its tables "
      "with -release COMMAND"},
-    {R"re((got "undefined"|Received undefined|not 'NoneType'|Either 'SQLALCHEMY_DATABASE_URI'))re",
+    {kUndefinedSetting,
      "A setting may be missing. Files such as .env are not uploaded, so set each value with "
      "nomad-lite var set nomad/jobs/{1} NAME=VALUE"},
 };
@@ -64,7 +68,17 @@ std::string build_advice(std::string_view output) {
         return "A dependency had to be compiled. Upgrade it, or change the Dockerfile's FROM line: "
                "choose an older version, or remove -slim if the stage has no compiler.";
     }
-    return "";
+    if (expr::contains_match(output, kUndefinedSetting)) {
+        return "A build step may need a setting, but .env and the job's variable are not part of "
+               "the build. Pass a placeholder with -build-arg NAME=VALUE, and the real value with "
+               "nomad-lite var set.";
+    }
+    const std::string module = expr::first_capture(output, kMissingModule);
+    return module.empty()
+               ? ""
+               : fmt::format(
+                     "The module {} is missing: add it to the project's dependencies.", module
+                 );
 }
 
 std::string local_service_in_source(const SourceTree& tree, std::string_view extensions) {

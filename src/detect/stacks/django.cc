@@ -66,7 +66,11 @@ std::string django_settings_text(const SourceTree& tree, const DjangoSite& site)
 }
 
 std::optional<DjangoSite> find_django_site(const SourceTree& tree, const PythonProject& project) {
-    const bool may_be_nested = project.uses({"django"}) && !tree.has("mkdocs.yml");
+    // Django itself may be only a dependency of its extensions.
+    const bool uses_django = std::ranges::any_of(project.packages, [](const auto& package) {
+        return package.first.starts_with("django") || package.first == "wagtail";
+    });
+    const bool may_be_nested = uses_django && !tree.has("mkdocs.yml");
     for (const std::string& root :
          may_be_nested ? source_directories(tree) : std::vector<std::string>{""}) {
         DjangoSite site{
