@@ -9,7 +9,7 @@ import threading
 import time
 
 import netns
-from harness import slowdown
+from harness import DEADLINE, slowdown
 
 HOST = "shop.example.org"
 # The application takes a moment to start, as real ones do. Its health check requests the front page, which does not use the database.
@@ -41,7 +41,7 @@ class Client:
         self.attempts = []
         # The confirmed orders, by ID.
         self.confirmed = {}
-        # The time before which a machine gets no request.
+        # The time before which a machine gets no request, and a response from it is not awaited.
         self.avoided = {}
 
     def __enter__(self):
@@ -65,6 +65,8 @@ class Client:
                 continue
             order, began = next(self.ids), time.time()
             rows, error = self.request(machine, "POST", f"?{order}")
+            if time.time() < self.avoided.get(machine, 0):
+                continue
             attempt = Attempt(machine, began, time.time(), error)
             if rows == [order]:
                 self.confirmed[order] = attempt
@@ -73,7 +75,7 @@ class Client:
     @staticmethod
     def request(machine, method, query=""):
         """Returns the rows of the response, or an error."""
-        connection = http.client.HTTPConnection(machine.address, timeout=5 * slowdown())
+        connection = http.client.HTTPConnection(machine.address, timeout=min(5 * slowdown(), DEADLINE / 3))
         try:
             connection.request(method, "/cgi-bin/orders" + query, headers={"Host": HOST})
             response = connection.getresponse()

@@ -6,6 +6,7 @@ Steps use the API only to choose their victims. None of them repairs a fault tha
 import collections
 import concurrent.futures
 import contextlib
+import math
 import os
 import random
 import shutil
@@ -145,6 +146,7 @@ class Drill(Judge):
             machine.plug(True)
 
         self.note(f"{machine} loses its network")
+        self.client.avoided[machine] = math.inf
         machine.plug(False)
         machine.faults["cable"] = plug
 
