@@ -17,7 +17,7 @@ constexpr const char* kUnreachableDatabase =
 constexpr const char* kMissingModule =
     R"((?:No module named '?|Cannot find (?:module|package) ')([\w@][\w@./-]{0,99}))";
 constexpr const char* kUndefinedSetting =
-    R"re((got "undefined"|Received undefined|not 'NoneType'|must be an instance of str|Either 'SQLALCHEMY_DATABASE_URI'))re";
+    R"re((got "undefined"|Received undefined|environment variable is missing|not 'NoneType'|must be an instance of str|Either 'SQLALCHEMY_DATABASE_URI'))re";
 constexpr const char* kMissingVariableAdvice =
     "The application needs a setting: run nomad-lite var set nomad/jobs/{1} {0}=VALUE, and deploy "
     "again";
@@ -28,7 +28,7 @@ constexpr StartupSymptom kStartupSymptoms[] = {
      "the start command"},
     {R"((?:KeyError: '|Set the |UndefinedValueError: |(?i:missing (?:required )?(?:env\w* )?(?:value|var\w*|key)):? \W?)([A-Z][A-Z0-9]*_[A-Z0-9_]{1,99})\b)",
      kMissingVariableAdvice},
-    {R"(\b([A-Z][A-Z0-9]*_[A-Z0-9_]{1,99})\W{0,2} (?:environment variable )?(?:is not set|is not defined|is required|must be set|not set))",
+    {R"(\b([A-Z][A-Z0-9]*_[A-Z0-9_]{1,99})\W{0,2} (?:environment variable )?(?:is not set|is missing|is not defined|is required|must be set|not set))",
      kMissingVariableAdvice},
     {R"(validation errors? for \w*(?:Settings|Config)\w*\n(\w{1,99})\n\s+[Ff]ield required)",
      kMissingVariableAdvice},

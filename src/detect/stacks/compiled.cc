@@ -317,10 +317,12 @@ DetectedStack detect_java(const SourceTree& tree, const std::string& command) {
     const bool is_maven = file == "pom.xml";
     const bool has_modules = text.contains("<modules>") || (!tree.has("src") && !is_maven);
     if (is_maven) {
+        // Some dependencies are files of the project.
+        const bool reads_source = expr::contains_match(text, R"((<url>\s*file:|<systemPath>))");
         plan.values = {
             {"builder", "maven:3-eclipse-temurin-" + version},
             {"install",
-             has_modules
+             has_modules || reads_source
                  ? "COPY . ."
                  : dependency_steps(tree, {"pom.xml"}, "mvn -B -q dependency:resolve", false, "")},
             {"build",
@@ -350,6 +352,9 @@ DetectedStack detect_java(const SourceTree& tree, const std::string& command) {
                      : ""
              )}
         };
+    }
+    if (text.contains("dotenv")) {
+        plan.values["install"] += fmt::format("\n{}", kEmptyEnvFileStep);
     }
     plan.values["version"] = version;
     plan.values["tomcat"] =

@@ -86,6 +86,14 @@ PythonServer server_in_file(
                              : "'" + factory + "()'"}
         );
     }
+    // A script may only import an application that is created inside a block, and run it.
+    if (asgi.empty() && wsgi.empty() && project.uses({"flask"}) &&
+        !project.uses({"flask-socketio"}) && !file.contains('/') &&
+        !expr::contains_match(project.source, R"(^(app)\s*=\s*Flask\()") &&
+        expr::contains_match(text, R"(^from \S+ import .*\b(app)\b)") &&
+        expr::contains_match(text, R"(^\s*(app)\.run\()")) {
+        wsgi = "app";
+    }
     const std::string root = import_root(tree, file, text);
     const std::string path = file.substr(root.size(), file.rfind('.') - root.size());
     const std::string module = compose::shell_word(
