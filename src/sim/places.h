@@ -87,8 +87,14 @@ public:
         std::string wrong;
         std::set<Uuid> leaving;
         for (const state::AllocView alloc : snapshot.allocs_of_job("default", job_)) {
-            if (!runs(alloc) && is_told_to_leave(alloc)) {
-                // It may start before it receives the stop.
+            if (!runs(alloc)) {
+                last_seen_down_[alloc.id()] = snapshot.index();
+            }
+            const auto down = last_seen_down_.find(alloc.id());
+            if (is_told_to_leave(alloc) && down != last_seen_down_.end() &&
+                snapshot.index() - down->second <= kEntriesInFlight) {
+                // It may start while the stop is in the log, or before its node receives that.
+                leaving_.insert(alloc.id());
                 leaving.insert(alloc.id());
             }
         }
@@ -115,6 +121,9 @@ public:
     }
 
 private:
+    /// How many log entries may commit between a decision and its own entry.
+    static constexpr std::uint64_t kEntriesInFlight = 4;
+
     /// Records lost allocations. They are replaced, and stop when their nodes return.
     void note_given_up(const state::Snapshot& snapshot) {
         for (const state::AllocView alloc : snapshot.allocs_of_job("default", job_)) {
@@ -168,6 +177,7 @@ private:
     /// Instances that were lost with their nodes, and their last modify index before that.
     std::map<Uuid, Index> unreported_;
     std::set<Uuid> leaving_;
+    std::map<Uuid, Index> last_seen_down_;
 };
 
 }  // namespace nl::sim
