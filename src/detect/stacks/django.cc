@@ -251,12 +251,16 @@ std::optional<StackPlan> plan_django(
     const bool serves_files = can_append && has_files &&
                               site->has(R"(^(MIDDLEWARE)(_CLASSES)?\b)") &&
                               site->has(R"(^(STATIC_URL)\b)");
+    // Later releases support neither Python 2 nor MIDDLEWARE_CLASSES.
+    const char* whitenoise = project.pins_before("django", "2.0") && !project.uses({"whitenoise"})
+                                 ? " 'whitenoise<5'"
+                                 : " whitenoise";
     StackPlan plan = python_environment(
         tree,
         project,
         std::string(strings::trim(
             expr::first_capture(start, R"((?:^| )(gunicorn|uvicorn)(?: |$))") +
-            (serves_files ? " whitenoise" : "")
+            (serves_files ? whitenoise : "")
         ))
     );
     plan.command = start;

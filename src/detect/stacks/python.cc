@@ -72,7 +72,7 @@ std::string pip_install_command(const SourceTree& tree, const std::string& file,
          "distribute)==[0-9.]* *$",
          "",
          "omits packages that install only on another system"},
-        {" @ file:///.*(conda|croot|/ci|/tmp/build).*", "", "omits the paths of Conda"},
+        {" @ file://.*(conda|croot|/ci|/tmp/build).*", "", "omits the paths of Conda"},
         // These releases fail with the libpq of PostgreSQL 10, or with the C library of 2017.
         {"^psycopg2==2[.]([0-6]([.][0-9]+)*|7|7[.][0-3]) *$",
          "psycopg2==2.7.7",
@@ -272,10 +272,12 @@ StackPlan python_environment(
         version.lacks_wheels || is_old || project.uses({"uwsgi"}) ? "" : "-slim";
     plan.values["runtime"] = is_old ? "" : plan.values["runtime"];
     plan.values["environment"] = tree.has("src") ? "PYTHONPATH=/app:/app/src" : "PYTHONPATH=/app";
-    // The pip of old environments knows no recent kind of wheel.
-    plan.values["venv"] = version.series.starts_with('2') ? "virtualenv /opt/venv"
-                          : is_old ? "python -m venv /opt/venv && /opt/venv/bin/pip install -U pip"
-                                   : "python -m venv /opt/venv";
+    // The pip of old environments knows no recent kind of wheel, and crashes on that variable.
+    plan.values["venv"] =
+        version.series.starts_with('2') ? "virtualenv /opt/venv"
+        : is_old
+            ? "python -m venv /opt/venv && env -u PIP_NO_CACHE_DIR /opt/venv/bin/pip install -U pip"
+            : "python -m venv /opt/venv";
     std::string packages = extra.empty() ? "" : " " + extra;
     // Environments no longer contain pkg_resources and distutils, which older releases import.
     if (version_numbers(version.series) >= std::vector<long>{3, 12} &&
