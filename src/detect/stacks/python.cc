@@ -279,6 +279,8 @@ StackPlan python_environment(
             ? "python -m venv /opt/venv && env -u PIP_NO_CACHE_DIR /opt/venv/bin/pip install -U pip"
             : "python -m venv /opt/venv";
     std::string packages = extra.empty() ? "" : " " + extra;
+    // The threads of gunicorn need this backport.
+    packages += version.series.starts_with('2') && extra.contains("gunicorn") ? " futures" : "";
     // Environments no longer contain pkg_resources and distutils, which older releases import.
     if (version_numbers(version.series) >= std::vector<long>{3, 12} &&
         (version.has_old_pins || project.uses({"coreapi"})) && !project.uses({"setuptools"})) {
