@@ -243,7 +243,9 @@ def restart_the_database(drill):
 @step(2)
 def drain(drill):
     machine = drill.victim()
-    drill.command("node", "drain", "-enable", "-yes", machine.name, is_seamless=machine != drill.machine_of("shop-postgres"))
+    has_data = machine == drill.machine_of("shop-postgres")
+    # The database cannot leave its volume, so the command would wait until the drain's deadline.
+    drill.command("node", "drain", "-enable", "-yes", *["-detach"] * has_data, machine.name, is_seamless=not has_data)
 
 
 @step(4)
