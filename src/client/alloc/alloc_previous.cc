@@ -153,7 +153,8 @@ void AllocRunner::on_disk_transferred(RunnerContext& c, const env::FileDone& don
             fmt::format("Took over the sticky disk of allocation {}", handover_.disk_from)
         );
         // Only a system job's instance cannot have run on another node in the meantime.
-        if (handover_.is_adopting && alloc_->job->type != "system") {
+        // The servers have also not heard whether the node still had that allocation's files.
+        if (handover_.disk_from == handover_.orphan && alloc_->job->type != "system") {
             handover_.replaced_data.push_back(fmt::format(
                 "Starting on data that may be out of date: the sticky disk comes from allocation "
                 "{}, which the servers no longer know",

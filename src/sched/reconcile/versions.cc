@@ -53,6 +53,14 @@ const model::DeploymentState* group_state(const model::Deployment* d, const std:
     return at == d->task_groups.end() ? nullptr : &at->second;
 }
 
+/// Returns true if a run can succeed without one of its steps.
+bool may_skip_steps(const model::Job& job) {
+    return std::ranges::any_of(job.task_groups, [](const model::TaskGroup& group) {
+        return !group.when.empty() || !group.each.is_null() || group.reuse.ns != 0 ||
+               std::ranges::count(group.after, "failed", &model::Dependency::until) > 0;
+    });
+}
+
 bool is_unpromoted(const model::DeploymentState& state) {
     return state.desired_canaries > 0 && !state.promoted;
 }
@@ -229,7 +237,7 @@ GroupVersions::Trust GroupVersions::trust_in(const model::Job& version, bool mus
         return Trust::None;
     }
     // A workflow becomes stable even if the group's step was skipped.
-    if (version.stable && (ran || !model::is_workflow(version))) {
+    if (version.stable && (ran || !may_skip_steps(version))) {
         return Trust::Proven;
     }
     const model::DeploymentState* state = group_state(deployment_of(version), group_.name);

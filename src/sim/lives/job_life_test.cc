@@ -109,6 +109,13 @@ TEST(JobLife, InstancesKeepTheirDataAndConverge) {
     EXPECT_GT(out.reverted, 0U) << "remedies applied";
 }
 
+/// Each of these seeds collects the only allocations that showed a disk's or a version's state.
+TEST(JobLife, InstancesSurviveGarbageCollectionWhileTheirNodeIsDown) {
+    for (const std::uint64_t seed : {11'298U, 11'819U}) {
+        EXPECT_EQ(run_instances(seed, kEverything).violation, "");
+    }
+}
+
 TEST(JobLife, GroupsAreDeployedTogether) {
     const LifeOutcome out = all(run_groups, {}, 100);
     ASSERT_EQ(out.violation, "");
