@@ -59,6 +59,20 @@ TEST(Reboot, ATaskThatWentWithItsMachineBeginsAnewAndUsesUpNoRestart) {
     EXPECT_EQ(w.reported[id].client_status, AllocClientStatus::Failed);
 }
 
+TEST(Reboot, ATaskBetweenTwoAttemptsWaitsForTheServersToo) {
+    World w;
+    w.connect();
+    const Uuid id =
+        w.push(make_job("service", {make_task("main")}, restart_policy(2, seconds(15))));
+    w.exit(id, "main", 1);
+    reboot(w);
+    w.advance(minutes(1));
+    EXPECT_FALSE(w.runs(id, "main"));
+    w.push_full_set({id});
+    w.advance(minutes(1));
+    EXPECT_TRUE(w.runs(id, "main"));
+}
+
 TEST(Reboot, ASignalWaitsUntilTheDriverHasFoundItsTask) {
     World w;
     w.connect();

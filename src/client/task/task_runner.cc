@@ -150,6 +150,8 @@ void TaskRunner::recover(RunnerContext& c) {
         return;
     }
     if (attempt_ > 0) {
+        // Like a task that was running, it may have been replaced while the machine was off.
+        waits_for_servers_ = c.settings.rebooted && alloc_->job->type != "system";
         // Its end was written down; that the driver was told to forget it is not certain.
         call(c, CallDestroy{});
         handle_.reset();
