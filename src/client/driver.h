@@ -360,7 +360,8 @@ public:
     /// The id on the node of a running container's first process; as `usage`. 0 where the driver
     /// cannot tell.
     virtual Result<std::int64_t> container_process(const TaskId& /*id*/) { return 0; }
-    /// Kills what is left of an instance and forgets it with its exit code. Ends as CallDone.
+    /// Kills what is left of an instance, even of one that an earlier agent started, and forgets it
+    /// with its exit code. Ends as CallDone, with an error if the instance may still run.
     virtual void destroy(const TaskId& id, Ticket ticket) = 0;
     /// Runs a program beside the running task. Unlike the other calls it may come from any thread
     /// and may block for a moment; the handlers may be called before it returns. A driver that

@@ -73,6 +73,21 @@ TEST(Reboot, ATaskBetweenTwoAttemptsWaitsForTheServersToo) {
     EXPECT_TRUE(w.runs(id, "main"));
 }
 
+TEST(Reboot, ATaskThatHasNeverStartedWaitsForTheServersToo) {
+    World w;
+    w.connect();
+    model::Task task = make_task("main");
+    task.artifacts.emplace_back().getter_source = "http://example.com/file";
+    w.artifact_error = Error{ErrorCode::Unavailable, "no route"};
+    const Uuid id = w.push(make_job("service", {task}, restart_policy(2, seconds(15))));
+    w.artifact_error.reset();
+    reboot(w);
+    w.advance(minutes(1));
+    EXPECT_FALSE(w.runs(id, "main"));
+    w.push_full_set({id});
+    EXPECT_TRUE(w.runs(id, "main"));
+}
+
 TEST(Reboot, ASignalWaitsUntilTheDriverHasFoundItsTask) {
     World w;
     w.connect();

@@ -44,7 +44,7 @@ struct RunnerSettings {
     std::string local_zone{};
     /// The clusters that the node's configuration names.
     VaultSettings vault{};
-    /// The machine was started again since an agent last held this node's tasks.
+    /// The machine has rebooted since the servers last sent this node its allocations.
     bool rebooted{};
     /// Allocations that have crashed the agent repeatedly. Their tasks fail without running hooks.
     std::set<Uuid> crashing_allocs{};

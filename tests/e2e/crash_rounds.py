@@ -20,20 +20,6 @@ SCRIPT = ('i=0; while [ ! -e {stop} ]; do i=$((i+1)); echo "line $i"; sleep 0.0{
           'echo "last $i"; exit $((NOMAD_ALLOC_INDEX % 7))')
 
 
-def helpers(folder, word):
-    """Processes of the node's supervisor programs, by what their command line holds."""
-    found = []
-    for entry in os.listdir("/proc"):
-        try:
-            with open(f"/proc/{entry}/cmdline", "rb") as f:
-                line = f.read().decode(errors="replace")
-        except OSError:
-            continue
-        if entry.isdigit() and folder in line and word in os.path.basename(line.split("\0")[0]):
-            found.append(int(entry))
-    return found
-
-
 def job(tasks, stop):
     return {"Job": {"ID": "crash", "Name": "crash", "Type": "batch", "Datacenters": ["*"], "TaskGroups": [{
         "Name": "g", "Count": tasks, "RestartPolicy": {"Attempts": 0, "Interval": 60_000_000_000, "Delay": 15_000_000_000, "Mode": "fail"},
@@ -58,8 +44,7 @@ def run(tasks, rounds, seed=1):
             kind = list(kinds)[number % 3]
             kinds[kind] += 1
             if kind != "agent":
-                for pid in helpers(cluster.folder, "supervisor"):
-                    os.kill(pid, signal.SIGKILL)
+                os.kill(agent.supervisor(), signal.SIGKILL)
             if kind != "supervisor":
                 agent.kill()
                 time.sleep(chance.uniform(0, 0.2))

@@ -249,6 +249,13 @@ class Agent(Process):
     def api(self):
         return Api(self.addresses()["http"])
 
+    def supervisor(self):
+        """Waits for the node's supervisor, and returns its process ID."""
+        def look():
+            found = [pid for pid in processes_in(self.data_dir + "/") if command_of(pid).startswith("nomad-lite-supervisor")]
+            return found[0] if len(found) == 1 else None
+        return until("the supervisor", look)
+
     def cli(self, *arguments, check=True, token="", **kwargs):
         environment = dict(os.environ, NOMAD_ADDR="http://" + self.addresses()["http"], **({"NOMAD_TOKEN": token} if token else {}))
         done = subprocess.run([BINARY, *arguments], env=environment, capture_output=True, text=True, timeout=DEADLINE, check=False, **kwargs)

@@ -6,6 +6,7 @@
 #include "client/lifecycle/task_events.h"
 #include "client/task/task_schedule.h"
 #include "model/allocation/event_cause.h"
+#include "model/allocation/instance_data.h"
 #include "model/runs/steps.h"
 
 #include <algorithm>
@@ -54,7 +55,7 @@ TaskRunner::TaskRunner(
     if (record != nullptr) {
         state_ = record->state;
         attempt_ = record->attempt;
-        starting_ = record->starting;
+        is_start_unconfirmed_ = record->starting;
         hooks_done_ = record->hooks_done;
         kill_reason_ = record->kill_reason;
         kill_fails_ = !kill_reason_.empty();
@@ -95,7 +96,7 @@ TaskRecord TaskRunner::record() const {
         record.handle = *handle_;
     }
     record.restarts = restarts_.counters();
-    record.starting = phase_ == Phase::Starting;
+    record.starting = is_start_unconfirmed_ || phase_ == Phase::Starting;
     record.tokens_changed = tokens_changed_;
     record.hooks_done = hooks_done_;
     record.kill_reason = kill_wanted_ && kill_fails_ ? kill_reason_ : "";
@@ -132,6 +133,11 @@ bool TaskRunner::fail_if_crashing(RunnerContext& c) {
 }
 
 void TaskRunner::recover(RunnerContext& c) {
+    // The servers may have replaced the allocation while the agent was away. A system job runs on
+    // every node anyway.
+    waits_for_servers_ = (c.settings.rebooted && alloc_->job->type != "system") ||
+                         model::stop_on_client_after(*group_).ns > 0;
+    is_start_unconfirmed_ = is_start_unconfirmed_ && !c.settings.rebooted;
     if (phase_ == Phase::Dead && !fail_if_crashing(c)) {
         // What they hold may still have to be given back.
         stop_hooks(c);
@@ -143,15 +149,7 @@ void TaskRunner::recover(RunnerContext& c) {
         fail_if_crashing(c);
         return;
     }
-    if (starting_ && phase_ != Phase::Dead && !c.settings.rebooted) {
-        // Stopped between the order to start and its answer. Starting is idempotent: the same
-        // attempt is started again.
-        --attempt_;
-        return;
-    }
-    if (attempt_ > 0) {
-        // Like a task that was running, it may have been replaced while the machine was off.
-        waits_for_servers_ = c.settings.rebooted && alloc_->job->type != "system";
+    if (attempt_ > 0 && !is_start_unconfirmed_) {
         // Its end was written down; that the driver was told to forget it is not certain.
         call(c, CallDestroy{});
         handle_.reset();
@@ -229,8 +227,8 @@ Instant TaskRunner::deadline() const {
 }
 
 void TaskRunner::start(RunnerContext& c) {
-    ++attempt_;
-    starting_ = false;
+    // Starting is idempotent, so the same attempt finds its process if that exists.
+    attempt_ += is_start_unconfirmed_ ? 0 : 1;
     changed_ = true;
     lost_secrets_ = false;
     found_again_ = false;
@@ -288,6 +286,10 @@ void TaskRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
     } else if (const auto* done = std::get_if<CallDone>(&event.what)) {
         if (answer && !done->result && phase_ == Phase::Stopping) {
             on_stop_failed(c, done->result.error());
+        } else if (answer && phase_ == Phase::Stopping && is_start_unconfirmed_) {
+            is_start_unconfirmed_ = false;
+            add_event(c, events::killed());
+            die(c, kill_fails_);
         } else if (answer && !done->result && is_ending_for_restart()) {
             // Without another signal, the task would stay out of service although it runs.
             is_restart_signal_due_ = true;
@@ -298,6 +300,7 @@ void TaskRunner::on_driver(RunnerContext& c, const DriverEvent& event) {
 
 void TaskRunner::on_started(RunnerContext& c, const Started& started) {
     handle_ = started.handle;
+    is_start_unconfirmed_ = false;
     state_.state = "running";
     state_.failed = false;
     state_.started_at = started.at;
@@ -385,6 +388,7 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
     const bool stopping = phase_ == Phase::Stopping || phase_ == Phase::ShutdownDelay;
     deadline_ = Instant::max();
     leaves_network_ = false;
+    is_start_unconfirmed_ = false;
     is_restart_signal_due_ = false;
     const bool is_complete =
         RestartTracker(restarts_).after_exit(result, c.now.wall, c.rng).verdict ==
@@ -586,6 +590,13 @@ void TaskRunner::abandon(RunnerContext& c, model::TaskEvent event) {
 }
 
 void TaskRunner::die(RunnerContext& c, bool failed) {
+    if (is_start_unconfirmed_) {
+        kill_wanted_ = true;
+        kill_fails_ = failed;
+        files_.clear();
+        stop_now(c);
+        return;
+    }
     phase_ = Phase::Dead;
     next_restart_.clear();
     deadline_ = Instant::max();

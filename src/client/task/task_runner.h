@@ -236,6 +236,7 @@ private:
     /// The job's kill_signal, else what tasks of the driver are used to.
     int stop_signal() const;
     void stop_now(RunnerContext& c);
+    void request_stop(RunnerContext& c, int signal, Duration timeout);
     /// Handles an instance whose exit the driver has not reported within kStopGrace.
     void force_stop(RunnerContext& c);
     void on_stop_failed(RunnerContext& c, const Error& error);
@@ -277,8 +278,9 @@ private:
     Ticket driver_ticket_;
     Instant deadline_{Instant::max()};
     Instant schedule_due_{Instant::max()};
-    /// The agent stopped while the driver was starting the attempt, which may run already.
-    bool starting_ = false;
+    /// An earlier agent requested this attempt's start and recorded no response. Its process may
+    /// run, so the task is not dead until the driver has confirmed that there is none.
+    bool is_start_unconfirmed_ = false;
     bool kill_wanted_ = false;
     bool restart_wanted_ = false;
     RestartKind restart_kind_{};
@@ -295,7 +297,7 @@ private:
     WallTime tokens_changed_;
     bool restart_again_ = false;
     bool skip_shutdown_delay_ = false;
-    /// Lost with the machine, perhaps: elsewhere it may run already.
+    /// It may already run elsewhere, so no process starts until the servers have been heard.
     bool waits_for_servers_ = false;
     bool changed_ = false;
 };

@@ -118,7 +118,16 @@ void TaskRunner::stop_now(RunnerContext& c) {
     add_event(c, events::killing(timeout, kill_reason_));
     phase_ = Phase::Stopping;
     deadline_ = c.now.instant + timeout + kStopGrace;
-    call(c, CallStop{is_killed_at_once_ ? kSigKill : stop_signal(), timeout});
+    request_stop(c, is_killed_at_once_ ? kSigKill : stop_signal(), timeout);
+}
+
+void TaskRunner::request_stop(RunnerContext& c, int signal, Duration timeout) {
+    if (is_start_unconfirmed_) {
+        // This is the only call that finds a process without its handle.
+        call(c, CallDestroy{});
+    } else {
+        call(c, CallStop{signal, timeout});
+    }
 }
 
 void TaskRunner::on_stop_failed(RunnerContext& c, const Error& error) {
@@ -151,12 +160,13 @@ void TaskRunner::force_stop(RunnerContext& c) {
         );
     }
     deadline_ = c.now.instant + kStopGrace;
-    call(c, CallStop{kSigKill, Duration{}});
+    request_stop(c, kSigKill, Duration{});
 }
 
 void TaskRunner::destroy_instance(RunnerContext& c) {
     call(c, CallDestroy{});
     handle_.reset();
+    is_start_unconfirmed_ = false;
     model::TaskEvent event = events::killed();
     event.kill_error = "the task did not exit after its kill signal and was destroyed";
     event.details["kill_error"] = event.kill_error;

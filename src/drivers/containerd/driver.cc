@@ -508,7 +508,7 @@ void ContainerdTasks::stop(const client::TaskId& id, int signal, Duration timeou
     });
 }
 
-void ContainerdTasks::remove_container(const std::string& container) {
+bool ContainerdTasks::remove_container(const std::string& container) {
     if (kill(container, SIGKILL, true)) {
         static_cast<void>(
             api_->call<ctr::Exit>("Tasks/Wait", process_id(container), kContainerdExitTimeout)
@@ -518,13 +518,15 @@ void ContainerdTasks::remove_container(const std::string& container) {
     ctr::ById by_id;
     by_id.set_id(container);
     const auto removed = api_->tell("Containers/Delete", by_id);
-    if (!removed && removed.error().code != ErrorCode::NotFound) {
+    const bool is_gone = removed || removed.error().code == ErrorCode::NotFound;
+    if (!is_gone) {
         io::log_warn("drivers", "cannot remove container {}: {}", container, removed.error().message);
     }
     ctr::SnapshotKey key;
     key.set_snapshotter(policy_.snapshotter);
     key.set_key(container);
     static_cast<void>(api_->tell("Snapshots/Remove", key));
+    return is_gone;
 }
 
 void ContainerdTasks::destroy(const client::TaskId& id, Ticket ticket) {
@@ -534,11 +536,14 @@ void ContainerdTasks::destroy(const client::TaskId& id, Ticket ticket) {
     }
     cpu_.forget(id);
     workers_.post([this, id, ticket] {
-        remove_container(container_name(id));
+        Result<void> result;
+        if (!remove_container(container_name(id))) {
+            result = fail(ErrorCode::Unavailable, "the container was not removed");
+        }
         cores_.remove(group_name(cgroups_, id));
         images_->release(id.str(), io::now());
         static_cast<void>(remove_bundle_tree(folder(id)));
-        done(id, ticket, {});
+        done(id, ticket, std::move(result));
     });
 }
 

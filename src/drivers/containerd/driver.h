@@ -71,7 +71,8 @@ private:
     void tell_end(const std::shared_ptr<Task>& task, client::ExitResult result);
     Result<void> kill(const std::string& container, int signal, bool all);
     /// Kills, and removes container, snapshot and task.
-    void remove_container(const std::string& container);
+    /// Returns false if containerd has not confirmed the removal.
+    bool remove_container(const std::string& container);
     std::shared_ptr<Task> find(const client::TaskId& id);
     std::string folder(const client::TaskId& id) const;
     void done(const client::TaskId& id, Ticket ticket, Result<void> result);

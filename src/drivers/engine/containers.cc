@@ -106,12 +106,12 @@ Result<std::string> Containers::resolve_name_conflict(
     return std::string();
 }
 
-void Containers::remove(const std::string& container) {
+bool Containers::remove(const std::string& container) {
     {
         std::unique_lock lock(mutex_);
         if (!removing_.insert(container).second) {
             removed_.wait(lock, [&] { return !removing_.contains(container); });
-            return;
+            return false;
         }
     }
     const std::string path = "/containers/" + percent_encode(container);
@@ -140,25 +140,24 @@ void Containers::remove(const std::string& container) {
     const std::scoped_lock lock(mutex_);
     removing_.erase(container);
     removed_.notify_all();
+    return gone;
 }
 
-std::vector<std::string> Containers::of_task(const client::TaskId& task, const EngineCancel& stop)
-    const {
-    const auto all = engine_.call(
-        "GET",
-        "/containers/json?all=1&filters=" +
-            label_filter(fmt::format("{}={}", kInstanceLabel, task.str())),
-        {},
-        policy_.call_timeout,
-        &stop
+Result<void> Containers::remove_of_task(const client::TaskId& task, const EngineCancel& stop) {
+    const std::string target = fmt::format(
+        "/containers/json?all={:d}&filters={}",
+        policy_.gc_container,
+        label_filter(fmt::format("{}={}", kInstanceLabel, task.str()))
     );
-    std::vector<std::string> out;
-    if (all && all->as_list() != nullptr) {
-        for (const Value& one : *all->as_list()) {
-            out.push_back(text_at(one, {"Id"}));
+    NL_TRY(const Value all, engine_.call("GET", target, {}, policy_.call_timeout, &stop));
+    if (const Value::List* found = all.as_list()) {
+        for (const Value& one : *found) {
+            if (const std::string id = text_at(one, {"Id"}); !remove(id)) {
+                return fail(ErrorCode::Unavailable, "container {} was not removed", id);
+            }
         }
     }
-    return out;
+    return {};
 }
 
 bool Containers::has_oom_event(const std::string& container, const EngineCancel& stop) const {

@@ -27,10 +27,11 @@ public:
         const ContainerPlan& plan, const client::TaskId& task, const EngineCancel& stop
     );
     /// Removes a container by ID or name. Blocks until it is removed, even if another thread is
-    /// removing it.
-    void remove(const std::string& container);
-    /// Finds a task's container IDs by label, for tasks that have no saved state.
-    std::vector<std::string> of_task(const client::TaskId& task, const EngineCancel& stop) const;
+    /// removing it. Returns false if the engine has not confirmed the removal to this thread.
+    bool remove(const std::string& container);
+    /// Removes the containers of a task that has no saved state, by label. If exited containers are
+    /// retained, it removes only running ones.
+    Result<void> remove_of_task(const client::TaskId& task, const EngineCancel& stop);
     /// Returns true if the engine reports an OOM event for the container. Waits briefly for the
     /// event.
     bool has_oom_event(const std::string& container, const EngineCancel& stop) const;

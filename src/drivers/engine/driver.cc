@@ -213,20 +213,17 @@ void EngineDriver::destroy(const client::TaskId& id, Ticket ticket) {
         task->changed.notify_all();
     }
     workers_.post([this, id, task, ticket] {
-        if (policy_.gc_container) {
-            // Of a task that nothing was written down of, the label tells.
-            const std::vector<std::string> found =
-                task ? std::vector<std::string>{task->kept.container}
-                     : containers_.of_task(id, stop_);
-            for (const std::string& container : found) {
-                containers_.remove(container);
-            }
+        Result<void> result;
+        if (!task) {
+            result = containers_.remove_of_task(id, stop_);
+        } else if (policy_.gc_container) {
+            containers_.remove(task->kept.container);
         }
         images_.release(id.str(), io::now());
         task_networks_.leave(id);
         cores_.remove(core_owner(id));
         static_cast<void>(remove_bundle_tree(folder(id)));
-        report_done(id, ticket);
+        report_done(id, ticket, std::move(result));
     });
 }
 

@@ -228,7 +228,10 @@ void Supervised::confirmed(
         if (auto node = unconfirmed_.extract(info.id); !node.empty()) {
             ended = node.mapped();
         }
-        if (ended) {
+        if (const auto earlier = exits_.find(info.id); earlier != exits_.end()) {
+            // An earlier agent started it, and its exit was reported before anything waited for it.
+            ended = earlier->second;
+        } else if (ended) {
             exits_.emplace(info.id, *ended);
         } else if (info.running) {
             pids_[info.id] = static_cast<int>(info.pid);

@@ -61,6 +61,7 @@ public:
         for (const char* id : {kStoreJob, kWebJob}) {
             check_convergence(id);
         }
+        check_no_process_is_left();
         return life_.outcome;
     }
 
@@ -334,8 +335,14 @@ private:
         values_.started(spec);
         names_[spec.id.alloc] = spec.alloc_name;
         ProcessFate fate{.ends_within = milliseconds(life_.rng.between(0, 25'000))};
+        Machine& machine = machines().all().at(*Uuid::parse(spec.node_id));
+        if (machine.rebooted) {
+            violate(spec.job_id, fmt::format("{} starts unconfirmed after a reboot", spec.id.alloc));
+        }
         if (spec.job_id == kStoreJob) {
-            Machine& machine = machines().all().at(*Uuid::parse(spec.node_id));
+            if (is_faulty_ && chance(4)) {
+                fate.confirmed_after = milliseconds(life_.rng.between(1, 40'000));
+            }
             check_one_writer(machine, spec);
             check_data(machine, spec);
         }
@@ -371,8 +378,11 @@ private:
 
     // ---- checks
 
-    /// Returns true if guarantees.md lists an exception for a process on another machine.
-    bool may_overlap(const Uuid& node, const client::TaskId& task, const Process& process) {
+    /// Returns true if guarantees.md lists an exception for a process on another machine. Nothing
+    /// could stop the process before `helpless_until`.
+    bool may_overlap(
+        const Uuid& node, const client::TaskId& task, const Process& process, Instant helpless_until
+    ) {
         const Harm& harm = harms_[node];
         if (restored_at_ != Instant{} &&
             (process.began.instant <= restored_at_ || !cluster().snapshot().alloc(task.alloc))) {
@@ -382,7 +392,7 @@ private:
             return false;
         }
         return on_node_loss_ == OnNodeLoss::Replace || faults_.clock_jumps ||
-               cluster().now < harm.helpless_until + kCatchUpTime;
+               cluster().now < helpless_until + kCatchUpTime;
     }
 
     void check_one_writer(const Machine& own, const client::TaskSpec& spec) {
@@ -394,13 +404,29 @@ private:
                 }
                 // The new process may be the one that its node starts without hearing of a stop.
                 const Process fresh{.began = {cluster().now - minutes(3), cluster().wall}};
-                if (&machine == &own || (!may_overlap(node, task, process) &&
-                                         !may_overlap(own.config.id, spec.id, fresh))) {
+                if (&machine == &own ||
+                    (!may_overlap(node, task, process, harms_[node].helpless_until) &&
+                     !may_overlap(own.config.id, spec.id, fresh, own.engine_returns))) {
                     violate(
                         kStoreJob,
                         fmt::format(
                             "two writers: {} starts while {} runs", spec.id.alloc, task.alloc
                         )
+                    );
+                }
+            }
+        }
+    }
+
+    void check_no_process_is_left() {
+        for (const auto& [node, machine] : machines().all()) {
+            for (const auto& [task, process] : machine.processes) {
+                const auto status = machine.agent->alloc_status(task.alloc);
+                if (!process.result && (!status || model::is_terminal(status->client_status))) {
+                    const std::string& name = names_.at(task.alloc);
+                    violate(
+                        name.substr(0, name.find('.')),
+                        fmt::format("{} has ended, but its process runs", task.alloc)
                     );
                 }
             }

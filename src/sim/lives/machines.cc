@@ -44,6 +44,7 @@ void Machines::boot(Machine& machine) {
     client::NodeOptions options;
     options.node = machine.config;
     options.alloc_root = "/allocs";
+    options.runner.rebooted = machine.rebooted;
     for (const auto& [name, info] : machine.config.drivers) {
         options.drivers.push_back(name);
     }
@@ -113,6 +114,7 @@ void Machines::cut_power(Machine& machine, Duration away) {
     crash_agent(machine, away);
     machine.agent_returns = cluster_.now + away;
     machine.powerless = now();
+    machine.rebooted = true;
     machine.processes.clear();
     const std::size_t kept = rng_.below(machine.unsynced.size() + 1);
     for (std::size_t i = 0; i < kept; ++i) {
@@ -262,6 +264,7 @@ void Machines::write(Machine& machine, client::StateWrite record) {
 }
 
 void Machines::carry_out(Machine& machine, client::Effects effects) {
+    machine.rebooted = machine.rebooted && !effects.keep_only;
     for (client::StateWrite& record : effects.state) {
         write(machine, std::move(record));
     }
@@ -348,6 +351,15 @@ Result<Bytes> Machines::change_directories(Machine& machine, const env::FileCall
     return Bytes();
 }
 
+void Machines::later_in_agent(Machine& machine, Duration wait, std::function<void()> act) {
+    later(wait, [this, &machine, since = machine.agent_since.instant, act = std::move(act)] {
+        if (machine.agent != nullptr && machine.agent_since.instant == since) {
+            act();
+            feed(machine, client::Tick{});
+        }
+    });
+}
+
 bool Machines::postpone(Machine& machine, const client::DriverCall& call) {
     if (machine.engine_returns <= cluster_.now ||
         std::holds_alternative<client::CallFingerprint>(call.what)) {
@@ -358,12 +370,8 @@ bool Machines::postpone(Machine& machine, const client::DriverCall& call) {
         machine.events.push_back(DriverEvent{call.ticket, call.id, refused});
         return true;
     }
-    const Instant since = machine.agent_since.instant;
-    later(machine.engine_returns - cluster_.now, [this, &machine, call, since] {
-        if (machine.agent != nullptr && machine.agent_since.instant == since) {
-            drive(machine, call);
-            feed(machine, client::Tick{});
-        }
+    later_in_agent(machine, machine.engine_returns - cluster_.now, [this, &machine, call] {
+        drive(machine, call);
     });
     return true;
 }
@@ -378,14 +386,24 @@ void Machines::drive(Machine& machine, const client::DriverCall& call) {
     if (std::holds_alternative<client::CallFingerprint>(call.what)) {
         answer.what = client::Fingerprinted{call.driver, {.detected = true, .healthy = true}};
     } else if (const auto* start = std::get_if<client::CallStart>(&call.what)) {
+        answer.what = client::Started{{call.id, call.driver, 1, "x"}, cluster_.wall};
         if (!there) {
             Process process{.began = now(), .fate = fate(start->spec)};
             if (process.fate.runs_for) {
                 process.ends = cluster_.now + *process.fate.runs_for;
             }
+            const Duration delay = process.fate.confirmed_after;
             machine.processes.emplace(call.id, std::move(process));
+            if (delay.ns > 0) {
+                later_in_agent(machine, delay, [&machine, answer] {
+                    machine.events.push_back(answer);
+                });
+                return;
+            }
+        } else if (known->second.result) {
+            machine.events.push_back(std::move(answer));
+            answer = {{}, call.id, client::Exited{*known->second.result}};
         }
-        answer.what = client::Started{{call.id, call.driver, 1, "x"}, cluster_.wall};
     } else if (std::holds_alternative<client::CallRecover>(call.what)) {
         if (!there) {
             answer.what = client::RecoverFailed{{ErrorCode::NotFound, "nobody knows it"}};

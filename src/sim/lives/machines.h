@@ -25,6 +25,8 @@ struct ProcessFate {
     std::int64_t exit_code{0};
     /// Takes this long to end when it is asked to, unless it is killed before.
     Duration ends_within;
+    /// Runs for this long before its driver confirms the start.
+    Duration confirmed_after{};
 };
 
 /// Both clocks at one moment: they drift apart when the calendar is set.
@@ -46,6 +48,8 @@ struct Machine {
     Moment agent_since;
     /// When the power was lost last.
     Moment powerless;
+    /// The power was lost, and no agent has received its allocations from the servers since.
+    bool rebooted{false};
     Instant agent_returns = Instant::max();
     server::SessionId session;
     bool connected{false};
@@ -114,6 +118,8 @@ private:
     void disconnect(Machine& machine, const std::string& why);
     void carry_out(Machine& machine, client::Effects effects);
     Result<Bytes> change_directories(Machine& machine, const env::FileCall& call);
+    /// Runs `act` after `wait`, unless the machine's agent has stopped in the meantime.
+    void later_in_agent(Machine& machine, Duration wait, std::function<void()> act);
     /// Returns false if the engine is up.
     bool postpone(Machine& machine, const client::DriverCall& call);
     void write(Machine& machine, client::StateWrite record);

@@ -6,6 +6,7 @@ import base64
 import os
 import re
 import shutil
+import signal
 import subprocess
 
 import pytest
@@ -257,6 +258,7 @@ def test_nothing_stays_after_kill_of_agent_and_supervisor():
         agent = start_agent(cluster)
         name = run(agent, job("exec-killed", "exec", sh("sleep 600"), kind="service"))
         alloc = running(agent, name)
+        os.kill(agent.supervisor(), signal.SIGKILL)
         restart(agent)
         assert running(agent, name)["ID"] == alloc["ID"]
         stop(agent, name)

@@ -3,11 +3,12 @@
 The reboot is simulated by removing processes, mounts, network namespaces and the boot ID. tests/package/check_reboot.py uses a virtual machine.
 """
 import os
+import pathlib
 import shutil
 import subprocess
 
 import pytest
-from driver_support import start_agent, wait_output, wait_ready
+from driver_support import job, run, running, start_agent, wait_output, wait_ready
 from harness import Cluster, stop_leftovers, until
 from manual_pages import AGENT, run_script, writing
 
@@ -141,6 +142,33 @@ def test_tasks_are_back_with_all_that_was_prepared_for_them():
                 a["ClientStatus"] == "complete" for a in agent.api().get("/v1/allocations")))
         finally:
             subprocess.run(["ip", "link", "del", BRIDGE], check=False, capture_output=True)
+
+
+def test_no_task_starts_without_the_servers_even_if_the_agent_restarts_again():
+    with Cluster() as cluster:
+        (server,), (node,) = cluster.start_servers(1), cluster.start_clients(1)
+        server.api().wait("a ready node", "/v1/nodes", lambda nodes: [n for n in nodes if n["Status"] == "ready"])
+
+        def starts(name):
+            path = pathlib.Path(cluster.folder, name)
+            return len(path.read_text(encoding="utf-8").splitlines()) if path.exists() else 0
+
+        for kind in ("service", "system"):
+            config = {"command": "/bin/sh", "args": ["-c", f"echo >> {cluster.folder}/{kind}; exec sleep 600"]}
+            running(server, run(server, job(kind, "raw_exec", config, kind, group={"ReschedulePolicy": None})))
+        until("both tasks", lambda: starts("service") == starts("system") == 1)
+        server.kill()
+        switch_off(node, [])
+        for expected in (2, 3):
+            node.start()
+            # The system job does not wait, and so shows that the node has restored its allocations.
+            until("the system job", lambda expected=expected: starts("system") == expected)
+            node.kill()
+            stop_leftovers(node.data_dir)
+        assert starts("service") == 1
+        server.start()
+        node.start()
+        until("the service", lambda: starts("service") == 2)
 
 
 DEAF = """

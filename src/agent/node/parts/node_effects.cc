@@ -56,6 +56,8 @@ void NodeEffects::carry_out(client::Effects effects) const {
         parts_.csi->perform(std::move(call));
     }
     if (effects.keep_only) {
+        // Until now, a restarted agent must also treat its allocations as unconfirmed.
+        record_boot(parts_.setup->state_dir);
         parts_.drivers->registry().supervised().destroy_all_but(std::move(*effects.keep_only));
         parts_.storage->files().remove_all_but(std::move(effects.keep_allocs));
     }

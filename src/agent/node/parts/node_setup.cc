@@ -66,19 +66,29 @@ model::Node make_node(const NodeSetup& setup) {
     return node;
 }
 
+constexpr const char* kKernelBootId = "/proc/sys/kernel/random/boot_id";
+constexpr const char* kRecordedBootId = "/boot_id";
+
 }  // namespace
 
-bool was_rebooted(const std::string& state_dir) {
-    const std::string file = state_dir + "/boot_id";
-    const auto boot = io::read_file("/proc/sys/kernel/random/boot_id");
-    const auto last = io::read_file(file);
-    if (!boot || (last && *last == *boot)) {
-        return false;
+void record_boot(const std::string& state_dir) {
+    const std::string file = state_dir + kRecordedBootId;
+    const auto boot = io::read_file(kKernelBootId);
+    if (!boot || io::read_file(file).value_or("") == *boot) {
+        return;
     }
     if (const auto kept = io::write_file_atomic(file, *boot); !kept) {
         io::log_warn("client", "{}", kept.error().message);
     }
-    return last.has_value();
+}
+
+bool was_rebooted(const std::string& state_dir) {
+    const auto last = io::read_file(state_dir + kRecordedBootId);
+    if (!last) {
+        record_boot(state_dir);
+        return false;
+    }
+    return io::read_file(kKernelBootId).value_or(*last) != *last;
 }
 
 drivers::HostOptions host_options(const NodeSetup& setup) {

@@ -19,11 +19,13 @@ struct NodeSetup {
     NodeIdentity identity;
     std::string state_dir;
     std::string alloc_dir;
-    /// The host has rebooted since an agent last ran here.
+    /// The host has rebooted since the servers last sent this node its allocations.
     bool rebooted{false};
 };
 
-/// Returns true if the host has rebooted since the last call for this directory.
+/// Stores the host's boot ID in the directory.
+void record_boot(const std::string& state_dir);
+/// Returns true if the host has rebooted since record_boot(), or since the first call.
 bool was_rebooted(const std::string& state_dir);
 
 drivers::HostOptions host_options(const NodeSetup& setup);
