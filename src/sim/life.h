@@ -8,6 +8,7 @@
 
 #include <fmt/format.h>
 
+#include <algorithm>
 #include <deque>
 #include <string>
 #include <utility>
@@ -18,7 +19,7 @@ namespace nl::sim {
 inline constexpr int kFaultySteps = 60;
 inline constexpr int kSettlingRounds = 240;
 /// States told before a violation.
-inline constexpr std::size_t kStatesTold = 8;
+inline constexpr std::size_t kStatesTold = 40;
 
 inline Uuid node_id(std::uint64_t n) {
     return Uuid::derived(Uuid{}, n);
@@ -42,6 +43,14 @@ inline std::int64_t serving(const state::Snapshot& snapshot, const std::string& 
     return n;
 }
 
+/// Returns the index of the state that the scheduler placed the allocation on. Entries after it may
+/// commit before the plan does.
+inline Index planned_at(const state::Snapshot& snapshot, const state::AllocView& alloc) {
+    const model::Evaluation* eval = snapshot.eval(alloc.eval_id());
+    return eval != nullptr ? std::min(eval->snapshot_index, alloc.create_index())
+                           : alloc.create_index();
+}
+
 inline std::string picture(const state::Snapshot& snapshot, const std::string& job) {
     std::string out;
     if (const auto known = snapshot.job("default", job)) {
@@ -49,7 +58,7 @@ inline std::string picture(const state::Snapshot& snapshot, const std::string& j
     }
     for (const state::AllocView a : snapshot.allocs_of_job("default", job)) {
         out += fmt::format(
-            "  {} [{}] v{} {} {} healthy={} canary={} deployment={} on {}\n",
+            "  {} [{}] v{} {} {} healthy={} canary={} deployment={} on {}{}{}\n",
             a.id().str().substr(0, 8),
             a.name_index(),
             a.job().version,
@@ -58,7 +67,9 @@ inline std::string picture(const state::Snapshot& snapshot, const std::string& j
             a.healthy() ? (*a.healthy() ? "yes" : "no") : "-",
             a.canary(),
             a.deployment_id().str().substr(0, 8),
-            a.node_id().str().substr(0, 8)
+            a.node_id().str().substr(0, 8),
+            a.details().desired_transition.migrate.value_or(false) ? " migrate" : "",
+            a.details().next_allocation.is_nil() ? "" : " replaced"
         );
     }
     for (const model::Deployment& d : snapshot.deployments_of_job("default", job)) {

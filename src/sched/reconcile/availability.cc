@@ -38,7 +38,11 @@ bool is_available_alloc(
     const model::TaskGroup& group,
     WallTime wall
 ) {
-    if (alloc.client_status() != model::AllocClientStatus::Running) {
+    // An allocation is marked as lost only some time after its node is.
+    const model::Node* node = snapshot.node(alloc.node_id());
+    if (alloc.client_status() != model::AllocClientStatus::Running || node == nullptr ||
+        node->status == model::NodeStatus::Down ||
+        node->status == model::NodeStatus::Disconnected) {
         return false;
     }
     const auto& rollout = alloc.details().rollout;

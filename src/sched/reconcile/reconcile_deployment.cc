@@ -201,22 +201,18 @@ void Reconciler::place_canaries(GroupPass& pass) {
     }
 }
 
-void Reconciler::open_deployment(
-    const model::TaskGroup& group,
-    const Allocs& all,
-    std::size_t destructive,
-    std::size_t in_place,
-    bool wants_canaries
-) {
+void Reconciler::open_deployment(const GroupPass& pass, bool has_outdated) {
+    const model::TaskGroup& group = pass.group;
+    const bool wants_canaries = pass.versions.needs_canaries();
     if (deployment_ != nullptr && deployment_->task_groups.contains(group.name)) {
         return;
     }
-    const bool ran_this_version = std::ranges::any_of(all, [&](const Alloc* alloc) {
+    const bool ran_this_version = std::ranges::any_of(pass.all, [&](const Alloc* alloc) {
         return same_version(*alloc, *in_.job);
     });
     // What is lost or has failed is replaced by the new version too, so that a version nothing
     // runs of yet is deployed whatever there is to do.
-    const bool changes_spec = destructive + in_place > 0 || wants_canaries;
+    const bool changes_spec = has_outdated || wants_canaries;
     if (group.count == 0 || (ran_this_version && !changes_spec) || deployment_ != nullptr) {
         return;
     }
@@ -224,7 +220,11 @@ void Reconciler::open_deployment(
         out_.new_deployment = new_deployment(*in_.job, in_.eval_priority);
     }
     model::DeploymentState state = new_deployment_state(*group.update);
-    state.desired_total = group.count;
+    // Allocations that already run this version do not join, so their health is never counted.
+    state.desired_total =
+        group.count - std::ranges::count_if(pass.sorted.keep, [&](const Alloc* alloc) {
+            return same_version(*alloc, *in_.job);
+        });
     state.desired_canaries = wants_canaries ? group.update->canary : 0;
     state.auto_promote |= wants_canaries && in_.history.is_approved;
     model::Deployment& d = *out_.new_deployment;

@@ -58,6 +58,7 @@ void Reconciler::keep_places(GroupPass& pass) {
     const std::int64_t count = from_run ? step_->count : pass.versions.count();
     pass.places.count = static_cast<std::size_t>(std::max<std::int64_t>(count, 0));
     pass.parallel = parallel_room(pass.group, sorted, pass.places.count);
+    drop_superseded_failures(sorted);
     const std::vector<Pair> pairs = take_pairs(sorted, pass.changes);
     keep_best(pass, sorted.keep);
     keep_pairs(pairs, sorted, pass.changes);
@@ -105,7 +106,8 @@ void Reconciler::find_updates(GroupPass& pass) {
     // Replace allocations that are not serving first, because that costs no capacity.
     std::ranges::sort(pass.destructive, {}, [](const Alloc* a) {
         const bool runs = a->client == AllocClientStatus::Running;
-        return std::tuple(serves(*a), surely_serves(*a), runs, a->name_index);
+        const bool was_healthy = a->healthy.value_or(false);
+        return std::tuple(serves(*a), surely_serves(*a), runs, was_healthy, a->name_index);
     });
 }
 
@@ -215,9 +217,7 @@ void Reconciler::roll_out(GroupPass& pass) {
     limit -= std::min(limit, already_replaced);
     replace_outdated(pass, goes_on && !versions.is_held() ? limit : 0);
     if (pass.updates_in_steps) {
-        open_deployment(
-            group, pass.all, pass.destructive.size(), changes.in_place.size(), wants_canaries
-        );
+        open_deployment(pass, !pass.destructive.empty() || !changes.in_place.empty());
         changes.in_deployment =
             pass.state != nullptr ||
             (out_.new_deployment && out_.new_deployment->task_groups.contains(group.name));

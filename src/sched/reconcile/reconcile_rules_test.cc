@@ -223,5 +223,57 @@ TEST(ReconcileRules, NothingIsReplacedAgainstTheRulesOfItsJob) {
     }
 }
 
+/// A group of two in its second version, whose deployment is over.
+class AfterAnUpdate : public ::testing::Test {
+protected:
+    AfterAnUpdate() {
+        job_.task_groups[0].update = model::UpdateStrategy{.max_parallel = 1};
+        job_.task_groups[0].reschedule_policy = model::ReschedulePolicy{};
+        older_ = job_;
+        older_.task_groups[0].tasks[0].env["v"] = "old";
+        job_.version = 1;
+        add(State::Runs, 1);
+    }
+
+    ExistingAlloc& add(State state, std::uint32_t index) {
+        situation_.state = state;
+        return allocs_.emplace_back(existing(situation_, index, job_, older_, rng_));
+    }
+
+    Changes changes() {
+        return reconcile(
+            {.job = &job_,
+             .allocs = allocs_,
+             .now = kNow,
+             .fits_in_place = [](const ExistingAlloc&, const model::TaskGroup&) { return true; }}
+        );
+    }
+
+    Rng rng_{1};
+    Situation situation_{};
+    model::Job job_ = testing::make_job("web", "service", 2);
+    model::Job older_;
+    std::vector<ExistingAlloc> allocs_;
+};
+
+TEST_F(AfterAnUpdate, AnEarlierFailureDoesNotDisplaceTheAllocationThatMovesOrIsLost) {
+    add(State::Failed, 0).job = &older_;
+    for (const State state : {State::Moved, State::Down}) {
+        const Uuid live = add(state, 0).id;
+        const Changes result = changes();
+        ASSERT_EQ(result.groups.at("g").place.size(), 1U);
+        EXPECT_EQ(result.groups.at("g").place[0].previous->id, live);
+        EXPECT_FALSE(result.new_deployment);
+        allocs_.pop_back();
+    }
+}
+
+TEST_F(AfterAnUpdate, ASecondDeploymentDoesNotWaitForAllocationsThatItLeavesAlone) {
+    add(State::Outdated, 0);
+    const Changes result = changes();
+    ASSERT_TRUE(result.new_deployment);
+    EXPECT_EQ(result.new_deployment->task_groups.at("g").desired_total, 1);
+}
+
 }  // namespace
 }  // namespace nl::sched

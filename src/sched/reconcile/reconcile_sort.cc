@@ -9,6 +9,7 @@
 #include "sched/reconcile/update_kind.h"
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace nl::sched {
@@ -294,6 +295,18 @@ void Reconciler::look_again(const Alloc& alloc, WallTime at, std::string_view tr
         out_.groups[std::string(alloc.group)].counts.reschedule_later +=
             triggered_by == kReschedule ? 1 : 0;
     }
+}
+
+void Reconciler::drop_superseded_failures(Sorted& sorted) {
+    std::set<std::uint32_t> taken;
+    for (const Allocs* list : {&sorted.migrate, &sorted.lost, &sorted.unknown, &sorted.replaced}) {
+        for (const Alloc* alloc : *list) {
+            taken.insert(alloc->name_index);
+        }
+    }
+    std::erase_if(sorted.keep, [&](const Alloc* alloc) {
+        return alloc->client == AllocClientStatus::Failed && taken.contains(alloc->name_index);
+    });
 }
 
 void Reconciler::keep_best(GroupPass& pass, Allocs& allocs) {

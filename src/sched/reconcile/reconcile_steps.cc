@@ -165,11 +165,10 @@ bool Reconciler::hold_service(const model::TaskGroup& group, const Allocs& all) 
     // and fail with them.
     if (group.update && group.update->max_parallel > 0 && in_.job->type == "service" &&
         step_ != nullptr && step_->state == model::StepState::Waiting) {
-        const auto outdated =
-            static_cast<std::size_t>(std::ranges::count_if(all, [&](const Alloc* alloc) {
-                return is_instance(*alloc, group) && !same_version(*alloc, *in_.job);
-            }));
-        open_deployment(group, all, outdated, 0, pass.versions.needs_canaries());
+        const bool has_outdated = std::ranges::any_of(all, [&](const Alloc* alloc) {
+            return is_instance(*alloc, group) && !same_version(*alloc, *in_.job);
+        });
+        open_deployment(pass, has_outdated);
     }
     // A skipped step does not block the deployment.
     const bool is_passed_over = step_ != nullptr && step_->state == model::StepState::Skipped;

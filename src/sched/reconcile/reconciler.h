@@ -213,6 +213,8 @@ private:
     /// Leaves in `allocs` the best that find a place (distinct names first, then low indexes) and
     /// stops the rest.
     void keep_best(GroupPass& pass, Allocs& allocs);
+    /// A failed allocation does not hold a name that another allocation has taken since.
+    static void drop_superseded_failures(Sorted& sorted);
     UpdateKind update_kind(const Alloc& alloc, const model::TaskGroup& group) const;
 
     // reconcile_moves.cc
@@ -252,13 +254,7 @@ private:
     /// A promoted canary takes the place of the older allocation of its name.
     void stop_replaced_by_canaries(Sorted& sorted, GroupChanges& changes);
     void place_canaries(GroupPass& pass);
-    void open_deployment(
-        const model::TaskGroup& group,
-        const Allocs& all,
-        std::size_t destructive,
-        std::size_t in_place,
-        bool wants_canaries
-    );
+    void open_deployment(const GroupPass& pass, bool has_outdated);
 
     const ReconcileInput& in_;
     Changes out_;

@@ -157,7 +157,10 @@ void offer_disk(
 std::string former_group(
     const state::Snapshot& snapshot, const AllocView& own, const state::StickyDisk* disk
 ) {
-    const Index since = disk != nullptr ? disk->owner_create_index : Index{};
+    // An owner that was given up before it started has reported nothing.
+    const auto owner = disk != nullptr ? snapshot.alloc(disk->owner) : std::nullopt;
+    const bool was_used = disk != nullptr && (!owner || state::has_started(*owner));
+    const Index since = was_used ? disk->owner_create_index : Index{};
     const state::StickyDisk* former =
         state::disk_of_former_group(snapshot, state::Instance::of(own));
     if (former != nullptr && since < former->owner_create_index) {

@@ -394,8 +394,9 @@ LifeOutcome run_batches(std::uint64_t seed, const LifeFaults& faults) {
             if (alloc.client_status() == AllocClientStatus::Complete &&
                 alloc.desired_status() == AllocDesiredStatus::Run) {
                 completed.emplace(alloc.name_index(), snapshot.index());
-            } else if (done != completed.end() && alloc.create_index() > done->second &&
-                       life.good()) {
+            } else if (done != completed.end() && life.good() &&
+                       alloc.create_index() == snapshot.index() &&
+                       planned_at(snapshot, alloc) >= done->second) {
                 life.violate(fmt::format(
                     "seed {}: index {} runs again after it has completed\n{}",
                     seed,

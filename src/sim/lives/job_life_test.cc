@@ -116,6 +116,16 @@ TEST(JobLife, InstancesSurviveGarbageCollectionWhileTheirNodeIsDown) {
     }
 }
 
+TEST(JobLife, ARenamedGroupIsReportedAfterAnAllocationThatNeverStarted) {
+    EXPECT_EQ(run_instances(34'963, kEverything).violation, "");
+}
+
+TEST(JobLife, PlannedStopsCountOnlyOnAllocationsThatServe) {
+    for (const std::uint64_t seed : {50'049U, 50'087U}) {
+        EXPECT_EQ(run_disruptions(seed, kFullDisksToo).violation, "");
+    }
+}
+
 TEST(JobLife, GroupsAreDeployedTogether) {
     const LifeOutcome out = all(run_groups, {}, 100);
     ASSERT_EQ(out.violation, "");

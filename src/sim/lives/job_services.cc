@@ -101,8 +101,7 @@ std::string unsettled_service(
             }
             live.insert(alloc.id());
         } else if (alloc.client_status() == AllocClientStatus::Failed &&
-                   alloc.desired_status() == AllocDesiredStatus::Run &&
-                   alloc.details().next_allocation.is_nil() && !plan.reschedule.unlimited) {
+                   alloc.desired_status() == AllocDesiredStatus::Run && !plan.reschedule.unlimited) {
             held.insert(alloc.name_index());
         } else if (wish.migrate_disable_placement.value_or(false) &&
                    alloc.job().version == job->version) {

@@ -209,6 +209,13 @@ public:
     explicit StepWatch(bool nodes_are_lost) : nodes_are_lost_(nodes_are_lost) {}
 
     std::string look(const state::Snapshot& snapshot) {
+        for (const model::Run& run : snapshot.runs_of_job("default", kFlow)) {
+            for (const model::RunStep& step : snapshot.run_steps(run.id)) {
+                if (run.cancelled == 0 && model::is_running(step.state)) {
+                    running_before_cancel_.emplace(run.id, step.name);
+                }
+            }
+        }
         std::map<std::pair<std::uint64_t, std::string>, std::int64_t> live;
         for (const state::AllocView alloc : snapshot.allocs_of_job("default", kFlow)) {
             if (seen_.insert(alloc.id()).second) {
@@ -249,7 +256,10 @@ private:
         }
         const StepGraph graph(job);
         const StepGraph::Step& of = graph[*graph.find(alloc.task_group())];
-        if (run->cancelled > 1 || (run->cancelled == 1 && !of.cleans_up)) {
+        // A running step may retry until the cancellation has reached it.
+        const bool is_retry = model::is_running(step->state) &&
+                              running_before_cancel_.contains({run->id, step->name});
+        if (!is_retry && (run->cancelled > 1 || (run->cancelled == 1 && !of.cleans_up))) {
             return fmt::format("{} begins in a cancelled run", alloc.task_group());
         }
         for (const StepGraph::Edge& edge : of.after) {
@@ -269,6 +279,7 @@ private:
 
     bool nodes_are_lost_;
     std::set<Uuid> seen_;
+    std::set<std::pair<Uuid, std::string>> running_before_cancel_;
     /// The create index of the allocation that succeeded.
     std::map<std::tuple<std::uint64_t, std::string, std::uint32_t>, Index> done_;
 };
