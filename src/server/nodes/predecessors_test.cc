@@ -3,6 +3,7 @@
 
 #include "server/testing/operator.h"
 #include "state/commands/alloc.h"
+#include "state/commands/plan_results.h"
 #include "state/commands/records.h"
 #include "state/commands/settings.h"
 #include "state/features.h"
@@ -116,6 +117,23 @@ TEST_F(Predecessors, AFailedAllocationIsAwaitedUntilItsPoststopTaskHasEnded) {
     EXPECT_FALSE(answer_for(second).gone);
     report("dead");
     EXPECT_TRUE(answer_for(second).gone);
+}
+
+TEST_F(Predecessors, APlanDoesNotGiveAnAllocationUpAfterItsNodeHasReturned) {
+    raise_level();
+    const Uuid first = run_first();
+    // The node is ready, and has yet to act on the stop.
+    cluster.silence(cluster.node_of(first));
+    state::commands::PlanResults late;
+    late.plans.emplace_back().stops.push_back(
+        {.alloc_id = first, .client_status = model::AllocClientStatus::Lost, .stop = true}
+    );
+    ASSERT_TRUE(cluster.command(late));
+    cluster.run_job(job);
+    const Uuid second = cluster.live("db").at(0);
+    EXPECT_FALSE(answer_for(second).gone);
+    cluster.advance(minutes(2));
+    EXPECT_TRUE(cluster.snapshot().alloc(first)->has_stopped());
 }
 
 TEST_F(Predecessors, WithoutReplacementAStoppedInstanceStartsAgainWhenItsNodeReturns) {

@@ -27,6 +27,8 @@ constexpr int kInstanceSteps = 50;
 constexpr int kRemediesMax = 4;
 /// How long an agent or an engine needs after its return to end a task whose lease has expired.
 constexpr Duration kCatchUpTime = seconds(15);
+/// A node can still miss its heartbeat while it reconnects after a fault.
+constexpr Duration kReconnectTime = seconds(1);
 
 enum class OnNodeLoss { Replace, Wait, Lease };
 
@@ -388,7 +390,8 @@ private:
             (process.began.instant <= restored_at_ || !cluster().snapshot().alloc(task.alloc))) {
             return true;
         }
-        if (on_node_loss_ == OnNodeLoss::Wait || harm.unreachable_until < process.began.instant) {
+        if (on_node_loss_ == OnNodeLoss::Wait ||
+            harm.unreachable_until + kReconnectTime < process.began.instant) {
             return false;
         }
         return on_node_loss_ == OnNodeLoss::Replace || faults_.clock_jumps ||

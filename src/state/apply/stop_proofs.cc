@@ -1,6 +1,7 @@
 #include "state/apply/stop_proofs.h"
 
 #include "model/allocation/instance_data.h"
+#include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 
 #include <algorithm>
@@ -9,6 +10,8 @@
 
 namespace nl::state {
 namespace {
+
+constexpr std::uint64_t kLevelOfOutdatedLosses = 9;
 
 bool can_confirm_stops(const Tables& tables, const Uuid& id) {
     const model::Node* node = tables.nodes.find<NodeById>({id});
@@ -45,6 +48,13 @@ void prove_by_report(AllocRow& row, const model::AllocStatus& report) {
     const bool has_exited = report.client_status == Complete ||
                             (report.client_status == Failed && have_all_exited(report.task_states));
     row.stop_proof = has_exited ? StopProof::Driver : StopProof::None;
+}
+
+bool is_loss_outdated(const Tables& tables, const AllocRow& row) {
+    // An unknown allocation is given up at its deadline, even if its node is just reconnecting.
+    return feature_level(tables) >= kLevelOfOutdatedLosses &&
+           row.client != model::AllocClientStatus::Unknown &&
+           can_confirm_stops(tables, AllocView(row).node_id());
 }
 
 void prove_by_loss(AllocRow& row) {

@@ -13,6 +13,9 @@ struct Tables;
 
 /// A report replaces any earlier proof, because a node that returns knows best.
 void prove_by_report(AllocRow& row, const model::AllocStatus& report);
+/// Returns true if the allocation's node has returned since the scheduler decided that it is lost.
+/// The node may have started it since, so it is only stopped, and its successor waits for that.
+bool is_loss_outdated(const Tables& tables, const AllocRow& row);
 /// Call when the scheduler marks the allocation as lost, which it does after its lease.
 void prove_by_loss(AllocRow& row);
 /// Call when an operator stops the allocation. That is proof only if its node cannot give any.

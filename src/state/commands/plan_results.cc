@@ -159,7 +159,9 @@ private:
         if (!stop.description.empty()) {
             set_desired_description(edit.row, edit.details, stop.description);
         }
-        if (stop.client_status.has_value()) {
+        if (stop.client_status.has_value() &&
+            !(stop.client_status == model::AllocClientStatus::Lost &&
+              is_loss_outdated(a_.tables(), *old))) {
             if (*stop.client_status != old->client &&
                 (*stop.client_status == model::AllocClientStatus::Unknown ||
                  old->client == model::AllocClientStatus::Unknown)) {

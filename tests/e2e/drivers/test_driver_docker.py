@@ -311,6 +311,33 @@ def test_nothing_stays_of_an_agent_that_was_killed(place):
     nothing_left(agent, alloc["ID"])
 
 
+def test_a_container_whose_start_was_not_recorded_is_gone_when_its_task_has_stopped(place):
+    engine, agent, driver, config = place
+    engine.process.send_signal(signal.SIGSTOP)
+    try:
+        name = run(agent, job(f"{driver}-unrecorded", driver, config("sleep 600"), kind="service"))
+        alloc = agent.api().wait_allocs(name, lambda allocs: allocs and allocs[0]["TaskStates"] and allocs[0])["ID"]
+        # Tasks start in order, and the node has stored the stop when it has run a later job.
+        purge(agent, finished(agent, run(agent, job("earlier", "raw_exec", {"command": "/bin/true"})))[0]["JobID"])
+        agent.api().delete(f"/v1/job/{name}")
+        agent.api().wait_allocs(name, lambda allocs: allocs[0]["DesiredStatus"] == "stop")
+        purge(agent, finished(agent, run(agent, job("later", "raw_exec", {"command": "/bin/true"})))[0]["JobID"])
+        agent.kill()
+    finally:
+        engine.process.send_signal(signal.SIGCONT)
+    # The test completes the start, as an engine does whose response the agent has missed.
+    limits = [{"Name": kind, "Soft": 1024, "Hard": 1024} for kind in ("nofile", "nproc")]
+    body = {"Image": IMAGE, "Cmd": ["/bin/sleep", "600"], "Labels": {"nomad-lite.instance": f"{alloc}/t/1"},
+            "HostConfig": {"NetworkMode": "none", "Ulimits": limits}}
+    container = engine.call("POST", "/containers/create", json.dumps(body))["Id"]
+    engine.call("POST", f"/containers/{container}/start")
+    assert "running" in [one["State"] for one in engine.containers()]
+    agent.start()
+    finished(agent, name)
+    assert engine.containers() == []
+    purge(agent, name)
+
+
 def test_an_engine_that_goes_and_comes_is_told_and_keeps_its_tasks(place):
     engine, agent, driver, config = place
     if driver != "docker":
