@@ -74,6 +74,8 @@ struct ClusterView {
     /// Since when the leader has found each server well, without a break; null elsewhere.
     std::shared_ptr<const std::map<ServerId, WallTime>> stable_since;
     bool draining = false;
+    /// This server has no room for its log, and rejects writes.
+    bool is_disk_full = false;
 
     bool is_leader() const { return leader == self && self != ServerId{}; }
     const Peer* peer(ServerId id) const;

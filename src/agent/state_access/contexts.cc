@@ -58,6 +58,7 @@ api::Context Contexts::make() {
     cluster.applied_index = status->raft.applied;
     cluster.last_log_index = status->raft.last;
     cluster.first_log_index = status->raft.first;
+    cluster.is_disk_full = status->raft.disk_full;
     if (cluster.leader != parts_.self && status->raft.leader_contact) {
         cluster.last_contact = out.now - *status->raft.leader_contact;
     }

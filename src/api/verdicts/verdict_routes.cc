@@ -27,6 +27,7 @@ using OnSubject = std::function<void(Subject)>;
 
 /// Limits the overview to a readable size. /v1/verdicts lists all problems.
 constexpr std::size_t kProblemsMax = 100;
+constexpr Duration kOverviewAgeMax = seconds(15);
 constexpr std::int64_t kRunHoursMax = 31 * 24;
 
 void visit_job_health(
@@ -177,6 +178,11 @@ void add_cluster_problems(const Context& c, VisibleVerdicts& verdicts, std::vect
     if (may_see_nodes(c)) {
         std::ranges::move(server::link_problems(c.state), std::back_inserter(out));
     }
+    // The state cannot record this, and it makes every other status stale, so all callers see it.
+    const Peer* self = c.cluster.peer(c.cluster.self);
+    if (c.cluster.is_disk_full && c.cluster.is_leader() && self != nullptr) {
+        out.push_back(server::full_server_subject(may_see_nodes(c) ? self->name : "leader"));
+    }
     // A server that cannot decrypt the record yet still shows everything else.
     const auto list = stored_operations(c).value_or(server::OperationList{});
     for (const model::Operation& operation : list.operations) {
@@ -188,10 +194,8 @@ void add_cluster_problems(const Context& c, VisibleVerdicts& verdicts, std::vect
     }
 }
 
-/// Returns true if the result can change without a change to the jobs.
-bool add_archiving_problems(const Context& c, const std::string& ns, std::vector<Subject>& out) {
-    const std::vector<server::BackupVolume> volumes = volumes_with_upkeep(c);
-    for (const server::BackupVolume& volume : volumes) {
+void add_archiving_problems(const Context& c, const std::string& ns, std::vector<Subject>& out) {
+    for (const server::BackupVolume& volume : volumes_with_upkeep(c)) {
         if ((ns != "*" && ns != volume.namespace_) ||
             !may(c, volume.namespace_, policy::Capability::HostVolumeRead)) {
             continue;
@@ -200,7 +204,6 @@ bool add_archiving_problems(const Context& c, const std::string& ns, std::vector
             out.push_back(server::archiving_subject(volume.namespace_, volume.name, problem));
         }
     }
-    return !volumes.empty();
 }
 
 Result<Look> query_overview(const Context& c, const std::string& ns, Duration runs_within) {
@@ -218,7 +221,7 @@ Result<Look> query_overview(const Context& c, const std::string& ns, Duration ru
         visit_node_health(c, "", add);
     }
     add_cluster_problems(c, verdicts, problems);
-    const bool has_archives = add_archiving_problems(c, ns, problems);
+    add_archiving_problems(c, ns, problems);
     out.problems_total = std::ssize(problems);
     ReadOptions first;
     first.per_page = kProblemsMax;
@@ -234,11 +237,9 @@ Result<Look> query_overview(const Context& c, const std::string& ns, Duration ru
     watch_nodes(c, look);
     look.index = std::max(look.index, operations_index(c));
     look.keys.push_back(watch_operations());
-    if (!out.runs.empty() || has_archives) {
-        // Runs age out of the time window, and archives fall behind, without a state change.
-        const WallTime soon = c.wall + (has_archives ? seconds(15) : minutes(1));
-        look.good_until = look.good_until.is_zero() ? soon : std::min(look.good_until, soon);
-    }
+    // Runs age out of the time window, archives fall behind and disks fill without a state change.
+    const WallTime soon = c.wall + kOverviewAgeMax;
+    look.good_until = look.good_until.is_zero() ? soon : std::min(look.good_until, soon);
     return look;
 }
 

@@ -206,6 +206,8 @@ private:
             leave_for(entry, {"network", "status"}, {"--", entry.id}, true);
         } else if (entry.kind == "volume") {
             leave_for(entry, {"volume", "status"}, {"--", entry.id}, true);
+        } else if (entry.kind == "server") {
+            leave_for(entry, {"server", "members"}, {}, true);
         } else if (entry.kind == "operation") {
             note_ = "Run the command that started it again to follow it.";
         } else if (key == '\r' || key == '\n') {

@@ -399,8 +399,13 @@ def test_a_full_disk_refuses_writes_and_recovers():
             until("a write to be refused", lambda: put(cluster, leader, "b", "2") not in (0, 200), 30)
             # Reads go on, the server lives.
             assert cluster.ask(leader, "/v1/namespace/a") and leader.alive()
+
+            def causes():
+                return [one["Verdict"]["Cause"] for one in json.loads(cluster.ask(leader, "/v1/overview"))["Problems"] or []]
+            until("the problem", lambda: causes() == ["server-disk-full"])
             os.unlink(ballast)
             until("writes to be taken again", lambda: put(cluster, leader, "c", "3") == 200, 30)
+            assert causes() == []
             leader.kill()
             leader.start()
             cluster.leader()
