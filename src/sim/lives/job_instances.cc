@@ -339,7 +339,9 @@ private:
         ProcessFate fate{.ends_within = milliseconds(life_.rng.between(0, 25'000))};
         Machine& machine = machines().all().at(*Uuid::parse(spec.node_id));
         if (machine.rebooted) {
-            violate(spec.job_id, fmt::format("{} starts unconfirmed after a reboot", spec.id.alloc));
+            violate(
+                spec.job_id, fmt::format("{} starts unconfirmed after a reboot", spec.id.alloc)
+            );
         }
         if (spec.job_id == kStoreJob) {
             if (is_faulty_ && chance(4)) {
