@@ -10,6 +10,7 @@
 
 #include "base/uuid.h"
 #include "model/allocation/rollout.h"
+#include "sched/reconcile/reconcile.h"
 #include "state/snapshot.h"
 
 #include <fmt/format.h>
@@ -127,7 +128,8 @@ private:
     /// Records lost allocations. They are replaced, and stop when their nodes return.
     void note_given_up(const state::Snapshot& snapshot) {
         for (const state::AllocView alloc : snapshot.allocs_of_job("default", job_)) {
-            if (alloc.client_status() == model::AllocClientStatus::Lost &&
+            // The status says otherwise if the node has returned before the plan was applied.
+            if (alloc.desired_description() == sched::kStoppedLost &&
                 given_up_.insert(alloc.id()).second) {
                 taken_along_.insert(alloc.name_index());
             }
