@@ -585,7 +585,7 @@ void Node::stop_disconnected(Effects& out) {
         if (r->stopping()) {
             r->end_lease(c);
         } else {
-            r->stop(c);
+            r->stop_disconnected(c);
         }
         after(*r, out);
     }

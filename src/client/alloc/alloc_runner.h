@@ -55,6 +55,8 @@ public:
     void update(RunnerContext& c, std::shared_ptr<const model::Allocation> alloc);
     /// Ends every task, in order.
     void stop(RunnerContext& c);
+    /// Stops it because the servers are unreachable. Unfinished work then counts as failed.
+    void stop_disconnected(RunnerContext& c);
     /// Kills every task but the poststop tasks at once, because the servers may replace it now.
     void end_lease(RunnerContext& c);
     bool has_lease_ended() const { return has_lease_ended_; }

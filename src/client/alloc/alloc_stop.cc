@@ -1,5 +1,7 @@
 // Stops an allocation: deregisters its services, and then stops its tasks in order.
 #include "client/alloc/alloc_runner.h"
+#include "client/lifecycle/task_events.h"
+#include "model/runs/steps.h"
 #include "overlay/jobs.h"
 
 #include <algorithm>
@@ -47,6 +49,15 @@ void AllocRunner::kill_roles(
             );
         }
     }
+}
+
+void AllocRunner::stop_disconnected(RunnerContext& c) {
+    if (model::runs_to_completion(*alloc_->job, *group_)) {
+        const std::string why = "the node has not reached the servers for stop_on_client_after";
+        fail_because(why);
+        fail_running(c, events::said("Disconnected", why), why);
+    }
+    stop(c);
 }
 
 void AllocRunner::end_lease(RunnerContext& c) {

@@ -4,6 +4,7 @@
 #include "model/job/change_modes.h"
 #include "sched/place/placer.h"
 #include "sched/reconcile/availability.h"
+#include "state/queries/attempts.h"
 #include "state/queries/instances.h"
 
 #include <algorithm>
@@ -70,6 +71,7 @@ void fill(
     a.unproven = is_unproven(snapshot, view, now);
     a.updated_in_place = view.create_index() < a.job->job_modify_index;
     a.canary = view.canary();
+    a.has_done_its_work = state::has_done_its_work(view);
     a.next_allocation = details.next_allocation;
     a.followup_eval_id = details.followup_eval_id;
     const model::DesiredTransition& wish = details.desired_transition;

@@ -63,6 +63,8 @@ struct ExistingAlloc {
     /// Older than the version it runs: it went on through the update.
     bool updated_in_place{false};
     bool canary{false};
+    /// See state::has_done_its_work.
+    bool has_done_its_work{false};
     Uuid next_allocation;
     Uuid followup_eval_id;
     /// The follow-up evaluation has had its turn, or is gone.

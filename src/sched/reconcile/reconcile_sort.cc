@@ -104,7 +104,7 @@ Reconciler::Sorted Reconciler::sort(const model::TaskGroup& group, const Allocs&
                 same_version(*alloc, *in_.job)) {
                 sorted.vacated.push_back(alloc);
             }
-            if (finished && batch_ && was_done(*alloc)) {
+            if (batch_ && alloc->has_done_its_work) {
                 sorted.keep.push_back(alloc);
             } else if (!finished && is_lost(*alloc)) {
                 mark_lost(*alloc);
@@ -118,12 +118,6 @@ Reconciler::Sorted Reconciler::sort(const model::TaskGroup& group, const Allocs&
         }
     }
     return sorted;
-}
-
-bool Reconciler::was_done(const Alloc& alloc) {
-    return alloc.client == AllocClientStatus::Complete &&
-           alloc.desired == AllocDesiredStatus::Stop && !alloc.migrate &&
-           alloc.next_allocation.is_nil();
 }
 
 bool Reconciler::is_older(const Alloc& alloc) const {

@@ -176,9 +176,6 @@ private:
     /// that must have expired, and a follow-up evaluation is requested until then.
     bool is_lost(const Alloc& alloc);
     Sorted sort(const model::TaskGroup& group, const Allocs& all);
-    /// One that was moved, or made room for another, was ended by us: its work is not done,
-    /// whatever its node calls its end.
-    static bool was_done(const Alloc& alloc);
     /// Finished under an older definition: a batch job that was changed runs again.
     bool is_older(const Alloc& alloc) const;
     void sort_finished(const model::TaskGroup& group, const Alloc& alloc, Sorted& sorted);

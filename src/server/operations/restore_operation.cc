@@ -9,6 +9,7 @@
 #include "server/volumes/volume_location.h"
 #include "state/commands/job.h"
 #include "state/features.h"
+#include "state/queries/attempts.h"
 
 #include <algorithm>
 #include <utility>
@@ -33,7 +34,7 @@ bool has_job_succeeded(
     const state::Snapshot& snapshot, const std::string& ns, const std::string& id
 ) {
     for (const state::AllocView alloc : snapshot.allocs_of_job(ns, id)) {
-        if (alloc.client_status() == model::AllocClientStatus::Complete) {
+        if (state::has_done_its_work(alloc)) {
             return true;
         }
     }

@@ -5,6 +5,7 @@
 #include "sched/reconcile/reschedule.h"
 #include "server/evals/parent_gates.h"
 #include "server/nodes/node_evals.h"
+#include "state/queries/attempts.h"
 #include "state/queries/run_values.h"
 
 #include <fmt/format.h>
@@ -247,12 +248,8 @@ Steps::Outcome Steps::outcome_of(const Run& run, const state::AllocView& alloc) 
         case AllocClientStatus::Running:
         case AllocClientStatus::Unknown:
             return run.superseded && is_between_tries(alloc) ? Outcome::Failed : Outcome::Live;
-        case AllocClientStatus::Complete: {
-            const bool is_done =
-                is_wanted || (!details.desired_transition.migrate.value_or(false) &&
-                              details.next_allocation.is_nil());
-            return is_done ? Outcome::Done : retry;
-        }
+        case AllocClientStatus::Complete:
+            return state::has_done_its_work(alloc) ? Outcome::Done : retry;
         case AllocClientStatus::Lost:
             return retry;
         case AllocClientStatus::Failed:

@@ -49,6 +49,8 @@ struct FakeTask {
     ValueMap values{};
     /// It ended, and its node waits before it starts it once more.
     bool between_tries{false};
+    /// The node ended it at the servers' request.
+    bool was_killed{false};
 };
 
 /// A node that starts what it is given at once and reports it.
@@ -464,6 +466,7 @@ private:
                 // Written off or told before; a task that still runs is stopped.
                 if (known != node.tasks.end() && !model::is_terminal(known->second.status)) {
                     end_task(node, alloc.id, known->second, model::AllocClientStatus::Complete);
+                    known->second.was_killed = true;
                     news.push_back(alloc.id);
                 }
                 continue;
@@ -472,6 +475,7 @@ private:
                 FakeTask& task = node.tasks[alloc.id];
                 if (!model::is_terminal(task.status)) {
                     end_task(node, alloc.id, task, model::AllocClientStatus::Complete);
+                    task.was_killed = true;
                 }
                 news.push_back(alloc.id);
                 continue;
@@ -601,6 +605,9 @@ private:
             task.failed = fake.status == model::AllocClientStatus::Failed;
             task.started_at = fake.started;
             task.finished_at = done ? fake.ended : WallTime{};
+            if (fake.status == model::AllocClientStatus::Complete) {
+                task.events.emplace_back().type = fake.was_killed ? "Killed" : "Terminated";
+            }
             s.task_states["t"] = task;
             s.modify_time = wall.unix_ns;
             if (fake.status == model::AllocClientStatus::Complete) {

@@ -416,7 +416,8 @@ LifeOutcome run_batches(std::uint64_t seed, const LifeFaults& faults) {
         const auto snapshot = cluster.snapshot();
         std::set<std::uint32_t> done;
         for (const state::AllocView alloc : snapshot.allocs_of_job("default", "work")) {
-            if (alloc.client_status() == AllocClientStatus::Complete) {
+            if (alloc.client_status() == AllocClientStatus::Complete &&
+                alloc.task_states().at("t").events.back().type != "Killed") {
                 done.insert(alloc.name_index());
             } else if (!alloc.terminal()) {
                 return "something runs";

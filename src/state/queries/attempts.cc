@@ -1,12 +1,51 @@
 #include "state/queries/attempts.h"
 
+#include <algorithm>
 #include <cstdint>
 #include <map>
+#include <ranges>
 #include <string_view>
 #include <tuple>
 #include <utility>
 
 namespace nl::state {
+namespace {
+
+bool has_exited_by_itself(const model::TaskState& task) {
+    for (const model::TaskEvent& event : task.events | std::views::reverse) {
+        if (event.type == "Terminated") {
+            return true;
+        }
+        if (event.type == "Killed" || event.type == "Restarting") {
+            break;
+        }
+    }
+    return false;
+}
+
+}  // namespace
+
+bool has_done_its_work(const AllocView& alloc) {
+    const bool is_complete = alloc.client_status() == model::AllocClientStatus::Complete;
+    if (!is_complete || !alloc.server_terminal()) {
+        return is_complete;
+    }
+    // If it has been moved or replaced, its successor decides.
+    const AllocDetails& details = alloc.details();
+    if (alloc.desired_status() != model::AllocDesiredStatus::Stop ||
+        details.desired_transition.migrate.value_or(false) || !details.next_allocation.is_nil()) {
+        return false;
+    }
+    const auto states = alloc.task_states();
+    const auto& tasks = alloc.group().tasks;
+    const bool has_leader = std::ranges::any_of(tasks, &model::Task::leader);
+    return std::ranges::all_of(tasks, [&](const model::Task& task) {
+        const bool decides =
+            has_leader ? task.leader : !task.lifecycle || task.lifecycle->hook.empty();
+        const auto state = states.find(task.name);
+        return !decides || (state != states.end() && has_exited_by_itself(state->second));
+    });
+}
 
 std::vector<AllocView> deciding_attempts(const Snapshot& snapshot, const model::Job& job) {
     const auto rank = [](const AllocView& alloc) {
