@@ -39,6 +39,9 @@ class Difference:
 
 RULES = {
     "Scaling a group to its current count": lambda d: d.operation == "scale" and d.kept_version,
+    "A job that is registered again after a purge": lambda d: d.after("purge") and d.plans_differ_in("RescheduleNow"),
+    "`alloc stop` when no node can run the replacement": lambda d: (
+        d.operation == "alloc_stop" and d.runs_more and d.ours["created"] == d.theirs["created"] == 0),
     "Stopping a stopped job": lambda d: d.operation == "stop" and d.kept_version and d.keys == {"version"},
     "of a running array": lambda d: (
         d.job.type == "batch" and d.kept_version and (d.operation in ("count", "scale", "revert") or d.argument == "priority")),
