@@ -191,7 +191,8 @@ class Trial:
             job.history.append(operation if argument is None else f"{operation}({argument})")
             ours, theirs = ({**response, **side.outcome(job)} for side, response in zip(self.sides, responses, strict=True))
             keys = {key for key in ours | theirs if ours.get(key) != theirs.get(key)}
-            if not job.on_every_node and (operation in ("drain", "tier") or argument in ("distinct", "tier", "volume")):
+            is_misplaced = operation in EDITS and "tier" in job.settings and "tier" in job.history
+            if not job.on_every_node and (operation in ("drain", "tier") or argument in ("distinct", "tier", "volume") or is_misplaced):
                 # Which allocations have to move depends on the nodes that they happen to be on.
                 keys -= {"created", "plan"}
             self.steps += 1

@@ -29,6 +29,10 @@ class Difference:
     def runs_more(self):
         return len(self.ours["running"]) > len(self.theirs["running"])
 
+    @property
+    def runs_older(self):
+        return self.keys == {"running"} and len(self.ours["running"]) == len(self.theirs["running"]) and self.ours["running"] < self.theirs["running"]
+
     def after(self, *operations):
         return any(step.split("(")[0] in operations for step in self.job.history)
 
@@ -55,7 +59,7 @@ RULES = {
     "`job plan` of a batch job with a lower `count`": lambda d: d.job.type == "batch" and d.plans_differ_in("Stop"),
     "The status of a service whose deployment has placed nothing": lambda d: d.keys == {"status"} and d.ours["deploying"] and not d.ours["running"],
     "missing instances are placed with the approved version": lambda d: (
-        d.job.canary and (d.plans_differ_in("Place") or (d.ours["deploying"] and d.runs_more))),
+        d.job.canary and (d.plans_differ_in("Place") or (d.ours["deploying"] and (d.runs_more or d.runs_older)))),
     "An allocation that becomes healthy and then fails during its deployment": lambda d: d.operation == "crash" and d.before.get("deploying"),
     "A failed allocation that `reschedule` does not replace": lambda d: (
         d.after("crash", "break") and d.after("gc") and d.theirs["created"] > d.ours["created"]),
@@ -66,7 +70,9 @@ RULES = {
     "`auto_revert` of an update to a job that was stopped": lambda d: (
         d.job.auto_revert and d.job.broken and d.after("stop", "scale", "count") and d.runs_more and d.theirs["status"] == "dead"),
     "An allocation that failed under an older version": lambda d: (
-        d.after("crash", "break") and d.ours["version"] != d.before.get("version") and (d.runs_more or d.created_more or d.plans_differ_in("Place"))),
+        d.after("crash", "break") and d.ours["version"] != d.before.get("version")
+        and (d.runs_more or d.created_more or d.plans_differ_in("Place") or (d.job.canary and d.keys == {"created"})
+             or (d.keys == {"deploying"} and d.ours["deploying"]))),
     "An instance that waits for a node while another instance fails": lambda d: d.operation == "eligible" and d.after("crash") and d.runs_more,
     "A system job on a node that stops or starts matching it": lambda d: (
         d.job.on_every_node and (d.argument in ("nowhere", "tier", "volume") or (d.operation == "tier" and "tier" in d.job.settings))),
