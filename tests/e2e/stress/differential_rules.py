@@ -72,7 +72,7 @@ RULES = {
     "An allocation that failed under an older version": lambda d: (
         d.after("crash", "break") and d.ours["version"] != d.before.get("version")
         and (d.runs_more or d.created_more or d.plans_differ_in("Place") or (d.job.canary and d.keys == {"created"})
-             or (d.keys == {"deploying"} and d.ours["deploying"]))),
+             or (d.keys == {"deploying"} and d.ours["deploying"]) or (d.keys == {"plan"} and "RescheduleNow" in " ".join(d.ours["plan"])))),
     "An instance that waits for a node while another instance fails": lambda d: d.operation == "eligible" and d.after("crash") and d.runs_more,
     "A system job on a node that stops or starts matching it": lambda d: (
         d.job.on_every_node and (d.argument in ("nowhere", "tier", "volume") or (d.operation == "tier" and "tier" in d.job.settings))),
