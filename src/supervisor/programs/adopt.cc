@@ -135,9 +135,7 @@ void Server::adopt_all() {
     for (const std::uint64_t serial : serials) {
         next_serial_ = serial >= next_serial_ ? serial + 1 : next_serial_;
     }
-    for (const ExitRecord& record : journal_.read_new()) {
-        found_[{record.pid, record.start_time}] = record;
-    }
+    read_journal();
     for (const std::uint64_t serial : serials) {
         adopt(record_path(serial), serial);
     }
@@ -230,6 +228,8 @@ void Server::adopt(const std::string& file, std::uint64_t serial) {
     }
     // Process numbers of another boot mean other processes.
     if (t.pidfd < 0 || boot_id != boot_id_ || start_time_of(t.pid) != t.start_time) {
+        // It may have exited since the journal was last read.
+        read_journal();
         const auto at = boot_id == boot_id_ ? found_.find({t.pid, t.start_time}) : found_.end();
         t.destroy = at != found_.end() && never_started(t, at->second);
         finish(t, at != found_.end() ? exit_from(at->second) : exit_unknown());

@@ -166,6 +166,7 @@ private:
     void gate_spoke(Task& task);
     void reap_own(Task& task);
     bool never_started(const Task& task, const ExitRecord& record) const;
+    void read_journal();
     void look_for_exit(Task& task);
     void finish(Task& task, ExitInfo exit);
     void erase(std::uint64_t serial);

@@ -145,10 +145,16 @@ bool Server::never_started(const Task& task, const ExitRecord& record) const {
            access(record_path(task.serial).c_str(), F_OK) != 0;
 }
 
-void Server::look_for_exit(Task& task) {
+void Server::read_journal() {
     for (const ExitRecord& record : journal_.read_new()) {
         found_[{record.pid, record.start_time}] = record;
     }
+}
+
+void Server::look_for_exit(Task& task) {
+    // The guardian records an exit before it reaps, so the journal must be read after this check.
+    const bool is_gone = start_time_of(task.pid) != task.start_time;
+    read_journal();
     const auto at = found_.find({task.pid, task.start_time});
     if (at != found_.end()) {
         const ExitRecord record = at->second;
@@ -159,7 +165,7 @@ void Server::look_for_exit(Task& task) {
         finish(task, exit_from(record));
         return;
     }
-    if (start_time_of(task.pid) != task.start_time) {
+    if (is_gone) {
         // Gone without a record: the guardian that should have reaped it was dead.
         task.recheck_at_ns = 0;
         signal_cgroups(task.cgroups, SIGKILL);
