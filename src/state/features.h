@@ -23,6 +23,7 @@
 //        cluster settings; revoked certificates
 //     9  records of stopped allocations and sticky disks; operations that the leader executes;
 //        continuous archiving and restore tests; gangs and paused parents; planned replacements
+//    10  owners, deadlines and results of planned replacements; records of finished items
 
 #include "state/snapshot.h"
 
@@ -32,7 +33,7 @@
 namespace nl::state {
 
 /// The highest level that this binary supports.
-inline constexpr std::uint64_t kFeatureLevel = 9;
+inline constexpr std::uint64_t kFeatureLevel = 10;
 /// From this level on, writes that exceed a storage quota are rejected.
 inline constexpr std::uint64_t kStorageQuotaLevel = 4;
 
