@@ -27,6 +27,10 @@ class AclCache;
 struct Keyring;
 }  // namespace nl::policy
 
+namespace nl::server {
+struct Condition;
+}  // namespace nl::server
+
 namespace nl::api {
 
 using state::TableId;
@@ -57,6 +61,10 @@ struct Peer {
     /// Heard from within the last seconds.
     bool alive = true;
     Duration last_contact;
+    /// The highest level that its program supports (state/features.h).
+    std::uint64_t feature_level = 0;
+    /// When it first ran that program. Zero if it does not report this.
+    WallTime upgrade_time{};
 };
 
 struct ClusterView {
@@ -76,6 +84,8 @@ struct ClusterView {
     bool draining = false;
     /// This server has no room for its log, and rejects writes.
     bool is_disk_full = false;
+    /// The conditions that parts of this server have reported (Contexts::report). May be null.
+    std::shared_ptr<const std::vector<server::Condition>> reported{};
 
     bool is_leader() const { return leader == self && self != ServerId{}; }
     const Peer* peer(ServerId id) const;

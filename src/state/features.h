@@ -1,8 +1,9 @@
 #pragma once
 // Feature levels let servers of different versions share a log. Each server advertises the highest
-// level that it supports. The leader raises ClusterMeta::feature_level once all members support a
-// level, and only then proposes its commands and fields. The level never decreases: a server that
-// does not support it stops instead of applying part of a command.
+// level that it supports. The leader raises ClusterMeta::feature_level a day after all members
+// support a level, or when an operator asks, and only then proposes its commands and fields. Until
+// then, the upgrade can be undone. The level never decreases: a server that does not support it
+// stops instead of applying part of a command.
 //
 // A new command, a new command field or a change in the meaning of a command requires a new level:
 //     1  the first release
@@ -34,6 +35,9 @@ namespace nl::state {
 
 /// The highest level that this binary supports.
 inline constexpr std::uint64_t kFeatureLevel = 10;
+/// Ends every error about a feature that needs a higher level than the cluster's.
+inline constexpr const char* kRaiseLevelAdvice =
+    "upgrade all servers, then run `nomad-lite cluster upgrade -finalize`";
 /// From this level on, writes that exceed a storage quota are rejected.
 inline constexpr std::uint64_t kStorageQuotaLevel = 4;
 
@@ -160,6 +164,11 @@ inline bool has_continuous_backups(const Snapshot& snapshot) {
 /// Jobs may be gangs, and a parent's children may be paused.
 inline bool has_queue_controls(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 9;
+}
+
+/// Cluster settings may have heartbeat receivers, and the notification kinds of servers.
+inline bool has_cluster_conditions(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 10;
 }
 
 }  // namespace nl::state

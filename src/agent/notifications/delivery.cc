@@ -250,6 +250,7 @@ Delivery deliver(
     Delivery out;
     switch (receiver.type) {
         case ReceiverSettings::Type::Webhook:
+        case ReceiverSettings::Type::Heartbeat:
             out = send_webhook(receiver, *text, secrets, stopping);
             break;
         case ReceiverSettings::Type::Mail:

@@ -43,6 +43,11 @@ enum class NoticeKind : unsigned char {
     LinkBroken,
     /// A move, restore or removal makes no progress.
     OperationStalled,
+    ServerDown,
+    NoQuorum,
+    ServerDiskFull,
+    /// A node has a problem that no other kind describes.
+    NodeProblem,
 };
 
 struct NoticeKindName {
@@ -51,7 +56,7 @@ struct NoticeKindName {
     /// The plural description, as in "2 job failures".
     std::string_view many;
 };
-inline constexpr std::array<NoticeKindName, 13> kNoticeKinds{{
+inline constexpr std::array<NoticeKindName, 17> kNoticeKinds{{
     {NoticeKind::JobFailed, "job-failed", "job failures"},
     {NoticeKind::JobUnhealthy, "job-unhealthy", "reports of failing checks"},
     {NoticeKind::DeploymentFailed, "deployment-failed", "failed deployments"},
@@ -63,6 +68,10 @@ inline constexpr std::array<NoticeKindName, 13> kNoticeKinds{{
     {NoticeKind::ServiceDown, "service-down", "reports of unreachable services"},
     {NoticeKind::LinkBroken, "link-broken", "reports of broken links"},
     {NoticeKind::OperationStalled, "operation-stalled", "reports of stalled operations"},
+    {NoticeKind::ServerDown, "server-down", "reports of servers that are down"},
+    {NoticeKind::NoQuorum, "no-quorum", "reports of a missing leader"},
+    {NoticeKind::ServerDiskFull, "server-disk-full", "reports of a server's full disk"},
+    {NoticeKind::NodeProblem, "node-problem", "reports of problems on nodes"},
     {NoticeKind::CertificateExpires, "certificate-expires", "expiring certificates"},
     {NoticeKind::Test, "test", "tests"},
 }};
@@ -87,6 +96,8 @@ struct Notice {
     std::string help{};
     /// The notice reports that an earlier one no longer applies.
     bool is_resolved{};
+    /// The notice comes from a condition, which limits its own repetitions.
+    bool is_of_condition{};
 };
 
 class NoticeFinder {

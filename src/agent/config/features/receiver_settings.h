@@ -22,7 +22,7 @@ struct SecretSource {
 };
 
 struct ReceiverSettings {
-    enum class Type : unsigned char { Webhook, Mail, Command };
+    enum class Type : unsigned char { Webhook, Mail, Command, Heartbeat };
 
     Type type{};
     server::NotificationRules rules{};
@@ -36,6 +36,9 @@ struct ReceiverSettings {
     /// The webhook's token, sent as `Authorization: Bearer`.
     SecretSource token{};
     StringMap headers{};
+
+    /// How often a heartbeat receiver's URL is requested.
+    Duration interval = minutes(1);
 
     // Settings of a mail receiver.
     /// The mail server's URL: "smtp://host:port" or "smtps://host:port".
