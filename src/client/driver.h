@@ -227,8 +227,18 @@ struct ExitResult {
     std::string error;
     /// Node's clock; 0 if the driver does not know.
     WallTime finished_at;
+    /// Zero if the driver does not measure them.
+    Duration cpu_time{};
+    std::int64_t peak_memory_bytes{};
     NL_FIELDS(
-        ExitResult, (1, exit_code), (2, signal), (3, oom_killed), (4, error), (5, finished_at)
+        ExitResult,
+        (1, exit_code),
+        (2, signal),
+        (3, oom_killed),
+        (4, error),
+        (5, finished_at),
+        (6, cpu_time),
+        (7, peak_memory_bytes)
     )
 
     bool succeeded() const { return exit_code == 0 && signal == 0 && error.empty(); }

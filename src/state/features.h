@@ -161,6 +161,11 @@ inline bool has_continuous_backups(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 9;
 }
 
+/// The servers keep a record of each finished batch item, from which a job may resume.
+inline bool has_item_records(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 10;
+}
+
 /// Jobs may be gangs, and a parent's children may be paused.
 inline bool has_queue_controls(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 9;

@@ -6,6 +6,7 @@
 #include "model/job/job.h"
 #include "model/job/job_records.h"
 #include "model/operator.h"
+#include "model/runs/item_record.h"
 #include "model/variable.h"
 #include "state/alloc_row.h"
 
@@ -25,8 +26,12 @@ struct JobRow {
 struct JobVersionRow {
     std::shared_ptr<const model::Job> job{};
     std::vector<std::shared_ptr<const GroupShare>> groups{};
+    /// Of a resumed job that is not a workflow: the items that do not run again, by group.
+    Map<std::vector<model::ReusedItem>> reused{};
+    /// The index at which the version was submitted, if it has been amended since.
+    Index submitted{};
 
-    NL_FIELDS(JobVersionRow, (1, job))
+    NL_FIELDS(JobVersionRow, (1, job), (2, reused), (3, submitted))
 };
 
 struct ScalingEventsRow {

@@ -21,6 +21,7 @@
 #include "state/columns.h"
 #include "state/containers/table.h"
 #include "state/effects.h"
+#include "state/item_table.h"
 #include "state/rows.h"
 #include "state/sticky_disk.h"
 #include "state/uses.h"
@@ -307,6 +308,8 @@ inline constexpr auto kRebalancingTable = static_cast<TableId>(134);
 inline constexpr auto kNetworkTable = static_cast<TableId>(180);
 /// Changes only together with the allocations.
 inline constexpr auto kStickyDiskTable = static_cast<TableId>(165);
+/// Changes together with the allocations, and as records expire.
+inline constexpr auto kItemTable = static_cast<TableId>(190);
 
 /// Tables of one row.
 template <class Row>
@@ -370,6 +373,7 @@ struct Tables {
     RebalancingTable rebalancing;
     NetworkTable network;
     StickyDiskTable sticky_disks;
+    ItemTable items;
 
     /// Made from the rows above, never stored.
     Columns columns;
@@ -421,6 +425,7 @@ void visit_tables(AnyTables& t, Visitor&& visitor) {
     visitor(kRebalancingTable, t.rebalancing);
     visitor(kNetworkTable, t.network);
     visitor(kStickyDiskTable, t.sticky_disks);
+    visitor(kItemTable, t.items);
 }
 
 /// What a published state is: its tables, and how many handles of it are held.

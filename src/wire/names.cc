@@ -117,6 +117,8 @@ constexpr auto kAddition = std::to_array<Field>({
     {"VolumeRequest", "create"},
     {"Multiregion", "failover"},
     {"PeriodicConfig", "missed"},
+    {"TaskState", "cpu_time"},
+    {"TaskState", "peak_memory_bytes"},
     {"ParameterizedJobConfig", "max_parallel"},
     {"Job", "retain"},
     {"Job", "ttl"},

@@ -125,6 +125,10 @@ struct TaskState {
     std::vector<TaskEvent> events{};
     std::string paused{};
     Box<TaskTrouble> trouble{};
+    /// The CPU time of all attempts that have ended, and the most memory that one of them used.
+    /// Zero if the driver does not measure them.
+    Duration cpu_time{};
+    std::int64_t peak_memory_bytes{};
 
     NL_FIELDS(
         TaskState,
@@ -136,7 +140,9 @@ struct TaskState {
         (6, finished_at),
         (7, events),
         (8, paused),
-        (9, trouble)
+        (9, trouble),
+        (20, cpu_time),
+        (21, peak_memory_bytes)
     )
 };
 

@@ -101,6 +101,12 @@ struct JobRun {
     /// newest.
     Uuid alloc_id{};
     Verdict verdict{};
+    /// Of a failed run: "timed out" or "out of memory" if that is why, and otherwise "failed". Of
+    /// any other run, its status.
+    std::string outcome{};
+    /// The sum and the maximum over the run's finished items.
+    Duration cpu_time{};
+    std::int64_t peak_memory_bytes{};
 
     NL_FIELDS(
         JobRun,
@@ -122,7 +128,10 @@ struct JobRun {
         (16, failed_allocs),
         (17, alloc_id),
         (18, reason),
-        (19, verdict)
+        (19, verdict),
+        (20, outcome),
+        (21, cpu_time),
+        (22, peak_memory_bytes)
     )
 };
 

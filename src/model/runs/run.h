@@ -7,6 +7,7 @@
 #include "base/time.h"
 #include "base/uuid.h"
 #include "base/value.h"
+#include "model/runs/item_record.h"
 
 #include <cstdint>
 #include <optional>
@@ -147,6 +148,8 @@ struct RunStep {
     std::vector<StepAttempt> attempts{};
     Index create_index{};
     Index modify_index{};
+    /// The copies that do not run, because they succeeded before the run was resumed.
+    std::vector<ReusedItem> reused{};
 
     NL_FIELDS(
         RunStep,
@@ -167,7 +170,8 @@ struct RunStep {
         (15, taken_from),
         (16, attempts),
         (17, create_index),
-        (18, modify_index)
+        (18, modify_index),
+        (19, reused)
     )
 };
 

@@ -32,6 +32,8 @@ struct StepChange {
     Uuid taken_from{};
     /// The step's expected modify_index. The change is skipped if it differs.
     Index seen{};
+    /// Sets RunStep::reused unless it is empty. Requires has_item_records().
+    std::vector<model::ReusedItem> reused{};
 
     NL_FIELDS(
         StepChange,
@@ -44,7 +46,8 @@ struct StepChange {
         (7, failed),
         (8, items),
         (9, taken_from),
-        (10, seen)
+        (10, seen),
+        (11, reused)
     )
 };
 

@@ -210,6 +210,20 @@ private:
         return {};
     }
 
+    Result<void> insert(ItemTable& table, BytesView bytes) {
+        NL_TRY(model::ItemRecord row, decode<model::ItemRecord>(bytes));
+        if (row.group == nullptr || table.slot_of_row(row) != kNoSlot) {
+            return damaged("has an empty or duplicate item record");
+        }
+        // The records of a group are saved in a row.
+        if (item_group_ == nullptr || *item_group_ != *row.group) {
+            item_group_ = row.group;
+        }
+        row.group = item_group_;
+        table.insert(heap_, row_of(std::move(row)));
+        return {};
+    }
+
     Result<void> insert(NodeTable& table, BytesView bytes) {
         NL_TRY(model::Node node, decode<model::Node>(bytes));
         if (table.slot_of_row(node) != kNoSlot) {
@@ -359,6 +373,7 @@ private:
     std::vector<std::shared_ptr<const model::Job>> jobs_;
     std::vector<std::shared_ptr<const GroupShare>> shares_;
     std::vector<Ref<NodeTag>> nodes_;
+    std::shared_ptr<const model::ItemGroup> item_group_;
     /// Shared again by those who had it in common.
     std::map<std::tuple<Uuid, Uuid, std::uint64_t, std::uint64_t, Index, std::int64_t>, Ref<Origin>>
         origins_;

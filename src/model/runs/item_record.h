@@ -1,0 +1,128 @@
+#pragma once
+// The lasting record of one attempt of a batch item. An item is one instance of a group that runs
+// to completion. Records are written when an allocation ends, and outlast it and its job.
+
+#include "base/codec.h"
+#include "base/strong.h"
+#include "base/time.h"
+#include "base/uuid.h"
+
+#include <cstdint>
+#include <memory>
+#include <optional>
+#include <string>
+
+namespace nl::model {
+
+/// How an attempt ended. Numbers are stored.
+enum class ItemOutcome : unsigned char {
+    Succeeded = 0,
+    Failed = 1,
+    TimedOut = 2,
+    OutOfMemory = 3,
+    /// Its node went down.
+    Lost = 4,
+    /// It was stopped by a user, a drain, an update or preemption.
+    Stopped = 5,
+};
+
+/// Returns true if the item's own work is to blame.
+constexpr bool is_failure(ItemOutcome outcome) {
+    return outcome == ItemOutcome::Failed || outcome == ItemOutcome::TimedOut ||
+           outcome == ItemOutcome::OutOfMemory;
+}
+
+/// What the items of one group of one job version have in common.
+struct ItemGroup {
+    std::string namespace_{};
+    std::string job_id{};
+    std::string parent_id{};
+    Index job_create_index{};
+    std::uint64_t job_version{};
+    std::string name{};
+    /// The accessor and the name of the token that submitted the job; "" without ACLs.
+    std::string submitter{};
+    std::string submitter_name{};
+    WallTime submitted{};
+    /// The number of items in the group.
+    std::int64_t count{};
+    /// A hash of what the items execute, without their resources, limits and placement.
+    std::uint64_t work{};
+    /// What each item requested, in MHz, MiB and hundredths of a device.
+    std::int64_t cpu{};
+    std::int64_t memory_mb{};
+    std::int64_t devices{};
+
+    NL_FIELDS(
+        ItemGroup,
+        (1, namespace_),
+        (2, job_id),
+        (3, parent_id),
+        (4, job_create_index),
+        (5, job_version),
+        (6, name),
+        (7, submitter),
+        (8, submitter_name),
+        (9, submitted),
+        (10, count),
+        (11, work),
+        (12, cpu),
+        (13, memory_mb),
+        (14, devices)
+    )
+};
+
+struct ItemRecord {
+    /// Never null in a table. Records share it in memory.
+    std::shared_ptr<const ItemGroup> group{};
+    std::uint32_t index{};
+    ItemOutcome outcome{};
+    Uuid alloc_id{};
+    /// The allocation's create index, which orders the attempts of an item.
+    Index placed{};
+    /// The item's value of `each`, as text; "" without `each`.
+    std::string input{};
+    /// Zero if no task started.
+    WallTime started{};
+    WallTime ended{};
+    std::optional<std::int64_t> exit_code{};
+    /// Zero if the node did not measure it.
+    Duration cpu_time{};
+    std::int64_t peak_memory_bytes{};
+
+    NL_FIELDS(
+        ItemRecord,
+        (1, group),
+        (2, index),
+        (3, outcome),
+        (4, alloc_id),
+        (5, placed),
+        (6, input),
+        (7, started),
+        (8, ended),
+        (9, exit_code),
+        (10, cpu_time),
+        (11, peak_memory_bytes)
+    )
+};
+
+/// An item that a resumed job does not run, because it has succeeded before.
+struct ReusedItem {
+    std::uint32_t index{};
+    /// The attempt that succeeded, and the job version and the item's index at that time.
+    Uuid alloc_id{};
+    Index job_create_index{};
+    std::uint64_t job_version{};
+    std::uint32_t earlier_index{};
+
+    NL_FIELDS(
+        ReusedItem,
+        (1, index),
+        (2, alloc_id),
+        (3, job_create_index),
+        (4, job_version),
+        (5, earlier_index)
+    )
+};
+
+}  // namespace nl::model
