@@ -92,7 +92,10 @@ struct HeartbeatAck {
     std::uint64_t sequence{};
     Duration heartbeat_ttl;
     std::vector<std::string> servers;
-    NL_FIELDS(HeartbeatAck, (1, sequence), (2, heartbeat_ttl), (3, servers))
+    /// If not zero, the node sends its heartbeats at this shorter interval, because it runs a group
+    /// that wants a spare instance when the node is silent.
+    Duration probe_interval{};
+    NL_FIELDS(HeartbeatAck, (1, sequence), (2, heartbeat_ttl), (3, servers), (4, probe_interval))
 };
 
 /// An allocation sent to a node. Jobs are deduplicated per frame: `alloc.job` is null, and `job` is

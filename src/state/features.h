@@ -151,6 +151,11 @@ inline bool has_planned_replacements(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 9;
 }
 
+/// Every planned replacement has a record, with its owner and its result.
+inline bool has_replacement_owners(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 10;
+}
+
 /// The leader may execute moves, removals and restores.
 inline bool has_operations(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 9;

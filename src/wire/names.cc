@@ -167,6 +167,7 @@ constexpr auto kAddition = std::to_array<Field>({
     {"CheckQueryResult", "history"},
     {"Allocation", "rollout"},
     {"AllocListStub", "rollout"},
+    {"DisconnectStrategy", "spare"},
     {"Allocation", "replacement"},
     {"AllocListStub", "replacement"},
 });

@@ -77,13 +77,16 @@ struct DisconnectStrategyOf {
     std::optional<Duration> stop_on_client_after{};
     std::optional<bool> replace{};
     F<std::string> reconcile{};
+    /// Starts a spare instance after a few seconds of silence, long before the node is down.
+    std::optional<bool> spare{};
 
     NL_FIELDS(
         DisconnectStrategyOf,
         (1, lost_after),
         (2, stop_on_client_after),
         (3, replace),
-        (4, reconcile)
+        (4, reconcile),
+        (5, spare)
     )
 };
 using DisconnectStrategy = DisconnectStrategyOf<Set>;

@@ -31,7 +31,13 @@ struct TransitionItem {
     /// With `migrate`: the successor starts first (model/allocation/replacement.h). Only where
     /// has_planned_replacements() (state/features.h).
     bool start_first{};
-    NL_FIELDS(TransitionItem, (1, alloc_id), (2, transition), (3, start_first))
+    /// With `migrate`: creates the record of a planned replacement. Only where
+    /// has_replacement_owners().
+    model::ReplacementOwner owner{};
+    Uuid owner_id{};
+    NL_FIELDS(
+        TransitionItem, (1, alloc_id), (2, transition), (3, start_first), (4, owner), (5, owner_id)
+    )
 };
 
 /// Migrate, reschedule or stop, as the drainer, deployments or an operator wish; the scheduler acts

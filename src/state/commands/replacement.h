@@ -1,6 +1,6 @@
 #pragma once
-// The command that ends replacements whose successor started first
-// (model/allocation/replacement.h). It requires feature level 9 (state/features.h).
+// The command that ends planned replacements (model/allocation/replacement.h). It requires feature
+// level 9 (state/features.h).
 
 #include "base/uuid.h"
 #include "model/allocation/evaluation.h"
@@ -20,10 +20,12 @@ namespace nl::state::commands {
 struct ReplacementEnd {
     Uuid alloc_id{};
     Uuid successor{};
-    /// If empty, the allocation stops. Otherwise the successor does.
+    /// If empty, the successor takes over. Otherwise an allocation that still runs stays.
     std::string failure{};
+    /// The owner no longer wants the replacement, so its record is deleted. Requires level 10.
+    bool cancelled{};
 
-    NL_FIELDS(ReplacementEnd, (1, alloc_id), (2, successor), (3, failure))
+    NL_FIELDS(ReplacementEnd, (1, alloc_id), (2, successor), (3, failure), (4, cancelled))
 };
 
 /// Skips replacements that are over or have another successor by now.
