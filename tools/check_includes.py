@@ -20,8 +20,8 @@ MODULES = [
     ("model", "pure"), ("overlay", "pure"), ("wire", "pure"), ("jobspec", "pure"), ("compose", "pure"), ("detect", "pure"), ("policy", "pure"),
     ("audit", "pure"), ("request", "pure"), ("protocol", "pure"), ("dns", "pure"), ("acme", "pure"),
     ("raft", "pure"), ("state", "pure"), ("sched", "pure"), ("storage", "pure"), ("fakes", "test"), ("server", "pure"), ("client", "pure"), ("api", "pure"),
-    ("io", "os"), ("balancer", "os"), ("telemetry", "os"), ("supervisor", "os"), ("drivers", "os"), ("agent", "os"), ("install", "os"),
-    ("cli", "os"), ("sim", "test"),
+    ("io", "os"), ("balancer", "os"), ("telemetry", "os"), ("supervisor", "os"), ("drivers", "os"), ("agent", "os"), ("backup", "os"),
+    ("install", "os"), ("cli", "os"), ("sim", "test"),
 ]
 ORDER = {name: i for i, (name, _) in enumerate(MODULES)}
 KIND = dict(MODULES)
@@ -33,8 +33,9 @@ FORBIDDEN = {
     "env": {"crypto"},
     "client": {"server", "state", "sched", "raft", "storage"},
     "cli": {"server", "client", "sched", "state", "raft", "storage"},
+    "backup": {"server", "client", "sched", "state", "raft", "storage"},
     "install": {"server", "client", "sched", "state", "raft", "storage"},
-    "sim": {"io", "balancer", "drivers", "supervisor", "agent", "install", "cli"},
+    "sim": {"io", "balancer", "drivers", "supervisor", "agent", "backup", "install", "cli"},
 }
 # Modules whose directories must not form include cycles.
 LAYERED = {"agent", "api", "client", "drivers"}

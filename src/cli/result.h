@@ -2,40 +2,11 @@
 // How a command fails: it returns an Error, whose message Context::run prints on standard error
 // before the program exits with 1. The messages are Nomad's, so they begin with a capital.
 
-#include "base/error.h"
-
-#include <string_view>
-#include <utility>
+#include "base/failure.h"
 
 namespace nl::cli {
-
-/// Returns a command error with a formatted message: `return failure("No job \"{}\" found", id);`
-template <class... Args>
-[[nodiscard]] std::unexpected<Error> failure(fmt::format_string<Args...> format, Args&&... args) {
-    return fail(ErrorCode::Internal, format, std::forward<Args>(args)...);
-}
-
-/// Wraps `cause` as "<what>: <cause's message>", preserving its error code.
-[[nodiscard]] std::unexpected<Error> failure_of(const Error& cause, std::string_view what);
 
 /// Returns an error that prints nothing, for failures that the command has already reported.
 [[nodiscard]] std::unexpected<Error> printed_failure();
 
 }  // namespace nl::cli
-
-/// Like NL_TRY, but adds a formatted prefix to the error message: `NL_TRY_OR(const Value job,
-/// api.get(path), "Error querying job");`
-#define NL_TRY_OR(declaration, expression, ...)                                            \
-    auto NL_CONCAT(nl_try_, __LINE__) = (expression);                                      \
-    if (!NL_CONCAT(nl_try_, __LINE__)) {                                                   \
-        return failure_of(NL_CONCAT(nl_try_, __LINE__).error(), fmt::format(__VA_ARGS__)); \
-    }                                                                                      \
-    declaration = std::move(*NL_CONCAT(nl_try_, __LINE__))
-
-/// Like NL_TRY_OR, but discards the value.
-#define NL_TRY_VOID_OR(expression, ...)                                         \
-    do {                                                                        \
-        if (const auto nl_try_result = (expression); !nl_try_result) {          \
-            return failure_of(nl_try_result.error(), fmt::format(__VA_ARGS__)); \
-        }                                                                       \
-    } while (false)

@@ -9,5 +9,9 @@ namespace nl::model {
 inline constexpr const char* kBaseBackupDirectory = "pgsql_tmp.nomad-backup";
 /// In the allocation's shared directory.
 inline constexpr const char* kScratchDirectory = "restored";
+/// In that shared directory, or else in the data directory: the pipe that carries a base backup.
+inline constexpr const char* kBaseBackupPipe = "pgsql_tmp.nomad-pipe";
+/// In the shared directory: the application's password, while a restore is verified.
+inline constexpr const char* kPasswordFile = "password";
 
 }  // namespace nl::model

@@ -40,6 +40,11 @@ inline constexpr std::string_view kNoDatabase = "none";
 
 /// Nodes with this attribute can archive and replay WAL, and test restores.
 inline constexpr std::string_view kDatabaseBackupsAttribute = "driver.volume_backup.databases";
+/// Nodes with this attribute can make and restore backups in kTarBackupFormat, and verify restores.
+inline constexpr std::string_view kStreamedBackupsAttribute = "driver.volume_backup.streams";
+
+/// The value of VolumeBackup::format for a snapshot whose only file is a tar archive of the volume.
+inline constexpr std::string_view kTarBackupFormat = "tar";
 
 // Values of VolumeBackup::consistency. It is empty for backups that were made without the check.
 /// The backup has the files as they were at one instant, as after a power cut.
@@ -119,6 +124,10 @@ struct BackupOrder {
     bool as_is{};
     /// True if the backup to restore is known to be consistent, so no dump has to be loaded.
     bool is_consistent{};
+    /// Restores although the old database still writes, or although the restored one is unusable.
+    bool force{};
+    /// True if a user requested this backup.
+    bool is_manual{};
 
     NL_FIELDS(
         BackupOrder,
@@ -135,7 +144,9 @@ struct BackupOrder {
         (11, replace),
         (12, target_time),
         (13, as_is),
-        (14, is_consistent)
+        (14, is_consistent),
+        (15, force),
+        (16, is_manual)
     )
 };
 
@@ -183,6 +194,12 @@ struct BackupPermit {
     std::string helper_task{};
     /// The size of the last backup.
     std::int64_t size_bytes{};
+    /// True if all servers understand streamed backups, restore plans and empty volumes.
+    bool streams{};
+    /// The password with which the application logs in to the restored database, if it is known.
+    std::string password{};
+    /// Why a job that would need a helper task has none.
+    std::string no_helper_reason{};
 
     NL_FIELDS(
         BackupPermit,
@@ -205,7 +222,10 @@ struct BackupPermit {
         (17, database),
         (18, archives),
         (19, helper_task),
-        (20, size_bytes)
+        (20, size_bytes),
+        (21, streams),
+        (22, password),
+        (23, no_helper_reason)
     )
 };
 
@@ -221,9 +241,18 @@ struct VolumeBackup {
     std::string consistency{};
     /// For a base backup of PostgreSQL, the ID of the WAL archive that continues it.
     std::string archive{};
+    /// Empty if the snapshot has the volume's files themselves.
+    std::string format{};
 
     NL_FIELDS(
-        VolumeBackup, (1, id), (2, time), (3, node), (4, series), (5, consistency), (6, archive)
+        VolumeBackup,
+        (1, id),
+        (2, time),
+        (3, node),
+        (4, series),
+        (5, consistency),
+        (6, archive),
+        (7, format)
     )
 };
 
@@ -239,6 +268,27 @@ struct ArchiveProgress {
     NL_FIELDS(ArchiveProgress, (1, id), (2, base), (3, time))
 };
 
+/// The result of planning a restore to the end of a WAL archive against the store.
+struct RestoreCheck {
+    std::string archive{};
+    /// What the store lacks; empty if the restore is possible.
+    std::string problem{};
+    /// If there is a problem, the newest point that can still be restored.
+    std::int64_t restorable_time{};
+
+    NL_FIELDS(RestoreCheck, (1, archive), (2, problem), (3, restorable_time))
+};
+
+/// Transactions that a database committed although it had been restored elsewhere without them.
+struct ArchiveFork {
+    /// The old database's WAL archive; empty if there are no such transactions.
+    std::string archive{};
+    std::int64_t commits{};
+    std::int64_t last_commit_time{};
+
+    NL_FIELDS(ArchiveFork, (1, archive), (2, commits), (3, last_commit_time))
+};
+
 /// The result of a backup task.
 struct BackupReport {
     /// The backup task's error message; empty on success.
@@ -252,11 +302,16 @@ struct BackupReport {
     /// True if the store was listed. `backups` then has its contents, oldest first.
     bool listed{};
     std::vector<VolumeBackup> backups{};
-    /// Why the created backup is inconsistent, and the remedy; empty if it is consistent.
+    /// Why the created backup is inconsistent, and the remedy; empty if it is consistent. For a
+    /// restore test, why it was skipped.
     std::string warning{};
     /// The backup that was restored.
     VolumeBackup restored{};
     ArchiveProgress archive{};
+    std::vector<RestoreCheck> checks{};
+    ArchiveFork fork{};
+    /// True if no backup was made, because the volume has always been empty.
+    bool was_empty{};
 
     NL_FIELDS(
         BackupReport,
@@ -269,7 +324,10 @@ struct BackupReport {
         (7, backups),
         (8, warning),
         (9, restored),
-        (10, archive)
+        (10, archive),
+        (11, checks),
+        (12, fork),
+        (13, was_empty)
     )
 };
 
@@ -311,6 +369,8 @@ struct VolumeBackupStatus {
     /// The time of the last restore test that passed.
     std::int64_t last_test_time{};
     std::string test_schedule{};
+    /// Why restores are not being tested; empty if they are.
+    std::string test_warning{};
 
     NL_FIELDS(
         VolumeBackupStatus,
@@ -338,7 +398,8 @@ struct VolumeBackupStatus {
         (22, archives),
         (23, restorable_time),
         (24, last_test_time),
-        (25, test_schedule)
+        (25, test_schedule),
+        (26, test_warning)
     )
 };
 

@@ -156,6 +156,11 @@ inline bool has_replacement_owners(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 10;
 }
 
+/// Base backups are streamed, restores are verified, and a node is removed after its restores.
+inline bool has_verified_restores(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 10;
+}
+
 /// The leader may execute moves, removals and restores.
 inline bool has_operations(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 9;

@@ -154,22 +154,6 @@ std::string short_duration(Duration duration) {
     return text;
 }
 
-std::string binary_size(std::uint64_t bytes) {
-    constexpr std::array<std::string_view, 7> kUnits{"B", "KiB", "MiB", "GiB", "TiB", "PiB", "EiB"};
-    if (bytes < 10) {
-        return fmt::format("{} B", bytes);
-    }
-    auto value = static_cast<double>(bytes);
-    std::size_t unit = 0;
-    while (value >= 1024 && unit + 1 < kUnits.size()) {
-        value /= 1024;
-        ++unit;
-    }
-    value = std::floor(value * 10 + 0.5) / 10;
-    return value < 10 ? fmt::format("{:.1f} {}", value, kUnits[unit])
-                      : fmt::format("{:.0f} {}", value, kUnits[unit]);
-}
-
 WallTime read_time(Doc value) {
     if (const std::string* text = value.value().as_string()) {
         return parse_rfc3339(*text).value_or(WallTime{});

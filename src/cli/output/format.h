@@ -3,6 +3,7 @@
 // the forms that Nomad's users and their scripts know. All pure text; colours come from
 // cli/output/ui.h.
 
+#include "base/byte_size.h"
 #include "base/time.h"
 #include "cli/requests/json.h"
 
@@ -51,9 +52,6 @@ std::string time_distance(WallTime time, WallTime now);
 
 /// A duration without its trailing zero units: "1h" for "1h0m0s".
 std::string short_duration(Duration duration);
-
-/// Binary units as "1.1 MiB", "256 MiB", "512 B".
-std::string binary_size(std::uint64_t bytes);
 
 /// Reads either nanoseconds as a number or RFC 3339 text; the zero time when it is neither.
 WallTime read_time(Doc value);

@@ -1,5 +1,5 @@
 // The driver for volume backup jobs (model/volume_backup.h). Its task runs this binary
-// (cli/backup/) as the agent's user, which in turn runs restic.
+// (src/backup/) as the agent's user, which in turn runs restic.
 #include "model/volume_backup.h"
 
 #include "drivers/driver_setup.h"

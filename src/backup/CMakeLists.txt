@@ -1,0 +1,1 @@
+nl_module(backup os BRIEF_OPTIMISING PRECOMPILE filesystem DEPS base model wire api io drivers agent)

@@ -1,0 +1,78 @@
+#pragma once
+// What the actions of a backup task share: its conversation with the servers, and its access to the
+// volume and the store. All calls block.
+
+#include "backup/restic.h"
+#include "backup/task_host.h"
+#include "backup/volume_directory.h"
+#include "backup/wal_store.h"
+#include "base/byte_size.h"
+#include "base/failure.h"
+#include "io/clock.h"
+
+namespace nl::backup {
+
+/// How long to retry while no server is reachable, such as during an election or an agent restart.
+inline constexpr Duration kBackupServerTimeout = minutes(10);
+inline constexpr Duration kBackupRetryInterval = seconds(1);
+
+/// Makes SIGINT and SIGTERM stop the task in an orderly way.
+void catch_backup_stop();
+/// Thread-safe.
+bool is_backup_stopped();
+void sleep_for(Duration duration);
+
+class BackupSession {
+public:
+    explicit BackupSession(const TaskHost& task_host) : host(task_host) {}
+
+    WallTime now() const { return io::wall_now(); }
+
+    /// These retry until the timeout. Errors: Unavailable if no server responded; any other error
+    /// is the server's rejection.
+    Result<model::BackupPermit> fetch_permit(Duration timeout);
+    Result<void> send_report(Duration timeout);
+    /// Sets `permit`, once no earlier job is in the way.
+    Result<void> await_turn();
+    /// Checks that the task still has access to the volume.
+    Result<void> check_permit(Duration timeout);
+    /// Returns an error if the operation must stop.
+    Result<void> check_can_continue();
+
+    /// Has the servers run the command `which` in `task`. Errors: Unavailable if no server reported
+    /// its exit status.
+    Result<void> run_command(
+        const char* which, const std::string& task, bool is_stoppable, Query arguments = {}
+    );
+
+    Restic make_restic();
+    Result<WalStore> open_wal_store();
+    Result<VolumeDirectory> volume() const;
+    /// Puts the store's contents into the report.
+    void note_list(const std::vector<ResticSnapshot>& all);
+
+    const TaskHost& host;
+    model::BackupPermit permit;
+    model::BackupReport report;
+    /// If set, check_can_continue() also calls check_permit(). A mounted volume must be released
+    /// when the allocation that mounted it stops, and a restore must stop when a job claims it.
+    bool watches{false};
+
+private:
+    Result<std::string> send_request(
+        const char* method, const char* what, const std::string& body, Duration timeout
+    );
+
+    WallTime watched_;
+};
+
+// The actions other than a backup. `all` is the result of Restic::open().
+Result<void> restore_backup(
+    BackupSession& session, Restic& restic, const std::vector<ResticSnapshot>& all
+);
+Result<void> test_restore(
+    BackupSession& session, Restic& restic, const std::vector<ResticSnapshot>& all
+);
+Result<void> archive_wal(BackupSession& session);
+
+}  // namespace nl::backup

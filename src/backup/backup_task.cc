@@ -1,0 +1,417 @@
+// The task of a backup job (model/volume_backup.h).
+#include "api/backups/empty_volume.h"
+#include "backup/backup_session.h"
+#include "backup/consistent_copy.h"
+#include "backup/postgres_directory.h"
+#include "backup/recovery_plan.h"
+#include "model/backup_directories.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <utility>
+
+namespace nl::backup {
+namespace {
+
+/// A volume that is larger than this and has been idle for this long is read in place, which takes
+/// no space and skips unchanged files.
+constexpr std::int64_t kAlwaysCopiedBytesMax = 256 << 20;
+constexpr Duration kIdleVolumeAge = minutes(10);
+/// The database keeps this much space, and a quarter of its size, while its base backup exists.
+constexpr std::int64_t kBaseBackupReserveBytes = 128 << 20;
+
+class BackupTaskRun {
+public:
+    explicit BackupTaskRun(BackupSession& session)
+        : session_(session),
+          host_(session.host),
+          permit_(session.permit),
+          report_(session.report) {}
+
+    /// Performs the requested operation and reports the result to the servers.
+    Result<void> run() {
+        Result<void> done = work();
+        report_.error = done ? report_.error : done.error().message;
+        const auto told = session_.send_report(kBackupServerTimeout);
+        if (done && !told) {
+            return failure_of(
+                told.error(),
+                "the operation succeeded, but its result could not be reported to a server"
+            );
+        }
+        return done;
+    }
+
+private:
+    WallTime now() const { return session_.now(); }
+
+    Result<void> work() {
+        NL_TRY_VOID(session_.await_turn());
+        report_.series = permit_.series;
+        const std::string& action = permit_.order.action;
+        if (action == model::kArchiveWal) {
+            // The archiver keeps its priority, because it must keep up with the database.
+            return archive_wal(session_);
+        }
+        yield_to_other_tasks();
+        Restic restic = session_.make_restic();
+        if (action == model::kBackUp) {
+            return back_up(restic);
+        }
+        auto opened = restic.open(false);
+        if (action == model::kListBackups && !opened &&
+            opened.error().code == ErrorCode::NotFound) {
+            host_.line("The store has no backups of \"{}\"", permit_.order.name);
+            return {};
+        }
+        NL_TRY(const auto all, std::move(opened));
+        session_.note_list(all);
+        if (action == model::kRestoreBackup) {
+            return restore_backup(session_, restic, all);
+        }
+        if (action == model::kTestRestore) {
+            return test_restore(session_, restic, all);
+        }
+        if (action == model::kListBackups) {
+            print_list(all);
+            if (const auto printed = print_archives(all); !printed) {
+                host_.line("Warning: cannot list the WAL archives: {}.", printed.error().message);
+            }
+            return {};
+        }
+        if (all.empty()) {
+            return failure("no backup of this volume was found in the store");
+        }
+        NL_TRY_VOID(restic.verify());
+        host_.line(
+            "Verified the backups of \"{}\": {} read in full, without errors",
+            permit_.order.name,
+            all.size()
+        );
+        return {};
+    }
+
+    void print_list(const std::vector<ResticSnapshot>& all) const {
+        std::vector<Row> rows{{"ID", "Time", "Node", "Consistency"}};
+        for (const ResticSnapshot& one : all) {
+            rows.push_back(
+                {one.backup.id,
+                 host_.time(WallTime{one.backup.time}),
+                 one.backup.node,
+                 one.backup.consistency.empty() ? "unknown" : one.backup.consistency}
+            );
+        }
+        host_.line("{}", host_.table(rows));
+        if (std::ranges::any_of(all, [](const ResticSnapshot& one) {
+                return one.backup.consistency != model::kConsistentBackup;
+            })) {
+            host_.line(
+                "\nA database in a backup that is not consistent may be corrupt; see "
+                "\"Consistency\" in docs/guides/backups.md."
+            );
+        }
+    }
+
+    Result<void> print_archives(const std::vector<ResticSnapshot>& all) const {
+        if (std::ranges::all_of(all, [](const auto& one) { return one.backup.archive.empty(); })) {
+            return {};
+        }
+        NL_TRY(WalStore store, session_.open_wal_store());
+        NL_TRY(auto archives, store.archives());
+        std::ranges::sort(archives, {}, &WalArchive::start_time);
+        std::vector<Row> rows{{"Restorable From", "Last Change", "Timeline", "Volume ID"}};
+        for (const WalArchive& one : archives) {
+            if (const auto from = earliest_recovery_time(all, archives, one)) {
+                rows.push_back(
+                    {host_.time(*from + seconds(1)),
+                     host_.time(WallTime{one.end_time}),
+                     fmt::format("{}", one.timeline),
+                     one.series}
+                );
+            }
+        }
+        host_.line("\nWAL archives, for `volume restore -time`:\n{}", host_.table(rows));
+        return {};
+    }
+
+    /// Runs the `after` hook. It thaws what `before` froze, so it is retried until a server runs
+    /// it.
+    Result<void> run_after() {
+        if (permit_.command_alloc.empty() || permit_.order.plan.after.empty()) {
+            return {};
+        }
+        for (const WallTime until = now() + kBackupServerTimeout;;) {
+            Result<void> done = session_.run_command("after", permit_.command_task, false);
+            if (done || done.error().code != ErrorCode::Unavailable || now() >= until) {
+                return done;
+            }
+            sleep_for(kBackupRetryInterval);
+        }
+    }
+
+    Result<Restic::BackupResult> snapshot(Restic& restic, const std::vector<ResticSnapshot>& all) {
+        if (!permit_.command_alloc.empty() && !permit_.order.plan.before.empty()) {
+            NL_TRY_VOID(session_.run_command("before", permit_.command_task, true));
+        }
+        NL_TRY(const VolumeDirectory directory, session_.volume());
+        if (directory.empty) {
+            return failure("{}", api::kEmptyVolumeError);
+        }
+        for (const ResticSnapshot& one : all) {
+            parent_ = one.backup.series == permit_.series ? one.backup.id : parent_;
+        }
+        if (auto base = try_base_backup(restic, directory)) {
+            return *base;
+        }
+        session_.watches = permit_.order.type == "csi" && !permit_.paths.empty();
+        auto made = upload_consistently(restic, directory);
+        session_.watches = false;
+        return made;
+    }
+
+    ResticSnapshot labels_of(const std::string& root, std::string_view consistency) const {
+        const model::VolumeBackup backup{
+            .node = permit_.node, .series = permit_.series, .consistency = std::string(consistency)
+        };
+        return {backup, root, permit_.continues};
+    }
+
+    Result<Restic::BackupResult> upload(
+        Restic& restic, const std::string& path, const std::string& root, std::string_view label
+    ) {
+        return restic.back_up(path, labels_of(root, label), parent_);
+    }
+
+    Result<ConsistentCopy> copy_volume(const std::string& path, std::int64_t disk_bytes) {
+        auto copy = make_consistent_copy(
+            {.volume = path,
+             .disk_bytes = disk_bytes,
+             .parent = host_.state + "/backups/copies",
+             .writers = permit_.writers,
+             .max_pause = permit_.order.plan.max_pause.value_or(model::kBackupPauseDefault),
+             .check_can_continue = [this] { return session_.check_can_continue(); }}
+        );
+        if (copy && copy->pause > Duration{}) {
+            host_.line(
+                "Paused the volume's writers for {} ms", copy->pause.ns / milliseconds(1).ns
+            );
+        }
+        return copy;
+    }
+
+    /// Uploads the volume itself, and sets `is_unchanged_` if nothing changed meanwhile.
+    Result<Restic::BackupResult> upload_in_place(Restic& restic, const VolumeDirectory& directory) {
+        const auto before = survey_volume(directory.path);
+        const bool is_watched = before && expose_later_writes(directory.path, *before);
+        NL_TRY(
+            auto made, upload(restic, directory.path, directory.root, model::kInconsistentBackup)
+        );
+        const auto after = survey_volume(directory.path);
+        is_unchanged_ = is_watched && after && after->digest == before->digest;
+        return made;
+    }
+
+    /// An inconsistent backup is better than none, so it is the fallback, with a warning.
+    Result<Restic::BackupResult> upload_consistently(
+        Restic& restic, const VolumeDirectory& directory
+    ) {
+        const VolumeSurvey survey = survey_volume(directory.path).value_or(VolumeSurvey{});
+        const bool may_pause =
+            !permit_.writers.empty() && permit_.order.plan.max_pause != Duration{};
+        std::optional<Restic::BackupResult> in_place;
+        if (survey.disk_bytes > kAlwaysCopiedBytesMax &&
+            (!may_pause || survey.last_change + kIdleVolumeAge < now())) {
+            NL_TRY(in_place, upload_in_place(restic, directory));
+            if (is_unchanged_) {
+                return *in_place;
+            }
+        }
+        const auto copy =
+            !in_place || may_pause
+                ? copy_volume(directory.path, survey.disk_bytes)
+                : failure(
+                      "max_pause is 0, or a program outside this node's allocations writes to it"
+                  );
+        if (copy) {
+            superseded_ = in_place ? in_place->id : "";
+            return upload(restic, copy->files->path(), directory.root, model::kConsistentBackup);
+        }
+        if (!in_place) {
+            NL_TRY(in_place, upload_in_place(restic, directory));
+        }
+        if (!is_unchanged_) {
+            report_.warning = fmt::format(
+                "files changed while they were read, so a database in the backup may be corrupt. "
+                "The volume could not be copied at one instant, because {}. Alternatively, stop "
+                "the writes or dump the database with -before",
+                copy.error().message
+            );
+        }
+        return *in_place;
+    }
+
+    /// Has pg_basebackup write a copy of the volume, and uploads it.
+    Result<Restic::BackupResult> upload_base_backup(
+        Restic& restic, const VolumeDirectory& directory, const PostgresDirectory& data
+    ) {
+        const auto size_of = [](const std::string& path) {
+            return survey_volume(path).value_or(VolumeSurvey{}).disk_bytes;
+        };
+        const auto wal = data.files.subdirectory("pg_wal");
+        const std::int64_t size = size_of(directory.path) - (wal ? size_of(wal->path() + "/.") : 0);
+        const std::int64_t needed = size + size / 4 + kBaseBackupReserveBytes;
+        if (const std::int64_t free = free_disk_bytes(directory.path); free < needed) {
+            return failure(
+                "pg_basebackup needs {} of free space in the volume, which has {}",
+                binary_size(static_cast<std::uint64_t>(needed)),
+                binary_size(static_cast<std::uint64_t>(free))
+            );
+        }
+        // The archive must have begun before the backup does.
+        const ArchiveMarker marker = data.marker(permit_.series);
+        NL_TRY_VOID(
+            session_.run_command("base", permit_.command_task, true, {{"data", data.relative}})
+        );
+        NL_TRY_OR(
+            const ConfinedDirectory copy,
+            data.files.subdirectory(fmt::format("{}/volume", model::kBaseBackupDirectory)),
+            "the running PostgreSQL does not use the data directory in this volume"
+        );
+        NL_TRY(ConfinedDirectory files, copy.subdirectory(data.relative));
+        NL_TRY(const WalSegment start, (PostgresDirectory{std::move(files), ""}.backup_start()));
+        ResticSnapshot labels = labels_of(directory.root, model::kConsistentBackup);
+        labels.backup.archive = permit_.archives && marker.parent.empty() ? marker.id : "";
+        labels.wal_start = start.name();
+        return restic.back_up(copy.path(), labels, parent_);
+    }
+
+    /// Returns nothing if the files must be copied instead.
+    std::optional<Restic::BackupResult> try_base_backup(
+        Restic& restic, const VolumeDirectory& directory
+    ) {
+        if (permit_.database != model::kPostgres || permit_.command_alloc.empty()) {
+            return std::nullopt;
+        }
+        const auto data = PostgresDirectory::find(directory.path);
+        if (!data || data->is_recovering()) {
+            base_backup_error_ = data ? "" : data.error().message;
+            return std::nullopt;
+        }
+        static_cast<void>(data->files.remove(model::kBaseBackupDirectory));
+        const auto made = upload_base_backup(restic, directory, *data);
+        static_cast<void>(data->files.remove(model::kBaseBackupDirectory));
+        base_backup_error_ = made ? "" : made.error().message;
+        return made ? std::optional(*made) : std::nullopt;
+    }
+
+    /// Removes expired backups, and the WAL that only they needed.
+    Result<void> remove_expired(Restic& restic, const std::string& newest) {
+        NL_TRY(auto all, restic.snapshots(false));
+        session_.note_list(all);
+        auto expired = expired_snapshots(all, permit_.series, permit_.order.plan.keep);
+        // This node's clock may lag that of the node that took the previous backup.
+        std::erase(expired, newest);
+        const auto base = std::ranges::find_if(all.rbegin(), all.rend(), [&](const auto& one) {
+            return one.backup.series == permit_.series && !one.backup.archive.empty();
+        });
+        const bool has_wal = base != all.rend();
+        if (has_wal && permit_.archives) {
+            // Copies of a stopped database must not displace the backup that its archive needs.
+            std::erase(expired, base->backup.id);
+        }
+        if (expired.empty()) {
+            return {};
+        }
+        NL_TRY_VOID(restic.forget(expired));
+        std::erase_if(all, [&](const ResticSnapshot& one) {
+            return std::ranges::count(expired, one.backup.id) > 0;
+        });
+        session_.note_list(all);
+        host_.line("Removed older backups: {}", fmt::join(expired, ", "));
+        if (!has_wal) {
+            return {};
+        }
+        NL_TRY(WalStore store, session_.open_wal_store());
+        NL_TRY(const auto archives, store.archives());
+        for (const ExpiredWal& one : expired_wal(all, archives, permit_.series)) {
+            NL_TRY_VOID(
+                one.keep_from ? store.remove_before(one.archive, *one.keep_from)
+                              : store.remove(one.archive)
+            );
+        }
+        return {};
+    }
+
+    Result<void> back_up(Restic& restic) {
+        // Run the checks that can fail early before anything is frozen.
+        NL_TRY_VOID(session_.volume());
+        NL_TRY(const auto all, restic.open(true));
+        auto made = snapshot(restic, all);
+        const Result<void> thawed = run_after();
+        if (!made) {
+            made.error().message += thawed ? "" : "; " + thawed.error().message;
+            return std::unexpected(made.error());
+        }
+        if (is_unchanged_) {
+            // The label is added only now, so that an interruption cannot leave a false one.
+            const auto marked = restic.mark_consistent(made->id);
+            made->id = marked.value_or(made->id);
+            report_.warning = marked ? "" : "it could not be labeled: " + marked.error().message;
+        }
+        report_.backup_id = made->id;
+        report_.size_bytes = made->size_bytes;
+        report_.added_bytes = made->added_bytes;
+        host_.line(
+            "Backed up \"{}\" as {}: {}; added to the store: {}",
+            permit_.order.name,
+            made->id,
+            binary_size(static_cast<std::uint64_t>(made->size_bytes)),
+            binary_size(static_cast<std::uint64_t>(made->added_bytes))
+        );
+        if (!report_.warning.empty()) {
+            host_.line("Warning: the backup is inconsistent: {}.", report_.warning);
+        }
+        NL_TRY_VOID(thawed);
+        if (!superseded_.empty()) {
+            NL_TRY_VOID_OR(
+                restic.forget({superseded_}),
+                "the backup succeeded, but its first attempt could not be removed"
+            );
+        }
+        NL_TRY_VOID_OR(
+            remove_expired(restic, made->id),
+            "the backup succeeded, but older backups could not be removed"
+        );
+        if (!base_backup_error_.empty()) {
+            return failure(
+                "the files were copied instead of a base backup, which the archived WAL needs: {}",
+                base_backup_error_
+            );
+        }
+        return {};
+    }
+
+    BackupSession& session_;
+    const TaskHost& host_;
+    const model::BackupPermit& permit_;
+    model::BackupReport& report_;
+    /// Why the files were copied although the volume is declared to hold PostgreSQL.
+    std::string base_backup_error_;
+    /// The volume's previous backup.
+    std::string parent_;
+    /// The backup was read in place, and no file changed meanwhile.
+    bool is_unchanged_{false};
+    /// An inconsistent backup that this task has replaced with a consistent one.
+    std::string superseded_;
+};
+
+}  // namespace
+
+Result<void> run_task(const TaskHost& host) {
+    catch_backup_stop();
+    BackupSession session(host);
+    return BackupTaskRun(session).run();
+}
+
+}  // namespace nl::backup

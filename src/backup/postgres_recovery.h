@@ -1,0 +1,21 @@
+#pragma once
+// Prepares restored PostgreSQL files, so that the database recovers by itself at its next start,
+// whatever its job looks like. All functions block.
+
+#include "backup/postgres_directory.h"
+#include "backup/recovery_plan.h"
+
+namespace nl::backup {
+
+/// Adds the WAL of `plan`, which must have archives, and PostgreSQL's recovery settings to a base
+/// backup. A zero `target` means the end of the archive. Returns the time of the last transaction
+/// that will be recovered, or zero if the WAL has none. Errors: Corruption if WAL is missing or
+/// damaged.
+Result<WallTime> prepare_recovery(
+    const PostgresDirectory& data, WalStore& store, const RecoveryPlan& plan, WallTime target
+);
+
+/// Makes PostgreSQL refuse to start on these files.
+Result<void> keep_database_closed(const PostgresDirectory& data);
+
+}  // namespace nl::backup

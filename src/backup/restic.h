@@ -1,0 +1,105 @@
+#pragma once
+// Runs restic on one repository. Secrets are passed in the environment, never as arguments. All
+// calls block. Source: restic's manual, for version 0.14 and later.
+
+#include "base/error.h"
+#include "model/volume_backup.h"
+
+#include <functional>
+#include <string>
+#include <vector>
+
+namespace nl::backup {
+
+struct ResticSnapshot {
+    model::VolumeBackup backup;
+    /// "UID:GID:MODE" of the volume's root directory, which restic does not record; empty if
+    /// unknown.
+    std::string root;
+    /// As in model::BackupPermit.
+    std::string continues{};
+    /// The ID that the snapshot had before its tags were changed.
+    std::string original{};
+    /// For a base backup of PostgreSQL, the name of the WAL segment at which its recovery starts.
+    std::string wal_start{};
+};
+
+/// Parses the output of `restic snapshots --json`, oldest first. Errors: InvalidArgument.
+Result<std::vector<ResticSnapshot>> read_restic_snapshots(std::string_view json);
+
+/// Returns the IDs of all but the newest `keep` snapshots of `series`; none if `keep` is 0.
+std::vector<std::string> expired_snapshots(
+    const std::vector<ResticSnapshot>& all, const std::string& series, std::int64_t keep
+);
+
+/// Returns the snapshot whose ID starts with `id`. If `id` is empty, returns the newest snapshot of
+/// `series`, or else `continues`, or else the newest overall, provided that all come from one node
+/// or one series. `id` can also be a series, which selects the newest snapshot of that volume or of
+/// the volumes that replaced it; `continues` is as in model::BackupPermit. Errors: NotFound,
+/// InvalidArgument.
+Result<ResticSnapshot> choose_snapshot(
+    const std::vector<ResticSnapshot>& all,
+    const std::string& id,
+    const std::string& series,
+    const std::string& continues = ""
+);
+
+class Restic {
+public:
+    struct Options {
+        std::string program;
+        std::string cache;
+        std::string repository;
+        StringMap environment;
+        std::vector<std::string> store_options;
+        std::vector<std::string> keys;
+        /// Called at least once a second while restic runs. Returning an error interrupts restic.
+        std::function<Result<void>()> check_can_continue;
+    };
+    struct BackupResult {
+        std::string id;
+        std::int64_t size_bytes{};
+        std::int64_t added_bytes{};
+    };
+
+    explicit Restic(Options options) : options_(std::move(options)) {}
+
+    /// Finds the key that opens the repository and returns its snapshots. Must be called first. If
+    /// `writes` is set, a missing repository is created. Errors: NotFound (no repository),
+    /// PermissionDenied (no matching key).
+    Result<std::vector<ResticSnapshot>> open(bool writes);
+    Result<std::vector<ResticSnapshot>> snapshots(bool locks);
+    /// Backs up a directory. Files unchanged since the snapshot `parent` (empty for none) are not
+    /// read again.
+    Result<BackupResult> back_up(
+        const std::string& directory, const ResticSnapshot& labels, const std::string& parent
+    );
+    /// Labels a snapshot as consistent, and returns its new ID.
+    Result<std::string> mark_consistent(const std::string& id);
+    /// Deletes the snapshots and prunes data that no other snapshot uses.
+    Result<void> forget(const std::vector<std::string>& ids);
+    Result<void> verify();
+    Result<void> restore(const std::string& id, const std::string& directory);
+
+private:
+    struct ProcessResult {
+        int code{};
+        std::string out;
+        std::string errors;
+    };
+    Result<ProcessResult> run_once(
+        const std::vector<std::string>& args, const std::string& directory
+    );
+    /// Runs restic, retrying a bounded number of times while the repository is locked.
+    Result<ProcessResult> run(
+        const std::vector<std::string>& words, const std::string& folder = ""
+    );
+    /// Runs restic and returns its output. A nonzero exit code is an error that includes the tail
+    /// of restic's standard error.
+    Result<std::string> output_of(const std::vector<std::string>& args);
+
+    Options options_;
+    std::size_t key_{0};
+};
+
+}  // namespace nl::backup

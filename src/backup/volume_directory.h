@@ -1,0 +1,40 @@
+#pragma once
+// Blocking operations on a volume's directory, used before a backup and during a restore.
+
+#include "base/error.h"
+
+#include <functional>
+#include <string>
+#include <string_view>
+
+namespace nl::backup {
+
+/// Staging directory inside a volume during a restore. Neither it nor `lost+found` counts as
+/// content.
+inline constexpr std::string_view kRestoreDirectory = ".nomad-restore";
+
+struct VolumeDirectory {
+    /// The canonical path, with symlinks resolved.
+    std::string path;
+    bool empty{};
+    /// The directory's "UID:GID:MODE", with the mode in octal.
+    std::string root;
+};
+
+/// Inspects the volume at `path`. `store` is the backup directory, or empty. Errors:
+/// InvalidArgument (not a directory, or it contains the store), Unavailable.
+Result<VolumeDirectory> inspect_volume_directory(const std::string& path, const std::string& store);
+
+/// Applies the owner and mode in `root`, unless it is empty.
+Result<void> set_volume_root(const std::string& path, const std::string& root);
+
+/// Replaces the volume's contents with the files that `fill` writes to a staging directory, and
+/// applies the owner and mode in `root` unless it is empty. Nothing is removed until the new files
+/// are durable. On error, the volume keeps its old contents.
+Result<void> replace_volume_content(
+    const VolumeDirectory& volume,
+    const std::string& root,
+    const std::function<Result<void>(const std::string& directory)>& fill
+);
+
+}  // namespace nl::backup

@@ -1,0 +1,171 @@
+#include "backup/wal_store.h"
+
+#include "agent/backups/backup_archive.h"
+#include "agent/backups/store_check.h"
+#include "agent/images/layer_store.h"
+#include "io/storage/gzip_stream.h"
+#include "wire/json.h"
+
+#include <ranges>
+
+namespace nl::backup {
+namespace {
+
+constexpr const char* kWalArchivesDirectory = "archives/";
+/// Segments are grouped by these leading digits of their names, which keeps listings short.
+constexpr std::size_t kWalGroupChars = 16;
+constexpr std::int64_t kWalGroupBytes = 1LL << 32;
+
+}  // namespace
+
+WalSegment WalArchive::segment(std::int64_t number) const {
+    return {
+        static_cast<std::uint32_t>(timeline),
+        static_cast<std::uint64_t>(number),
+        static_cast<std::uint64_t>(segment_bytes)
+    };
+}
+
+WalStore::WalStore(
+    std::unique_ptr<drivers::OutputStore> objects,
+    std::string directory,
+    std::vector<std::string> keys
+)
+    : objects_(std::move(objects)), directory_(std::move(directory)), keys_(std::move(keys)) {}
+
+Result<WalStore> WalStore::open(
+    const model::BackupPermit& permit, std::function<bool()> given_up, Duration retry_for
+) {
+    if (permit.wal_directory.empty() || permit.keys.empty()) {
+        return fail(ErrorCode::Unimplemented, "the servers are too old for WAL archives");
+    }
+    if (!permit.store_path.empty()) {
+        return WalStore(
+            drivers::open_output_directory(permit.store_path, std::move(given_up)),
+            permit.wal_directory,
+            permit.keys
+        );
+    }
+    StringMap bucket = permit.bucket;
+    StringMap credentials = permit.environment;
+    api::OutputStoreConfig config;
+    config.kind = "s3";
+    config.endpoint = bucket["endpoint"];
+    config.bucket = bucket["bucket"];
+    config.region = bucket["region"];
+    config.prefix = agent::normalized_store_prefix(bucket["prefix"]);
+    config.addressing = bucket["addressing"];
+    config.access_key_id = credentials["AWS_ACCESS_KEY_ID"];
+    config.secret_access_key = credentials["AWS_SECRET_ACCESS_KEY"];
+    config.session_token = credentials["AWS_SESSION_TOKEN"];
+    NL_TRY(auto objects, agent::open_s3_store(config, std::move(given_up), retry_for));
+    return WalStore(std::move(objects), permit.wal_directory, permit.keys);
+}
+
+Result<void> WalStore::write(const std::string& name, BytesView data) {
+    Bytes compressed;
+    io::GzipWriter gzip([&](BytesView chunk) {
+        compressed += chunk;
+        return Result<void>();
+    });
+    NL_TRY_VOID(gzip.write(data));
+    NL_TRY_VOID(gzip.finish());
+    return objects_->put(
+        directory_ + name, agent::seal_backup_object(keys_.at(0), name, compressed)
+    );
+}
+
+Result<Bytes> WalStore::read(const std::string& name) {
+    Bytes sealed;
+    NL_TRY_VOID(objects_->get(directory_ + name, [&](BytesView chunk) {
+        sealed += chunk;
+        return true;
+    }));
+    for (const std::string& key : keys_) {
+        if (const auto compressed = agent::open_backup_object(key, name, sealed)) {
+            io::GzipReader gzip(io::source_of(*compressed));
+            Bytes data;
+            NL_TRY_VOID(io::copy_stream(
+                [&](std::size_t max) { return gzip.read(max); },
+                [&](BytesView chunk) {
+                    data += chunk;
+                    return Result<void>();
+                }
+            ));
+            return data;
+        }
+    }
+    return fail(
+        ErrorCode::Corruption,
+        "the object {}{} is damaged, or encrypted with a key that this cluster lacks",
+        directory_,
+        name
+    );
+}
+
+Result<std::vector<WalArchive>> WalStore::archives() {
+    NL_TRY(const auto listed, objects_->list(directory_ + kWalArchivesDirectory));
+    std::vector<WalArchive> out;
+    for (const io::S3Object& object : listed) {
+        NL_TRY(WalArchive one, archive(object.name.substr(object.name.rfind('/') + 1)));
+        out.push_back(std::move(one));
+    }
+    return out;
+}
+
+Result<WalArchive> WalStore::archive(const std::string& id) {
+    NL_TRY(const Bytes json, read(kWalArchivesDirectory + id));
+    return wire::from_json<WalArchive>(json);
+}
+
+Result<void> WalStore::write_archive(const WalArchive& archive) {
+    return write(kWalArchivesDirectory + archive.id, wire::to_json(archive));
+}
+
+std::string WalStore::segment_object(const WalArchive& archive, std::int64_t number) const {
+    const std::string name = archive.segment(number).name();
+    return fmt::format("{}/{}/{}", archive.id, name.substr(0, kWalGroupChars), name);
+}
+
+Result<void> WalStore::write_segment(
+    const WalArchive& archive, std::int64_t number, BytesView data
+) {
+    return write(segment_object(archive, number), data);
+}
+
+Result<Bytes> WalStore::read_segment(const WalArchive& archive, std::int64_t number) {
+    return read(segment_object(archive, number));
+}
+
+// The oldest segments go first, so what remains always ends at the first empty group.
+Result<void> WalStore::remove_before(const WalArchive& archive, std::int64_t number) {
+    const std::int64_t group_size = kWalGroupBytes / archive.segment_bytes;
+    const std::string limit = directory_ + segment_object(archive, number);
+    std::vector<std::string> names;
+    for (std::int64_t group = std::min(number, archive.last) / group_size;
+         group >= archive.first / group_size;
+         --group) {
+        const std::string object = directory_ + segment_object(archive, group * group_size);
+        NL_TRY(const auto listed, objects_->list(object.substr(0, object.rfind('/') + 1)));
+        if (listed.empty()) {
+            break;
+        }
+        for (const io::S3Object& one : std::views::reverse(listed)) {
+            if (one.name < limit) {
+                names.push_back(one.name);
+            }
+        }
+    }
+    for (const std::string& name : std::views::reverse(names)) {
+        NL_TRY_VOID(objects_->remove(name));
+    }
+    return {};
+}
+
+Result<void> WalStore::remove(const WalArchive& archive) {
+    // An interrupted archiver may have stored segments after the last one that it recorded.
+    NL_TRY_VOID(remove_before(archive, archive.last + kWalGroupBytes / archive.segment_bytes));
+    return objects_->remove(directory_ + kWalArchivesDirectory + archive.id);
+}
+
+}  // namespace nl::backup

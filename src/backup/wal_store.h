@@ -1,0 +1,89 @@
+#pragma once
+// The WAL archives of one volume name in the store (docs/formats/cluster_backup.md). Calls block
+// and are not thread-safe.
+
+#include "backup/postgres_wal.h"
+#include "drivers/outputs/output_store.h"
+#include "model/volume_backup.h"
+
+#include <functional>
+#include <memory>
+
+namespace nl::backup {
+
+/// The unbroken log of one database on one timeline. A restore begins a new archive, because two
+/// restores of the same backup would give their timelines the same number.
+struct WalArchive {
+    std::string id;
+    /// The volume, as in model::VolumeBackup.
+    std::string series;
+    /// The archive and the base backup from which the database was restored, if any.
+    std::string parent;
+    std::string base;
+    std::int64_t timeline{};
+    /// The timeline's history file.
+    std::string history;
+    std::int64_t segment_bytes{};
+    /// The numbers of the first and the last segment. The last is incomplete.
+    std::int64_t first{};
+    std::int64_t last{};
+    /// When the archive began, and when it last changed.
+    std::int64_t start_time{};
+    std::int64_t end_time{};
+
+    WalSegment segment(std::int64_t number) const;
+
+    NL_FIELDS(
+        WalArchive,
+        (1, id),
+        (2, series),
+        (3, parent),
+        (4, base),
+        (5, timeline),
+        (6, history),
+        (7, segment_bytes),
+        (8, first),
+        (9, last),
+        (10, start_time),
+        (11, end_time)
+    )
+};
+
+class WalStore {
+public:
+    /// The first key encrypts, and any of them decrypts.
+    WalStore(
+        std::unique_ptr<drivers::OutputStore> objects,
+        std::string directory,
+        std::vector<std::string> keys
+    );
+    /// Opens the store of a permit. `given_up` and `retry_for` are as in io::S3Options.
+    static Result<WalStore> open(
+        const model::BackupPermit& permit, std::function<bool()> given_up, Duration retry_for
+    );
+
+    Result<std::vector<WalArchive>> archives();
+    /// Errors: NotFound, Corruption, and those of the store.
+    Result<WalArchive> archive(const std::string& id);
+    /// Call it after the segments that `archive` names are stored.
+    Result<void> write_archive(const WalArchive& archive);
+
+    Result<void> write_segment(const WalArchive& archive, std::int64_t number, BytesView data);
+    /// Errors: NotFound, Corruption, and those of the store.
+    Result<Bytes> read_segment(const WalArchive& archive, std::int64_t number);
+
+    /// Deletes the segments before `number`. If it is interrupted, the next call continues.
+    Result<void> remove_before(const WalArchive& archive, std::int64_t number);
+    Result<void> remove(const WalArchive& archive);
+
+private:
+    std::string segment_object(const WalArchive& archive, std::int64_t number) const;
+    Result<void> write(const std::string& name, BytesView data);
+    Result<Bytes> read(const std::string& name);
+
+    std::unique_ptr<drivers::OutputStore> objects_;
+    std::string directory_;
+    std::vector<std::string> keys_;
+};
+
+}  // namespace nl::backup
