@@ -355,7 +355,8 @@ public:
     virtual void fingerprint(Ticket ticket) = 0;
     /// Ends as Started or StartFailed.
     virtual void start(const TaskSpec& spec, Ticket ticket) = 0;
-    /// Ends as Recovered, as Exited if it has ended meanwhile, or as RecoverFailed.
+    /// Ends as Recovered, as Exited if it has ended meanwhile, or as RecoverFailed. A handle
+    /// without a state is that of an interrupted start: the driver looks the ID up.
     virtual void recover(const TaskHandle& handle, Ticket ticket) = 0;
     /// Sends `signal` to the task, and kills all of it after `timeout`. Ends as CallDone when the
     /// signal is on its way; the end of the task is its Exited.

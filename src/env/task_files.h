@@ -148,7 +148,7 @@ struct ReleaseAllocDir {
     Uuid alloc;
 };
 
-/// Bytes that the allocation takes on the disk, as decimal text.
+/// Bytes that the allocation takes on the disk without its logs, as decimal text.
 struct MeasureAlloc {
     Uuid alloc;
 };

@@ -121,6 +121,9 @@ struct AllocAnswer {
     bool disk_awaited{};
     /// With those: the generation of the sticky disk that the instance continues with.
     std::uint64_t disk_generation{};
+    /// With `disk_needed`: the instance has gone on without this disk, so a node that is short of
+    /// space may delete it.
+    bool disk_superseded{};
     NL_FIELDS(
         AllocAnswer,
         (1, found),
@@ -132,7 +135,8 @@ struct AllocAnswer {
         (7, replaced_data),
         (8, disk_needed),
         (9, disk_awaited),
-        (10, disk_generation)
+        (10, disk_generation),
+        (11, disk_superseded)
     )
 };
 /// A signed identity. `expires_at` is zero for one without an end. The token is a secret.

@@ -7,6 +7,7 @@
 #include "base/value.h"
 
 #include <cstdint>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -31,6 +32,10 @@ struct Options {
     bool sticky{};
     std::string maintenance{};
     bool access_log{};
+    /// These two have defaults that depend on the request (model::ServicePublish).
+    std::optional<bool> buffer_requests{};
+    std::optional<bool> rewrite_redirects{};
+    bool allow_preflight{};
 
     NL_FIELDS(
         Options,
@@ -46,7 +51,10 @@ struct Options {
         (10, response_timeout),
         (11, sticky),
         (12, maintenance),
-        (13, access_log)
+        (13, access_log),
+        (14, buffer_requests),
+        (15, rewrite_redirects),
+        (16, allow_preflight)
     )
 };
 

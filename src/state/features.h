@@ -136,6 +136,16 @@ inline bool has_internal_records(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 8;
 }
 
+/// Published services may set buffer_requests, allow_preflight and rewrite_redirects.
+inline bool has_forwarding_options(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 10;
+}
+
+/// Task states may carry model::HandoverFacts.
+inline bool has_handover_facts(const Snapshot& snapshot) {
+    return feature_level(snapshot) >= 10;
+}
+
 /// A quota may limit the storage of a node pool.
 inline bool has_pool_storage_quotas(const Snapshot& snapshot) {
     return feature_level(snapshot) >= 8;

@@ -156,6 +156,9 @@ constexpr auto kAddition = std::to_array<Field>({
     {"ServicePublish", "sticky"},
     {"ServicePublish", "maintenance"},
     {"ServicePublish", "access_log"},
+    {"ServicePublish", "buffer_requests"},
+    {"ServicePublish", "allow_preflight"},
+    {"ServicePublish", "rewrite_redirects"},
     {"Service", "allow"},
     {"ServiceRegistration", "private_address"},
     {"ServiceRegistration", "private_port"},
@@ -176,6 +179,7 @@ constexpr auto kInternal = std::to_array<Field>({
     {"Allocation", "gang_env"},
     {"CSIVolume", "kept"},
     {"TaskState", "trouble"},
+    {"TaskState", "handover"},
     {"ServiceRegistration", "routing"},
     {"ServiceRegistration", "consul_details"},
 });

@@ -354,6 +354,9 @@ drain_timeout = `"30s"` with canaries or several instances: the longest time tha
 sticky: sends each browser to the same instance, using a cookie
 maintenance = none: an HTML page that is served with status 503 instead of the service
 access_log: records requests for `job logs -access`
+buffer_requests = unless the body is a stream: receives a body without a length completely, and forwards it with one
+allow_preflight: forwards CORS preflight requests without a password
+rewrite_redirects = if they would lead nowhere: adds the path that `strip_path` removed to the service's redirects
 ! Only nodes with `client { publish }` accept requests, and the host name must resolve to one of them.
 
 # weights guides/consul.md

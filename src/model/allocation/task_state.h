@@ -5,6 +5,7 @@
 // Unix epoch unless said otherwise; absent text is "". Plain values, no behaviour.
 
 #include "base/codec.h"
+#include "base/uuid.h"
 #include "model/enums.h"
 
 #include <optional>
@@ -115,6 +116,19 @@ struct TaskTrouble {
     )
 };
 
+/// What became of an allocation's wait for its predecessors and their data. The task that starts
+/// first carries it. Read it with handover_of() (model/allocation/handover_facts.h). Never in JSON.
+struct HandoverFacts {
+    /// The allocation has waited long enough to report it.
+    bool has_waited{};
+    /// The allocation whose sticky disk it has received, or nil.
+    Uuid disk_from{};
+    /// The reports of empty or different data after which the task has not started yet.
+    std::vector<std::string> unused_data_reports{};
+
+    NL_FIELDS(HandoverFacts, (1, has_waited), (2, disk_from), (3, unused_data_reports))
+};
+
 struct TaskState {
     std::string state{};
     bool failed{};
@@ -125,6 +139,7 @@ struct TaskState {
     std::vector<TaskEvent> events{};
     std::string paused{};
     Box<TaskTrouble> trouble{};
+    Box<HandoverFacts> handover{};
     /// The CPU time of all attempts that have ended, and the most memory that one of them used.
     /// Zero if the driver does not measure them.
     Duration cpu_time{};
@@ -141,6 +156,7 @@ struct TaskState {
         (7, events),
         (8, paused),
         (9, trouble),
+        (10, handover),
         (20, cpu_time),
         (21, peak_memory_bytes)
     )

@@ -126,6 +126,12 @@ struct ServicePublish {
     /// An HTML page that is served instead of the service.
     std::string maintenance{};
     bool access_log{};
+    /// Whether a request body without a length is collected first. Unset: unless it is a stream.
+    std::optional<bool> buffer_requests{};
+    /// CORS preflight requests need no password.
+    bool allow_preflight{};
+    /// Whether redirects get the stripped path back. Unset: if they lead nowhere without it.
+    std::optional<bool> rewrite_redirects{};
 
     NL_FIELDS(
         ServicePublish,
@@ -145,7 +151,10 @@ struct ServicePublish {
         (14, drain_timeout),
         (15, sticky),
         (16, maintenance),
-        (17, access_log)
+        (17, access_log),
+        (18, buffer_requests),
+        (19, allow_preflight),
+        (20, rewrite_redirects)
     )
 };
 
