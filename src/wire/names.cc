@@ -171,6 +171,7 @@ constexpr auto kAddition = std::to_array<Field>({
     {"Allocation", "rollout"},
     {"AllocListStub", "rollout"},
     {"DisconnectStrategy", "spare"},
+    {"DesiredTransition", "abandon_disk"},
     {"Allocation", "replacement"},
     {"AllocListStub", "replacement"},
 });

@@ -87,6 +87,8 @@ struct DesiredTransition {
     std::optional<bool> force_reschedule{};
     std::optional<bool> no_shutdown_delay{};
     std::optional<bool> migrate_disable_placement{};
+    /// The instance does not wait for this allocation's sticky disk. Requires feature level 10.
+    std::optional<bool> abandon_disk{};
 
     NL_FIELDS(
         DesiredTransition,
@@ -94,7 +96,8 @@ struct DesiredTransition {
         (2, reschedule),
         (3, force_reschedule),
         (4, no_shutdown_delay),
-        (5, migrate_disable_placement)
+        (5, migrate_disable_placement),
+        (6, abandon_disk)
     )
 };
 
