@@ -48,7 +48,9 @@ struct NodeHello {
     /// Random for each agent process, so that two machines with one node ID can be told apart.
     /// Older agents send 0.
     std::uint64_t process_id{};
-    NL_FIELDS(NodeHello, (1, protocol), (2, node), (3, process_id))
+    /// The agent has just started, as opposed to reconnecting.
+    bool has_started{};
+    NL_FIELDS(NodeHello, (1, protocol), (2, node), (3, process_id), (4, has_started))
 };
 
 struct NodeHeartbeat {
