@@ -126,6 +126,8 @@ struct ScriptDone {
 struct DiskRoom {
     double used{};
     double inodes_used{};
+    /// The bytes that tasks can still write.
+    std::uint64_t free_bytes{UINT64_MAX};
 };
 /// Time went by; due when `Node::next_deadline` is reached. Earlier does no harm.
 struct Tick {};

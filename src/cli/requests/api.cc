@@ -136,7 +136,8 @@ std::string Api::cure(const Error& error) const {
         const char* text;
     };
     constexpr std::array<Cure, 4> kCures{{
-        {"cannot connect to", " (is an agent running? Set its address with -address or NOMAD_ADDR)"},
+        {"cannot connect to", " (is an agent running? Set its address with -address or NOMAD_ADDR)"
+        },
         {io::http::kUnknownAuthority, " (set the CA certificate with -ca-cert or NOMAD_CACERT)"},
         {io::http::kNotForName,
          " (set the expected name with -tls-server-name or NOMAD_TLS_SERVER_NAME)"},
@@ -206,7 +207,8 @@ Result<HttpReply> Api::exchange(
         .method = method,
         .target = call_target(settings_, path.text, std::move(query)),
         .headers = headers(),
-        .body = std::move(body)
+        .body = std::move(body),
+        .is_bulk_transfer = allows_long_calls_
     };
     for (auto& header : extra) {
         request.headers.push_back(std::move(header));

@@ -77,8 +77,8 @@ public:
         Headers headers = {}
     );
 
-    /// As `exchange`, but the body of a 200 response goes to `on_bytes`. `request` gives the method,
-    /// further headers and the body.
+    /// As `exchange`, but the body of a 200 response goes to `on_bytes`. `request` gives the
+    /// method, further headers and the body.
     Result<HttpReply> transfer(
         const ApiPath& path, Query query, HttpRequest request, const OnBytes& on_bytes
     );
@@ -92,6 +92,8 @@ public:
     void use_namespace(std::string name) { settings_.namespace_ = std::move(name); }
     /// The same for a region.
     void use_region(std::string name) { settings_.region = std::move(name); }
+    /// From here on, a call may take hours. For calls whose server limits the wait itself.
+    void allow_long_calls() { allows_long_calls_ = true; }
 
 private:
     /// The failure that a reply other than 200 is.
@@ -108,6 +110,7 @@ private:
     ApiSettings settings_;
     std::string next_token_;
     std::uint64_t last_index_{0};
+    bool allows_long_calls_{false};
 };
 
 }  // namespace nl::cli
