@@ -19,6 +19,10 @@ constexpr Duration kWindowAgeMax = hours(24);
 constexpr Duration kWindowRetry = hours(1);
 constexpr Duration kWarningRepeat = hours(24);
 
+WallTime warning_time(const CertificateFacts& facts) {
+    return facts.not_after - facts.life() / 6;
+}
+
 }  // namespace
 
 CertificateRenewer::CertificateRenewer(std::string name, Shared& shared, AcmeClient& authorities)
@@ -183,24 +187,30 @@ bool CertificateRenewer::clean_up_record(NameRecord record) {
     return true;
 }
 
-bool CertificateRenewer::warn_of_expiry(NameRecord record) {
-    const StoredCertificate* has = acme_state_.certificate(name_);
-    if (has == nullptr || !acme_state_.is_needed(name_, shared_.now) ||
-        !shared_.has_come(has->facts.not_after - has->facts.life() / 6) ||
-        !shared_.has_come(record.warned_at + kWarningRepeat)) {
-        return false;
+std::string expiry_warning(const AcmeState& acme_state, const std::string& name, WallTime now) {
+    const StoredCertificate* has = acme_state.certificate(name);
+    if (has == nullptr || !acme_state.is_needed(name, now) || now < warning_time(has->facts)) {
+        return "";
     }
-    const std::string problem = status_of(acme_state_, name_, shared_.now).problem;
-    const std::string text = fmt::format(
+    const std::string problem = status_of(acme_state, name, now).problem;
+    return fmt::format(
         "the certificate for {} {} on {} UTC and has not been renewed{}",
-        name_,
-        has->facts.not_after > shared_.now ? "expires" : "expired",
+        name,
+        has->facts.not_after > now ? "expires" : "expired",
         minute_text(has->facts.not_after),
         problem.empty() ? "" : ": " + problem
     );
+}
+
+bool CertificateRenewer::warn_of_expiry(NameRecord record) {
+    const StoredCertificate* has = acme_state_.certificate(name_);
+    if (has == nullptr || !acme_state_.is_needed(name_, shared_.now) ||
+        !shared_.has_come(warning_time(has->facts)) ||
+        !shared_.has_come(record.warned_at + kWarningRepeat)) {
+        return false;
+    }
     // Warn before storing, because a duplicate warning is better than none.
-    shared_.warn(text);
-    shared_.effects.notices.push_back(text);
+    shared_.warn(expiry_warning(acme_state_, name_, shared_.now));
     record.warned_at = shared_.now;
     store(record);
     return true;

@@ -150,4 +150,7 @@ private:
     Progress progress_;
 };
 
+/// Returns a sentence if the name's certificate is needed and its renewal is overdue, or else "".
+std::string expiry_warning(const AcmeState& acme_state, const std::string& name, WallTime now);
+
 }  // namespace nl::acme

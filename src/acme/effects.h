@@ -92,8 +92,6 @@ struct Reply {
 struct Effects {
     std::vector<Call> calls{};
     std::vector<LogLine> lines{};
-    /// Daily warnings about expiring certificates.
-    std::vector<std::string> notices{};
     std::vector<Reply> replies{};
     /// When to advance again if nothing else happens; zero for never.
     WallTime wake{};

@@ -146,9 +146,7 @@ Result<void> Agent::begin() {
         replication_->start();
     }
     if (server_) {
-        backup_upkeep_ = std::make_shared<BackupUpkeepLoop>(*pump_, [this](std::string problem) {
-            server_->leading().report_backup_failure(std::move(problem));
-        });
+        backup_upkeep_ = std::make_shared<BackupUpkeepLoop>(*pump_);
     }
     NL_TRY_VOID(start_managed_tls());
     return write_addresses();
@@ -170,11 +168,8 @@ Result<void> Agent::start_managed_tls() {
     if (server_) {
         const Config& c = options_.config;
         NL_TRY(ImageSettings images, image_settings(*c.server, c.client ? &*c.client : nullptr));
-        const auto notify = [this](std::string problem) {
-            server_->leading().report_backup_failure(std::move(problem));
-        };
         backups_ = std::make_shared<ClusterBackups>(
-            ClusterBackups::Parts{*pump_, std::move(images), data_dir_, notify}
+            ClusterBackups::Parts{*pump_, std::move(images), data_dir_}
         );
     }
     const auto standing = [this] {
@@ -668,16 +663,11 @@ void Agent::refresh() {
 
 void Agent::publish() {
     auto view = make_view();
-    if (auto ending = tls_expiry_.warnings(io::wall_now()); !ending.empty()) {
-        for (const std::string& warning : ending) {
-            io::log_warn("agent", "{}", warning);
-        }
-        ending_ = std::move(ending);
-    }
-    if (server_ && !ending_.empty() && server_->consensus().replica_status()) {
-        server_->leading().set_certificate_problems(std::exchange(ending_, {}));
+    for (const std::string& warning : tls_expiry_.warnings(io::wall_now())) {
+        io::log_warn("agent", "{}", warning);
     }
     if (server_) {
+        server_->contexts().report("agent certificates", tls_expiry_.conditions(io::wall_now()));
         server_->contexts().set_agent_view(std::move(view));
     } else {
         client_backend_->set_agent_view(std::move(view));
@@ -745,11 +735,6 @@ void Agent::watch_certificates(
         {rpc ? rpc->cert_file : "", http ? http->cert_file : ""},
         {rpc ? rpc->ca_file : "", http ? http->ca_file : ""}
     );
-    // Those that were replaced are no news for whoever leads next.
-    ending_.clear();
-    if (server_ && server_->consensus().replica_status()) {
-        server_->leading().set_certificate_problems({});
-    }
 }
 
 void Agent::leave(const std::function<bool()>& hurried) {

@@ -167,8 +167,6 @@ private:
     CollectionInterval metrics_interval_;
     int refreshes_{0};
     TlsExpiry tls_expiry_;
-    /// Problems of certificates that the server hears of once it takes part.
-    std::vector<std::string> ending_;
 };
 
 }  // namespace nl::agent

@@ -55,6 +55,7 @@
     ROWS(publishing_routes)       \
     ROWS(cluster_settings_routes) \
     ROWS(notification_routes)     \
+    ROWS(upgrade_routes)          \
     ROWS(service_routes)          \
     ROWS(service_instance_routes) \
     ROWS(backup_routes)           \

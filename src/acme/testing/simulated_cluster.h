@@ -159,7 +159,11 @@ private:
         for (Reply& reply : effects.replies) {
             EXPECT_TRUE(replies.emplace(reply.ticket, std::move(reply.result)).second);
         }
-        notices.insert(notices.end(), effects.notices.begin(), effects.notices.end());
+        for (const LogLine& line : effects.lines) {
+            if (line.is_warning && line.text.contains("has not been renewed")) {
+                notices.push_back(line.text);
+            }
+        }
         for (const Call& next : effects.calls) {
             begin(one, next);
         }

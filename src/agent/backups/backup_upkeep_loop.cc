@@ -1,7 +1,6 @@
 #include "agent/backups/backup_upkeep_loop.h"
 
 #include "agent/http/buffered_response.h"
-#include "api/backups/backup_status.h"
 #include "api/backups/backup_upkeep.h"
 #include "io/clock.h"
 #include "io/log.h"
@@ -10,14 +9,10 @@ namespace nl::agent {
 namespace {
 
 constexpr Duration kUpkeepInterval = seconds(1);
-/// A problem is notified once it has lasted this long, and then again at the second interval.
-constexpr Duration kArchiveNoticeDelay = seconds(30);
-constexpr Duration kArchiveNoticeInterval = hours(6);
 
 }  // namespace
 
-BackupUpkeepLoop::BackupUpkeepLoop(ApiPump& pump, std::function<void(std::string)> on_failure)
-    : pump_(pump), on_failure_(std::move(on_failure)) {
+BackupUpkeepLoop::BackupUpkeepLoop(ApiPump& pump) : pump_(pump) {
     loop_.start();
     loop_.must_post([this] { tick(); });
 }
@@ -27,16 +22,13 @@ BackupUpkeepLoop::~BackupUpkeepLoop() {
 }
 
 void BackupUpkeepLoop::tick() {
-    if (!pump_.backend().leader().self) {
-        notify_at_.clear();
-    } else if (*writes_ == 0) {
+    if (pump_.backend().leader().self && *writes_ == 0) {
         look_after_volumes();
     }
     static_cast<void>(loop_.run_at(io::now() + kUpkeepInterval, [this] { tick(); }));
 }
 
 void BackupUpkeepLoop::look_after_volumes() {
-    std::map<std::string, Instant> notify_at;
     for (const server::BackupVolume& volume : api::volumes_with_upkeep(pump_.backend().context())) {
         // Each write needs entropy of its own.
         const api::Context context = pump_.backend().context();
@@ -57,25 +49,7 @@ void BackupUpkeepLoop::look_after_volumes() {
                 std::move(*write), {.sink = std::make_shared<BufferedResponse>(finish)}
             );
         }
-        const std::string problem = api::archiving_problem(volume, context);
-        if (problem.empty()) {
-            continue;
-        }
-        const std::string key =
-            fmt::format("{}/{}/{}", volume.namespace_, volume.name, volume.series);
-        const auto known = notify_at_.find(key);
-        Instant due = known != notify_at_.end() ? known->second : context.now + kArchiveNoticeDelay;
-        if (context.now >= due) {
-            const std::string text = fmt::format(
-                "volume \"{}\" in namespace \"{}\": {}", volume.name, volume.namespace_, problem
-            );
-            io::log_error("server", "{}", text);
-            on_failure_(text);
-            due = context.now + kArchiveNoticeInterval;
-        }
-        notify_at[key] = due;
     }
-    notify_at_ = std::move(notify_at);
 }
 
 }  // namespace nl::agent

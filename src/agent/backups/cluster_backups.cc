@@ -142,10 +142,7 @@ Result<void> ClusterBackups::back_up_if_due() {
     );
     NL_TRY(const auto problems, run.run());
     if (!problems.empty()) {
-        const std::string text =
-            fmt::format("the cluster backup is incomplete: {}", fmt::join(problems, "; "));
-        io::log_error("server", "{}", text);
-        parts_.on_failure(text);
+        io::log_error("server", "the cluster backup is incomplete: {}", fmt::join(problems, "; "));
     }
     return {};
 }

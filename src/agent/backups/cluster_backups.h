@@ -9,7 +9,6 @@
 #include "io/loop.h"
 
 #include <atomic>
-#include <functional>
 #include <string>
 
 namespace nl::agent {
@@ -20,8 +19,6 @@ public:
         ApiPump& pump;
         ImageSettings images;
         std::string data_dir;
-        /// Sends a notification. It is called on this object's thread.
-        std::function<void(std::string problem)> on_failure;
     };
 
     explicit ClusterBackups(Parts parts);

@@ -58,6 +58,25 @@ acme::CallEnd execute_acme_call(const acme::Call& call, const std::atomic<bool>&
     return run_dns_command(std::get<acme::Command>(call.what).words, stopping);
 }
 
+std::vector<server::Condition> overdue_certificates(const acme::AcmeState& state, WallTime now) {
+    std::vector<server::Condition> out;
+    for (const auto& [name, record] : state.records()) {
+        if (const std::string warning = acme::expiry_warning(state, name, now); !warning.empty()) {
+            out.push_back(server::make_condition(
+                server::ConditionKind::CertificateExpires,
+                {.id = name,
+                 .title = "the certificate for " + name,
+                 .reason = warning,
+                 .help =
+                     "Remove the cause. The renewal is then retried by itself. More: nomad-lite "
+                     "operator publishing status"}
+            ));
+            out.back().notice.text = warning;
+        }
+    }
+    return out;
+}
+
 bool has_publishing_settings(const state::Snapshot& snapshot) {
     return snapshot.variable(acme::kVariablesNamespace, acme::kSettingsPath) != nullptr;
 }
@@ -138,6 +157,7 @@ void CertificateHost::Work::stop() {
 void CertificateHost::Work::end_term() {
     if (term_) {
         std::exchange(term_, nullptr)->is_over = true;
+        host_.parts_.report({});
     }
     for (const auto& [ticket, waiting] : std::exchange(renewals_, {})) {
         waiting.second({.result = no_leader()});
@@ -173,6 +193,7 @@ Result<void> CertificateHost::Work::look(bool with_services) {
         term_->orders.ended(id, end, io::wall_now());
     }
     carry_out(term_->orders.advance(io::wall_now()));
+    host_.parts_.report(overdue_certificates(term_->reader.acme_state(), io::wall_now()));
     return {};
 }
 
@@ -188,9 +209,6 @@ void CertificateHost::Work::carry_out(acme::Effects effects) {
         } else {
             io::log_info("certificates", "{}", line.text);
         }
-    }
-    for (std::string& notice : effects.notices) {
-        host_.parts_.notify(std::move(notice));
     }
     for (acme::Call& call : effects.calls) {
         begin_call(std::move(call));

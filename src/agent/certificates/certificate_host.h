@@ -6,12 +6,14 @@
 #include "agent/consensus/consensus.h"
 #include "agent/keyring/keyring_host.h"
 #include "api/outcome.h"
+#include "server/verdicts/condition.h"
 
 #include <atomic>
 #include <functional>
 #include <memory>
 #include <mutex>
 #include <string>
+#include <vector>
 
 namespace nl::agent {
 
@@ -20,8 +22,8 @@ public:
     struct Parts {
         Consensus& consensus;
         KeyringHost& keyring;
-        /// Called when a certificate is about to expire.
-        std::function<void(std::string)> notify;
+        /// Receives the certificates that should have been renewed, whenever they are checked.
+        std::function<void(std::vector<server::Condition>)> report;
     };
     using Done = std::function<void(api::ServerAnswered)>;
 

@@ -34,18 +34,16 @@ void LeaderLifecycle::open(ApiBackend& backend) {
         }
     );
     if (!options.receivers.empty()) {
-        notifications_ = std::make_unique<NotificationHost>(
-            options.receivers, notification_store(options.region, parts_.consensus, parts_.keyring)
-        );
+        auto parts = notification_store(options.region, parts_.consensus, parts_.keyring);
+        parts.context = [this] { return parts_.contexts.make(); };
+        notifications_ = std::make_unique<NotificationHost>(options.receivers, std::move(parts));
         notifications_->start(parts_.consensus.applier().snapshot());
     }
-    const auto notify = [this](std::string text) {
-        if (notifications_) {
-            notifications_->add_published_certificate(std::move(text));
-        }
+    const auto report = [this](std::vector<server::Condition> conditions) {
+        parts_.contexts.report("published certificates", std::move(conditions));
     };
     certificates_ = std::make_unique<CertificateHost>(
-        CertificateHost::Parts{parts_.consensus, parts_.keyring, notify}
+        CertificateHost::Parts{parts_.consensus, parts_.keyring, report}
     );
     autoscaler_ = std::make_unique<AutoscalerHost>(options.autoscaler, backend);
 }
@@ -164,18 +162,6 @@ void LeaderLifecycle::query_notifications(const api::AskNotifications& call, Ser
     } else {
         done({.result = fail(ErrorCode::NotFound, "the leader's configuration has no notify block")}
         );
-    }
-}
-
-void LeaderLifecycle::report_backup_failure(std::string problem) {
-    if (notifications_) {
-        notifications_->add_backup_failure(std::move(problem));
-    }
-}
-
-void LeaderLifecycle::set_certificate_problems(std::vector<std::string> problems) {
-    if (notifications_) {
-        notifications_->set_certificates(std::move(problems));
     }
 }
 

@@ -55,10 +55,6 @@ public:
     AutoscalerHost& autoscaler() const { return *autoscaler_; }
     CertificateHost& certificates() const { return *certificates_; }
     void query_notifications(const api::AskNotifications& call, ServerReply done);
-    /// Sets the warnings about this server's expiring certificates.
-    void set_certificate_problems(std::vector<std::string> problems);
-    /// Sends a notification about a failed cluster backup.
-    void report_backup_failure(std::string problem);
 
     // Returns the status of the leader services, for metrics. May be called on any thread, at any
     // time.

@@ -7,6 +7,7 @@
 #include "api/cluster/removed_machines.h"
 #include "io/clock.h"
 #include "io/log.h"
+#include "server/level_schedule.h"
 #include "state/commands/settings.h"
 #include "state/features.h"
 
@@ -81,16 +82,21 @@ bool Autopilot::has_root_keys(const raft::Member& member) const {
            KeyringHost::covers(parts_.applier.snapshot(), told->public_key);
 }
 
-// Once all members understand more, the cluster uses it. Members that are away count, too: they may
-// come back as they were.
 bool Autopilot::raise_feature_level(const raft::Membership& members) {
-    std::uint64_t level = state::kFeatureLevel;
+    const auto own = decode<ServerInfo>(parts_.local_member().info).value_or(ServerInfo{});
+    server::LevelSchedule schedule;
     for (const raft::Member& member : members.members) {
-        if (member.id != parts_.self) {
-            level = std::min(level, level_of(member));
-        }
+        const ServerInfo info =
+            member.id == parts_.self ? own : decode<ServerInfo>(member.info).value_or(ServerInfo{});
+        schedule.add(info.feature_level, WallTime{info.upgrade_time});
     }
     const state::Snapshot snapshot = parts_.applier.snapshot();
+    // The first release recorded no level, but it did store the scheduler's configuration.
+    const bool is_new = snapshot.cluster_meta().feature_level == 0 &&
+                        snapshot.scheduler_config().modify_index == Index{};
+    // Without an API, no operator could ask for the level that a feature needs.
+    const bool is_due = is_new || own.http_address.empty() || io::wall_now() >= schedule.due();
+    const std::uint64_t level = is_due ? schedule.supported : state::feature_level(snapshot);
     const bool raises = level > state::feature_level(snapshot);
     // A restored backup may come from another region.
     const bool names_region =
@@ -265,7 +271,8 @@ void Autopilot::handle_join(
         std::erase_if(evicted_until_, [](const auto& one) { return one.second <= io::now(); });
         if (evicted_until_.contains(member->id)) {
             responder->finish(std::unexpected(Error{
-                ErrorCode::Unavailable, "this server was recently removed from the cluster and can rejoin shortly"
+                ErrorCode::Unavailable,
+                "this server was recently removed from the cluster and can rejoin shortly"
             }));
             return;
         }

@@ -38,8 +38,8 @@ public:
 
     /// Runs one maintenance pass on the leader, making at most one change.
     void run_maintenance(const server::ReplicaStatus& status);
-    /// Proposes the highest feature level that all members support. Returns true while that is
-    /// pending.
+    /// Proposes the highest feature level that all members support, once it is due
+    /// (server/level_schedule.h). Returns true while that is pending.
     bool raise_feature_level(const raft::Membership& members);
     /// Discards stale health data when this server is not the leader.
     void forget_health();

@@ -6,6 +6,8 @@
 #include "base/codec.h"
 #include "state/features.h"
 
+#include <algorithm>
+
 namespace nl::agent {
 
 void LocalMember::set_rpc_port(int port) {
@@ -13,6 +15,17 @@ void LocalMember::set_rpc_port(int port) {
     const std::string bound = fmt::format("{}:{}", listen.substr(0, listen.rfind(':')), port);
     rpc_address_ = options_.advertise.empty() ? bound : with_bound_port(options_.advertise, bound);
     local_address_ = agent::local_address(bound);
+}
+
+void LocalMember::recall_upgrade_time(const raft::Membership& membership) {
+    const raft::Member* own = membership.find(id_);
+    const auto info =
+        decode<ServerInfo>(own != nullptr ? own->info : Bytes()).value_or(ServerInfo{});
+    if (info.upgrade_time != 0 && info.feature_level == state::kFeatureLevel &&
+        info.revision == revision()) {
+        // A time in the future comes from a clock that was ahead.
+        upgrade_time_ = std::min(info.upgrade_time, upgrade_time_.load());
+    }
 }
 
 raft::Member LocalMember::member() const {
@@ -26,7 +39,8 @@ raft::Member LocalMember::member() const {
         .schedulers = options_.leader.workers,
         .feature_level = state::kFeatureLevel,
         .serf_port = options_.serf_port,
-        .revision = revision()
+        .revision = revision(),
+        .upgrade_time = upgrade_time_
     };
     return {
         .id = id_,

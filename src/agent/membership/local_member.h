@@ -3,8 +3,10 @@
 // them.
 
 #include "agent/config/server_options.h"
+#include "io/clock.h"
 #include "raft/message.h"
 
+#include <atomic>
 #include <string>
 #include <utility>
 
@@ -19,6 +21,9 @@ public:
     /// Records the bound port of the first RPC listener.
     void set_rpc_port(int port);
     void set_http_address(std::string address) { http_address_ = std::move(address); }
+    /// Takes the time of the upgrade from this server's stored entry, unless another program has
+    /// written that. Thread-safe.
+    void recall_upgrade_time(const raft::Membership& membership);
 
     ServerId id() const { return id_; }
     /// Returns the advertised RPC address as "host:port".
@@ -36,6 +41,7 @@ private:
     std::string rpc_address_;
     std::string local_address_;
     std::string http_address_;
+    std::atomic<std::int64_t> upgrade_time_{io::wall_now().unix_ns};
 };
 
 }  // namespace nl::agent

@@ -1,6 +1,6 @@
 #include "agent/metrics/cluster_metrics.h"
 
-#include "server/verdicts/verdicts.h"
+#include "api/verdicts/conditions.h"
 #include "state/queries/quotas.h"
 
 #include <algorithm>
@@ -149,44 +149,32 @@ void add_quotas(
     }
 }
 
-/// Adds job and node counts by health status, and a series for each that needs attention.
+/// Adds job and node counts by health status, and a series for each condition.
 void add_verdicts(api::Metrics& metrics, const api::Context& context, const std::string& host) {
     constexpr std::size_t kProblemSeriesMax = 1000;
-    std::map<std::pair<std::string_view, std::string>, std::int64_t> counts;
+    std::map<std::pair<std::string, std::string>, std::int64_t> counts;
     std::size_t problems = 0;
-    const auto count = [&](std::string_view kind,
-                           const std::string& ns,
-                           const std::string& name,
-                           const model::Verdict& verdict) {
-        ++counts[{kind, verdict.word}];
-        if (verdict.problem && problems++ < kProblemSeriesMax) {
+    const auto count = [&](const model::Subject& one) { ++counts[{one.kind, one.verdict.word}]; };
+    for (const server::Condition& condition : api::open_conditions(context, {.on_status = count})) {
+        const model::Subject& one = condition.subject;
+        if (server::is_listed(condition) && problems++ < kProblemSeriesMax) {
             metrics.gauges.push_back(
                 {.name = "nomad.nomad.verdict.problem",
                  .labels =
                      {{"host", host},
-                      {"kind", std::string(kind)},
-                      {"namespace", ns},
-                      {"name", name},
-                      {"verdict", verdict.word},
-                      {"cause", verdict.cause}},
+                      {"kind", one.kind},
+                      {"namespace", one.namespace_},
+                      {"name", one.kind == "job" ? one.id : one.name},
+                      {"verdict", one.verdict.word},
+                      {"cause", one.verdict.cause}},
                  .value = 1}
-            );
-        }
-    };
-    for (const model::Node& node : context.state.nodes()) {
-        count("node", "", node.name, server::node_verdict(node));
-    }
-    for (const state::JobRow& row : context.state.jobs()) {
-        if (const model::Job& job = *row.job; server::has_own_verdict(context.state, job)) {
-            count(
-                "job", job.namespace_, job.id, server::job_verdict(context.state, job, context.wall)
             );
         }
     }
     for (const auto& [key, value] : counts) {
         metrics.gauges.push_back(
             {.name = "nomad.nomad.verdict.count",
-             .labels = {{"host", host}, {"kind", std::string(key.first)}, {"verdict", key.second}},
+             .labels = {{"host", host}, {"kind", key.first}, {"verdict", key.second}},
              .value = static_cast<double>(value)}
         );
     }

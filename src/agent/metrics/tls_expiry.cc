@@ -71,22 +71,38 @@ std::vector<std::string> TlsExpiry::warnings(WallTime now) {
 
 std::vector<std::string> TlsExpiry::problems(WallTime now) const {
     std::vector<std::string> out;
+    for (server::Condition& condition : conditions(now)) {
+        out.push_back(std::move(condition.notice.text));
+    }
+    return out;
+}
+
+std::vector<server::Condition> TlsExpiry::conditions(WallTime now) const {
+    std::vector<server::Condition> out;
     for (const Watched& one : watched_) {
         const bool is_renewed = is_renewed_ && !one.is_authority;
         if (now + (is_renewed ? one.lifetime / 3 : kWarnBefore) < one.ends) {
             continue;
         }
-        const bool has_ended = one.ends <= now;
-        out.push_back(fmt::format(
-            "the {} \"{}\" in {} {} {}; {}",
+        const std::string title = fmt::format(
+            "the {} \"{}\" in {}",
             one.is_authority ? "certificate authority" : "certificate",
             one.name,
-            one.file,
-            has_ended ? "expired on" : "expires on",
-            to_rfc3339(one.ends),
-            is_renewed ? "check the agent's log for renewal errors"
-                       : "replace the file and send SIGHUP to the agent"
+            one.file
+        );
+        const std::string reason = fmt::format(
+            "{} {} {}", title, one.ends <= now ? "expired on" : "expires on", to_rfc3339(one.ends)
+        );
+        const char* const advice = is_renewed ? "check the agent's log for renewal errors"
+                                              : "replace the file and send SIGHUP to the agent";
+        out.push_back(server::make_condition(
+            server::ConditionKind::CertificateExpires,
+            {.id = one.name,
+             .title = title,
+             .reason = reason,
+             .help = fmt::format("On the leader, {}.", advice)}
         ));
+        out.back().notice.text = fmt::format("{}; {}", reason, advice);
     }
     return out;
 }

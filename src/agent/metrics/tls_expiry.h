@@ -4,6 +4,7 @@
 
 #include "api/metrics.h"
 #include "base/time.h"
+#include "server/verdicts/condition.h"
 
 #include <string>
 #include <vector>
@@ -28,6 +29,8 @@ public:
     /// Adds Nomad's gauges: the seconds until the earliest expiry of each kind, negative once
     /// expired.
     void add_gauges(api::Metrics& to, WallTime now) const;
+    /// Returns one condition per expired or expiring certificate.
+    std::vector<server::Condition> conditions(WallTime now) const;
     /// Returns one message per expired or expiring certificate.
     std::vector<std::string> problems(WallTime now) const;
     /// Like problems(), but at most once per kWarnEvery.

@@ -128,8 +128,10 @@ Delivery send_webhook(
         }
         transfer.add_header("Authorization: Bearer " + secrets.token);
     }
-    transfer.set(CURLOPT_POSTFIELDSIZE, static_cast<long>(text.body.size()));
-    transfer.set(CURLOPT_POSTFIELDS, text.body.c_str());
+    if (receiver.type != ReceiverSettings::Type::Heartbeat) {
+        transfer.set(CURLOPT_POSTFIELDSIZE, static_cast<long>(text.body.size()));
+        transfer.set(CURLOPT_POSTFIELDS, text.body.c_str());
+    }
     long status = 0;
     if (std::string problem = transfer.run(status); !problem.empty()) {
         return {DeliveryResult::Away, std::move(problem)};

@@ -1,10 +1,10 @@
 #include "agent/notifications/notification_host.h"
 
+#include "api/verdicts/conditions.h"
 #include "base/contain.h"
 #include "io/clock.h"
 #include "io/log.h"
 #include "telemetry/registry.h"
-#include "wire/json.h"
 #include "wire/value_json.h"
 
 #include <algorithm>
@@ -18,6 +18,8 @@ using server::DeliveryResult;
 
 /// The retry delay for reading or storing the record.
 constexpr Duration kRecordRetry = seconds(1);
+/// With very many jobs, the conditions are read less often, to use at most this share of a core.
+constexpr std::int64_t kWatchTimeDivisor = 10;
 
 bool may_concern(const state::AllocChange& change, const state::Snapshot& snapshot) {
     if (change.rollout_failed ||
@@ -54,15 +56,18 @@ bool may_concern(const ApplierHost::Batch& batch) {
 std::vector<server::NotificationRules> rules_of(const std::vector<ReceiverSettings>& receivers) {
     std::vector<server::NotificationRules> out;
     for (const ReceiverSettings& one : receivers) {
-        out.push_back(one.rules);
+        if (one.type != ReceiverSettings::Type::Heartbeat) {
+            out.push_back(one.rules);
+        }
     }
     return out;
 }
 
 std::string_view type_name(ReceiverSettings::Type type) {
-    return type == ReceiverSettings::Type::Webhook ? "webhook"
-           : type == ReceiverSettings::Type::Mail  ? "mail"
-                                                   : "command";
+    return type == ReceiverSettings::Type::Webhook     ? "webhook"
+           : type == ReceiverSettings::Type::Mail      ? "mail"
+           : type == ReceiverSettings::Type::Heartbeat ? "heartbeat"
+                                                       : "command";
 }
 
 }  // namespace
@@ -71,7 +76,10 @@ NotificationHost::Receiver::Receiver(ReceiverSettings s)
     : settings(std::move(s)), sender({.name = "notify", .queue_max = 16}) {}
 
 NotificationHost::NotificationHost(std::vector<ReceiverSettings> receivers, Parts parts)
-    : parts_(std::move(parts)), plan_(rules_of(receivers)), loop_({.name = "notifications"}) {
+    : parts_(std::move(parts)),
+      plan_(rules_of(receivers)),
+      own_plan_(rules_of(receivers)),
+      loop_({.name = "notifications"}) {
     for (ReceiverSettings& one : receivers) {
         receivers_.push_back(std::make_unique<Receiver>(std::move(one)));
     }
@@ -79,10 +87,12 @@ NotificationHost::NotificationHost(std::vector<ReceiverSettings> receivers, Part
 
 void NotificationHost::start(const state::Snapshot& snapshot) {
     finder_.begin(snapshot);
+    own_plan_.lead({}, Index{}, io::now(), io::wall_now());
     loop_.start();
     for (const auto& receiver : receivers_) {
         receiver->sender.start();
     }
+    loop_.run_at(io::now() + server::ConditionWatch::kInterval, [this] { watch_conditions(); });
 }
 
 void NotificationHost::stop() {
@@ -120,8 +130,7 @@ void NotificationHost::retire() {
     loop_.must_post([this] {
         leads_from_ = {};
         plan_.retire();
-        loop_.cancel(std::exchange(outage_timer_, 0));
-        outages_ = {};
+        conditions_.reset();
     });
 }
 
@@ -140,91 +149,77 @@ void NotificationHost::try_to_lead() {
     }
     const state::Snapshot snapshot = std::exchange(leads_from_, {});
     plan_.lead(server::SentRecord::parse(*items), snapshot.index(), io::now(), io::wall_now());
-    outages_.load(*items, io::now());
-    add_certificates(certificates_);
-    add_certificates(std::exchange(published_certificates_, {}));
-    watch_outages();
-}
-
-void NotificationHost::watch_outages() {
-    const std::string record =
-        parts_.read_variable(fmt::format("{}#json", server::kOperationsPath)).value_or("{}");
-    const auto operations =
-        wire::from_json<server::OperationList>(record).value_or(server::OperationList{});
-    auto notices = contain("notifications", [&] {
-        return outages_.check(parts_.latest_state(), operations, io::now(), io::wall_now());
-    });
-    for (server::Notice& notice : std::move(notices).value_or(std::vector<server::Notice>())) {
-        plan_.add(std::move(notice), io::now(), io::wall_now());
-    }
+    conditions_.emplace().load(*items, io::now());
     act();
-    loop_.cancel(outage_timer_);
-    outage_timer_ =
-        loop_.run_at(io::now() + server::OutageWatch::kInterval, [this] { watch_outages(); });
 }
 
-void NotificationHost::set_certificates(std::vector<std::string> problems) {
-    loop_.must_post([this, problems = std::move(problems)]() mutable {
-        certificates_ = std::move(problems);
-        add_certificates(certificates_);
-        act();
-    });
-}
-
-void NotificationHost::add_published_certificate(std::string problem) {
-    loop_.must_post([this, problem = std::move(problem)]() mutable {
-        published_certificates_.push_back(std::move(problem));
-        if (!leads_from_) {
-            add_certificates(std::exchange(published_certificates_, {}));
-            act();
+void NotificationHost::watch_conditions() {
+    const Instant begun = io::now();
+    static_cast<void>(contain("notifications", [&] {
+        const api::Context context = parts_.context();
+        if (!context.state) {
+            return false;
         }
-    });
+        const auto own = api::own_conditions(context);
+        for (server::Notice& notice : own_conditions_.check(own, context.now, context.wall)) {
+            own_plan_.add(std::move(notice), context.now, context.wall);
+        }
+        if (!conditions_) {
+            return false;
+        }
+        if (own.empty()) {
+            send_heartbeats();
+        }
+        auto open = api::open_conditions(context);
+        std::erase_if(open, api::is_own_condition);
+        for (server::Notice& notice : conditions_->check(open, context.now, context.wall)) {
+            plan_.add(std::move(notice), context.now, context.wall);
+        }
+        return true;
+    }));
+    act();
+    const Duration pause =
+        std::max(server::ConditionWatch::kInterval, (io::now() - begun) * kWatchTimeDivisor);
+    loop_.run_at(io::now() + pause, [this] { watch_conditions(); });
 }
 
-// Receivers that select the failures of volume backups ("backup.*") also get this one.
-void NotificationHost::add_backup_failure(std::string problem) {
-    loop_.must_post([this, problem = std::move(problem)] {
-        plan_.add(
-            {.kind = server::NoticeKind::JobFailed,
-             .namespace_ = "default",
-             .job_id = "backup.cluster",
-             .object = {},
-             .text = problem,
-             .index = {},
-             .time = io::wall_now()},
-            io::now(),
-            io::wall_now()
-        );
-        act();
-    });
+void NotificationHost::send_heartbeats() {
+    for (const auto& receiver : receivers_) {
+        if (receiver->settings.type != ReceiverSettings::Type::Heartbeat ||
+            io::now() < receiver->heartbeat_due) {
+            continue;
+        }
+        const Instant next = io::now() + receiver->settings.interval;
+        receiver->heartbeat_due = Instant::max();
+        auto message = server::example_notification(server::NoticeKind::Test, io::wall_now());
+        message.receiver = receiver->settings.rules.receiver;
+        send(*receiver, message, [this, &to = *receiver, message, next](const Delivery& delivery) {
+            to.heartbeat_due = next;
+            ended(own_plan_, to, message, delivery);
+        });
+    }
 }
 
-void NotificationHost::add_certificates(const std::vector<std::string>& problems) {
-    for (const std::string& problem : problems) {
-        plan_.add(
-            {.kind = server::NoticeKind::CertificateExpires,
-             .namespace_ = {},
-             .job_id = {},
-             .object = problem,
-             .text = problem,
-             .index = {},
-             .time = io::wall_now()},
-            io::now(),
-            io::wall_now()
-        );
+void NotificationHost::send_due(server::NotificationPlan& plan) {
+    for (const server::Notification& message : plan.take_due(io::now())) {
+        Receiver& to = **std::ranges::find(receivers_, message.receiver, [](const auto& one) {
+            return one->settings.rules.receiver;
+        });
+        send(to, message, [this, &plan, &to, message](const Delivery& delivery) {
+            ended(plan, to, message, delivery);
+            act();
+        });
     }
 }
 
 void NotificationHost::act() {
-    for (server::Notification& message : plan_.take_due(io::now())) {
-        const auto receiver = std::ranges::find(receivers_, message.receiver, [](const auto& one) {
-            return one->settings.rules.receiver;
-        });
-        send(**receiver, std::move(message));
-    }
+    send_due(plan_);
+    send_due(own_plan_);
     if (auto record = plan_.take_record()) {
         StringMap items = record->items();
-        outages_.save(items);
+        if (conditions_) {
+            conditions_->save(items);
+        }
         parts_.store_sent_record(std::move(items), [this](bool is_kept) {
             if (!is_kept) {
                 loop_.must_post([this] {
@@ -236,7 +231,7 @@ void NotificationHost::act() {
             }
         });
     }
-    arm(plan_.next_deadline());
+    arm(std::min(plan_.next_deadline(), own_plan_.next_deadline()));
 }
 
 void NotificationHost::arm(Instant due) {
@@ -253,25 +248,29 @@ void NotificationHost::arm(Instant due) {
     }
 }
 
-void NotificationHost::send(Receiver& receiver, server::Notification message) {
-    receiver.sender.must_post([this, &receiver, message = std::move(message)] {
-        Delivery delivery =
-            deliver(receiver.settings, message, parts_.region, parts_.read_variable, stopping_);
-        loop_.must_post([this, &receiver, message, delivery = std::move(delivery)] {
-            ended(receiver, message, delivery);
-            act();
-        });
-    });
+void NotificationHost::send(
+    Receiver& receiver, server::Notification message, std::function<void(const Delivery&)> done
+) {
+    receiver.sender.must_post(
+        [this, &receiver, message = std::move(message), done = std::move(done)] {
+            Delivery delivery =
+                deliver(receiver.settings, message, parts_.region, parts_.read_variable, stopping_);
+            loop_.must_post([done, delivery = std::move(delivery)] { done(delivery); });
+        }
+    );
 }
 
 void NotificationHost::ended(
-    Receiver& receiver, const server::Notification& message, const Delivery& delivery
+    server::NotificationPlan& plan,
+    Receiver& receiver,
+    const server::Notification& message,
+    const Delivery& delivery
 ) {
     static telemetry::Counter& sent = telemetry::registry().counter("nomad.notifications.sent");
     static telemetry::Counter& failed = telemetry::registry().counter("nomad.notifications.failed");
     const std::string& name = message.receiver;
-    const std::uint64_t dropped = plan_.waiting(name).dropped;
-    plan_.ended(name, delivery.end, io::now(), io::wall_now(), delivery.wait);
+    const std::uint64_t dropped = plan.waiting(name).dropped;
+    plan.ended(name, delivery.end, io::now(), io::wall_now(), delivery.wait);
     if (delivery.end == DeliveryResult::Sent) {
         sent.add();
         ++receiver.sent;
@@ -283,7 +282,7 @@ void NotificationHost::ended(
         return;
     }
     failed.add();
-    if (plan_.waiting(name).dropped > dropped) {
+    if (plan.waiting(name).dropped > dropped) {
         io::log_error(
             "notify",
             "gave up notifying receiver \"{}\" of {} ({} events): {}",
@@ -305,7 +304,9 @@ void NotificationHost::ended(
 
 Value::Map NotificationHost::shown(const Receiver& receiver) const {
     const server::NotificationRules& rules = receiver.settings.rules;
-    const auto waiting = plan_.waiting(rules.receiver);
+    auto waiting = plan_.waiting(rules.receiver);
+    waiting.messages += own_plan_.waiting(rules.receiver).messages;
+    waiting.dropped += own_plan_.waiting(rules.receiver).dropped;
     Value::List kinds;
     for (const server::NoticeKind kind : rules.kinds) {
         kinds.emplace_back(std::string(to_string(kind)));

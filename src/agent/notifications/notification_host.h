@@ -1,20 +1,23 @@
 #pragma once
 // Detects notable events in applied batches and, on the leader, sends notifications
-// (server/notifications/notification_plan.h). It has one planning thread and one sender thread per
+// (server/notifications/notification_plan.h) of them and of conditions. Every server sends those
+// conditions that keep it from writing. It has one planning thread and one sender thread per
 // receiver. It exists only if `notify` is configured.
 
 #include "agent/config/features/receiver_settings.h"
 #include "agent/consensus/applier_host.h"
 #include "agent/notifications/delivery.h"
+#include "api/context.h"
 #include "api/outcome.h"
 #include "io/loop.h"
+#include "server/notifications/condition_watch.h"
 #include "server/notifications/notices.h"
 #include "server/notifications/notification_plan.h"
-#include "server/notifications/outage_watch.h"
 
 #include <atomic>
 #include <functional>
 #include <memory>
+#include <optional>
 #include <string>
 #include <vector>
 
@@ -29,7 +32,7 @@ public:
         /// Stores the record. Calls `done` on any thread with true on success.
         std::function<void(StringMap items, std::function<void(bool)> done)> store_sent_record;
         ReadVariable read_variable;
-        std::function<state::Snapshot()> latest_state;
+        std::function<api::Context()> context;
     };
 
     NotificationHost(std::vector<ReceiverSettings> receivers, Parts parts);
@@ -44,12 +47,6 @@ public:
     /// Called with the current state when this server becomes the leader.
     void lead(const state::Snapshot& snapshot);
     void retire();
-    /// Sets the warnings about expiring agent certificates.
-    void set_certificates(std::vector<std::string> problems);
-    /// Reports an expiring certificate of a published name, on the leader.
-    void add_published_certificate(std::string problem);
-    /// Reports a failed cluster backup, on the leader.
-    void add_backup_failure(std::string problem);
     void ask(const api::AskNotifications& call, std::function<void(api::ServerAnswered)> done);
     void stop();
 
@@ -62,17 +59,28 @@ private:
         WallTime problem_since{};
         WallTime sent_at{};
         std::uint64_t sent{0};
+        /// When the next heartbeat is due, or Instant::max() while one is in flight.
+        Instant heartbeat_due{};
 
         explicit Receiver(ReceiverSettings s);
     };
 
     void try_to_lead();
-    void watch_outages();
+    void watch_conditions();
+    void send_heartbeats();
     void act();
     void arm(Instant due);
-    void add_certificates(const std::vector<std::string>& problems);
-    void send(Receiver& receiver, server::Notification message);
-    void ended(Receiver& receiver, const server::Notification& message, const Delivery& delivery);
+    void send_due(server::NotificationPlan& plan);
+    /// Calls `done` on the planning loop.
+    void send(
+        Receiver& receiver, server::Notification message, std::function<void(const Delivery&)> done
+    );
+    void ended(
+        server::NotificationPlan& plan,
+        Receiver& receiver,
+        const server::Notification& message,
+        const Delivery& delivery
+    );
     Value::Map shown(const Receiver& receiver) const;
     void test(const std::string& name, std::function<void(api::ServerAnswered)> done);
 
@@ -83,16 +91,14 @@ private:
     // Accessed only on the loop.
     server::NoticeFinder finder_;
     server::NotificationPlan plan_;
-    server::OutageWatch outages_;
     /// Set only while this server leads.
-    io::EventLoop::TimerId outage_timer_{0};
+    std::optional<server::ConditionWatch> conditions_;
+    /// These two handle api::own_conditions() in any role, and store nothing.
+    server::NotificationPlan own_plan_;
+    server::ConditionWatch own_conditions_;
     /// The state at which this server became the leader. Set only until it has read the record of
     /// sent notifications.
     state::Snapshot leads_from_;
-    std::vector<std::string> certificates_;
-    /// Warnings about expiring certificates of published names, buffered until the record of sent
-    /// notifications has been read.
-    std::vector<std::string> published_certificates_;
     Instant armed_{Instant::max()};
     io::EventLoop::TimerId timer_{0};
 

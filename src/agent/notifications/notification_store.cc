@@ -71,7 +71,6 @@ NotificationHost::Parts notification_store(
     parts.read_variable = [&consensus, &keyring](const std::string& name) {
         return variable_item(keyring, consensus.applier().snapshot(), name);
     };
-    parts.latest_state = [&consensus] { return consensus.applier().snapshot(); };
     return parts;
 }
 

@@ -26,6 +26,9 @@ struct ServerInfo {
     std::uint64_t serf_port{0};
     /// The commit that the program was built from. Version 0.1.0 does not report it.
     std::string revision{};
+    /// When the server began to run this program, in nanoseconds since the Unix epoch. Version
+    /// 0.2.0 does not report it.
+    std::int64_t upgrade_time{};
     NL_FIELDS(
         ServerInfo,
         (1, region),
@@ -37,7 +40,8 @@ struct ServerInfo {
         (7, schedulers),
         (8, feature_level),
         (9, serf_port),
-        (10, revision)
+        (10, revision),
+        (11, upgrade_time)
     )
 };
 

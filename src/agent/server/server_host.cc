@@ -181,6 +181,7 @@ Result<void> ServerHost::take_part(raft::Membership membership, bool invited, Ap
 }
 
 void ServerHost::on_membership(raft::Membership membership) {
+    own_.recall_upgrade_time(membership);
     if (options_.on_members) {
         std::vector<std::string> addresses;
         for (const raft::Member& member : membership.members) {

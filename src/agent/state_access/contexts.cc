@@ -37,6 +37,7 @@ api::Context Contexts::make() {
         const std::lock_guard lock(mutex_);
         out.agent = view_;
         out.metrics = metrics_;
+        out.cluster.reported = reported_;
         seen = seen_;
     }
     api::ClusterView& cluster = out.cluster;
@@ -99,6 +100,8 @@ std::shared_ptr<const Contexts::SeenPeers> Contexts::see_peers(
             peer.version = info->version;
             peer.own_version = info->own_version;
             peer.revision = info->revision;
+            peer.feature_level = info->feature_level;
+            peer.upgrade_time = WallTime{info->upgrade_time};
         }
         const auto found = std::ranges::find(status->raft.peers, member.id, &raft::PeerStatus::id);
         const bool is_heard = member.id != parts_.self && found != status->raft.peers.end();
@@ -148,6 +151,16 @@ void Contexts::show(std::shared_ptr<const api::AgentView> view) {
 void Contexts::set_metrics(std::shared_ptr<const api::Metrics> metrics) {
     const std::lock_guard lock(mutex_);
     metrics_ = std::move(metrics);
+}
+
+void Contexts::report(const std::string& source, std::vector<server::Condition> conditions) {
+    const std::lock_guard lock(mutex_);
+    reports_[source] = std::move(conditions);
+    auto all = std::make_shared<std::vector<server::Condition>>();
+    for (const auto& [name, part] : reports_) {
+        all->insert(all->end(), part.begin(), part.end());
+    }
+    reported_ = std::move(all);
 }
 
 void Contexts::set_unreachable(std::vector<ServerId> servers) {

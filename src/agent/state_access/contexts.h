@@ -7,6 +7,7 @@
 #include "agent/http/answer_cache.h"
 #include "agent/keyring/keyring_host.h"
 #include "api/context.h"
+#include "server/verdicts/condition.h"
 
 #include <atomic>
 #include <functional>
@@ -43,6 +44,8 @@ public:
     void set_schedulers(const api::SetSchedulers& wanted);
     /// Sets the servers that did not respond to this one while it had no leader.
     void set_unreachable(std::vector<ServerId> servers);
+    /// Replaces the conditions that the part `source` of this server has reported.
+    void report(const std::string& source, std::vector<server::Condition> conditions);
 
     void set_draining() { draining_ = true; }
     bool is_draining() const { return draining_; }
@@ -64,6 +67,9 @@ private:
     std::shared_ptr<const api::Metrics> metrics_;
     std::shared_ptr<const SeenPeers> seen_;
     std::vector<ServerId> unreachable_;
+    std::map<std::string, std::vector<server::Condition>> reports_;
+    /// All of `reports_` in one list.
+    std::shared_ptr<const std::vector<server::Condition>> reported_;
 };
 
 }  // namespace nl::agent

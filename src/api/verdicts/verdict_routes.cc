@@ -1,6 +1,4 @@
 // Routes for the health of jobs, nodes, services and the cluster. Nomad does not have them.
-#include "api/backups/backup_status.h"
-#include "api/backups/backup_upkeep.h"
 #include "api/handling/access.h"
 #include "api/handling/listing.h"
 #include "api/handling/params.h"
@@ -9,8 +7,8 @@
 #include "api/operations/operation_record.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "api/verdicts/conditions.h"
 #include "api/verdicts/run_strips.h"
-#include "server/verdicts/outages.h"
 #include "server/verdicts/verdicts.h"
 #include "wire/json.h"
 
@@ -173,55 +171,53 @@ Outcome verdict_list(const Request& request, const PathValues&, const Context& c
     });
 }
 
-/// Adds the problems that belong to neither one job nor one node.
-void add_cluster_problems(const Context& c, VisibleVerdicts& verdicts, std::vector<Subject>& out) {
-    if (may_see_nodes(c)) {
-        std::ranges::move(server::link_problems(c.state), std::back_inserter(out));
+bool may_see_subject(const Context& c, const std::string& ns, const Subject& subject) {
+    if (subject.kind == "job") {
+        return visible(c, ns, {policy::ObjectKind::Job, subject.namespace_});
     }
-    // The state cannot record this, and it makes every other status stale, so all callers see it.
-    const Peer* self = c.cluster.peer(c.cluster.self);
-    if (c.cluster.is_disk_full && c.cluster.is_leader() && self != nullptr) {
-        out.push_back(server::full_server_subject(may_see_nodes(c) ? self->name : "leader"));
+    if (subject.kind == "operation") {
+        const auto list = stored_operations(c).value_or(server::OperationList{});
+        const auto found = std::ranges::find(list.operations, subject.id, &model::Operation::id);
+        return found != list.operations.end() && may_see_operation(c, *found);
     }
-    // A server that cannot decrypt the record yet still shows everything else.
-    const auto list = stored_operations(c).value_or(server::OperationList{});
-    for (const model::Operation& operation : list.operations) {
-        auto subject = server::operation_problem(operation, c.wall);
-        if (subject && may_see_operation(c, operation) &&
-            verdicts.shown(subject->verdict, "").problem) {
-            out.push_back(std::move(*subject));
-        }
+    if (!subject.namespace_.empty()) {
+        return (ns == kAllNamespaces || ns == subject.namespace_) &&
+               may(c, subject.namespace_, policy::Capability::HostVolumeRead);
     }
-}
-
-void add_archiving_problems(const Context& c, const std::string& ns, std::vector<Subject>& out) {
-    for (const server::BackupVolume& volume : volumes_with_upkeep(c)) {
-        if ((ns != "*" && ns != volume.namespace_) ||
-            !may(c, volume.namespace_, policy::Capability::HostVolumeRead)) {
-            continue;
-        }
-        if (const std::string problem = archiving_problem(volume, c); !problem.empty()) {
-            out.push_back(server::archiving_subject(volume.namespace_, volume.name, problem));
-        }
+    // These name files, and the volumes and sites of all namespaces.
+    if (subject.kind == "backup" || subject.kind == "certificate") {
+        return may_manage(c);
     }
+    return may_see_nodes(c);
 }
 
 Result<Look> query_overview(const Context& c, const std::string& ns, Duration runs_within) {
     model::Overview out;
     VisibleVerdicts verdicts(c);
-    std::vector<Subject> problems;
-    const auto add = [&](Subject one) {
-        ++(one.kind == "job" ? out.jobs : out.nodes)[one.verdict.word];
-        if (one.verdict.problem) {
-            problems.push_back(std::move(one));
+    const auto count = [&](const Subject& one) {
+        if (may_see_subject(c, ns, one)) {
+            ++(one.kind == "job" ? out.jobs : out.nodes)[one.verdict.word];
+            verdicts.shown(one.verdict, one.namespace_);
         }
     };
-    visit_job_health(c, ns, "", false, verdicts, add);
-    if (may_see_nodes(c)) {
-        visit_node_health(c, "", add);
+    std::vector<Subject> problems;
+    for (server::Condition& condition : open_conditions(c, {ns, count})) {
+        Subject& subject = condition.subject;
+        if (!may_see_subject(c, ns, subject)) {
+            if (!is_own_condition(condition)) {
+                continue;
+            }
+            // This makes every other status stale, so all callers see it, without the names.
+            subject.id = subject.name = c.cluster.is_leader() ? "leader" : "servers";
+            if (condition.kind == server::ConditionKind::NoQuorum) {
+                subject.verdict.reason = "there is no leader";
+            }
+        }
+        subject.verdict = verdicts.shown(std::move(subject.verdict), subject.namespace_);
+        if (server::is_listed(condition)) {
+            problems.push_back(std::move(subject));
+        }
     }
-    add_cluster_problems(c, verdicts, problems);
-    add_archiving_problems(c, ns, problems);
     out.problems_total = std::ssize(problems);
     ReadOptions first;
     first.per_page = kProblemsMax;

@@ -28,16 +28,9 @@ std::string own_key(const Notice& notice) {
                : fmt::format("{} {}/{}", to_string(notice.kind), notice.namespace_, notice.job_id);
 }
 
-Duration repeat_of(const NotificationRules& rules, NoticeKind kind) {
-    // These are sent once per outage, and a delay would hide the next outage or the end of this
-    // one.
-    if (kind == NoticeKind::ServiceDown || kind == NoticeKind::LinkBroken ||
-        kind == NoticeKind::OperationStalled) {
-        return {};
-    }
-    return kind == NoticeKind::CertificateExpires
-               ? std::max(rules.repeat, NotificationPlan::kCertificateRepeat)
-               : rules.repeat;
+Duration repeat_of(const NotificationRules& rules, const Notice& notice) {
+    // A condition is sent once, and a delay would hide its end or its return.
+    return notice.is_of_condition ? Duration{} : rules.repeat;
 }
 
 }  // namespace
@@ -176,7 +169,7 @@ void NotificationPlan::fold(Receiver& to, const Notice& notice, Instant now, Wal
                      (last != sent.last.end() && notice.index <= last->second.index))) {
         return;
     }
-    const Duration repeat = repeat_of(to.rules, notice.kind);
+    const Duration repeat = repeat_of(to.rules, notice);
     const auto is_recent = [&](const SentRecord::Last& one) { return wall < one.at + repeat; };
     if (!to.open.contains(key) && (last == sent.last.end() || !is_recent(last->second))) {
         const auto recent = std::ranges::count_if(sent.last, [&](const auto& one) {
@@ -280,7 +273,7 @@ void NotificationPlan::ended(
     }
     if (const auto later = found->open.find(key); later != found->open.end()) {
         // It arrived while this message was in flight.
-        later->second.due = now + repeat_of(found->rules, sent.message.kind);
+        later->second.due = now + repeat_of(found->rules, later->second.message.notices.back());
     }
     record_.receivers[receiver].last[std::move(key)] = {sent.last_index, wall};
     settle(*found, wall);
@@ -296,10 +289,7 @@ void NotificationPlan::settle(Receiver& receiver, WallTime wall) {
     }
     record.through = std::max(record.through, through);
     std::erase_if(record.last, [&](const auto& one) {
-        const Duration repeat = one.first.starts_with(to_string(NoticeKind::CertificateExpires))
-                                    ? std::max(receiver.rules.repeat, kCertificateRepeat)
-                                    : receiver.rules.repeat;
-        return one.second.index <= record.through && one.second.at + repeat <= wall;
+        return one.second.index <= record.through && one.second.at + receiver.rules.repeat <= wall;
     });
     while (record.last.size() > kLastMax) {
         record.last.erase(std::ranges::min_element(record.last, {}, [](const auto& one) {

@@ -87,8 +87,6 @@ public:
     static constexpr Duration kGather = seconds(1);
     static constexpr Duration kRetryFirst = seconds(2);
     static constexpr Duration kRetryMax = minutes(5);
-    /// Minimum interval between messages about the same certificate.
-    static constexpr Duration kCertificateRepeat = hours(24);
 
     explicit NotificationPlan(std::vector<NotificationRules> rules);
 

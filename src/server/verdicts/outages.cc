@@ -33,11 +33,6 @@ constexpr verdicts::StatusRule kBrokenLinkRule{
     "link-broken", "disconnected", "{what}", "Allow UDP port {argument} between these machines. More: nomad-lite network status {node}"};
 constexpr verdicts::StatusRule kStalledRule{
     "operation-stalled", "waiting", "{what}", "It continues by itself once the cause is gone. To cancel it: {argument}"};
-constexpr verdicts::StatusRule kNotArchivedRule{
-    "not-archived", "degraded", "{what}", "Recent writes would be lost with the machine. More: nomad-lite volume status {argument}"};
-constexpr verdicts::StatusRule kFullServerRule{
-    "server-disk-full", "unhealthy", "its disk is full, so writes and scheduling have stopped, and other statuses may be out of date",
-    "Free space on that machine, or enlarge its disk. The server then continues by itself."};
 constexpr verdicts::StatusRule kRetryingRule{"operation-retrying", "waiting", "{what}"};
 // clang-format on
 
@@ -314,18 +309,6 @@ std::vector<model::Subject> link_problems(const state::Snapshot& snapshot) {
         out.push_back({"link", "", id, node.name, verdict_of(kBrokenLinkRule, evidence, {"", id})});
     }
     return out;
-}
-
-model::Subject archiving_subject(
-    const std::string& ns, const std::string& volume, const std::string& problem
-) {
-    verdicts::Evidence evidence{.what = problem};
-    evidence.hint.argument = ns == "default" ? volume : fmt::format("-namespace={} {}", ns, volume);
-    return {"volume", ns, volume, volume, verdict_of(kNotArchivedRule, evidence, {"", ""})};
-}
-
-model::Subject full_server_subject(const std::string& name) {
-    return {"server", "", name, name, verdict_of(kFullServerRule, {}, {"", ""})};
 }
 
 std::optional<model::Subject> operation_problem(const model::Operation& operation, WallTime now) {

@@ -36,14 +36,6 @@ model::Verdict with_outages(
 /// Returns subjects of the kind "link", whose IDs are those of nodes. Each link is named once.
 std::vector<model::Subject> link_problems(const state::Snapshot& snapshot);
 
-/// Returns a subject of the kind "volume" for a database whose log is not being archived.
-model::Subject archiving_subject(
-    const std::string& ns, const std::string& volume, const std::string& problem
-);
-
-/// Returns a subject of the kind "server" for a leader that has no room for its log.
-model::Subject full_server_subject(const std::string& name);
-
 /// Returns a subject of the kind "operation" if it has a problem. Before that counts as a stall,
 /// the status is not a problem, and its `until` says when it will be.
 std::optional<model::Subject> operation_problem(const model::Operation& operation, WallTime now);

@@ -6,8 +6,9 @@
 #include "server/backups/backup_jobs.h"
 #include "server/network/attachment.h"
 #include "server/network/leases.h"
-#include "server/notifications/outage_watch.h"
+#include "server/notifications/condition_watch.h"
 #include "server/verdicts/evidence.h"
+#include "server/verdicts/state_conditions.h"
 #include "server/verdicts/verdicts.h"
 #include "state/commands/eval.h"
 #include "state/queries/network.h"
@@ -85,10 +86,10 @@ protected:
     /// Lets time pass, and returns the texts of the notices.
     std::vector<std::string> watch_for(Duration span) {
         std::vector<std::string> out;
-        for (const Instant end = now_ + span; now_ < end; now_ = now_ + OutageWatch::kInterval) {
-            world_.time = world_.time + OutageWatch::kInterval;
-            for (const Notice& notice :
-                 watch_.check(world_.store.snapshot(), operations_, now_, world_.time)) {
+        for (const Instant end = now_ + span; now_ < end; now_ = now_ + ConditionWatch::kInterval) {
+            world_.time = world_.time + ConditionWatch::kInterval;
+            const auto open = state_conditions(world_.store.snapshot(), operations_, world_.time);
+            for (const Notice& notice : watch_.check(open, now_, world_.time)) {
                 out.push_back(fmt::format("{} {}", to_string(notice.kind), notice.text));
             }
         }
@@ -97,7 +98,7 @@ protected:
 
     state::testing::World world_;
     OperationList operations_;
-    OutageWatch watch_;
+    ConditionWatch watch_;
     Instant now_;
 };
 
@@ -224,7 +225,7 @@ TEST_F(Outages, ABrokenLinkIsOneProblemUntilItWorksAgain) {
     const auto problems = link_problems(world_.store.snapshot());
     ASSERT_EQ(problems.size(), 1U);
     EXPECT_TRUE(problems[0].verdict.help.contains("UDP port 4649")) << problems[0].verdict.help;
-    EXPECT_EQ(watch_for(OutageWatch::kInterval).size(), 1U);
+    EXPECT_EQ(watch_for(ConditionWatch::kInterval).size(), 1U);
 
     report_node(1, {});
     report_node(2, {});

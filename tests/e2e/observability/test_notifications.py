@@ -275,7 +275,7 @@ def test_trying_it_out_and_mistakes():
         assert unknown.returncode == 1 and 'no notify "nobody"' in unknown.stderr
         for settings, said in (
             ('type = "webhook"', "one of url, url_file and url_variable is required"),
-            ('type = "webhok"', 'type = "webhok" is unknown: use webhook, mail or command'),
+            ('type = "webhok"', 'type = "webhok" is unknown: use webhook, mail, command or heartbeat'),
             ('type = "webhook"\n  url = "http://127.0.0.1:1"\n  kinds = ["job-faild"]', 'kinds: "job-faild" is unknown; valid kinds: job-failed, '),
             ('type = "webhook"\n  url = "http://127.0.0.1:1"\n  text = "${jobb}"', "text:1,"),
             ('type = "mail"\n  server = "smtp://127.0.0.1:1"\n  from = "a@b"\n  to = ["x@y\\nBcc: z@z"]', "is not an email address"),

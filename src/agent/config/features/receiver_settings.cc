@@ -55,20 +55,27 @@ SecretSource read_secret_source(BlockReader& in, const std::string& key) {
     return out;
 }
 
-void read_webhook(BlockReader& in, ReceiverSettings& out) {
-    out.type = ReceiverSettings::Type::Webhook;
-    allow_receiver_keys(
-        in,
-        {"url",
-         "url_file",
-         "url_variable",
-         "token",
-         "token_file",
-         "token_variable",
-         "headers",
-         "ca_file",
-         "body"}
-    );
+void read_webhook(BlockReader& in, ReceiverSettings& out, bool is_heartbeat) {
+    Words keys{
+        "url",
+        "url_file",
+        "url_variable",
+        "token",
+        "token_file",
+        "token_variable",
+        "headers",
+        "ca_file"
+    };
+    if (is_heartbeat) {
+        out.type = ReceiverSettings::Type::Heartbeat;
+        keys.insert(keys.end(), {"type", "interval", "timeout"});
+        in.allow_only(keys, "", " is not a valid setting for a receiver of type \"heartbeat\"");
+        read_period(in, "interval", kRepeatMax, out.interval);
+    } else {
+        out.type = ReceiverSettings::Type::Webhook;
+        keys.emplace_back("body");
+        allow_receiver_keys(in, keys);
+    }
     out.url = read_secret_source(in, "url");
     out.token = read_secret_source(in, "token");
     for (const auto& [name, value] : in.block("headers")) {
@@ -182,14 +189,14 @@ Result<ReceiverSettings> read_receiver(const std::string& name, const ValueMap& 
     BlockReader in("notify \"" + name + "\"", block);
     ReceiverSettings out;
     const std::string type = in.text("type");
-    if (type == "webhook") {
-        read_webhook(in, out);
+    if (type == "webhook" || type == "heartbeat") {
+        read_webhook(in, out, type == "heartbeat");
     } else if (type == "mail") {
         read_mail(in, out);
     } else if (type == "command") {
         read_command(in, out);
     } else {
-        in.reject_value("type", "is unknown: use webhook, mail or command");
+        in.reject_value("type", "is unknown: use webhook, mail, command or heartbeat");
     }
     out.ca_file = in.text("ca_file");
     read_period(in, "timeout", kTimeoutMax, out.timeout);

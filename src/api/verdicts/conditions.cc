@@ -1,0 +1,102 @@
+#include "api/verdicts/conditions.h"
+
+#include "api/backups/backup_conditions.h"
+#include "api/operations/operation_record.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <iterator>
+
+namespace nl::api {
+namespace {
+
+/// A restart of an agent is shorter.
+constexpr Duration kServerDownAfter = seconds(8);
+
+void add_silent_servers(const Context& c, std::vector<server::Condition>& out) {
+    for (const Peer& peer : c.cluster.peers) {
+        if (!c.cluster.is_leader() || peer.alive || peer.last_contact < kServerDownAfter) {
+            continue;
+        }
+        out.push_back(server::make_condition(
+            server::ConditionKind::ServerDown,
+            {.id = peer.name,
+             .reason = fmt::format("the leader cannot reach it at {}", peer.address),
+             .help = fmt::format(
+                 "Check that the machine is on, and run `nomad-lite doctor` there. Until it is "
+                 "back, the cluster tolerates one failure less. If the machine is lost, remove it: "
+                 "nomad-lite node remove {}",
+                 peer.name.substr(0, peer.name.rfind('.'))
+             )}
+        ));
+    }
+}
+
+}  // namespace
+
+std::vector<server::Condition> own_conditions(const Context& c) {
+    std::vector<server::Condition> out;
+    const Peer* self = c.cluster.peer(c.cluster.self);
+    if (self == nullptr || c.cluster.draining) {
+        return out;
+    }
+    if (c.cluster.leader == ServerId{}) {
+        std::vector<std::string> away;
+        for (const Peer& peer : c.cluster.peers) {
+            if (!peer.alive) {
+                away.push_back(peer.name);
+            }
+        }
+        out.push_back(server::make_condition(
+            server::ConditionKind::NoQuorum,
+            {.id = "servers",
+             .title = "the cluster",
+             .reason = fmt::format(
+                 "server \"{}\" has no leader, so writes and scheduling have stopped{}{}",
+                 self->name,
+                 away.empty() ? "" : "; it cannot reach ",
+                 fmt::join(away, ", ")
+             ),
+             .help = "Start the servers that are down. A majority of them must be able to reach "
+                     "each other. If a majority is lost for good, run on a remaining one: sudo "
+                     "nomad-lite server recover"}
+        ));
+    }
+    if (c.cluster.is_disk_full) {
+        out.push_back(server::make_condition(
+            server::ConditionKind::ServerDiskFull,
+            {.id = self->name,
+             .reason = c.cluster.is_leader()
+                           ? "its disk is full, so writes and scheduling have stopped, and other "
+                             "statuses may be out of date"
+                           : "its disk is full, so it does not count toward the quorum",
+             .help = "Free space on that machine, or enlarge its disk. The server then continues "
+                     "by itself."}
+        ));
+    }
+    return out;
+}
+
+bool is_own_condition(const server::Condition& condition) {
+    return condition.kind == server::ConditionKind::NoQuorum ||
+           condition.kind == server::ConditionKind::ServerDiskFull;
+}
+
+std::vector<server::Condition> open_conditions(
+    const Context& c, const server::ConditionQuery& query
+) {
+    // A server that cannot decrypt the record yet still shows everything else.
+    const auto operations = stored_operations(c).value_or(server::OperationList{});
+    std::vector<server::Condition> out =
+        server::state_conditions(c.state, operations, c.wall, query);
+    add_silent_servers(c, out);
+    std::ranges::move(own_conditions(c), std::back_inserter(out));
+    std::ranges::move(backup_conditions(c), std::back_inserter(out));
+    if (c.cluster.reported) {
+        std::ranges::copy(*c.cluster.reported, std::back_inserter(out));
+    }
+    return out;
+}
+
+}  // namespace nl::api

@@ -1,0 +1,173 @@
+#include "server/verdicts/state_conditions.h"
+
+#include "base/strings.h"
+#include "model/node_problems.h"
+#include "server/verdicts/outages.h"
+#include "server/verdicts/verdicts.h"
+
+#include <fmt/format.h>
+
+#include <utility>
+
+namespace nl::server {
+namespace {
+
+void add_outage(
+    const state::Snapshot& snapshot,
+    const model::Job& job,
+    const model::Subject& subject,
+    std::vector<Condition>& out
+) {
+    if (job.type != "service" && job.type != "system") {
+        return;
+    }
+    const model::TaskGroup* group = group_without_instance(snapshot, job);
+    const auto cut_off = group != nullptr ? std::nullopt : cut_off_verdict(snapshot, job);
+    if (group == nullptr && !cut_off) {
+        return;
+    }
+    model::Subject affected = subject;
+    affected.name = job.id;
+    affected.verdict = cut_off.value_or(subject.verdict);
+    const std::string reason = affected.verdict.reason;
+    Condition outage = condition_of_subject(ConditionKind::ServiceDown, std::move(affected));
+    if (group != nullptr) {
+        outage.notice.object = group->name;
+        outage.notice.text = fmt::format(
+            "{} has no reachable instance of group \"{}\"{}{}",
+            outage.title,
+            group->name,
+            reason.empty() ? "" : ": ",
+            reason
+        );
+        // A job that has never started is not an outage. One that has stays one after its
+        // allocations are garbage collected.
+        outage.only_continues = !has_job_started(snapshot, job);
+    } else {
+        outage.notice.object = outage.subject.verdict.alloc_id.str();
+        outage.notice.text = fmt::format("in {}, {}", outage.title, reason);
+    }
+    outage.title = "the outage of " + outage.title;
+    out.push_back(std::move(outage));
+}
+
+Condition job_condition(model::Subject subject) {
+    Condition out = condition_of_subject(ConditionKind::Job, std::move(subject));
+    const model::Verdict& verdict = out.subject.verdict;
+    const bool has_failing_checks =
+        verdict.word == "unhealthy" ||
+        (verdict.word == "degraded" && verdict.cause != "cut-off" && verdict.cause != "node-away");
+    out.is_announced = has_failing_checks;
+    if (verdict.word == "failed" || verdict.word == "failing") {
+        out.notice.kind = NoticeKind::JobFailed;
+    }
+    return out;
+}
+
+Condition node_condition(model::Subject subject) {
+    Condition out = condition_of_subject(ConditionKind::Node, std::move(subject));
+    const std::string& cause = out.subject.verdict.cause;
+    if (cause == "driver-broken") {
+        out.delay = condition_rule(ConditionKind::Machine).delay;
+    } else if (const auto event = parse_notice_kind(cause)) {
+        out.notice.kind = *event;
+        out.is_announced = true;
+    }
+    return out;
+}
+
+void add_machine_problems(const model::Node& node, std::vector<Condition>& out) {
+    // What a node that is not ready has reported may no longer be true.
+    if (node.status != model::NodeStatus::Ready) {
+        return;
+    }
+    for (const model::NodeProblem& problem : model::problems_from_attributes(node.attributes)) {
+        // Other warnings may describe an intended setup, and a full disk is the node's own status.
+        if ((!problem.is_error && !problem.name.ends_with("disk-low")) ||
+            problem.name == model::kDiskFullProblem) {
+            continue;
+        }
+        std::string_view reason = problem.message;
+        std::string help;
+        if (const std::size_t end = reason.find(". "); end != std::string_view::npos) {
+            help = std::string(reason.substr(end + 2)) + " ";
+            reason = reason.substr(0, end);
+        } else if (reason.ends_with('.')) {
+            reason.remove_suffix(1);
+        }
+        help += "On that machine, run: ";
+        help += problem.fix.empty() ? "sudo nomad-lite doctor"
+                                    : strings::replace_all(problem.fix, "\n", " && ");
+        Condition one = make_condition(
+            ConditionKind::Machine,
+            {.id = fmt::format("{}/{}", node.id.str(), problem.name),
+             .name = node.name,
+             .title = fmt::format("the problem \"{}\" of node \"{}\"", problem.name, node.name),
+             .reason = std::string(reason),
+             .help = std::move(help)}
+        );
+        one.subject.verdict.cause = problem.name;
+        one.notice.text = fmt::format("node \"{}\": {}", node.name, one.subject.verdict.reason);
+        out.push_back(std::move(one));
+    }
+}
+
+}  // namespace
+
+std::vector<Condition> state_conditions(
+    const state::Snapshot& snapshot,
+    const OperationList& operations,
+    WallTime now,
+    const ConditionQuery& query
+) {
+    std::vector<Condition> out;
+    for (const auto& row : query.ns == "*" ? snapshot.jobs() : snapshot.jobs(query.ns, "")) {
+        const model::Job& job = *row.job;
+        if (!has_own_verdict(snapshot, job)) {
+            continue;
+        }
+        model::Subject subject{
+            "job", job.namespace_, job.id, job.name, job_verdict(snapshot, job, now)
+        };
+        if (query.on_status) {
+            query.on_status(subject);
+        }
+        add_outage(snapshot, job, subject, out);
+        if (subject.verdict.problem) {
+            out.push_back(job_condition(std::move(subject)));
+        }
+    }
+    for (const model::Node& node : snapshot.nodes()) {
+        model::Subject subject{"node", "", node.id.str(), node.name, node_verdict(node)};
+        if (query.on_status) {
+            query.on_status(subject);
+        }
+        if (subject.verdict.problem) {
+            out.push_back(node_condition(std::move(subject)));
+        }
+        add_machine_problems(node, out);
+    }
+    // Nodes report a link only after it has been silent for most of a minute.
+    for (model::Subject& link : link_problems(snapshot)) {
+        std::string title = fmt::format("node \"{}\"", link.name);
+        out.push_back(
+            condition_of_subject(ConditionKind::LinkBroken, std::move(link), std::move(title))
+        );
+    }
+    for (const model::Operation& operation : operations.operations) {
+        if (const auto stall = operation_problem(operation, now)) {
+            Condition one =
+                condition_of_subject(ConditionKind::OperationStalled, *stall, stall->name);
+            one.notice.text = fmt::format("{} has stalled: {}", stall->name, operation.problem);
+            one.only_continues = !stall->verdict.problem;
+            out.push_back(std::move(one));
+        }
+    }
+    return out;
+}
+
+bool is_listed(const Condition& condition) {
+    return condition.subject.verdict.problem && condition.kind != ConditionKind::ServiceDown;
+}
+
+}  // namespace nl::server
