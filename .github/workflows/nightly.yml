@@ -18,14 +18,13 @@ jobs:
             command: ./test --threads
           - name: fuzzers
             command: tools/setup sanitizers && cmake --preset asan && cmake --build --preset asan --target fuzz && tools/fuzz
-          - name: stress
-            command: NL_STRESS_SECONDS=300 NL_STRESS_SEED=${{ github.run_number }} ./test --all -R e2e/stress
-          - name: differential
-            command: NL_NOMAD=$(tools/install_nomad) NL_DIFFERENTIAL_SEEDS=${{ github.run_number }} ./test --all -R e2e/differential
-          - name: drill
-            command: NL_DRILL_SEEDS=$(seq ${{ github.run_number }}00 ${{ github.run_number }}09) ./test --all -R e2e/drill
+          # One job would not end within the time limit.
           - name: long
-            command: tools/setup test nghttp2-client && NL_LONG=1 ./test --all
+            command: tools/long_tests --except e2e/drill --except 'sim/*' --except 'machine/*'
+          - name: drill
+            command: tools/long_tests e2e/drill 'sim/*'
+          - name: machines
+            command: tools/long_tests 'machine/*'
     runs-on: ubuntu-24.04
     timeout-minutes: 360
     steps:
@@ -35,9 +34,19 @@ jobs:
       - uses: actions/setup-go@v5
         with: { go-version: stable, cache: false }
       - uses: mamba-org/setup-micromamba@v2
-        if: matrix.name == 'differential'
+        if: matrix.name == 'long'
       - run: tools/install_nomad
-        if: matrix.name == 'differential'
+        if: matrix.name == 'long'
+      - name: Fetch Terraform and Jaeger
+        if: matrix.name == 'long'
+        run: |
+          mkdir -p build/long/bin
+          micromamba create --yes --quiet --prefix "$PWD/build/terraform" --override-channels --channel conda-forge terraform
+          ln -s "$PWD/build/terraform/bin/terraform" build/long/bin/
+          gh release download --repo jaegertracing/jaeger --pattern 'jaeger-2.*-linux-amd64.tar.gz' --output - |
+            tar -xz -C build/long/bin --strip-components 1 --wildcards '*/jaeger'
+        env:
+          GH_TOKEN: ${{ github.token }}
       - run: tools/in_container sh -c "$COMMAND"
         env:
           COMMAND: ${{ matrix.command }}
@@ -47,4 +56,5 @@ jobs:
           name: ${{ matrix.name }}
           path: |
             build/*/results/*.xml
+            build/long/*/*.log
             build/asan/fuzz/*-*-*
