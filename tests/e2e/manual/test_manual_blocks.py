@@ -4,12 +4,12 @@ import re
 
 from harness import ROOT
 from manual.test_manual import RUNS, USER_PAGES, needs_namespaces, own_tests, read
-from manual_pages import INSTALLED, blocks, run_script, writing
+from manual_pages import INSTALLED, blocks, page_path, run_script, writing
 
 # Tests beside this one, and the pages whose commands and files they run.
 RUN_BY = {
     "test_first_month.py": ["recovery.md"],
-    "test_manual_containers.py": ["compose.md", "deploy.md", "images.md"],
+    "test_manual_containers.py": ["compose.md", "deploy.md", "docker.md", "images.md"],
     "test_manual_certificates.py": ["certificates.md"],
     "test_manual_volumes.py": ["csi-volumes.md", "backups.md"],
 }
@@ -48,7 +48,7 @@ def runs(test, page):
 
 def test_every_block_is_tried():
     named = [*PARTS, *((page, start) for page, starts, _, _ in NOT_HERE for start in starts)]
-    run = {*RUNS, *(f"docs/guides/{page}" for pages in RUN_BY.values() for page in pages)}
+    run = {*RUNS, *(os.path.relpath(page_path(page), ROOT) for pages in RUN_BY.values() for page in pages)}
     untried = [
         (page, text) for page, kind, text in BLOCKS
         if not (kind != "other" and page in run or as_setting(kind, text)

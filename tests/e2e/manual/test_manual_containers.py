@@ -112,6 +112,7 @@ def test_the_pages_run():
         INSTALLED.replace(MACHINE, MACHINE + DOCKER + SETTINGS),
         # A response shows that the containers are running sooner than the deployment does.
         COMPOSE, *page("compose.md", filled_in=[("job run shop.nomad.hcl\n", "job run -detach shop.nomad.hcl; visit 10.0.0.5:8080\n")]), WITH_A_VOLUME,
+        *page("docker.md", filled_in=[("alpine:3", "base:1")]), "until nomad-lite job logs hello | grep hello; do sleep 0.1; done",
         *web_app(), "nomad-lite job stop -detach -purge shop; nomad-lite var purge nomad/jobs/shop",
         *deploying(),
     ])
