@@ -29,6 +29,22 @@ namespace {
 
 using protocol::VolumeStep;
 
+/// How long a move waits for a client's next request or for a batch job, while its jobs run.
+constexpr Duration kMoveIdleWaitMax = hours(24);
+/// How long an archiver or the tasks of a failed allocation may take to end.
+constexpr Duration kMoveStragglerWait = minutes(1);
+/// The time that a stop may take on top of its allocation's delays and timeouts.
+constexpr Duration kMoveStopMargin = seconds(15);
+constexpr const char* kNextMoveRequest = "the request that continues it";
+
+Duration expected_stop_time(const model::TaskGroup& group) {
+    Duration out = kMoveStopMargin + group.shutdown_delay.value_or(Duration{});
+    for (const model::Task& task : group.tasks) {
+        out = out + task.shutdown_delay + task.kill_timeout;
+    }
+    return out;
+}
+
 std::string quoted_volume_names(const std::vector<const model::HostVolume*>& rows) {
     std::vector<std::string_view> names;
     names.reserve(rows.size());
@@ -80,7 +96,6 @@ bool is_marked_to_stop(const state::AllocView& alloc) {
 }  // namespace
 
 OperationStep OperationMachine::next_of_move() {
-    namespace phase = model::operation_phase;
     Rows rows;
     Rows leaving;
     for (model::OperationVolume& volume : op_.volumes) {
@@ -100,13 +115,13 @@ OperationStep OperationMachine::next_of_move() {
             leaving.push_back(row);
         }
     }
-    if (op_.phase == phase::kActivating || op_.phase == phase::kSwitched) {
+    if (phase_ == Phase::Activating || phase_ == Phase::Switched) {
         return finish_move(rows);
     }
     if (leaving.empty() || is_stopping()) {
         return revert_move(leaving);
     }
-    if (op_.phase == phase::kStarting) {
+    if (phase_ == Phase::Starting) {
         return start_move(leaving);
     }
     if (std::ranges::any_of(leaving, [&](const auto* row) {
@@ -115,15 +130,14 @@ OperationStep OperationMachine::next_of_move() {
         return give_up("a server of an earlier version has cancelled the move");
     }
     if (op_.until == op_.phase) {
-        // The limit of stall() ends the pause of a client that never returns.
-        return op_.phase == phase::kCopied
-                   ? wait()
+        return phase_ == Phase::Copied
+                   ? wait_for(kNextMoveRequest, kMoveIdleWaitMax)
                    : stall("its jobs are stopped, and it waits for the request that continues it");
     }
     if (auto step = check_copy_nodes(leaving)) {
         return *step;
     }
-    return op_.phase == phase::kCopying || op_.phase == phase::kCopied ? copy_while_running(leaving)
+    return phase_ == Phase::Copying || phase_ == Phase::Copied ? copy_while_running(leaving)
                                                                        : verify_and_switch(leaving);
 }
 
@@ -162,7 +176,7 @@ OperationStep OperationMachine::start_move(const Rows& rows) {
         note(fmt::format("Moving {} together, because one group uses them", names));
     }
     note(fmt::format("Copying {} while the jobs run", names));
-    return enter(model::operation_phase::kCopying);
+    return enter(Phase::Copying);
 }
 
 OperationMachine::MaybeStep OperationMachine::free_name_on_target(const model::HostVolume& row) {
@@ -207,23 +221,22 @@ OperationMachine::MaybeStep OperationMachine::check_copy_nodes(const Rows& rows)
 }
 
 OperationStep OperationMachine::copy_while_running(const Rows& rows) {
-    namespace phase = model::operation_phase;
     std::vector<model::HostVolume> changed;
     for (const model::HostVolume* row : rows) {
         if (row->state == model::kVolumeMoving) {
             continue;
         }
-        if (auto step = op_.phase == phase::kCopying ? copy_pass(*row) : std::nullopt) {
+        if (auto step = phase_ == Phase::Copying ? copy_pass(*row) : std::nullopt) {
             return *step;
         }
         changed.push_back(*row);
         changed.back().state = model::kVolumeMoving;
     }
     if (changed.empty()) {
-        return enter(phase::kVerifying);
+        return enter(Phase::Verifying);
     }
-    if (op_.phase == phase::kCopying) {
-        return enter(phase::kCopied);
+    if (phase_ == Phase::Copying) {
+        return enter(Phase::Copied);
     }
     if (auto step = wait_for_other_jobs(rows)) {
         return *step;
@@ -232,9 +245,8 @@ OperationStep OperationMachine::copy_while_running(const Rows& rows) {
 }
 
 OperationStep OperationMachine::verify_and_switch(const Rows& rows) {
-    namespace phase = model::operation_phase;
     if (std::ranges::any_of(rows, [](auto* row) { return row->state != model::kVolumeMoving; })) {
-        return enter(phase::kCopying);
+        return enter(Phase::Copying);
     }
     if (auto step = stop_users(rows)) {
         return *step;
@@ -267,7 +279,7 @@ OperationStep OperationMachine::verify_and_switch(const Rows& rows) {
         moved.state = model::kVolumeReady;
         std::erase(moved.superseded_node_ids, op_.target_id);
     }
-    return op_.until == phase::kVerified ? enter(phase::kVerified) : write_rows(std::move(changed));
+    return op_.until == traits_of(Phase::Verified).name ? enter(Phase::Verified) : write_rows(std::move(changed));
 }
 
 OperationMachine::MaybeStep OperationMachine::wait_for_other_jobs(const Rows& rows) {
@@ -277,7 +289,8 @@ OperationMachine::MaybeStep OperationMachine::wait_for_other_jobs(const Rows& ro
             const MaybeStep step = tell(
                 fmt::format("Waiting for job \"{}\", which uses \"{}\", to finish", job, row->name)
             );
-            return step ? *step : wait();
+            return step ? *step : wait_for(fmt::format("job \"{}\" to finish", job),
+                traits_of(phase_).keeps_jobs_stopped ? kMoveStragglerWait : kMoveIdleWaitMax);
         }
     }
     return std::nullopt;
@@ -287,9 +300,11 @@ OperationMachine::MaybeStep OperationMachine::stop_users(const Rows& rows) {
     state::commands::AllocDesiredTransition command;
     std::set<Uuid> allocs;
     std::set<std::string> jobs;
+    Duration expected;
     for (const model::HostVolume* row : rows) {
         for (const state::AllocView& alloc : host_volume_allocs(*snapshot_, *row)) {
             op_.job_id = alloc.job_id();
+            expected = std::max(expected, expected_stop_time(alloc.group()));
             if (!allocs.insert(alloc.id()).second || is_marked_to_stop(alloc)) {
                 continue;
             }
@@ -310,12 +325,12 @@ OperationMachine::MaybeStep OperationMachine::stop_users(const Rows& rows) {
         const bool lingers = std::ranges::any_of(rows, [&](const model::HostVolume* row) {
             return lingering_volume_alloc(*snapshot_, *row, wall_).has_value();
         });
-        return lingers ? MaybeStep(wait()) : std::nullopt;
+        return lingers ? MaybeStep(wait_for("the tasks of a failed allocation to end", kMoveStragglerWait)) : std::nullopt;
     }
     if (auto step = tell(fmt::format("Stopping job \"{}\"", op_.job_id))) {
         return step;
     }
-    return command.items.empty() ? wait() : propose(command);
+    return command.items.empty() ? wait_for(fmt::format("the tasks of job \"{}\" to end", op_.job_id), expected) : propose(command);
 }
 
 OperationMachine::MaybeStep OperationMachine::copy_pass(const model::HostVolume& row) {
@@ -388,7 +403,7 @@ OperationStep OperationMachine::revert_move(const Rows& rows) {
             kept.state = model::kVolumeReady;
         }
     }
-    return changed.empty() ? enter(model::operation_phase::kActivating)
+    return changed.empty() ? enter(Phase::Activating)
                            : write_rows(std::move(changed));
 }
 
@@ -421,7 +436,7 @@ OperationMachine::MaybeStep OperationMachine::activate(const Rows& rows) {
 // the source's copies are still current.
 OperationMachine::MaybeStep OperationMachine::switch_back(const Rows& rows) {
     const model::Node* target = node_with_id(*snapshot_, op_.target_id);
-    if (op_.phase != model::operation_phase::kActivating || !state::has_operations(*snapshot_) ||
+    if (phase_ != Phase::Activating || !state::has_operations(*snapshot_) ||
         target == nullptr || target->status != model::NodeStatus::Down ||
         !(op_.cancel_requested || has_stalled_for(kStoppedJobsGiveUpAfter))) {
         return std::nullopt;
@@ -507,11 +522,11 @@ OperationStep OperationMachine::finish_move(const Rows& rows) {
     if (auto step = activate(rows)) {
         return *step;
     }
-    if (op_.phase == model::operation_phase::kActivating) {
-        return enter(model::operation_phase::kSwitched);
+    if (phase_ == Phase::Activating) {
+        return enter(Phase::Switched);
     }
-    if (op_.until == op_.phase && !is_stopping()) {
-        return wait();
+    if (op_.until == op_.phase && !is_stopping() && !has_waited(kNextMoveRequest, kMoveIdleWaitMax)) {
+        return wait_for(kNextMoveRequest, kMoveIdleWaitMax);
     }
     bool has_arrived = !rows.empty() && first_volume(status::kFailed) == nullptr;
     for (const model::HostVolume* row : rows) {
@@ -545,7 +560,7 @@ OperationStep OperationMachine::finish_move(const Rows& rows) {
     );
     // An error came too late to stop a switch whose outcome was unknown.
     op_.error.clear();
-    return op_.type == model::kRemoveOperation ? enter(model::operation_phase::kEvacuating)
+    return op_.type == model::kRemoveOperation ? enter(Phase::Evacuating)
                                                : finish(status::kComplete);
 }
 

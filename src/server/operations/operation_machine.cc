@@ -1,5 +1,6 @@
 #include "server/operations/operation_machine.h"
 
+#include "base/check.h"
 #include "server/operations/operation_list.h"
 #include "server/volumes/volume_location.h"
 #include "server/volumes/volume_users.h"
@@ -7,7 +8,6 @@
 #include "state/commands/records.h"
 
 #include <algorithm>
-#include <array>
 #include <utility>
 
 namespace nl::server {
@@ -33,6 +33,13 @@ OperationStep OperationMachine::next(
     wall_ = wall;
     rng_ = rng;
     pending_key_.clear();
+    NL_ASSERT(is_running(op_));
+    const auto phase = parse_operation_phase(op_.phase);
+    if (!phase) {
+        op_.error = fmt::format("this server does not know its phase \"{}\"", op_.phase);
+        return finish(model::operation_status::kFailed);
+    }
+    phase_ = *phase;
     copied_bytes_ = std::max(copied_bytes_, op_.copied_bytes);
     std::string scope = op_.phase;
     for (const model::OperationVolume& volume : op_.volumes) {
@@ -40,6 +47,7 @@ OperationStep OperationMachine::next(
     }
     if (std::exchange(scope_, scope) != scope) {
         results_.clear();
+        wait_starts_.clear();
         transfer_ = {};
     }
     if (failure_) {
@@ -73,39 +81,41 @@ void OperationMachine::finish_step(Result<Bytes> result) {
 }
 
 OperationStep OperationMachine::next_of_phase() {
-    namespace phase = model::operation_phase;
-    if (op_.phase == phase::kChecking) {
-        return check_backups();
+    switch (phase_) {
+        case Phase::Starting:
+        case Phase::Copying:
+        case Phase::Copied:
+        case Phase::Verifying:
+        case Phase::Verified:
+        case Phase::Activating:
+        case Phase::Switched:
+            return next_of_move();
+        case Phase::Checking:
+            return check_backups();
+        case Phase::Preparing:
+        case Phase::Restoring:
+            return next_of_restore();
+        case Phase::Evacuating:
+            return evacuate();
+        case Phase::Draining:
+            return await_drain();
+        case Phase::RemovingVote:
+            return remove_vote();
+        case Phase::RotatingCa:
+            return rotate_ca();
+        case Phase::Revoking:
+            return revoke_node();
     }
-    if (op_.phase == phase::kPreparing || op_.phase == phase::kRestoring) {
-        model::OperationVolume* volume = first_volume(model::operation_status::kRunning);
-        if (volume == nullptr) {
-            return restore_next_volume();
-        }
-        return op_.phase == phase::kPreparing ? prepare_restore(*volume) : run_restore(*volume);
-    }
-    if (op_.phase == phase::kEvacuating) {
-        return evacuate();
-    }
-    if (op_.phase == phase::kDraining) {
-        return await_drain();
-    }
-    if (op_.phase == phase::kRemovingVote) {
-        return remove_vote();
-    }
-    if (op_.phase == phase::kRotatingCa) {
-        return rotate_ca();
-    }
-    return op_.phase == phase::kRevoking ? revoke_node() : next_of_move();
+    NL_UNREACHABLE();
 }
 
 OperationStep OperationMachine::handle_failure(const Error& error) {
     if (error.code == ErrorCode::Conflict && error.message.empty()) {
         return step::Wait{kOperationPoll};
     }
-    if (is_permanent_failure(error) && op_.phase == model::operation_phase::kRotatingCa) {
+    if (is_permanent_failure(error) && phase_ == Phase::RotatingCa) {
         note("Its certificate, if it has one, remains valid: " + error.message, true);
-        return enter(model::operation_phase::kRevoking);
+        return enter(Phase::Revoking);
     }
     return is_permanent_failure(error) && can_give_up() ? give_up(error.message)
                                                         : stall(error.message);
@@ -118,19 +128,41 @@ OperationStep OperationMachine::store() {
     return step::Store{op_};
 }
 
-OperationStep OperationMachine::enter(std::string_view phase) {
-    op_.phase = phase;
+OperationStep OperationMachine::enter(Phase phase) {
+    const PhaseTraits& traits = traits_of(phase);
+    NL_ASSERT(traits.type == op_.type || op_.type == model::kRemoveOperation);
+    // A machine that is up never has its volumes replaced by backups, and a lost one has no data.
+    NL_ASSERT(!op_.drain || traits.type != model::kRestoreOperation);
+    NL_ASSERT(op_.drain || op_.type != model::kRemoveOperation || traits.type != model::kMoveOperation);
+    op_.phase = traits.name;
     op_.problem.clear();
     op_.job_id.clear();
     return store();
 }
 
 OperationStep OperationMachine::finish(std::string_view status) {
+    NL_ASSERT(status != model::operation_status::kFailed || !op_.error.empty());
+    NL_ASSERT(
+        status != model::operation_status::kComplete ||
+        first_volume(model::operation_status::kRunning) == nullptr
+    );
     op_.status = status;
-    return enter("");
+    op_.phase.clear();
+    op_.problem.clear();
+    op_.job_id.clear();
+    return store();
 }
 
-OperationStep OperationMachine::wait() {
+bool OperationMachine::has_waited(const std::string& subject, Duration duration) {
+    return wall_ >= wait_starts_.try_emplace(subject, wall_).first->second + duration;
+}
+
+OperationStep OperationMachine::wait_for(const std::string& subject, Duration expected) {
+    const std::string overdue = "it is still waiting for " + subject;
+    // The stored problem tells a new leader that the time is up.
+    if (op_.problem == overdue || has_waited(subject, expected)) {
+        return stall(overdue);
+    }
     if (op_.problem.empty()) {
         return step::Wait{kOperationPoll};
     }
@@ -139,9 +171,8 @@ OperationStep OperationMachine::wait() {
 }
 
 OperationStep OperationMachine::stall(const std::string& problem) {
-    const bool keeps_jobs_stopped = op_.phase == model::operation_phase::kVerifying ||
-                                    op_.phase == model::operation_phase::kVerified;
-    const Duration limit = keeps_jobs_stopped ? kStoppedJobsGiveUpAfter : kOperationGiveUpAfter;
+    const Duration limit =
+        traits_of(phase_).keeps_jobs_stopped ? kStoppedJobsGiveUpAfter : kOperationGiveUpAfter;
     if (can_give_up() && has_stalled_for(limit)) {
         return give_up(fmt::format("it made no progress for {}: {}", to_string(limit), problem));
     }
@@ -162,11 +193,7 @@ OperationStep OperationMachine::give_up(std::string error) {
 }
 
 bool OperationMachine::can_give_up() const {
-    namespace phase = model::operation_phase;
-    constexpr std::array kIrreversible{
-        phase::kActivating, phase::kSwitched, phase::kRotatingCa, phase::kRevoking
-    };
-    return !is_stopping() && std::ranges::count(kIrreversible, op_.phase) == 0;
+    return !is_stopping() && traits_of(phase_).is_reversible;
 }
 
 bool OperationMachine::has_stalled_for(Duration duration) const {

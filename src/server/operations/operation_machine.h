@@ -5,6 +5,7 @@
 
 #include "base/rng.h"
 #include "protocol/volume_calls.h"
+#include "server/operations/operation_phase.h"
 #include "server/operations/operation_step.h"
 #include "state/snapshot.h"
 
@@ -32,6 +33,7 @@ public:
 private:
     /// Unset if there is nothing to do, so that the caller goes on.
     using MaybeStep = std::optional<OperationStep>;
+    using Phase = OperationPhase;
     using Rows = std::vector<const model::HostVolume*>;
 
     /// One batch of a volume's files in flight to the target.
@@ -48,10 +50,12 @@ private:
     OperationStep next_of_phase();
     OperationStep handle_failure(const Error& error);
     OperationStep store();
-    OperationStep enter(std::string_view phase);
+    OperationStep enter(Phase phase);
     OperationStep finish(std::string_view status);
-    /// Waits for something that is expected to take time.
-    OperationStep wait();
+    /// Waits for `subject`, and stalls once that takes longer than `expected`.
+    OperationStep wait_for(const std::string& subject, Duration expected);
+    /// Returns true if `duration` has passed since the first call for `subject` in this phase.
+    bool has_waited(const std::string& subject, Duration duration);
     /// Waits for something that should not be necessary, and gives up after the phase's limit.
     OperationStep stall(const std::string& problem);
     OperationStep give_up(std::string error);
@@ -97,6 +101,7 @@ private:
     // restore_operation.cc
     OperationStep check_backups();
     OperationStep list_backups(const model::HostVolume& volume);
+    OperationStep next_of_restore();
     OperationStep restore_next_volume();
     OperationStep prepare_restore(model::OperationVolume& volume);
     OperationStep claim_lost_volume(model::OperationVolume& volume, const model::HostVolume& row);
@@ -110,6 +115,8 @@ private:
 
     // remove_operation.cc
     OperationStep start_removal();
+    /// Returns true for the removal of a lost machine that waits until its volumes are restored.
+    bool removes_after_restores() const;
     OperationStep evacuate();
     OperationStep await_drain();
     OperationStep remove_vote();
@@ -119,14 +126,16 @@ private:
 
     // The arguments of next(), which are valid only during that call.
     model::Operation op_;
+    Phase phase_{};
     const state::Snapshot* snapshot_{};
     WallTime wall_;
     Rng rng_{0};
 
-    /// Identifies the phase to which `results_` and `transfer_` belong.
+    /// Identifies the phase to which the next three members belong.
     std::string scope_;
     Map<Bytes> results_;
     Transfer transfer_;
+    Map<WallTime> wait_starts_;
     /// The key of the step in flight, if its result is to be remembered.
     std::string pending_key_;
     bool is_storing_{};

@@ -6,6 +6,7 @@
 #include "server/volumes/volume_users.h"
 #include "state/commands/node.h"
 #include "state/commands/records.h"
+#include "state/features.h"
 
 #include <algorithm>
 #include <utility>
@@ -37,8 +38,11 @@ const model::HostVolume* OperationMachine::volume_on_removed_node() const {
 }
 
 OperationStep OperationMachine::start_removal() {
-    namespace phase = model::operation_phase;
-    return enter(op_.server_id.empty() ? phase::kRevoking : phase::kRemovingVote);
+    return enter(op_.server_id.empty() ? Phase::Revoking : Phase::RemovingVote);
+}
+
+bool OperationMachine::removes_after_restores() const {
+    return op_.type == model::kRemoveOperation && state::has_verified_restores(*snapshot_);
 }
 
 OperationStep OperationMachine::evacuate() {
@@ -63,7 +67,7 @@ OperationStep OperationMachine::evacuate() {
             });
             op_.volumes.push_back({.original = *row, .status = std::string(status::kRunning)});
         }
-        return enter(model::operation_phase::kStarting);
+        return enter(Phase::Starting);
     }
     state::commands::NodeDrain command{.node_id = node->id, .meta = {{"message", "node remove"}}};
     command.strategy.ensure().deadline = op_.drain_deadline;
@@ -74,14 +78,14 @@ OperationStep OperationMachine::evacuate() {
         return *step;
     }
     note(fmt::format("Draining node \"{}\"", op_.machine_name));
-    return enter(model::operation_phase::kDraining);
+    return enter(Phase::Draining);
 }
 
 OperationStep OperationMachine::await_drain() {
     namespace status = model::operation_status;
     const model::Node* node = node_with_id(*snapshot_, op_.node_id);
     if (node == nullptr) {
-        return enter(model::operation_phase::kEvacuating);
+        return enter(Phase::Evacuating);
     }
     if (is_stopping()) {
         model::Node after = *node;
@@ -95,7 +99,7 @@ OperationStep OperationMachine::await_drain() {
         return finish(op_.error.empty() ? status::kCancelled : status::kFailed);
     }
     if (node->drain_strategy) {
-        return wait();
+        return wait_for("the node's drain to end", op_.drain_deadline + kDrainedNodeStopsWithin);
     }
     if (!node->last_drain || node->last_drain->status == "canceled") {
         op_.error = "the drain was canceled";
@@ -103,9 +107,9 @@ OperationStep OperationMachine::await_drain() {
     }
     if (node->status == model::NodeStatus::Ready && runs_allocations(*snapshot_, node->id) &&
         wall_ < node->last_drain->updated_at + kDrainedNodeStopsWithin) {
-        return wait();
+        return wait_for("the node's tasks to end", kDrainedNodeStopsWithin);
     }
-    return volume_on_removed_node() != nullptr ? enter(model::operation_phase::kEvacuating)
+    return volume_on_removed_node() != nullptr ? enter(Phase::Evacuating)
                                                : start_removal();
 }
 
@@ -128,7 +132,7 @@ OperationStep OperationMachine::remove_vote() {
     if (results_.at("vote") == "2") {
         note("Two servers cannot tolerate a failure: add a third.", true);
     }
-    return enter(model::operation_phase::kRotatingCa);
+    return enter(Phase::RotatingCa);
 }
 
 OperationStep OperationMachine::rotate_ca() {
@@ -155,7 +159,7 @@ OperationStep OperationMachine::rotate_ca() {
     } else {
         note("Deleted its administrator token");
     }
-    return enter(model::operation_phase::kRevoking);
+    return enter(Phase::Revoking);
 }
 
 OperationStep OperationMachine::revoke_node() {
@@ -176,7 +180,9 @@ OperationStep OperationMachine::revoke_node() {
         "-force` on it.",
         op_.machine_name
     ));
-    return op_.drain ? finish(model::operation_status::kComplete) : restore_next_volume();
+    // Leaders below feature level 10 restore the volumes only now.
+    const bool has_restores = !op_.drain && first_volume(model::operation_status::kPending) != nullptr;
+    return has_restores ? restore_next_volume() : finish(model::operation_status::kComplete);
 }
 
 }  // namespace nl::server

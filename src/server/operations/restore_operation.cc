@@ -19,6 +19,10 @@ namespace {
 
 /// A backup job without an allocation after this time is a problem.
 constexpr Duration kBackupJobPlacedWithin = seconds(5);
+/// This covers a day in the queue of the volume's jobs, and a day for loading a dump.
+constexpr Duration kBackupJobRunsWithin = hours(48);
+/// How long a job's tasks may take to exit after it has reported, or was stopped.
+constexpr Duration kBackupJobExitsWithin = minutes(1);
 constexpr std::size_t kBackupJobSuffixChars = 8;
 
 std::string new_backup_job_id(const model::BackupOrder& order, Rng& rng) {
@@ -89,7 +93,7 @@ OperationMachine::MaybeStep OperationMachine::run_backup_job(
             op_.target_name
         ));
     }
-    return wait();
+    return wait_for(fmt::format("job \"{}\" to finish", op_.job_id), kBackupJobRunsWithin);
 }
 
 // ---- finding the backups
@@ -138,7 +142,7 @@ OperationStep OperationMachine::check_backups() {
         );
         return store();
     }
-    return op_.type == model::kRemoveOperation ? start_removal() : restore_next_volume();
+    return op_.type == model::kRemoveOperation && !removes_after_restores() ? start_removal() : restore_next_volume();
 }
 
 OperationStep OperationMachine::list_backups(const model::HostVolume& volume) {
@@ -159,21 +163,37 @@ OperationStep OperationMachine::list_backups(const model::HostVolume& volume) {
 
 // ---- restoring one volume
 
+OperationStep OperationMachine::next_of_restore() {
+    model::OperationVolume* volume = first_volume(model::operation_status::kRunning);
+    if (volume == nullptr) {
+        return restore_next_volume();
+    }
+    return phase_ == Phase::Preparing ? prepare_restore(*volume) : run_restore(*volume);
+}
+
 OperationStep OperationMachine::restore_next_volume() {
     namespace status = model::operation_status;
     model::OperationVolume* volume = first_volume(status::kPending);
     if (volume != nullptr && !op_.cancel_requested) {
         volume->status = status::kRunning;
         note(fmt::format("Restoring the volume \"{}\"", volume->original.name));
-        return enter(model::operation_phase::kPreparing);
+        return enter(Phase::Preparing);
     }
     if (first_volume(status::kFailed) == nullptr && volume == nullptr) {
-        return finish(status::kComplete);
+        if (!removes_after_restores()) {
+            return finish(status::kComplete);
+        }
+        return op_.cancel_requested ? finish(status::kCancelled) : start_removal();
     }
     if (op_.cancel_requested) {
         return finish(status::kCancelled);
     }
     op_.error = "some volumes were not restored";
+    if (removes_after_restores()) {
+        op_.error += fmt::format(
+            ", so \"{}\" was not removed; -force removes it without them", op_.machine_name
+        );
+    }
     return finish(status::kFailed);
 }
 
@@ -212,11 +232,11 @@ OperationStep OperationMachine::prepare_restore(model::OperationVolume& volume) 
         return write_rows({std::move(created)});
     }
     if (!offers_volume(*node_with_id(*snapshot_, op_.target_id), *row)) {
-        return wall_ < WallTime{row->modify_time} + kBackupJobPlacedWithin
-                   ? wait()
-                   : stall(fmt::format("node \"{}\" does not offer the volume", op_.target_name));
+        return wait_for(
+            fmt::format("node \"{}\" to offer the volume", op_.target_name), kBackupJobPlacedWithin
+        );
     }
-    return enter(model::operation_phase::kRestoring);
+    return enter(Phase::Restoring);
 }
 
 OperationStep OperationMachine::claim_lost_volume(
@@ -225,8 +245,9 @@ OperationStep OperationMachine::claim_lost_volume(
     if (const model::Node* actual = node_of_moved_volume(*snapshot_, row)) {
         return step::RecordLocation{row, actual->id};
     }
+    // A machine that is being removed as lost may still have an unexpired heartbeat.
     if (const model::Node* home = node_with_id(*snapshot_, row.node_id);
-        home != nullptr && home->status != model::NodeStatus::Down) {
+        home != nullptr && home->status != model::NodeStatus::Down && row.node_id != op_.node_id) {
         note(fmt::format(
             "The volume \"{}\" needs no restore, because node \"{}\" has it", row.name, home->name
         ));
@@ -304,7 +325,7 @@ OperationStep OperationMachine::finish_restore(
             return *step;
         }
         if (is_job_active(*snapshot_, row.namespace_, op_.job_id)) {
-            return wait();
+            return wait_for(fmt::format("job \"{}\" to exit", op_.job_id), kBackupJobExitsWithin);
         }
     }
     if (!row.stale_node_id.empty()) {
@@ -360,7 +381,7 @@ OperationStep OperationMachine::revert_restore(
     const bool can_call =
         node_problem(op_.target_id).empty() && !has_stalled_for(kStoppedJobsGiveUpAfter);
     if (can_call && is_job_active(*snapshot_, row.namespace_, op_.job_id)) {
-        return wait();
+        return wait_for(fmt::format("job \"{}\" to exit", op_.job_id), kBackupJobExitsWithin);
     }
     // Without a path, the directory on the target may be an older copy instead of this restore's.
     if (can_call && !row.host_path.empty()) {
@@ -399,7 +420,7 @@ OperationStep OperationMachine::end_restore(
              .job_id = op_.job_id}
         );
     }
-    return enter(model::operation_phase::kPreparing);
+    return enter(Phase::Preparing);
 }
 
 }  // namespace nl::server

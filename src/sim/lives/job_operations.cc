@@ -392,6 +392,12 @@ private:
     static Result<Bytes> perform(const server::step::ReleaseServer&) { return {}; }
     Result<Bytes> perform(const server::step::Revoke& step) {
         revoked_.insert(step.id);
+        const state::Snapshot snapshot = cluster().snapshot();
+        for (const model::HostVolume& row : snapshot.host_volumes()) {
+            if (row.node_id != node_id(2).str() || row.state != model::kVolumeReady) {
+                violate(fmt::format("the machine was barred before {} had arrived", row.name));
+            }
+        }
         if (step.id == node_id(1).str()) {
             machines_.cut_power(source(), hours(24));
         }
