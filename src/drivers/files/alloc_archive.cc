@@ -2,6 +2,7 @@
 
 #include "drivers/files/confined_open.h"
 #include "drivers/files/task_paths.h"
+#include "base/value.h"
 #include "env/task_files.h"
 #include "io/files.h"
 #include "io/unique_fd.h"
@@ -10,6 +11,7 @@
 #include <archive_entry.h>
 #include <fcntl.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <algorithm>
@@ -32,6 +34,7 @@ struct FileAttributes {
     uid_t uid{};
     gid_t gid{};
     std::array<timespec, 2> times{};
+    StringMap extended{};
 };
 
 FileAttributes attributes_of(archive_entry* entry) {
@@ -42,6 +45,16 @@ FileAttributes attributes_of(archive_entry* entry) {
         .gid = static_cast<gid_t>(archive_entry_gid(entry)),
         .times = {modified, modified}
     };
+    const char* key = nullptr;
+    const void* value = nullptr;
+    std::size_t size = 0;
+    archive_entry_xattr_reset(entry);
+    while (archive_entry_xattr_next(entry, &key, &value, &size) == ARCHIVE_OK) {
+        // Like the setuid bit below, the other namespaces can grant privileges.
+        if (const std::string_view name(key); name.starts_with("user.") || name.starts_with("system.posix_acl_")) {
+            out.extended[key] = std::string(static_cast<const char*>(value), size);
+        }
+    }
     if (archive_entry_filetype(entry) == AE_IFREG) {
         // Another node must not be able to plant a program that runs as root on this one. An owner
         // of -1, or an agent that cannot change owners, would leave the file to the agent's user.
@@ -52,6 +65,11 @@ FileAttributes attributes_of(archive_entry* entry) {
 }
 
 Result<void> set_attributes(int fd, const FileAttributes& wanted, const std::string& name) {
+    for (const auto& [key, value] : wanted.extended) {
+        if (fsetxattr(fd, key.c_str(), value.data(), value.size(), 0) != 0 && errno != ENOTSUP) {
+            return from_errno(name, errno);
+        }
+    }
     // The owner comes first, because changing it clears the setuid and setgid bits.
     if ((geteuid() == 0 && fchown(fd, wanted.uid, wanted.gid) != 0) ||
         fchmod(fd, wanted.mode) != 0 || futimens(fd, wanted.times.data()) != 0) {
@@ -60,9 +78,9 @@ Result<void> set_attributes(int fd, const FileAttributes& wanted, const std::str
     return {};
 }
 
-/// Returns the name without a trailing slash if it is in alloc/data or a task's local directory,
-/// and "" for any other place.
-Result<std::string> name_on_disk(const char* utf8, const char* native) {
+/// Returns the name without a trailing slash. On an ephemeral disk, it returns "" for any place other
+/// than alloc/data and a task's local directory.
+Result<std::string> name_on_disk(const char* utf8, const char* native, bool is_disk) {
     std::string name = utf8 != nullptr ? utf8 : native != nullptr ? native : "";
     if (name.ends_with('/')) {
         name.pop_back();
@@ -70,6 +88,9 @@ Result<std::string> name_on_disk(const char* utf8, const char* native) {
     const std::string enclosed = "/" + name + "/";
     if (enclosed.contains("//") || enclosed.contains("/./") || enclosed.contains("/../")) {
         return fail(ErrorCode::InvalidArgument, "the archive contains the invalid path \"{}\"", name);
+    }
+    if (!is_disk) {
+        return name;
     }
     const std::string_view rest = std::string_view(enclosed).substr(enclosed.find('/', 1));
     const bool is_data = rest.starts_with(name.starts_with("alloc/") ? "/data/" : "/local/");
@@ -79,19 +100,19 @@ Result<std::string> name_on_disk(const char* utf8, const char* native) {
 /// Unpacks below one directory. No path is ever resolved through a symbolic link.
 class DiskUnpacker {
 public:
-    DiskUnpacker(std::string root, std::uint64_t max_bytes)
+    DiskUnpacker(std::string root, std::uint64_t max_bytes, bool is_disk)
         : root_path_(std::move(root)),
           root_(open(root_path_.c_str(), O_RDONLY | O_DIRECTORY | O_NOFOLLOW | O_CLOEXEC)),
-          max_bytes_(max_bytes) {}
+          max_bytes_(max_bytes),
+          is_disk_(is_disk) {}
 
-    Result<void> unpack(const std::string& file) {
+    Result<void> unpack(int file) {
         archive_read_support_format_tar(archive_.get());
-        if (archive_read_open_filename(archive_.get(), file.c_str(), kArchiveReadBytes) !=
-            ARCHIVE_OK) {
+        if (archive_read_open_fd(archive_.get(), file, kArchiveReadBytes) != ARCHIVE_OK) {
             return unreadable();
         }
         archive_entry* entry = nullptr;
-        for (std::size_t count = 0; count <= kArchiveFilesMax; ++count) {
+        for (std::size_t count = 0; count <= kArchiveFilesMax || !is_disk_; ++count) {
             const int code = archive_read_next_header(archive_.get(), &entry);
             if (code == ARCHIVE_EOF) {
                 return finish();
@@ -125,19 +146,23 @@ private:
         return directory;
     }
 
+    Result<io::UniqueFd> open_parent(const std::string& name) const {
+        return open_directory(name.contains('/') ? name.substr(0, name.rfind('/')) : ".");
+    }
+
     Result<void> add(archive_entry* entry) {
         NL_TRY(
             const std::string name,
-            name_on_disk(archive_entry_pathname_utf8(entry), archive_entry_pathname(entry))
+            name_on_disk(archive_entry_pathname_utf8(entry), archive_entry_pathname(entry), is_disk_)
         );
         const auto type = archive_entry_filetype(entry);
         // A task may have replaced its local directory with a link, which is not carried over.
-        if (name.empty() || (std::ranges::count(name, '/') == 1 && type != AE_IFDIR)) {
+        if (name.empty() || (is_disk_ && std::ranges::count(name, '/') == 1 && type != AE_IFDIR)) {
             return {};
         }
         const std::size_t slash = name.rfind('/');
         NL_TRY_VOID(make_parents(root_path_, name, -1, -1));
-        NL_TRY(const io::UniqueFd parent, open_directory(name.substr(0, slash)));
+        NL_TRY(const io::UniqueFd parent, open_parent(name));
         const std::string leaf = name.substr(slash + 1);
         if (archive_entry_hardlink_utf8(entry) != nullptr ||
             archive_entry_hardlink(entry) != nullptr) {
@@ -187,7 +212,7 @@ private:
     ) const {
         NL_TRY(
             const std::string target,
-            name_on_disk(archive_entry_hardlink_utf8(entry), archive_entry_hardlink(entry))
+            name_on_disk(archive_entry_hardlink_utf8(entry), archive_entry_hardlink(entry), is_disk_)
         );
         if (target.empty()) {
             return fail(
@@ -195,7 +220,7 @@ private:
             );
         }
         const std::size_t slash = target.rfind('/');
-        NL_TRY(const io::UniqueFd source, open_directory(target.substr(0, slash)));
+        NL_TRY(const io::UniqueFd source, open_parent(target));
         // Without AT_SYMLINK_FOLLOW, a target that is a symbolic link is not followed.
         if (linkat(source.get(), target.substr(slash + 1).c_str(), parent, leaf.c_str(), 0) != 0) {
             return from_errno(name, errno);
@@ -246,7 +271,7 @@ private:
         }
         // The original may be garbage collected as soon as this allocation starts.
         if (syncfs(root_.get()) != 0) {
-            return from_errno("cannot sync the migrated ephemeral disk", errno);
+            return from_errno("cannot sync the unpacked files", errno);
         }
         return {};
     }
@@ -254,6 +279,7 @@ private:
     std::string root_path_;
     io::UniqueFd root_;
     std::uint64_t max_bytes_;
+    bool is_disk_;
     std::uint64_t bytes_ = 0;
     std::vector<std::pair<std::string, FileAttributes>> directories_;
     std::unique_ptr<archive, int (*)(archive*)> archive_{archive_read_new(), archive_read_free};
@@ -315,6 +341,10 @@ Result<bool> set_aside(
 
 }  // namespace
 
+Result<void> unpack_tar(int input, const std::string& directory) {
+    return DiskUnpacker(directory, 0, false).unpack(input);
+}
+
 Result<std::string> move_alloc_data(
     const std::string& from, const std::string& to, const std::vector<std::string>& tasks
 ) {
@@ -352,7 +382,11 @@ Result<std::string> unpack_alloc_archive(
     std::filesystem::remove_all(staging, ignored);
     Result<std::string> result = [&]() -> Result<std::string> {
         NL_TRY_VOID(make_dir(staging, 0700));
-        NL_TRY_VOID(DiskUnpacker(staging, max_bytes).unpack(file));
+        const io::UniqueFd input(open(file.c_str(), O_RDONLY | O_CLOEXEC));
+        if (!input) {
+            return fail(ErrorCode::Unavailable, "{}", from_errno(file, errno).error().message);
+        }
+        NL_TRY_VOID(DiskUnpacker(staging, max_bytes, true).unpack(input.get()));
         return move_alloc_data(staging, alloc_dir, tasks);
     }();
     std::filesystem::remove_all(staging, ignored);

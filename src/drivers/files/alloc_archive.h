@@ -24,8 +24,9 @@ Result<std::string> move_alloc_data(
 );
 
 /// Unpacks alloc/data and <task>/local below the allocation's directory, and nothing
-/// else, and syncs them. Owners, modes, times, holes and hard links are kept, except for the setuid
-/// and setgid bits of root's files. `max_bytes`: what they may come to; 0 is without limit.
+/// else, and syncs them. Owners, modes, times, holes, hard links, ACLs and user attributes are kept,
+/// except for the setuid and setgid bits of root's files.
+/// `max_bytes`: what they may come to; 0 is without limit.
 /// Other tasks' directories and the result are as for move_alloc_data.
 /// Errors: TooLarge, InvalidArgument (a hostile archive), others from the file system.
 Result<std::string> unpack_alloc_archive(
@@ -34,5 +35,8 @@ Result<std::string> unpack_alloc_archive(
     const std::vector<std::string>& tasks,
     std::uint64_t max_bytes
 );
+
+/// Unpacks all of a tar archive into an empty directory, in the same way but without limits.
+Result<void> unpack_tar(int input, const std::string& directory);
 
 }  // namespace nl::drivers

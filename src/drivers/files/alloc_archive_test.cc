@@ -8,6 +8,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 #include <sys/stat.h>
+#include <sys/xattr.h>
 #include <unistd.h>
 
 #include <cstdio>
@@ -134,7 +135,7 @@ TEST(AllocArchive, CarriesDataAndLocalAndNothingElse) {
     EXPECT_FALSE(fs::exists(to.path + "/alloc/logs"));
 }
 
-TEST(AllocArchive, KeepsOwnersModesAndHardLinks) {
+TEST(AllocArchive, KeepsOwnersModesAttributesAndHardLinks) {
     const Folder from;
     from.write("alloc/data/group/file", std::string(600'000, 'x'));
     from.write("t/local/tmp/program", "x");
@@ -147,6 +148,7 @@ TEST(AllocArchive, KeepsOwnersModesAndHardLinks) {
     ASSERT_EQ(::chmod(at(from, "alloc/data/group").c_str(), 02750), 0);
     ASSERT_EQ(::chmod(at(from, "t/local/tmp").c_str(), 01777), 0);
     ASSERT_EQ(::chmod(at(from, "t/local/tmp/program").c_str(), 04755), 0);
+    const int labeled = ::setxattr(at(from, "alloc/data/twin").c_str(), "user.kind", "a\0b", 3, 0);
     const Folder to;
     {
         std::ofstream out(at(to, "a.tar"), std::ios::binary);
@@ -170,6 +172,8 @@ TEST(AllocArchive, KeepsOwnersModesAndHardLinks) {
     EXPECT_EQ(stat_of("t/local/tmp").st_mode & 07777U, 01777U);
     EXPECT_EQ(stat_of("t/local/tmp/program").st_mode & 07777U, 0755U) << "not setuid root";
     EXPECT_EQ(stat_of("t/local/twin").st_nlink, 3U);
+    // Some file systems have no extended attributes.
+    EXPECT_EQ(::getxattr(at(to, "t/local/twin").c_str(), "user.kind", nullptr, 0), labeled == 0 ? 3 : -1);
 }
 
 TEST(AllocArchive, AFailureLeavesNoFilesBehind) {
