@@ -152,7 +152,7 @@ constexpr DescribedBody kDescribedBodies[] = {
     {"/v1/volume/host/register", "{Volume:HostVolume PolicyOverride:boolean}"},
     {"/v1/volume/restore/{name}",
      "?{From:string FromType:string BackupID:string Replace:boolean TargetTime:integer "
-     "AsIs:boolean}"},
+     "AsIs:boolean Force:boolean}"},
     {"/v1/volumes", "{Volumes:[]CSIVolume PolicyOverride:boolean}"},
     {"/v1/volumes/snapshot",
      "{Snapshots:[]{SourceVolumeID:string PluginID:string Name:string Secrets:strings "

@@ -1,5 +1,7 @@
 // The task that archives a database's WAL. One thread uploads, and the other talks to the servers,
 // so archiving continues while they are unreachable.
+#include "backup/archive_auditor.h"
+#include "backup/archive_fence.h"
 #include "backup/backup_session.h"
 #include "backup/wal_archiver.h"
 #include "io/clock.h"
@@ -39,6 +41,7 @@ public:
         /// True if the last successful round began after the slot was created. Before that,
         /// PostgreSQL may remove the archive's next segment, and a base backup would be wasted.
         bool is_protected{};
+        bool is_fenced{};
     };
 
     WalUploader(const std::string& volume, model::BackupPermit permit)
@@ -87,6 +90,8 @@ private:
             return io::now() >= deadline_.value_or(until);
         };
         NL_TRY(WalStore store, WalStore::open(permit, given_up, {}));
+        // If the store does not answer, the database is left as it is.
+        is_fenced_ = obey_fence(store, volume_, permit.series).value_or(is_fenced_);
         return archiver_->catch_up(store, io::wall_now());
     }
 
@@ -100,6 +105,7 @@ private:
             const auto round = upload(permit);
             lock.lock();
             state_.result = round ? Result<void>() : std::unexpected(round.error());
+            state_.is_fenced = is_fenced_;
             state_.progress = round.value_or(state_.progress);
             state_.uploads += round && round->has_uploaded ? 1U : 0U;
             state_.is_protected = state_.is_protected || (round && had_slot);
@@ -121,6 +127,7 @@ private:
     std::string volume_;
     std::string repository_;
     std::optional<WalArchiver> archiver_;
+    bool is_fenced_{false};
 
     mutable std::mutex mutex_;
     std::condition_variable wake_;
@@ -147,7 +154,10 @@ private:
 class ArchiveTask {
 public:
     ArchiveTask(BackupSession& session, const std::string& volume)
-        : session_(session), volume_(volume), uploader_(volume, session.permit) {}
+        : session_(session),
+          volume_(volume),
+          uploader_(volume, session.permit),
+          auditor_(session) {}
 
     Result<void> run() {
         LastingError rejection;
@@ -167,6 +177,7 @@ public:
             uploader_.configure(*permit);
             const WalUploader::State state = uploader_.state();
             maintain_slot(state);
+            audit(state);
             report(state);
         }
         uploader_.finish();
@@ -210,6 +221,26 @@ private:
         }
     }
 
+    void audit(const WalUploader::State& state) {
+        const auto found = auditor_.poll(session_.permit.streams ? state.progress.archive.id : "");
+        if (!found) {
+            return;
+        }
+        model::BackupReport& sent = session_.report;
+        if (!*found && found->error().code != ErrorCode::Corruption) {
+            // The uploads report a store that does not respond.
+            session_.host.line("The store could not be checked: {}", found->error().message);
+        } else if (!*found) {
+            sent.checks = {{state.progress.archive.id, found->error().message, 0}};
+        } else {
+            const ArchiveAuditor::Findings& findings = **found;
+            sent.checks.assign(findings.check.problem.empty() ? 0U : 1U, findings.check);
+            sent.fork = findings.fork;
+            report_due_ =
+                sent.checks.empty() && sent.fork.archive.empty() ? report_due_ : io::now();
+        }
+    }
+
     void report(const WalUploader::State& state) {
         // A database that is being created lacks some of its files.
         const bool is_missing = !state.result && state.result.error().code == ErrorCode::NotFound;
@@ -217,7 +248,11 @@ private:
             missing_files_.filter(is_missing ? state.result : Result<void>());
         const Result<void>& uploaded = is_missing ? missing : state.result;
         const Result<void>& result = uploaded ? slot_error_ : uploaded;
-        const std::string error = result ? "" : result.error().message;
+        const std::string error =
+            state.is_fenced
+                ? "the database was stopped, because it has been restored on another node"
+            : result ? ""
+                     : result.error().message;
         model::BackupReport& sent = session_.report;
         model::ArchiveProgress archive = state.progress.archive;
         archive.id = state.is_protected ? archive.id : "";
@@ -236,12 +271,15 @@ private:
         reported_uploads_ = state.uploads;
         if (io::now() >= report_due_ && session_.send_report({})) {
             report_due_ = io::now() + kArchiverIdleReportInterval;
+            // A base backup may have repaired the problem by the next report.
+            sent.checks.clear();
         }
     }
 
     BackupSession& session_;
     std::string volume_;
     WalUploader uploader_;
+    ArchiveAuditor auditor_;
     LastingError missing_files_;
     LastingError slot_failures_;
     Result<void> slot_error_;

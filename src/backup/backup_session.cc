@@ -27,10 +27,11 @@ std::string backup_command_name(std::string_view which, const std::string& task)
     if (which == "before" || which == "after") {
         return fmt::format("the command `{}` in task \"{}\"", which, task);
     }
-    return which == "base"    ? "pg_basebackup"
-           : which == "check" ? "the check"
-           : which == "load"  ? "loading dump.sql"
-                              : "maintaining the replication slot";
+    return which == "base" || which == "stream" ? "pg_basebackup"
+           : which == "login"                   ? "starting the restored database and logging in"
+           : which == "check"                   ? "the check"
+           : which == "load"                    ? "loading dump.sql"
+                                                : "maintaining the replication slot";
 }
 
 }  // namespace
@@ -118,7 +119,11 @@ Result<void> BackupSession::check_can_continue() {
 }
 
 Result<void> BackupSession::run_command(
-    const char* which, const std::string& task, bool is_stoppable, Query arguments
+    const char* which,
+    const std::string& task,
+    bool is_stoppable,
+    Query arguments,
+    const std::atomic<bool>* is_cancelled
 ) {
     arguments.insert(
         arguments.end(), {{"which", which}, {"alloc", permit.command_alloc}, {"task", task}}
@@ -126,7 +131,8 @@ Result<void> BackupSession::run_command(
     std::string verdict;
     const auto streamed = host.stream_command(std::move(arguments), [&](std::string_view bytes) {
         verdict += verdict.empty() ? strings::trim_left(bytes) : bytes;
-        return verdict.size() < kBackupVerdictBytesMax && !(is_stoppable && is_backup_stopped());
+        return verdict.size() < kBackupVerdictBytesMax && !(is_stoppable && is_backup_stopped()) &&
+               (is_cancelled == nullptr || !*is_cancelled);
     });
     if (verdict == "ok") {
         return {};
@@ -148,7 +154,10 @@ Result<void> BackupSession::run_command(
     );
 }
 
-Restic BackupSession::make_restic() {
+Restic BackupSession::make_restic(std::function<Result<void>()> check) {
+    if (!check) {
+        check = [this] { return check_can_continue(); };
+    }
     StringMap environment = host.environment;
     std::erase_if(environment, [](const auto& one) { return one.first.starts_with("NOMAD_"); });
     environment.insert(permit.environment.begin(), permit.environment.end());
@@ -165,7 +174,7 @@ Restic BackupSession::make_restic() {
          .environment = std::move(environment),
          .store_options = permit.store_options,
          .keys = permit.keys,
-         .check_can_continue = [this] { return check_can_continue(); }}
+         .check_can_continue = std::move(check)}
     );
 }
 

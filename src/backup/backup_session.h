@@ -10,8 +10,12 @@
 #include "base/failure.h"
 #include "io/clock.h"
 
+#include <atomic>
+
 namespace nl::backup {
 
+/// The allocation's shared directory, from the task's working directory.
+inline constexpr const char* kSharedDirectory = "../alloc";
 /// How long to retry while no server is reachable, such as during an election or an agent restart.
 inline constexpr Duration kBackupServerTimeout = minutes(10);
 inline constexpr Duration kBackupRetryInterval = seconds(1);
@@ -40,12 +44,17 @@ public:
     Result<void> check_can_continue();
 
     /// Has the servers run the command `which` in `task`. Errors: Unavailable if no server reported
-    /// its exit status.
+    /// its exit status. Another thread can end the command through `is_cancelled`.
     Result<void> run_command(
-        const char* which, const std::string& task, bool is_stoppable, Query arguments = {}
+        const char* which,
+        const std::string& task,
+        bool is_stoppable,
+        Query arguments = {},
+        const std::atomic<bool>* is_cancelled = nullptr
     );
 
-    Restic make_restic();
+    /// `check` replaces check_can_continue(), for use on another thread.
+    Restic make_restic(std::function<Result<void>()> check = {});
     Result<WalStore> open_wal_store();
     Result<VolumeDirectory> volume() const;
     /// Puts the store's contents into the report.

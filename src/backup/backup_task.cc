@@ -1,14 +1,16 @@
 // The task of a backup job (model/volume_backup.h).
 #include "api/backups/empty_volume.h"
 #include "backup/backup_session.h"
+#include "backup/base_backup.h"
 #include "backup/consistent_copy.h"
 #include "backup/postgres_directory.h"
-#include "backup/recovery_plan.h"
+#include "backup/restore_check.h"
 #include "model/backup_directories.h"
 
 #include <fmt/ranges.h>
 
 #include <algorithm>
+#include <set>
 #include <utility>
 
 namespace nl::backup {
@@ -81,15 +83,47 @@ private:
             return {};
         }
         if (all.empty()) {
+            // The servers need to know if the missing backups leave an archive without a base.
+            static_cast<void>(verify_archives(all));
             return failure("no backup of this volume was found in the store");
         }
         NL_TRY_VOID(restic.verify());
+        NL_TRY_VOID(verify_archives(all));
         host_.line(
             "Verified the backups of \"{}\": {} read in full, without errors",
             permit_.order.name,
             all.size()
         );
         return {};
+    }
+
+    /// Reads the WAL that a restore of each volume's latest point needs.
+    Result<void> verify_archives(const std::vector<ResticSnapshot>& all) {
+        if (permit_.wal_directory.empty()) {
+            return {};
+        }
+        NL_TRY(WalStore store, session_.open_wal_store());
+        NL_TRY(auto archives, store.archives());
+        std::ranges::sort(archives, std::greater(), &WalArchive::start_time);
+        RestoreChecker checker(store, all, archives);
+        std::set<std::string> checked;
+        std::string problem;
+        for (const WalArchive& one : archives) {
+            const bool is_current = one.series == permit_.series && permit_.archives;
+            if (!checked.insert(one.series).second ||
+                (!is_current && !plan_for_archive(all, archives, one.id, {}))) {
+                continue;
+            }
+            NL_TRY(const model::RestoreCheck check, checker.check(one.id, true));
+            report_.checks.push_back(check);
+            if (!check.problem.empty() &&
+                (permit_.series.empty() || one.series == permit_.series)) {
+                problem = check.problem;
+            } else if (!check.problem.empty()) {
+                host_.line("Warning: for the volume {}, {}.", one.series, check.problem);
+            }
+        }
+        return problem.empty() ? Result<void>() : failure("{}", problem);
     }
 
     void print_list(const std::vector<ResticSnapshot>& all) const {
@@ -121,8 +155,14 @@ private:
         NL_TRY(auto archives, store.archives());
         std::ranges::sort(archives, {}, &WalArchive::start_time);
         std::vector<Row> rows{{"Restorable From", "Last Change", "Timeline", "Volume ID"}};
+        RestoreChecker checker(store, all, archives);
         for (const WalArchive& one : archives) {
-            if (const auto from = earliest_recovery_time(all, archives, one)) {
+            NL_TRY(const auto from, checker.unbroken_since(one));
+            NL_TRY(const model::RestoreCheck check, checker.check(one.id, false));
+            if (!from && check.restorable_time != 0) {
+                host_.line("\nWarning: for the volume {}, {}.", one.series, check.problem);
+            }
+            if (from) {
                 rows.push_back(
                     {host_.time(*from + seconds(1)),
                      host_.time(WallTime{one.end_time}),
@@ -155,14 +195,18 @@ private:
             NL_TRY_VOID(session_.run_command("before", permit_.command_task, true));
         }
         NL_TRY(const VolumeDirectory directory, session_.volume());
-        if (directory.empty) {
-            return failure("{}", api::kEmptyVolumeError);
-        }
         for (const ResticSnapshot& one : all) {
             parent_ = one.backup.series == permit_.series ? one.backup.id : parent_;
         }
-        if (auto base = try_base_backup(restic, directory)) {
-            return *base;
+        if (directory.empty) {
+            return back_up_nothing();
+        }
+        if (permit_.database == model::kPostgres && !permit_.command_alloc.empty()) {
+            NL_TRY(const PostgresDirectory data, PostgresDirectory::find(directory.path));
+            // A server in recovery cannot start a history, so its files are copied at one instant.
+            if (!data.is_recovering()) {
+                return back_up_database(restic, directory, data);
+            }
         }
         session_.watches = permit_.order.type == "csi" && !permit_.paths.empty();
         auto made = upload_consistently(restic, directory);
@@ -170,11 +214,30 @@ private:
         return made;
     }
 
+    /// A volume that has lost its files, such as an unmounted disk, must not pass for backed up.
+    Result<Restic::BackupResult> back_up_nothing() {
+        if (!parent_.empty() || !permit_.continues.empty()) {
+            return failure(
+                "the volume is empty, although it had files at its last backup, which is retained"
+            );
+        }
+        if (!permit_.streams) {
+            return failure("{}", api::kEmptyVolumeError);
+        }
+        report_.was_empty = true;
+        return Restic::BackupResult{};
+    }
+
     ResticSnapshot labels_of(const std::string& root, std::string_view consistency) const {
         const model::VolumeBackup backup{
             .node = permit_.node, .series = permit_.series, .consistency = std::string(consistency)
         };
-        return {backup, root, permit_.continues};
+        return {
+            .backup = backup,
+            .root = root,
+            .continues = permit_.continues,
+            .is_extra = permit_.streams && permit_.order.plan.keep == 0
+        };
     }
 
     Result<Restic::BackupResult> upload(
@@ -251,7 +314,8 @@ private:
         return *in_place;
     }
 
-    /// Has pg_basebackup write a copy of the volume, and uploads it.
+    /// Has pg_basebackup write a copy of the volume, and uploads it. Agents below feature level 10
+    /// can restore only this form.
     Result<Restic::BackupResult> upload_base_backup(
         Restic& restic, const VolumeDirectory& directory, const PostgresDirectory& data
     ) {
@@ -263,7 +327,8 @@ private:
         const std::int64_t needed = size + size / 4 + kBaseBackupReserveBytes;
         if (const std::int64_t free = free_disk_bytes(directory.path); free < needed) {
             return failure(
-                "pg_basebackup needs {} of free space in the volume, which has {}",
+                "pg_basebackup needs {} of free space in the volume, which has {}; after `cluster "
+                "upgrade -finalize` it needs none",
                 binary_size(static_cast<std::uint64_t>(needed)),
                 binary_size(static_cast<std::uint64_t>(free))
             );
@@ -286,30 +351,35 @@ private:
         return restic.back_up(copy.path(), labels, parent_);
     }
 
-    /// Returns nothing if the files must be copied instead.
-    std::optional<Restic::BackupResult> try_base_backup(
-        Restic& restic, const VolumeDirectory& directory
+    Result<Restic::BackupResult> back_up_database(
+        Restic& restic, const VolumeDirectory& directory, const PostgresDirectory& data
     ) {
-        if (permit_.database != model::kPostgres || permit_.command_alloc.empty()) {
-            return std::nullopt;
+        static_cast<void>(data.files.remove(model::kBaseBackupDirectory));
+        if (permit_.streams) {
+            return stream_base_backup(
+                session_,
+                restic,
+                directory.path,
+                data,
+                labels_of(directory.root, model::kConsistentBackup)
+            );
         }
-        const auto data = PostgresDirectory::find(directory.path);
-        if (!data || data->is_recovering()) {
-            base_backup_error_ = data ? "" : data.error().message;
-            return std::nullopt;
+        auto made = upload_base_backup(restic, directory, data);
+        // If the command was cut off, pg_basebackup may still be running. Without its directory it
+        // would kill its child, which a server that is process 1 takes for a crash.
+        if (made || (made.error().code != ErrorCode::Unavailable && !is_backup_stopped())) {
+            static_cast<void>(data.files.remove(model::kBaseBackupDirectory));
         }
-        static_cast<void>(data->files.remove(model::kBaseBackupDirectory));
-        const auto made = upload_base_backup(restic, directory, *data);
-        static_cast<void>(data->files.remove(model::kBaseBackupDirectory));
-        base_backup_error_ = made ? "" : made.error().message;
-        return made ? std::optional(*made) : std::nullopt;
+        return made;
     }
 
     /// Removes expired backups, and the WAL that only they needed.
     Result<void> remove_expired(Restic& restic, const std::string& newest) {
         NL_TRY(auto all, restic.snapshots(false));
         session_.note_list(all);
-        auto expired = expired_snapshots(all, permit_.series, permit_.order.plan.keep);
+        auto expired = expired_snapshots(
+            all, permit_.series, permit_.order.plan.keep, permit_.order.is_manual
+        );
         // This node's clock may lag that of the node that took the previous backup.
         std::erase(expired, newest);
         const auto base = std::ranges::find_if(all.rbegin(), all.rend(), [&](const auto& one) {
@@ -353,6 +423,12 @@ private:
             made.error().message += thawed ? "" : "; " + thawed.error().message;
             return std::unexpected(made.error());
         }
+        if (report_.was_empty) {
+            host_.line(
+                "The volume \"{}\" is empty, so there is nothing to back up", permit_.order.name
+            );
+            return thawed;
+        }
         if (is_unchanged_) {
             // The label is added only now, so that an interruption cannot leave a false one.
             const auto marked = restic.mark_consistent(made->id);
@@ -383,12 +459,6 @@ private:
             remove_expired(restic, made->id),
             "the backup succeeded, but older backups could not be removed"
         );
-        if (!base_backup_error_.empty()) {
-            return failure(
-                "the files were copied instead of a base backup, which the archived WAL needs: {}",
-                base_backup_error_
-            );
-        }
         return {};
     }
 
@@ -396,8 +466,6 @@ private:
     const TaskHost& host_;
     const model::BackupPermit& permit_;
     model::BackupReport& report_;
-    /// Why the files were copied although the volume is declared to hold PostgreSQL.
-    std::string base_backup_error_;
     /// The volume's previous backup.
     std::string parent_;
     /// The backup was read in place, and no file changed meanwhile.

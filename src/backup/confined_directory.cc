@@ -39,6 +39,14 @@ std::string ConfinedDirectory::path() const {
     return fmt::format("/proc/{}/fd/{}", ::getpid(), fd_.get());
 }
 
+Result<FileOwner> ConfinedDirectory::owner() const {
+    struct stat info{};
+    if (::fstat(fd_.get(), &info) != 0) {
+        return confined_error("read the owner of", "a directory");
+    }
+    return FileOwner{info.st_uid, info.st_gid};
+}
+
 bool ConfinedDirectory::has(const std::string& relative) const {
     return modify_time(relative).has_value();
 }
@@ -119,6 +127,22 @@ Result<ConfinedDirectory> ConfinedDirectory::make_subdirectory(const std::string
     NL_TRY(ConfinedDirectory made, subdirectory(name));
     NL_TRY_VOID(give_to_owner(made.fd_.get(), name));
     return made;
+}
+
+Result<io::UniqueFd> ConfinedDirectory::make_pipe(const std::string& name, FileOwner writer) const {
+    NL_TRY_VOID(remove(name));
+    if (::mkfifoat(fd_.get(), name.c_str(), S_IRUSR | S_IWUSR) != 0) {
+        return confined_error("create", name);
+    }
+    io::UniqueFd pipe(
+        ::openat(fd_.get(), name.c_str(), O_RDONLY | O_NONBLOCK | O_NOFOLLOW | O_CLOEXEC)
+    );
+    struct stat info{};
+    if (!pipe || ::fstat(pipe.get(), &info) != 0 || !S_ISFIFO(info.st_mode) ||
+        (::fchown(pipe.get(), writer.uid, writer.gid) != 0 && errno != EPERM)) {
+        return confined_error("open", name);
+    }
+    return pipe;
 }
 
 Result<void> ConfinedDirectory::remove(const std::string& name) const {

@@ -7,11 +7,18 @@
 #include "base/time.h"
 #include "io/unique_fd.h"
 
+#include <sys/types.h>
+
 #include <optional>
 #include <string>
 #include <vector>
 
 namespace nl::backup {
+
+struct FileOwner {
+    uid_t uid{};
+    gid_t gid{};
+};
 
 class ConfinedDirectory {
 public:
@@ -23,6 +30,7 @@ public:
 
     /// Returns a path of the open directory, which child processes can use too.
     std::string path() const;
+    Result<FileOwner> owner() const;
     bool has(const std::string& relative) const;
     std::optional<WallTime> modify_time(const std::string& relative) const;
     Result<std::vector<std::string>> list() const;
@@ -37,6 +45,8 @@ public:
         const std::string& name, BytesView content, std::uint64_t size = 0, bool is_durable = false
     ) const;
     Result<ConfinedDirectory> make_subdirectory(const std::string& name) const;
+    /// Replaces `name` with a named pipe of `writer`, and opens it for reading without blocking.
+    Result<io::UniqueFd> make_pipe(const std::string& name, FileOwner writer) const;
     /// Removes a file or a tree. Succeeds if there is none.
     Result<void> remove(const std::string& name) const;
 

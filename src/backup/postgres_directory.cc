@@ -1,6 +1,7 @@
 #include "backup/postgres_directory.h"
 
 #include "backup/volume_directory.h"
+#include "base/strings.h"
 #include "io/entropy.h"
 #include "wire/json.h"
 
@@ -28,6 +29,10 @@ int data_directory_rank(const ConfinedDirectory& directory) {
 Result<Bytes> read_wal_header(const ConfinedDirectory& data, const std::string& name) {
     NL_TRY(const io::UniqueFd file, data.open_file("pg_wal/" + name));
     return read_file_range(file, 0, kWalSegmentHeaderBytes);
+}
+
+Result<Bytes> read_settings_file(const ConfinedDirectory& data) {
+    return data.has(kPostgresSettingsFile) ? data.read(kPostgresSettingsFile) : Result<Bytes>();
 }
 
 }  // namespace
@@ -76,6 +81,28 @@ ArchiveMarker PostgresDirectory::marker(const std::string& series) const {
 
 Result<void> PostgresDirectory::write_marker(const ArchiveMarker& marker) const {
     return files.write(kArchiveMarkerFile, wire::to_json(marker), 0, true);
+}
+
+Result<void> PostgresDirectory::add_setting(std::string_view line) const {
+    NL_TRY(const Bytes old, read_settings_file(files));
+    const char* gap = old.empty() || old.ends_with('\n') ? "" : "\n";
+    return old.contains(line)
+               ? Result<void>()
+               : files.write(
+                     kPostgresSettingsFile, fmt::format("{}{}{}\n", old, gap, line), 0, true
+                 );
+}
+
+Result<void> PostgresDirectory::remove_setting(std::string_view line) const {
+    NL_TRY(const Bytes old, read_settings_file(files));
+    const Bytes rest = strings::replace_all(old, fmt::format("{}\n", line), "");
+    return rest == old ? Result<void>() : files.write(kPostgresSettingsFile, rest, 0, true);
+}
+
+std::string PostgresDirectory::directory_in_task() const {
+    const std::string text = files.read("postmaster.pid").value_or("");
+    const auto lines = strings::split(text, "\n");
+    return lines.size() > 1 ? std::string(lines[1]) : "";
 }
 
 Result<WalHead> PostgresDirectory::wal_head() const {
@@ -141,12 +168,16 @@ Result<Bytes> PostgresDirectory::read_wal(const WalSegment& segment) const {
 }
 
 // The label's first line is "START WAL LOCATION: 0/2000028 (file 000000010000000000000002)".
-Result<WalSegment> PostgresDirectory::backup_start() const {
+std::string backup_start_name(std::string_view label) {
     constexpr std::string_view kBefore = "(file ";
-    NL_TRY(const std::string label, files.read("backup_label"));
     const std::size_t before = label.find(kBefore);
     const std::size_t at = before == std::string::npos ? label.size() : before + kBefore.size();
-    const std::string name = label.substr(at, label.find(')', at) - at);
+    return std::string(label.substr(at, label.find(')', at) - at));
+}
+
+Result<WalSegment> PostgresDirectory::backup_start() const {
+    NL_TRY(const std::string label, files.read("backup_label"));
+    const std::string name = backup_start_name(label);
     const Bytes header = read_wal_header(files, name).value_or("");
     if (const auto segment = parse_wal_name(name, wal_segment_bytes(header))) {
         return *segment;

@@ -11,6 +11,13 @@ namespace nl::backup {
 /// database through a move, and disappears if the database is created anew.
 inline constexpr const char* kArchiveMarkerFile = "nomad-archive.json";
 
+/// Unlike postgresql.conf, this file is always in the data directory, and it is read last.
+inline constexpr const char* kPostgresSettingsFile = "postgresql.auto.conf";
+/// PostgreSQL writes this file at every start, and base backups leave it out.
+inline constexpr const char* kPostgresStartFile = "postmaster.opts";
+/// Retains a restored database's new log until the archiver has created its slot.
+inline constexpr const char* kKeepWalSetting = "wal_keep_size = '256MB' # nomad-lite recovery";
+
 struct ArchiveMarker {
     std::string id;
     /// The volume's series, so that a copy of the files does not write to the same archive.
@@ -42,6 +49,12 @@ struct PostgresDirectory {
     ArchiveMarker marker(const std::string& series) const;
     Result<void> write_marker(const ArchiveMarker& marker) const;
 
+    /// These add or remove a whole line of kPostgresSettingsFile, durably and only if necessary.
+    Result<void> add_setting(std::string_view line) const;
+    Result<void> remove_setting(std::string_view line) const;
+    /// Returns the path under which the running server knows this directory.
+    std::string directory_in_task() const;
+
     Result<WalHead> wal_head() const;
     /// Returns the written part of a segment, without trailing zeros. Errors: NotFound if
     /// PostgreSQL has removed or reused the file.
@@ -53,6 +66,9 @@ struct PostgresDirectory {
     /// The directory's path in the volume; empty if it is the volume itself.
     std::string relative;
 };
+
+/// Returns the name of the segment in which the recovery of a backup with this label starts.
+std::string backup_start_name(std::string_view label);
 
 /// Returns a random ID for a WAL archive.
 std::string new_archive_id();

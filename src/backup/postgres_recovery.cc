@@ -9,93 +9,62 @@ namespace nl::backup {
 namespace {
 
 constexpr const char* kRecoveryWalDirectory = "nomad-recovery";
-/// Unlike postgresql.conf, this file is always in the data directory, and it is read last.
-constexpr const char* kPostgresSettingsFile = "postgresql.auto.conf";
 constexpr const char* kRecoverySettingSuffix = "# nomad-lite recovery";
 /// A running database may share the disk with a copy or a test.
 constexpr std::int64_t kRecoveryReserveBytes = 128 << 20;
 
-class WalDownload {
-public:
-    WalDownload(const PostgresDirectory& data, WalStore& store, const RecoveryPlan& plan)
-        : data_(data),
-          store_(store),
-          plan_(plan),
-          last_(plan.archives.front()),
-          timelines_(parse_wal_history(last_.history, last_.segment(0).timeline)) {}
-
-    /// Writes the segments from the backup's start to the target or the archive's end.
-    Result<void> run(const ConfinedDirectory& into, WalReader& reader) {
-        NL_TRY(const WalSegment start, data_.backup_start());
-        bool continues = true;
-        for (auto number = static_cast<std::int64_t>(start.number); !reader.has_passed_target();
-             ++number) {
-            const WalSegment segment = segment_at(number);
-            NL_TRY(const Bytes content, read(segment));
-            if (content.empty() && number > last_.last) {
-                break;
-            }
-            // PostgreSQL would take this for the end of the log, and start without the rest.
-            if (content.empty() || !continues) {
-                return fail(
-                    ErrorCode::Corruption,
-                    "the archived WAL is {} {}; restore to an earlier point with {}",
-                    content.empty() ? "missing the segment" : "damaged before the segment",
-                    segment.name(),
-                    reader.last_commit().is_zero() ? "-backup " + plan_.snapshot.backup.id
-                                                   : "-time " + to_rfc3339(reader.last_commit())
-                );
-            }
-            if (free_disk_bytes(into.path()) < kRecoveryReserveBytes) {
-                return fail(
-                    ErrorCode::ResourceExhausted, "the disk is too full for the WAL to replay"
-                );
-            }
-            NL_TRY_VOID(into.write(segment.name(), content, segment.bytes));
-            continues = reader.read(segment, content);
+/// Returns the longest copy of the segment among `included` and the archives, or no bytes.
+Result<Bytes> read_planned_segment(
+    WalStore& store, const RecoveryPath& path, const WalSegment& segment, Bytes included
+) {
+    for (const WalArchive* archive : path.archives_with(segment)) {
+        auto stored = store.read_segment(*archive, static_cast<std::int64_t>(segment.number));
+        if (stored ? stored->size() > included.size()
+                   : stored.error().code != ErrorCode::NotFound) {
+            return stored;
         }
-        return {};
     }
+    return included;
+}
 
-private:
-    /// As in PostgreSQL, a segment in which a timeline begins is read from that timeline.
-    WalSegment segment_at(std::int64_t number) const {
-        WalSegment out = last_.segment(number);
-        for (const WalTimeline& timeline : timelines_) {
-            out.timeline = timeline.begin / out.bytes <= out.number ? timeline.id : out.timeline;
+using SegmentVisitor = std::function<Result<void>(const WalSegment&, BytesView content)>;
+
+/// Reads the segments from `first` to the reader's target or the archive's end. `backup` is the
+/// restored base backup, which has WAL too, or null.
+Result<void> read_planned_wal(
+    WalStore& store,
+    const RecoveryPlan& plan,
+    const PostgresDirectory* backup,
+    std::int64_t first,
+    WalReader& reader,
+    const SegmentVisitor& visit
+) {
+    const RecoveryPath path(plan);
+    bool continues = true;
+    for (std::int64_t number = first; !reader.has_passed_target(); ++number) {
+        const WalSegment segment = path.segment(number);
+        Bytes included = backup == nullptr ? "" : backup->read_wal(segment).value_or("");
+        NL_TRY(
+            const Bytes content, read_planned_segment(store, path, segment, std::move(included))
+        );
+        if (content.empty() && number > plan.archives.front().last) {
+            break;
         }
-        return out;
-    }
-
-    /// The backup has WAL too, and either copy of a segment can be the more complete one.
-    Result<Bytes> read(const WalSegment& segment) {
-        Bytes included = data_.read_wal(segment).value_or("");
-        const auto number = static_cast<std::int64_t>(segment.number);
-        for (const WalArchive& archive : plan_.archives) {
-            if (std::cmp_not_equal(archive.timeline, segment.timeline) || number < archive.first ||
-                number > archive.last) {
-                continue;
-            }
-            auto stored = store_.read_segment(archive, number);
-            if (stored ? stored->size() > included.size()
-                       : stored.error().code != ErrorCode::NotFound) {
-                return stored;
-            }
+        // PostgreSQL would take this for the end of the log, and start without the rest.
+        if (content.empty() || !continues) {
+            return fail(
+                ErrorCode::Corruption,
+                "the archived WAL is {} {}; restore to an earlier point with {}",
+                content.empty() ? "missing the segment" : "damaged before the segment",
+                segment.name(),
+                reader.last_commit().is_zero() ? "-backup " + plan.snapshot.backup.id
+                                               : "-time " + to_rfc3339(reader.last_commit())
+            );
         }
-        return included;
+        NL_TRY_VOID(visit(segment, content));
+        continues = reader.read(segment, content);
     }
-
-    const PostgresDirectory& data_;
-    WalStore& store_;
-    const RecoveryPlan& plan_;
-    const WalArchive& last_;
-    std::vector<WalTimeline> timelines_;
-};
-
-/// PostgreSQL has microseconds, and does not know the zone "Z" this early in its startup.
-std::string recovery_time_text(WallTime time) {
-    std::string text = to_rfc3339(WallTime{time.unix_ns - time.unix_ns % 1000});
-    return strings::replace_all(strings::replace_all(text, "T", " "), "Z", "+00");
+    return {};
 }
 
 Result<void> add_postgres_settings(const PostgresDirectory& data, const std::string& lines) {
@@ -126,7 +95,18 @@ Result<WallTime> prepare_recovery(
     }
     WalReader reader(target);
     if (!plan.stops_at_backup) {
-        NL_TRY_VOID(WalDownload(data, store, plan).run(into, reader));
+        NL_TRY(const WalSegment start, data.backup_start());
+        const auto write = [&](const WalSegment& segment, BytesView content) -> Result<void> {
+            if (free_disk_bytes(into.path()) < kRecoveryReserveBytes) {
+                return fail(
+                    ErrorCode::ResourceExhausted, "the disk is too full for the WAL to replay"
+                );
+            }
+            return into.write(segment.name(), content, segment.bytes);
+        };
+        NL_TRY_VOID(read_planned_wal(
+            store, plan, &data, static_cast<std::int64_t>(start.number), reader, write
+        ));
     }
     std::vector<std::pair<const char*, std::string>> settings{
         {"restore_command", fmt::format("cp {}/%f %p 2> /dev/null", kRecoveryWalDirectory)},
@@ -144,11 +124,12 @@ Result<WallTime> prepare_recovery(
         // This retains the new timeline's log until the archiver has created its slot.
         {"wal_keep_size", "256MB"},
     };
-    if (plan.stops_at_backup) {
+    if (plan.stops_at_backup || (reader.has_passed_target() && reader.stop_position() == 0)) {
         settings.emplace_back("recovery_target", "immediate");
     } else if (reader.has_passed_target()) {
-        // PostgreSQL refuses to start if no transaction ends after the target.
-        settings.emplace_back("recovery_target_time", recovery_time_text(target));
+        // A time would stop just before the next commit. DROP DATABASE has done its damage by then.
+        settings.emplace_back("recovery_target_lsn", format_wal_position(reader.stop_position()));
+        settings.emplace_back("recovery_target_inclusive", "on");
     }
     std::string lines;
     for (const auto& [name, value] : settings) {
@@ -157,6 +138,12 @@ Result<WallTime> prepare_recovery(
     NL_TRY_VOID(add_postgres_settings(data, lines));
     NL_TRY_VOID(data.files.write("recovery.signal", ""));
     return reader.last_commit();
+}
+
+Result<void> verify_wal(WalStore& store, const RecoveryPlan& plan) {
+    WalReader reader({});
+    const auto ignore = [](const WalSegment&, BytesView) { return Result<void>(); };
+    return read_planned_wal(store, plan, nullptr, RecoveryPath(plan).first(), reader, ignore);
 }
 
 // PostgreSQL names an unknown setting in the error with which it exits.

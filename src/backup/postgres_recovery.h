@@ -15,6 +15,9 @@ Result<WallTime> prepare_recovery(
     const PostgresDirectory& data, WalStore& store, const RecoveryPlan& plan, WallTime target
 );
 
+/// Reads all WAL of `plan` as a restore would. Errors: as above.
+Result<void> verify_wal(WalStore& store, const RecoveryPlan& plan);
+
 /// Makes PostgreSQL refuse to start on these files.
 Result<void> keep_database_closed(const PostgresDirectory& data);
 

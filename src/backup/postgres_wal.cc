@@ -40,7 +40,10 @@ constexpr unsigned kWalLongDataHeader = 254;
 constexpr unsigned kWalShortDataHeader = 255;
 
 constexpr unsigned kWalLogManager = 0;
+constexpr unsigned kWalShutdownRecord = 0x00;
 constexpr unsigned kWalSwitchRecord = 0x40;
+constexpr unsigned kWalBackupEndRecord = 0x50;
+constexpr unsigned kWalRecoveryEndRecord = 0x90;
 constexpr unsigned kWalTransactionManager = 1;
 constexpr unsigned kWalCommit = 0x00;
 constexpr unsigned kWalAbort = 0x20;
@@ -162,8 +165,9 @@ bool WalReader::read(const WalSegment& segment, BytesView data) {
     for (std::size_t at = 0; at < segment.bytes; at += kWalPageBytes) {
         Bytes page(data.substr(std::min(at, data.size()), kWalPageBytes));
         page.resize(kWalPageBytes);
-        const Step step =
-            wal_page_timeline(page, segment.position() + at) == 0 ? Step::End : read_page(page);
+        const Step step = wal_page_timeline(page, segment.position() + at) == 0
+                              ? Step::End
+                              : read_page(page, segment.position() + at);
         if (step != Step::Continue) {
             return step == Step::NextSegment;
         }
@@ -171,7 +175,7 @@ bool WalReader::read(const WalSegment& segment, BytesView data) {
     return true;
 }
 
-WalReader::Step WalReader::read_page(BytesView page) {
+WalReader::Step WalReader::read_page(BytesView page, std::uint64_t position) {
     const unsigned flags = wal_field<std::uint16_t>(page, kWalPageFlagsAt);
     BytesView rest = page.substr(
         (flags & kWalPageHasLongHeader) != 0 ? kWalSegmentHeaderBytes : kWalPageHeaderBytes
@@ -187,6 +191,8 @@ WalReader::Step WalReader::read_page(BytesView page) {
         if (size < kWalRecordHeaderBytes) {
             return Step::End;
         }
+        record_position_ =
+            record_.empty() ? position + page.size() - rest.size() : record_position_;
         const BytesView part = rest.substr(0, size - record_.size());
         record_ += part;
         rest = skip_aligned(rest, part.size());
@@ -211,8 +217,14 @@ WalReader::Step WalReader::finish_record() {
     }
     const unsigned manager = wal_field<std::uint8_t>(record, kWalRecordManagerAt);
     const unsigned info = wal_field<std::uint8_t>(record, kWalRecordInfoAt);
-    if (manager == kWalLogManager && (info & 0xF0U) == kWalSwitchRecord) {
-        return Step::NextSegment;
+    if (manager == kWalLogManager) {
+        const unsigned type = info & 0xF0U;
+        // A recovery cannot stop before its backup ends, or before its last timeline begins.
+        if (type == kWalBackupEndRecord || type == kWalRecoveryEndRecord ||
+            type == kWalShutdownRecord) {
+            stop_position_ = record_position_;
+        }
+        return type == kWalSwitchRecord ? Step::NextSegment : Step::Continue;
     }
     const unsigned kind = info & 0x70U;
     const bool commits = kind == kWalCommit || kind == kWalCommitPrepared;
@@ -225,7 +237,11 @@ WalReader::Step WalReader::finish_record() {
         has_passed_target_ = true;
         return Step::End;
     }
-    last_commit_ = commits ? time : last_commit_;
+    if (commits && record_position_ >= from_) {
+        last_commit_ = time;
+        stop_position_ = record_position_;
+        ++commits_;
+    }
     return Step::Continue;
 }
 

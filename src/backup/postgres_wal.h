@@ -50,8 +50,8 @@ std::uint32_t wal_page_timeline(BytesView page, std::uint64_t position);
 /// Follows the records of consecutive segments, to find where a recovery to a time will stop.
 class WalReader {
 public:
-    /// A zero `target` means none.
-    explicit WalReader(WallTime target) : target_(target) {}
+    /// A zero `target` means none. Commits that begin before the position `from` are ignored.
+    explicit WalReader(WallTime target, std::uint64_t from = 0) : target_(target), from_(from) {}
 
     /// Reads the written part of the next segment, whose trailing zeros may be missing. Returns
     /// true if the log continues in the next segment, and false if it ends or is damaged here.
@@ -61,17 +61,26 @@ public:
     bool has_passed_target() const { return has_passed_target_; }
     /// Returns the time of the last commit up to the target, or zero if there was none.
     WallTime last_commit() const { return last_commit_; }
+    std::int64_t commits() const { return commits_; }
+    /// Returns the position of the last record after which a recovery to the target should stop, or
+    /// 0. Later records may belong to an unwanted transaction, and not all of them can be rolled
+    /// back.
+    std::uint64_t stop_position() const { return stop_position_; }
 
 private:
     enum class Step : unsigned char { Continue, NextSegment, End };
-    Step read_page(BytesView page);
+    Step read_page(BytesView page, std::uint64_t position);
     Step finish_record();
 
     WallTime target_;
+    std::uint64_t from_;
     WallTime last_commit_;
+    std::int64_t commits_{0};
+    std::uint64_t stop_position_{0};
     bool has_passed_target_{false};
     /// The beginning of a record that continues on the next page.
     Bytes record_;
+    std::uint64_t record_position_{0};
 };
 
 }  // namespace nl::backup

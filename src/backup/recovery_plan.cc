@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <limits>
 #include <set>
+#include <utility>
 
 namespace nl::backup {
 namespace {
@@ -142,6 +143,14 @@ Result<RecoveryPlan> plan_recovery(
     const RecoveryRequest& request
 ) {
     const RecoveryCatalog catalog(snapshots, archives);
+    if (catalog.archive(request.id) != nullptr) {
+        if (auto plan = plan_for_archive(snapshots, archives, request.id, request.time)) {
+            return std::move(*plan);
+        }
+        return fail(
+            ErrorCode::NotFound, "the WAL archive {} has no base backup for that time", request.id
+        );
+    }
     const bool names_volume = !request.id.empty() && Uuid::parse(request.id).has_value();
     const std::string& wanted = names_volume ? request.id : request.series;
     const bool names_backup = !request.id.empty() && !names_volume;
@@ -206,20 +215,94 @@ Result<RecoveryPlan> plan_recovery(
     return *plain;
 }
 
-std::optional<WallTime> earliest_recovery_time(
+std::optional<RecoveryPlan> plan_for_archive(
     const std::vector<ResticSnapshot>& snapshots,
     const std::vector<WalArchive>& archives,
-    const WalArchive& archive
+    const std::string& id,
+    WallTime time
 ) {
-    const auto base = std::ranges::find_if(snapshots, [&](const ResticSnapshot& one) {
-        return RecoveryCatalog::start_in(archive, one).has_value();
-    });
-    if (base != snapshots.end()) {
-        return WallTime{base->backup.time};
+    const RecoveryCatalog catalog(snapshots, archives);
+    const WalArchive* archive = catalog.archive(id);
+    return archive == nullptr
+               ? std::nullopt
+               : catalog.plan_for(*archive, time.is_zero() ? kEndOfTime : time.unix_ns);
+}
+
+RecoveryPath::RecoveryPath(const RecoveryPlan& plan)
+    : plan_(plan),
+      timelines_(parse_wal_history(
+          plan.archives.front().history, plan.archives.front().segment(0).timeline
+      )) {}
+
+std::int64_t RecoveryPath::first() const {
+    const WalArchive& oldest = plan_.archives.back();
+    return RecoveryCatalog::start_in(oldest, plan_.snapshot).value_or(oldest.first);
+}
+
+// As in PostgreSQL, a segment in which a timeline begins is read from that timeline.
+WalSegment RecoveryPath::segment(std::int64_t number) const {
+    WalSegment out = plan_.archives.front().segment(number);
+    for (const WalTimeline& timeline : timelines_) {
+        out.timeline = timeline.begin / out.bytes <= out.number ? timeline.id : out.timeline;
     }
-    return RecoveryCatalog(snapshots, archives).plan_from_origin(archive)
-               ? std::optional(WallTime{archive.start_time})
-               : std::nullopt;
+    return out;
+}
+
+std::vector<const WalArchive*> RecoveryPath::archives_with(const WalSegment& segment) const {
+    std::vector<const WalArchive*> out;
+    for (const WalArchive& archive : plan_.archives) {
+        if (std::cmp_equal(archive.timeline, segment.timeline) &&
+            std::cmp_less_equal(archive.first, segment.number) &&
+            std::cmp_less_equal(segment.number, archive.last)) {
+            out.push_back(&archive);
+        }
+    }
+    return out;
+}
+
+std::optional<BackupHistory> history_of(
+    const std::vector<ResticSnapshot>& snapshots,
+    const std::vector<WalArchive>& archives,
+    const std::string& series
+) {
+    std::optional<BackupHistory> out;
+    for (const ResticSnapshot& one : snapshots) {
+        if (one.backup.series == series) {
+            const WallTime time{one.backup.time};
+            out = BackupHistory{series, out ? out->first : time, time};
+        }
+    }
+    for (const WalArchive& one : archives) {
+        if (out && one.series == series) {
+            out->last = std::max(out->last, WallTime{one.end_time});
+        }
+    }
+    return out;
+}
+
+std::vector<BackupHistory> earlier_histories(
+    const std::vector<ResticSnapshot>& snapshots,
+    const std::vector<WalArchive>& archives,
+    const std::string& series
+) {
+    const auto own = history_of(snapshots, archives, series);
+    std::set<std::string> seen = RecoveryCatalog(snapshots, archives).with_predecessors(series);
+    const bool is_replacement = std::ranges::any_of(snapshots, [&](const ResticSnapshot& one) {
+        return one.backup.series == series && !one.continues.empty();
+    });
+    std::vector<BackupHistory> out;
+    if (!own || is_replacement || seen.size() > 1) {
+        return out;
+    }
+    for (const ResticSnapshot& one : snapshots) {
+        const auto other = seen.insert(one.backup.series).second
+                               ? history_of(snapshots, archives, one.backup.series)
+                               : std::nullopt;
+        if (other && other->last <= own->first) {
+            out.push_back(*other);
+        }
+    }
+    return out;
 }
 
 std::vector<ExpiredWal> expired_wal(

@@ -8,7 +8,7 @@
 namespace nl::backup {
 
 struct RecoveryRequest {
-    /// These three are as in choose_snapshot().
+    /// These three are as in choose_snapshot(). `id` can also be that of an archive.
     std::string id;
     std::string series;
     std::string continues;
@@ -34,11 +34,47 @@ Result<RecoveryPlan> plan_recovery(
     const RecoveryRequest& request
 );
 
-/// Returns the earliest time to which the archive can restore, or nullopt if it has no backup.
-std::optional<WallTime> earliest_recovery_time(
+/// Returns the plan that follows the archive `id` to `time`, or to its end if that is zero.
+std::optional<RecoveryPlan> plan_for_archive(
     const std::vector<ResticSnapshot>& snapshots,
     const std::vector<WalArchive>& archives,
-    const WalArchive& archive
+    const std::string& id,
+    WallTime time
+);
+
+/// The segments that a plan with archives replays.
+class RecoveryPath {
+public:
+    /// `plan` must outlive this object.
+    explicit RecoveryPath(const RecoveryPlan& plan);
+
+    /// Returns the number of the segment in which the plan's backup starts.
+    std::int64_t first() const;
+    WalSegment segment(std::int64_t number) const;
+    /// Returns the archives that should have the segment.
+    std::vector<const WalArchive*> archives_with(const WalSegment& segment) const;
+
+private:
+    const RecoveryPlan& plan_;
+    std::vector<WalTimeline> timelines_;
+};
+
+/// The backups of one volume. A name has several if its volume was deleted and created again.
+struct BackupHistory {
+    std::string series;
+    WallTime first;
+    WallTime last;
+};
+/// Returns the histories that ended before that of `series` began, and that it does not continue.
+std::vector<BackupHistory> earlier_histories(
+    const std::vector<ResticSnapshot>& snapshots,
+    const std::vector<WalArchive>& archives,
+    const std::string& series
+);
+std::optional<BackupHistory> history_of(
+    const std::vector<ResticSnapshot>& snapshots,
+    const std::vector<WalArchive>& archives,
+    const std::string& series
 );
 
 struct ExpiredWal {

@@ -94,6 +94,20 @@ TEST_F(RecoveryPlanTest, ALostNodeThatKeepsArchivingDoesNotWin) {
     EXPECT_EQ(plan(), "b1 B A");
 }
 
+TEST_F(RecoveryPlanTest, ARecreatedVolumeHasAnEarlierHistoryButARestoredOneHasNone) {
+    add_archive("A", 10, 50);
+    add_backup("b1", 20, "A");
+    add_archive("B", 60, 70).series = kNextSeries;
+    add_backup("b2", 65, "B");
+    const auto earlier = earlier_histories(snapshots_, archives_, kNextSeries);
+    ASSERT_EQ(earlier.size(), 1U);
+    EXPECT_EQ(earlier[0].series, kLostSeries);
+    EXPECT_EQ(earlier[0].last, WallTime{50});
+    EXPECT_EQ(plan(0, "A", kNextSeries), "b1 A");
+    archives_[1].parent = "A";
+    EXPECT_TRUE(earlier_histories(snapshots_, archives_, kNextSeries).empty());
+}
+
 TEST_F(RecoveryPlanTest, AnArchiveAfterAGapCountsOnceItHasABaseBackup) {
     add_archive("A", 10, 30);
     add_backup("b1", 20, "A");

@@ -4,12 +4,14 @@
 #include "backup/volume_directory.h"
 #include "base/strings.h"
 #include "base/value_access.h"
+#include "drivers/files/alloc_archive.h"
 #include "io/spawn.h"
 #include "wire/value_json.h"
 
 #include <fcntl.h>
 #include <fmt/ranges.h>
 #include <poll.h>
+#include <sys/socket.h>
 #include <sys/stat.h>
 #include <sys/wait.h>
 #include <unistd.h>
@@ -17,9 +19,12 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <charconv>
 #include <csignal>
+#include <cstdio>
 #include <cstring>
 #include <set>
+#include <thread>
 
 namespace nl::backup {
 namespace {
@@ -43,6 +48,12 @@ constexpr std::string_view kConsistencyTag = "consistency=";
 constexpr std::string_view kContinuesTag = "continues=";
 constexpr std::string_view kArchiveTag = "wal-archive=";
 constexpr std::string_view kWalStartTag = "wal-start=";
+constexpr std::string_view kFormatTag = "format=";
+/// restic records when a stream began, but a base backup is of the time when it ended.
+constexpr std::string_view kEndTimeTag = "end-time=";
+constexpr std::string_view kExtraTag = "extra";
+constexpr std::string_view kIncompleteTag = "incomplete";
+constexpr std::string_view kTarFileName = "volume.tar";
 
 struct ResticProcess {
     pid_t pid{-1};
@@ -51,7 +62,11 @@ struct ResticProcess {
 };
 
 Result<ResticProcess> spawn_restic(
-    const std::vector<std::string>& argv, std::vector<std::string> env, const std::string& directory
+    const std::vector<std::string>& argv,
+    std::vector<std::string> env,
+    const std::string& directory,
+    int input,
+    int output
 ) {
     std::array<int, 2> out{-1, -1};
     std::array<int, 2> err{-1, -1};
@@ -63,7 +78,11 @@ Result<ResticProcess> spawn_restic(
         );
     }
     const io::SpawnOptions options{
-        .environment = std::move(env), .directory = directory, .output = out[1], .errors = err[1]
+        .environment = std::move(env),
+        .directory = directory,
+        .input = input < 0 ? io::SpawnOptions::kDevNull : input,
+        .output = output < 0 ? out[1] : output,
+        .errors = err[1]
     };
     const auto child = io::spawn_process(argv[0], argv, options);
     ::close(out[1]);
@@ -144,13 +163,42 @@ std::string tags_of(const ResticSnapshot& labels) {
           std::pair(kRootTag, labels.root),
           std::pair(kConsistencyTag, labels.backup.consistency),
           std::pair(kContinuesTag, labels.continues),
+          std::pair(kFormatTag, labels.backup.format),
           std::pair(kArchiveTag, labels.backup.archive),
           std::pair(kWalStartTag, labels.wal_start)}) {
         if (!value.empty()) {
             tags.push_back(fmt::format("{}{}", tag, value));
         }
     }
+    if (labels.backup.time != 0) {
+        tags.push_back(fmt::format("{}{}", kEndTimeTag, labels.backup.time));
+    }
+    if (labels.is_extra) {
+        tags.emplace_back(kExtraTag);
+    }
     return fmt::format("{}", fmt::join(tags, ","));
+}
+
+/// The ID is empty if `restic backup --json` made no snapshot.
+Restic::BackupResult read_backup_summary(std::string_view output) {
+    const Value summary =
+        wire::parse_json(strings::split(strings::trim(output), "\n").back()).value_or(Value());
+    return {
+        text_at(summary, {"snapshot_id"}).substr(0, kSnapshotIdChars),
+        int_at(summary, {"total_bytes_processed"}),
+        int_at(summary, {"data_added"})
+    };
+}
+
+bool send_to_restic(int socket, BytesView bytes) {
+    while (!bytes.empty()) {
+        const ssize_t sent = ::send(socket, bytes.data(), bytes.size(), MSG_NOSIGNAL);
+        if (sent < 0 && errno != EINTR) {
+            return false;
+        }
+        bytes.remove_prefix(sent < 0 ? 0 : static_cast<std::size_t>(sent));
+    }
+    return true;
 }
 
 /// Returns the newest snapshot of a volume or of its replacements, or null. A replacement counts
@@ -210,7 +258,13 @@ Result<std::vector<ResticSnapshot>> read_restic_snapshots(std::string_view json)
                 one.backup.archive = tag.substr(kArchiveTag.size());
             } else if (tag.starts_with(kWalStartTag)) {
                 one.wal_start = tag.substr(kWalStartTag.size());
+            } else if (tag.starts_with(kFormatTag)) {
+                one.backup.format = tag.substr(kFormatTag.size());
+            } else if (tag.starts_with(kEndTimeTag)) {
+                std::from_chars(&tag[kEndTimeTag.size()], tag.data() + tag.size(), one.backup.time);
             }
+            one.is_extra = one.is_extra || tag == kExtraTag;
+            one.is_incomplete = one.is_incomplete || tag == kIncompleteTag;
         }
     }
     std::ranges::stable_sort(out, {}, [](const ResticSnapshot& one) { return one.backup.time; });
@@ -218,16 +272,21 @@ Result<std::vector<ResticSnapshot>> read_restic_snapshots(std::string_view json)
 }
 
 std::vector<std::string> expired_snapshots(
-    const std::vector<ResticSnapshot>& all, const std::string& series, std::int64_t keep
+    const std::vector<ResticSnapshot>& all,
+    const std::string& series,
+    std::int64_t keep,
+    bool counts_extra
 ) {
-    std::vector<std::string> own;
-    for (const ResticSnapshot& one : all) {
-        if (keep > 0 && one.backup.series == series) {
-            own.push_back(one.backup.id);
+    std::vector<std::string> out;
+    std::int64_t retained = 0;
+    for (auto one = all.rbegin(); keep > 0 && one != all.rend(); ++one) {
+        if (one->backup.series == series && retained == keep) {
+            out.insert(out.begin(), one->backup.id);
+        } else if (one->backup.series == series && (counts_extra || !one->is_extra)) {
+            ++retained;
         }
     }
-    own.resize(own.size() - std::min(own.size(), static_cast<std::size_t>(keep)));
-    return own;
+    return out;
 }
 
 Result<ResticSnapshot> choose_snapshot(
@@ -280,7 +339,7 @@ Result<ResticSnapshot> choose_snapshot(
 }
 
 Result<Restic::ProcessResult> Restic::run_once(
-    const std::vector<std::string>& args, const std::string& directory
+    const std::vector<std::string>& args, const std::string& directory, int input, int output
 ) {
     std::vector<std::string> argv{options_.program};
     argv.insert(argv.end(), args.begin(), args.end());
@@ -308,7 +367,7 @@ Result<Restic::ProcessResult> Restic::run_once(
         env.push_back(fmt::format("{}={}", name, value));
     }
     NL_TRY_VOID(options_.check_can_continue());
-    NL_TRY(ResticProcess process, spawn_restic(argv, std::move(env), directory));
+    NL_TRY(ResticProcess process, spawn_restic(argv, std::move(env), directory, input, output));
     ProcessResult out;
     Result<void> wanted;
     int grace = kResticGracePolls;
@@ -362,6 +421,27 @@ Result<Restic::ProcessResult> Restic::run(
     }
 }
 
+Result<Restic::ProcessResult> Restic::run_with_stream(
+    const std::vector<std::string>& args, bool is_input, const std::function<void(int)>& use
+) {
+    // Unlike a pipe, a socket can be written to without the risk of SIGPIPE.
+    std::array<int, 2> ends{-1, -1};
+    if (::socketpair(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0, ends.data()) != 0) {
+        return fail(
+            ErrorCode::Unavailable, "cannot create a socket for restic: {}", std::strerror(errno)
+        );
+    }
+    io::UniqueFd theirs(ends[0]);
+    std::thread user([&use, own = io::UniqueFd(ends[1])]() mutable {
+        use(own.get());
+        own.reset();
+    });
+    auto ended = run_once(args, "", is_input ? theirs.get() : -1, is_input ? -1 : theirs.get());
+    theirs.reset();
+    user.join();
+    return ended;
+}
+
 Result<std::string> Restic::output_of(const std::vector<std::string>& args) {
     NL_TRY(ProcessResult ended, run(args));
     if (ended.code != 0) {
@@ -376,7 +456,15 @@ Result<std::vector<ResticSnapshot>> Restic::snapshots(bool locks) {
         run({"snapshots", "--json", locks ? "--cleanup-cache" : "--no-lock"})
     );
     if (ended.code == 0) {
-        return read_restic_snapshots(ended.out);
+        NL_TRY(auto all, read_restic_snapshots(ended.out));
+        incomplete_.clear();
+        for (const ResticSnapshot& one : all) {
+            if (one.is_incomplete) {
+                incomplete_.push_back(one.backup.id);
+            }
+        }
+        std::erase_if(all, [](const ResticSnapshot& one) { return one.is_incomplete; });
+        return all;
     }
     if (ended.errors.contains("wrong password")) {
         return fail(
@@ -422,13 +510,7 @@ Result<Restic::BackupResult> Restic::back_up(
              "."},
             directory)
     );
-    const Value summary =
-        wire::parse_json(strings::split(strings::trim(ended.out), "\n").back()).value_or(Value());
-    BackupResult made{
-        text_at(summary, {"snapshot_id"}).substr(0, kSnapshotIdChars),
-        int_at(summary, {"total_bytes_processed"}),
-        int_at(summary, {"data_added"})
-    };
+    BackupResult made = read_backup_summary(ended.out);
     if (made.id.empty() || (ended.code != 0 && ended.code != kResticIncomplete)) {
         return restic_failure("backup", ended.code, ended.errors);
     }
@@ -445,13 +527,54 @@ Result<Restic::BackupResult> Restic::back_up(
     return made;
 }
 
+Result<Restic::BackupResult> Restic::back_up_tar(
+    const std::string& node, const std::function<Result<ResticSnapshot>(const Sink&)>& write
+) {
+    for (const std::string& id : std::exchange(incomplete_, {})) {
+        // If this fails, the next backup tries again.
+        static_cast<void>(output_of({"forget", id}));
+    }
+    Result<ResticSnapshot> labels;
+    // restic cannot tell a stream that broke off from one that ended, so it saves either.
+    const std::vector<std::string> args{
+        "backup",
+        "--json",
+        "--quiet",
+        "--force",
+        "--host=" + node,
+        fmt::format("--tag={}", kIncompleteTag),
+        "--stdin",
+        fmt::format("--stdin-filename={}", kTarFileName)
+    };
+    NL_TRY(const ProcessResult ended, run_with_stream(args, true, [&](int socket) {
+               labels =
+                   write([socket](const Bytes& bytes) { return send_to_restic(socket, bytes); });
+           }));
+    BackupResult made = read_backup_summary(ended.out);
+    const bool has_failed = made.id.empty() || ended.code != 0;
+    if (!labels && !(has_failed && labels.error().code == ErrorCode::Cancelled)) {
+        return std::unexpected(labels.error());
+    }
+    if (has_failed) {
+        return restic_failure("backup", ended.code, ended.errors);
+    }
+    labels->backup.format = model::kTarBackupFormat;
+    NL_TRY(made.id, retag(made.id, std::string(kIncompleteTag), tags_of(*labels)));
+    return made;
+}
+
 Result<std::string> Restic::mark_consistent(const std::string& id) {
-    NL_TRY_VOID(output_of(
-        {"tag",
-         fmt::format("--remove={}{}", kConsistencyTag, model::kInconsistentBackup),
-         fmt::format("--add={}{}", kConsistencyTag, model::kConsistentBackup),
-         id}
-    ));
+    return retag(
+        id,
+        fmt::format("{}{}", kConsistencyTag, model::kInconsistentBackup),
+        fmt::format("{}{}", kConsistencyTag, model::kConsistentBackup)
+    );
+}
+
+Result<std::string> Restic::retag(
+    const std::string& id, const std::string& removed, const std::string& added
+) {
+    NL_TRY_VOID(output_of({"tag", "--remove=" + removed, "--add=" + added, id}));
     NL_TRY(const auto all, snapshots(false));
     const auto marked = std::ranges::find(all, id, &ResticSnapshot::original);
     if (marked == all.end()) {
@@ -472,7 +595,41 @@ Result<void> Restic::verify() {
     return {};
 }
 
-Result<void> Restic::restore(const std::string& id, const std::string& directory) {
+Result<void> Restic::restore_tar(const std::string& id, const std::string& directory) {
+    Result<void> unpacked;
+    const std::vector<std::string> args{
+        "dump", "--quiet", "--no-lock", id, fmt::format("/{}", kTarFileName)
+    };
+    const auto ended = run_with_stream(args, false, [&](int socket) {
+        unpacked = drivers::unpack_tar(socket, directory);
+        std::array<char, BUFSIZ> padding{};
+        while (unpacked && ::read(socket, padding.data(), padding.size()) > 0) {
+        }
+    });
+    // Either side fails when the other has. restic says why unless it was cut off.
+    const bool is_cause = ended && ended->code != 0 && !ended->errors.contains("/dev/stdout");
+    if (!unpacked && !is_cause && (ended || ended.error().code == ErrorCode::Unavailable)) {
+        return unpacked;
+    }
+    if (!ended) {
+        return std::unexpected(ended.error());
+    }
+    return ended->code == 0 ? Result<void>() : restic_failure("dump", ended->code, ended->errors);
+}
+
+Result<void> Restic::restore(const model::VolumeBackup& backup, const std::string& directory) {
+    const std::string& id = backup.id;
+    if (backup.format == model::kTarBackupFormat) {
+        return restore_tar(id, directory);
+    }
+    if (!backup.format.empty()) {
+        return fail(
+            ErrorCode::Unimplemented,
+            "backup {} has the format \"{}\": upgrade this node's agent",
+            id,
+            backup.format
+        );
+    }
     // --no-lock allows restoring from a read-only store.
     std::vector<std::string> args{
         "restore", "--quiet", "--no-lock", "--target=" + directory, id, "--sparse"

@@ -2,6 +2,7 @@
 // Runs restic on one repository. Secrets are passed in the environment, never as arguments. All
 // calls block. Source: restic's manual, for version 0.14 and later.
 
+#include "base/bytes.h"
 #include "base/error.h"
 #include "model/volume_backup.h"
 
@@ -22,14 +23,22 @@ struct ResticSnapshot {
     std::string original{};
     /// For a base backup of PostgreSQL, the name of the WAL segment at which its recovery starts.
     std::string wal_start{};
+    /// True if no schedule made it, so that it does not count towards a schedule's `keep`.
+    bool is_extra{};
+    /// True if its stream was not confirmed to be complete. It is not a backup.
+    bool is_incomplete{};
 };
 
 /// Parses the output of `restic snapshots --json`, oldest first. Errors: InvalidArgument.
 Result<std::vector<ResticSnapshot>> read_restic_snapshots(std::string_view json);
 
-/// Returns the IDs of all but the newest `keep` snapshots of `series`; none if `keep` is 0.
+/// Returns the IDs of the snapshots of `series` that are older than its newest `keep`; none if
+/// `keep` is 0. Extra ones count only if `counts_extra` is set.
 std::vector<std::string> expired_snapshots(
-    const std::vector<ResticSnapshot>& all, const std::string& series, std::int64_t keep
+    const std::vector<ResticSnapshot>& all,
+    const std::string& series,
+    std::int64_t keep,
+    bool counts_extra = true
 );
 
 /// Returns the snapshot whose ID starts with `id`. If `id` is empty, returns the newest snapshot of
@@ -62,6 +71,9 @@ public:
         std::int64_t added_bytes{};
     };
 
+    /// Takes the next bytes of a stream, and returns false if restic has exited.
+    using Sink = std::function<bool(Bytes)>;
+
     explicit Restic(Options options) : options_(std::move(options)) {}
 
     /// Finds the key that opens the repository and returns its snapshots. Must be called first. If
@@ -74,12 +86,17 @@ public:
     Result<BackupResult> back_up(
         const std::string& directory, const ResticSnapshot& labels, const std::string& parent
     );
+    /// Stores the tar archive that `write` produces on another thread. It returns the labels, with
+    /// the time at which the backup ended. Until they are set, the snapshot is incomplete.
+    Result<BackupResult> back_up_tar(
+        const std::string& node, const std::function<Result<ResticSnapshot>(const Sink&)>& write
+    );
     /// Labels a snapshot as consistent, and returns its new ID.
     Result<std::string> mark_consistent(const std::string& id);
     /// Deletes the snapshots and prunes data that no other snapshot uses.
     Result<void> forget(const std::vector<std::string>& ids);
     Result<void> verify();
-    Result<void> restore(const std::string& id, const std::string& directory);
+    Result<void> restore(const model::VolumeBackup& backup, const std::string& directory);
 
 private:
     struct ProcessResult {
@@ -88,8 +105,20 @@ private:
         std::string errors;
     };
     Result<ProcessResult> run_once(
-        const std::vector<std::string>& args, const std::string& directory
+        const std::vector<std::string>& args,
+        const std::string& directory,
+        int input = -1,
+        int output = -1
     );
+    /// Runs restic once, while `use` serves its standard input or output on another thread.
+    Result<ProcessResult> run_with_stream(
+        const std::vector<std::string>& args, bool is_input, const std::function<void(int)>& use
+    );
+    /// Changes a snapshot's tags, and returns its new ID.
+    Result<std::string> retag(
+        const std::string& id, const std::string& removed, const std::string& added
+    );
+    Result<void> restore_tar(const std::string& id, const std::string& directory);
     /// Runs restic, retrying a bounded number of times while the repository is locked.
     Result<ProcessResult> run(
         const std::vector<std::string>& words, const std::string& folder = ""
@@ -100,6 +129,8 @@ private:
 
     Options options_;
     std::size_t key_{0};
+    /// The IDs of the incomplete snapshots that the last listing has left out.
+    std::vector<std::string> incomplete_;
 };
 
 }  // namespace nl::backup

@@ -31,6 +31,17 @@ TEST(BackupSnapshots, OnlyTheOldestOfTheOwnSeriesExpire) {
     EXPECT_EQ(expired_snapshots(all, "three", 1), SnapshotIds{});
 }
 
+TEST(BackupSnapshots, ManualBackupsDoNotShortenTheRecoveryWindow) {
+    std::vector<ResticSnapshot> all;
+    for (const char* id : {"manual1", "night1", "night2", "manual2", "manual3", "night3"}) {
+        all.emplace_back().backup = {.id = id, .series = "one"};
+        all.back().is_extra = id[0] == 'm';
+    }
+    EXPECT_EQ(expired_snapshots(all, "one", 2, false), (SnapshotIds{"manual1", "night1"}));
+    EXPECT_EQ(expired_snapshots(all, "one", 4, false), SnapshotIds{});
+    EXPECT_EQ(expired_snapshots(all, "one", 2, true).size(), 4U);
+}
+
 TEST(BackupSnapshots, ARestoreTakesItsOwnNewestAndNeverGuessesBetweenNodes) {
     auto all = some_snapshots();
     EXPECT_EQ(choose_snapshot(all, "", "one").value().root, "70:70:700");

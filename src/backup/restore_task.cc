@@ -1,14 +1,18 @@
 // The tasks that restore a backup into a volume, or into a scratch directory to test it. Both fill
 // a directory in the same way, so a test proves what a restore would do.
+#include "backup/archive_fence.h"
 #include "backup/backup_session.h"
 #include "backup/postgres_recovery.h"
+#include "backup/volume_copy.h"
 #include "backup/wal_archiver.h"
+#include "base/strings.h"
 #include "io/files.h"
 #include "io/program_lookup.h"
 #include "io/spawn.h"
 #include "model/backup_directories.h"
 
 #include <sys/stat.h>
+#include <unistd.h>
 
 #include <algorithm>
 #include <cerrno>
@@ -21,6 +25,12 @@ namespace {
 
 /// A dump that is older than its backup by more than this was not written for that backup.
 constexpr Duration kDumpAgeMax = hours(1);
+/// While a volume is younger than this, a restore may well be meant for the one that it replaced.
+constexpr Duration kNewHistoryAge = hours(7 * 24);
+/// The space that a restore leaves free, for the recovery and for the node's other tasks.
+constexpr std::int64_t kRestoreReserveBytes = 128 << 20;
+/// The command "login" leaves this file in the shared directory if it cannot tell.
+constexpr const char* kUnverifiedFile = "unverified";
 /// Only this task can reach its working directory.
 constexpr const char* kPrivateScratchPath = "local/restored";
 
@@ -38,6 +48,13 @@ Result<void> move_restored_tree(const std::string& from, const std::string& to) 
         return failure("cannot move {} to {}; the job's log has the reason", from, to);
     }
     return {};
+}
+
+bool is_on_one_file_system(const std::string& a, const std::string& b) {
+    struct stat first{};
+    struct stat second{};
+    return ::stat(a.c_str(), &first) == 0 && ::stat(b.c_str(), &second) == 0 &&
+           first.st_dev == second.st_dev;
 }
 
 class RestoreTask {
@@ -65,12 +82,20 @@ public:
                 order_.name
             );
         }
+        // A lost volume comes back under its own ID, into an empty directory.
+        const bool is_lost = is_same_name && !PostgresDirectory::find(directory.path) &&
+                             history_of(all_, archives_, permit_.series);
+        if (!is_lost) {
+            NL_TRY_VOID(check_history_is_unambiguous());
+        }
         session_.watches = true;
-        const auto fill_volume = [&](const std::string& into) -> Result<void> {
-            NL_TRY_VOID(fill(into, is_same_name));
-            return session_.check_permit(kBackupServerTimeout);
-        };
-        NL_TRY_VOID(replace_volume_content(directory, plan_.snapshot.root, fill_volume));
+        auto takeover = is_lost ? takeover_of_old_archive() : std::nullopt;
+        if (const auto done = replace(directory, is_same_name, takeover); !done) {
+            if (takeover) {
+                takeover->abort();
+            }
+            return explain_failure(done.error(), directory);
+        }
         session_.report.restored = plan_.snapshot.backup;
         print_result(fmt::format("\"{}\"", order_.name));
         return {};
@@ -80,12 +105,12 @@ public:
         NL_TRY_VOID(choose());
         // The node's tasks share this disk, and replaying WAL needs space too.
         if (const std::int64_t free = free_disk_bytes("."); free < 2 * permit_.size_bytes) {
-            return failure(
+            return skip_test(fmt::format(
                 "the test needs twice the backup's size of {} in the node's data directory, but "
                 "only {} is free",
                 binary_size(static_cast<std::uint64_t>(permit_.size_bytes)),
                 binary_size(static_cast<std::uint64_t>(free))
-            );
+            ));
         }
         const Result<void> done = restore_and_check();
         std::error_code error;
@@ -94,8 +119,162 @@ public:
     }
 
 private:
+    /// A lack of room says nothing about the backup, so it fails only a test that a user waits for.
+    Result<void> skip_test(const std::string& reason) {
+        if (!permit_.streams) {
+            return failure("{}", reason);
+        }
+        session_.report.warning = reason;
+        if (order_.is_manual) {
+            return failure("{}", reason);
+        }
+        host_.line("The test was skipped: {}.", reason);
+        return {};
+    }
+
+    std::optional<ArchiveTakeover> takeover_of_old_archive() {
+        const WalArchive* latest = nullptr;
+        for (const WalArchive& one : archives_) {
+            if (one.series == permit_.series &&
+                (latest == nullptr || latest->start_time < one.start_time)) {
+                latest = &one;
+            }
+        }
+        if (latest == nullptr || !store_ || !permit_.streams) {
+            return std::nullopt;
+        }
+        return ArchiveTakeover(session_, *store_, *latest);
+    }
+
+    Result<void> replace(
+        const VolumeDirectory& directory,
+        bool is_same_name,
+        std::optional<ArchiveTakeover>& takeover
+    ) {
+        if (takeover) {
+            NL_TRY_VOID(takeover->begin());
+            NL_TRY_VOID(choose());
+        }
+        const auto fill_volume = [&](const std::string& into) -> Result<void> {
+            NL_TRY_VOID(fill(into, is_same_name));
+            NL_TRY_VOID(verify_login(into, is_same_name));
+            NL_TRY_VOID(session_.check_permit(kBackupServerTimeout));
+            return takeover ? takeover->commit() : Result<void>();
+        };
+        return replace_volume_content(directory, plan_.snapshot.root, fill_volume);
+    }
+
+    static std::unexpected<Error> explain_failure(Error error, const VolumeDirectory& directory) {
+        const bool is_full = error.code == ErrorCode::ResourceExhausted ||
+                             error.message.contains("o space left on device");
+        if (is_full && !directory.empty) {
+            error.message +=
+                ". The volume is unchanged, and its disk has no room for both the old files and "
+                "the "
+                "restored ones: free space, or restore on another node with -create -from and "
+                "-node";
+        }
+        return std::unexpected(std::move(error));
+    }
+
+    std::string describe_histories(const std::vector<BackupHistory>& histories) const {
+        std::string out;
+        for (const BackupHistory& one : histories) {
+            out += fmt::format(
+                "\n  -backup {} ({} to {})", one.series, host_.time(one.first), host_.time(one.last)
+            );
+        }
+        return out;
+    }
+
+    /// A database that was created in place of a deleted one is backed up within seconds.
+    Result<void> check_history_is_unambiguous() const {
+        const std::string& series = plan_.snapshot.backup.series;
+        const auto own = history_of(all_, archives_, series);
+        auto histories = earlier_histories(all_, archives_, series);
+        if (!order_.backup_id.empty() || order_.target_time != 0 || plan_.archives.empty() ||
+            !own || histories.empty() || own->first + kNewHistoryAge < session_.now()) {
+            return {};
+        }
+        histories.push_back(*own);
+        return failure(
+            "several volumes have had the name \"{}\", and the newest may be empty. Choose one:{}",
+            order_.from_name,
+            describe_histories(histories)
+        );
+    }
+
+    /// Lets PostgreSQL recover in the helper task, while the volume still has its old files.
+    Result<void> verify_login(const std::string& into, bool continues_archive) {
+        const auto data = PostgresDirectory::find(into);
+        if (is_closed_ && !order_.force) {
+            return failure(
+                "{} The volume is unchanged.", inconsistency_warning(plan_.snapshot.backup)
+            );
+        }
+        if (!data || order_.as_is || is_closed_ || !permit_.streams ||
+            data->files.has("standby.signal")) {
+            return {};
+        }
+        unverified_ = reason_not_to_verify(into);
+        if (!unverified_.empty()) {
+            return {};
+        }
+        const std::string relative = data->relative;
+        NL_TRY(const ConfinedDirectory shared, ConfinedDirectory::open(kSharedDirectory));
+        NL_TRY(const FileOwner owner, data->files.owner());
+        NL_TRY_VOID(move_restored_tree(into, kPrivateScratchPath));
+        if (!permit_.password.empty()) {
+            NL_TRY_VOID(shared.write(model::kPasswordFile, permit_.password));
+            const std::string file = shared.path() + "/" + model::kPasswordFile;
+            if (::lchown(file.c_str(), owner.uid, owner.gid) != 0 && errno != EPERM) {
+                return failure("cannot give the password to the helper: {}", std::strerror(errno));
+            }
+        }
+        const Result<void> done = run_in_helper("login", relative);
+        NL_TRY_VOID(shared.remove(model::kPasswordFile));
+        if (!done && !(order_.force && done.error().code == ErrorCode::Aborted)) {
+            std::error_code error;
+            std::filesystem::remove_all(kPrivateScratchPath, error);
+            return failure(
+                "{}. The volume is unchanged; choose another point with -time or -backup, or "
+                "accept "
+                "this one with -force",
+                done.error().message
+            );
+        }
+        NL_TRY_VOID(move_restored_tree(kPrivateScratchPath, into));
+        unverified_ = done ? std::string(strings::trim(shared.read(kUnverifiedFile).value_or("")))
+                           : done.error().message;
+        is_verified_ = unverified_.empty();
+        NL_TRY(const PostgresDirectory recovered, PostgresDirectory::find(into));
+        NL_TRY_VOID(recovered.files.remove(kPostgresStartFile));
+        const bool is_archived = continues_archive && !plan_.archives.empty();
+        return is_archived ? recovered.add_setting(kKeepWalSetting) : Result<void>();
+    }
+
+    std::string reason_not_to_verify(const std::string& into) const {
+        if (permit_.helper_task.empty()) {
+            return permit_.no_helper_reason.empty() ? "no job declares a database in the volume"
+                                                    : permit_.no_helper_reason;
+        }
+        if (is_on_one_file_system(into, ".")) {
+            return "";
+        }
+        const std::int64_t needed =
+            survey_volume(into).value_or(VolumeSurvey{}).disk_bytes + kRestoreReserveBytes;
+        return free_disk_bytes(".") >= needed ? ""
+                                              : fmt::format(
+                                                    "that needs {} in the node's data directory",
+                                                    binary_size(static_cast<std::uint64_t>(needed))
+                                                );
+    }
+
     Result<void> restore_and_check() {
         const bool has_check = !permit_.database.empty() || !order_.plan.check.empty();
+        if (has_check && permit_.helper_task.empty() && !permit_.no_helper_reason.empty()) {
+            return skip_test(permit_.no_helper_reason);
+        }
         if (has_check && permit_.helper_task.empty()) {
             return failure(
                 "the check needs the image of a job that mounts the volume with a container or "
@@ -149,39 +328,50 @@ private:
     }
 
     Result<void> choose() {
-        std::vector<WalArchive> archives;
         const bool has_base = std::ranges::any_of(all_, [](const ResticSnapshot& one) {
             return !one.backup.archive.empty();
         });
-        if (has_base && !order_.as_is) {
-            NL_TRY(store_, session_.open_wal_store());
+        if (has_base) {
+            if (!store_) {
+                NL_TRY(store_, session_.open_wal_store());
+            }
             auto listed = store_->archives();
             // A base backup is complete by itself, so it is the way out if the archives are
             // damaged.
-            if (!listed && (order_.backup_id.empty() || Uuid::parse(order_.backup_id) ||
-                            order_.target_time != 0)) {
+            if (!listed && !order_.as_is &&
+                (order_.backup_id.empty() || Uuid::parse(order_.backup_id) ||
+                 order_.target_time != 0)) {
                 return failure(
                     "cannot read the WAL archives: {}; -backup restores a base backup alone",
                     listed.error().message
                 );
             }
-            archives = std::move(listed).value_or(std::vector<WalArchive>());
+            archives_ = std::move(listed).value_or(std::vector<WalArchive>());
         }
-        NL_TRY(
-            plan_,
-            plan_recovery(
-                all_,
-                archives,
-                {order_.backup_id, permit_.series, permit_.continues, WallTime{order_.target_time}}
-            )
-        );
+        const RecoveryRequest request{
+            order_.backup_id, permit_.series, permit_.continues, WallTime{order_.target_time}
+        };
+        auto plan =
+            plan_recovery(all_, order_.as_is ? std::vector<WalArchive>() : archives_, request);
+        if (!plan && order_.backup_id.empty() && !all_.empty()) {
+            const std::string& series = history_of(all_, archives_, permit_.series)
+                                            ? permit_.series
+                                            : all_.back().backup.series;
+            const auto earlier = earlier_histories(all_, archives_, series);
+            plan.error().message +=
+                earlier.empty()
+                    ? ""
+                    : ". Earlier volumes of this name have backups, which you can select:" +
+                          describe_histories(earlier);
+        }
+        NL_TRY(plan_, std::move(plan));
         return {};
     }
 
     /// If `continues_archive` is set, the database's next archive builds on the restored one.
     Result<void> fill(const std::string& into, bool continues_archive) {
         const model::VolumeBackup& backup = plan_.snapshot.backup;
-        NL_TRY_VOID(restic_.restore(backup.id, into));
+        NL_TRY_VOID(restic_.restore(backup, into));
         const bool is_unsafe = backup.consistency != model::kConsistentBackup && !order_.as_is;
         const auto data = PostgresDirectory::find(into);
         if (!data) {
@@ -190,9 +380,15 @@ private:
         }
         NL_TRY_VOID(data->files.remove(kArchiveMarkerFile));
         if (store_ && !plan_.archives.empty()) {
-            NL_TRY(
-                last_commit_, prepare_recovery(*data, *store_, plan_, WallTime{order_.target_time})
-            );
+            const auto prepared =
+                prepare_recovery(*data, *store_, plan_, WallTime{order_.target_time});
+            if (!prepared && prepared.error().code == ErrorCode::Corruption &&
+                order_.target_time == 0) {
+                session_.report.checks.push_back(
+                    {plan_.archives.front().id, prepared.error().message, backup.time}
+                );
+            }
+            NL_TRY(last_commit_, prepared);
             const ArchiveMarker marker{
                 new_archive_id(), permit_.series, plan_.archives.front().id, backup.id
             };
@@ -261,7 +457,7 @@ private:
     /// The helper sees the files only while its command runs, so it cannot redirect what this task
     /// writes as root.
     Result<void> run_in_helper(const char* which, const std::string& data) {
-        const std::string shared = fmt::format("../alloc/{}", model::kScratchDirectory);
+        const std::string shared = fmt::format("{}/{}", kSharedDirectory, model::kScratchDirectory);
         NL_TRY_VOID(set_volume_root(kPrivateScratchPath, plan_.snapshot.root));
         NL_TRY_VOID(rename_scratch(kPrivateScratchPath, shared));
         const auto done = session_.run_command(which, permit_.helper_task, true, {{"data", data}});
@@ -285,11 +481,12 @@ private:
             );
         } else {
             host_.line(
-                "Restored backup {} of {} and its WAL into {}. PostgreSQL recovers when it starts, "
+                "Restored backup {} of {} and its WAL into {}. PostgreSQL {}, "
                 "up to {}. Later transactions are not included.",
                 backup.id,
                 time,
                 where,
+                is_verified_ ? "has recovered" : "recovers when it starts",
                 last_commit_.is_zero() ? "the end of that backup"
                                        : "the transaction of " + to_rfc3339(last_commit_)
             );
@@ -315,6 +512,16 @@ private:
             );
         }
         print_consistency(backup);
+        if (is_verified_) {
+            host_.line(
+                "{} logged in to the restored database and ran a query.",
+                permit_.password.empty() ? "The superuser" : "The application's user"
+            );
+        } else if (!unverified_.empty()) {
+            host_.line(
+                "The restored database was not checked with a login and a query: {}.", unverified_
+            );
+        }
     }
 
     void print_consistency(const model::VolumeBackup& backup) const {
@@ -329,8 +536,12 @@ private:
         if (backup.consistency == model::kConsistentBackup || was_stopped_) {
             return;
         }
-        host_.line(
-            "Warning: backup {} {}, so a database in it may be corrupt even if it starts. {}",
+        host_.line("Warning: {}", inconsistency_warning(backup));
+    }
+
+    std::string inconsistency_warning(const model::VolumeBackup& backup) const {
+        return fmt::format(
+            "backup {} {}, so a database in it may be corrupt even if it starts. {}",
             backup.id,
             backup.consistency.empty()
                 ? "was not checked for files that changed while they were read"
@@ -353,6 +564,7 @@ private:
     Restic& restic_;
     const std::vector<ResticSnapshot>& all_;
     std::optional<WalStore> store_;
+    std::vector<WalArchive> archives_;
     RecoveryPlan plan_;
     WallTime last_commit_;
     /// The name of the dump that has replaced the database's files, if any.
@@ -361,6 +573,9 @@ private:
     /// The backup is not labeled consistent, but PostgreSQL was not writing to it unprepared.
     bool was_stopped_{false};
     bool is_closed_{false};
+    bool is_verified_{false};
+    /// Why a restored PostgreSQL could not be verified; empty if it was, or if there is none.
+    std::string unverified_;
 };
 
 }  // namespace

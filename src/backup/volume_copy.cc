@@ -1,6 +1,7 @@
 #include "backup/volume_copy.h"
 
 #include "base/byte_size.h"
+#include "drivers/files/tree_walk.h"
 #include "io/clock.h"
 #include "io/files.h"
 
@@ -29,7 +30,8 @@ constexpr std::size_t kCopyDepthMax = 200;
 /// Bounds the memory of a copy to about 200 MB.
 constexpr std::size_t kCopyFilesMax = 1'000'000;
 constexpr std::size_t kCopyBlockBytes = 128U << 10;
-constexpr std::size_t kAttributeBytesMax = 64U << 10;
+constexpr const char* kSelinuxLabel = "security.selinux";
+constexpr std::size_t kSelinuxLabelBytesMax = 4096;
 constexpr std::int64_t kStatBlockBytes = 512;
 /// The kernel's clock for file times advances at least every 10 ms.
 constexpr Duration kFileClockTick = milliseconds(20);
@@ -115,37 +117,6 @@ Result<void> survey_entry(
     return {};
 }
 
-std::vector<std::string> attribute_names(int file) {
-    std::string list(kAttributeBytesMax, '\0');
-    const ssize_t size = ::flistxattr(file, list.data(), list.size());
-    std::vector<std::string> out;
-    for (std::size_t at = 0; std::cmp_less(at, size); at += out.back().size() + 1) {
-        out.emplace_back(&list[at]);
-    }
-    return out;
-}
-
-/// Copies the owner, extended attributes, mode and times, in an order in which none resets another.
-bool copy_metadata(int from, int to, const struct stat& info) {
-    if (::fchown(to, info.st_uid, info.st_gid) != 0) {
-        return false;
-    }
-    for (const std::string& name : attribute_names(to)) {
-        // This fails for an SELinux label, which is overwritten below.
-        ::fremovexattr(to, name.c_str());
-    }
-    for (const std::string& name : attribute_names(from)) {
-        std::string value(kAttributeBytesMax, '\0');
-        const ssize_t size = ::fgetxattr(from, name.c_str(), value.data(), value.size());
-        if (size >= 0 &&
-            ::fsetxattr(to, name.c_str(), value.data(), static_cast<std::size_t>(size), 0) != 0) {
-            return false;
-        }
-    }
-    const std::array times{info.st_atim, info.st_mtim};
-    return ::fchmod(to, info.st_mode & ALLPERMS) == 0 && ::futimens(to, times.data()) == 0;
-}
-
 Result<void> remove_from_copy(int directory, const std::string& name) {
     std::error_code error;
     std::filesystem::remove_all(path_of_descriptor(directory) + "/" + name, error);
@@ -197,6 +168,10 @@ public:
     struct Place {
         int directory;
         const std::string& name;
+
+        std::string path() const {
+            return directory == AT_FDCWD ? name : path_of_descriptor(directory) + "/" + name;
+        }
     };
 
     Pass(const VolumeCopy& copy, bool is_paused, const CheckCanContinue& check)
@@ -301,9 +276,32 @@ private:
                 entry.children[name]
             ));
         }
-        return copy_metadata(source.get(), target.get(), info)
-                   ? Result<void>()
-                   : copy_error("set the metadata of", path);
+        return copy_metadata(from, to, info, entry);
+    }
+
+    Result<void> copy_metadata(Place from, Place to, const struct stat& info, Entry& entry) {
+        const auto file = drivers::describe_tree_entry(from.path(), from.name);
+        // With another type, the mode would be applied to whatever a link in the copy points to.
+        if (file ? (file->mode & S_IFMT) != (info.st_mode & S_IFMT) : drivers::has_vanished(file)) {
+            errno = ENOENT;
+            return skip_if_vanished(from, to, entry);
+        }
+        if (!file) {
+            return std::unexpected(file.error());
+        }
+        NL_TRY_VOID(drivers::set_tree_metadata(to.path(), *file));
+        // Unlike a move, a backup keeps the label, because it is usually restored in the same
+        // place.
+        std::array<char, kSelinuxLabelBytesMax> label{};
+        const ssize_t size =
+            ::lgetxattr(from.path().c_str(), kSelinuxLabel, label.data(), label.size());
+        if (size > 0 &&
+            ::lsetxattr(
+                to.path().c_str(), kSelinuxLabel, label.data(), static_cast<std::size_t>(size), 0
+            ) != 0) {
+            return copy_error("label the copy of", from.name);
+        }
+        return {};
     }
 
     Result<void> copy_file(Place from, Place to, const struct stat& info, Entry& entry) {
@@ -327,11 +325,10 @@ private:
             NL_TRY_VOID(copy_.has_room_);
             NL_TRY_VOID(copy_changed_blocks(source.get(), target.get(), info.st_size, from.name));
         }
-        if (::ftruncate(target.get(), info.st_size) != 0 ||
-            !copy_metadata(source.get(), target.get(), info)) {
-            return copy_error("set the metadata of the copy of", from.name);
+        if (::ftruncate(target.get(), info.st_size) != 0) {
+            return copy_error("resize the copy of", from.name);
         }
-        return {};
+        return copy_metadata(from, to, info, entry);
     }
 
     /// Comparing is faster than writing, and it preserves holes.
@@ -368,16 +365,10 @@ private:
             }
             is_made = ::symlinkat(link.c_str(), to.directory, name) == 0;
         } else {
-            is_made = ::mknodat(to.directory, name, info.st_mode, info.st_rdev) == 0 &&
-                      ::fchmodat(to.directory, name, info.st_mode & ALLPERMS, 0) == 0;
+            is_made = ::mknodat(to.directory, name, info.st_mode, info.st_rdev) == 0;
         }
-        const std::array times{info.st_atim, info.st_mtim};
-        if (!is_made ||
-            ::fchownat(to.directory, name, info.st_uid, info.st_gid, AT_SYMLINK_NOFOLLOW) != 0 ||
-            ::utimensat(to.directory, name, times.data(), AT_SYMLINK_NOFOLLOW) != 0) {
-            return copy_error("create a copy of", from.name);
-        }
-        return {};
+        return is_made ? copy_metadata(from, to, info, entry)
+                       : copy_error("create a copy of", from.name);
     }
 
     const VolumeCopy& copy_;

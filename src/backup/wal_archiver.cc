@@ -79,14 +79,15 @@ Result<std::optional<WalArchive>> WalArchiver::resume(
 Result<WalArchiver::Progress> WalArchiver::catch_up(WalStore& store, WallTime now) {
     NL_TRY(const PostgresDirectory data, PostgresDirectory::find(volume_));
     Progress out;
-    if (data.is_recovering()) {
+    const ArchiveMarker marker = data.marker(series_);
+    const bool awaits_first_start = !marker.parent.empty() && !data.files.has(kPostgresStartFile);
+    if (data.is_recovering() || awaits_first_start) {
         // No transaction can be confirmed yet, so nothing is missing from the store.
         out.archive.time = now.unix_ns;
         return out;
     }
     // Segments before the current one are complete, so the head must be read before them.
     NL_TRY(const WalHead head, data.wal_head());
-    const ArchiveMarker marker = data.marker(series_);
     if (!archive_ || archive_->id != marker.id || !is_continued_by(*archive_, data, head)) {
         last_segment_.clear();
         archive_.reset();
@@ -98,13 +99,21 @@ Result<WalArchiver::Progress> WalArchiver::catch_up(WalStore& store, WallTime no
     WalArchive archive = archive_ ? *archive_ : new_archive(head, now);
     const std::int64_t from = archive.last;
     const auto current = static_cast<std::int64_t>(head.current.number);
-    const std::int64_t to = std::min(current, from + kSegmentsPerRoundMax);
+    std::int64_t to = std::min(current, from + kSegmentsPerRoundMax);
     Bytes segment;
+    Result<void> uploaded;
     for (std::int64_t number = from; number <= to; ++number) {
-        NL_TRY(segment, data.read_wal(archive.segment(number)));
-        if (number != from || segment != last_segment_) {
-            NL_TRY_VOID(store.write_segment(archive, number, segment));
-            out.has_uploaded = true;
+        NL_TRY(Bytes next, data.read_wal(archive.segment(number)));
+        const bool has_changed = number != from || next != last_segment_;
+        uploaded = has_changed ? store.write_segment(archive, number, next) : Result<void>();
+        if (uploaded) {
+            out.has_uploaded = out.has_uploaded || has_changed;
+            segment = std::move(next);
+        } else if (out.has_uploaded) {
+            // What has arrived is recorded, so that an unreliable store still makes progress.
+            to = number - 1;
+        } else {
+            return std::unexpected(uploaded.error());
         }
     }
     out.is_behind = to < current;
@@ -114,6 +123,8 @@ Result<WalArchiver::Progress> WalArchiver::catch_up(WalStore& store, WallTime no
         NL_TRY_VOID(store.write_archive(archive));
     }
     if (marker.id != archive.id || !marker.parent.empty()) {
+        // The running server keeps this setting until the slot has taken over.
+        NL_TRY_VOID(data.remove_setting(kKeepWalSetting));
         NL_TRY_VOID(data.write_marker({archive.id, series_, "", ""}));
     }
     out.archive = {archive.id, archive.base, out.is_behind ? archive.end_time : now.unix_ns};
@@ -121,6 +132,7 @@ Result<WalArchiver::Progress> WalArchiver::catch_up(WalStore& store, WallTime no
     out.wants_switch = out.has_uploaded && from == to && segment.size() > kRepeatedUploadBytesMax;
     archive_ = std::move(archive);
     last_segment_ = std::move(segment);
+    NL_TRY_VOID(uploaded);
     return out;
 }
 

@@ -1,7 +1,9 @@
 // Archives and recovers a made-up log. tests/e2e/volumes/test_postgres_recovery.py uses real ones.
 #include "backup/wal_archiver.h"
 
+#include "backup/archive_fence.h"
 #include "backup/postgres_recovery.h"
+#include "backup/restore_check.h"
 #include "io/files.h"
 #include "io/testing/temp_dir.h"
 
@@ -126,10 +128,11 @@ TEST_F(WalArchiverTest, SetsATargetOnlyIfPostgresWillReachIt) {
     write_wal(1, {1, 2, 3}, false);
     const std::string id = catch_up().archive.id;
     EXPECT_EQ(recover(id, kYear2000 + seconds(2)), kYear2000 + seconds(2));
-    EXPECT_TRUE(settings().contains("recovery_target_time = '2000-01-01 00:00:02+00'"));
+    // This is the second record, after the page's header and one record of 40 bytes each.
+    EXPECT_TRUE(settings().contains("recovery_target_lsn = '0/100050'"));
     EXPECT_FALSE(settings().contains("immediate"));
     EXPECT_EQ(recover(id, kYear2000 + seconds(3)), kYear2000 + seconds(3));
-    EXPECT_FALSE(settings().contains("recovery_target_time ="));
+    EXPECT_FALSE(settings().contains("recovery_target_lsn ="));
 }
 
 TEST_F(WalArchiverTest, AHoleFailsTheRestoreInsteadOfEndingTheRecoveryEarly) {
@@ -145,6 +148,59 @@ TEST_F(WalArchiverTest, AHoleFailsTheRestoreInsteadOfEndingTheRecoveryEarly) {
     EXPECT_TRUE(store_.read_segment(store_.archive(id).value(), 3));
     ASSERT_TRUE(store_.remove(store_.archive(id).value()));
     EXPECT_TRUE(std::filesystem::is_empty(root_ + "/store"));
+}
+
+TEST_F(WalArchiverTest, APlanAgainstTheStoreFindsAMissingBaseBackupOrSegment) {
+    write_wal(1, {1}, true);
+    const std::string id = catch_up().archive.id;
+    write_wal(2, {2}, true);
+    write_wal(3, {3}, false);
+    catch_up();
+    const std::vector<WalArchive> archives = store_.archives().value();
+    std::vector<ResticSnapshot> bases;
+    const auto problem = [&] {
+        return RestoreChecker(store_, bases, archives).check(id, true)->problem;
+    };
+    const auto add_base = [&](std::int64_t number) {
+        bases.emplace_back().backup = {.id = "b", .time = number, .archive = id};
+        bases.back().wal_start = archives[0].segment(number).name();
+    };
+    EXPECT_TRUE(problem().contains("no base backup"));
+    add_base(1);
+    EXPECT_EQ(problem(), "");
+    ASSERT_TRUE(store_.write_segment(archives[0], 2, test_segment(2, {2}, false)));
+    EXPECT_TRUE(problem().contains("damaged before the segment"));
+    ASSERT_TRUE(store_.remove_before(archives[0], 3));
+    EXPECT_TRUE(problem().contains("missing the segment"));
+    add_base(3);
+    EXPECT_EQ(problem(), "");
+    EXPECT_EQ(
+        RestoreChecker(store_, bases, archives).unbroken_since(archives[0]).value(), WallTime{3}
+    );
+}
+
+TEST_F(WalArchiverTest, AFenceClosesTheDatabaseAndLaterCommitsAreCounted) {
+    write_wal(1, {1}, false);
+    const std::string id = catch_up().archive.id;
+    write("postgresql.auto.conf", "work_mem = 1\n");
+    const auto is_fenced = [&] { return obey_fence(store_, root_ + "/volume", "series").value(); };
+    const auto commits = [&] {
+        return commits_after_fence(store_, store_.archive(id).value())->commits;
+    };
+    EXPECT_FALSE(is_fenced());
+    const auto size = std::ssize(store_.read_segment(store_.archive(id).value(), 1).value());
+    ASSERT_TRUE(store_.write_fence(id, {(1 << 20) + size}));
+    EXPECT_TRUE(is_fenced());
+    EXPECT_TRUE(settings().contains("restored_on_another_node"));
+    EXPECT_EQ(commits(), 0);
+
+    write_wal(1, {1, 2}, true);
+    write_wal(2, {3}, false);
+    catch_up();
+    EXPECT_EQ(commits(), 2);
+    ASSERT_TRUE(store_.remove_fence(id));
+    EXPECT_FALSE(is_fenced());
+    EXPECT_EQ(settings(), "work_mem = 1\n");
 }
 
 TEST_F(WalArchiverTest, FollowsNoLinkOutOfTheVolume) {

@@ -12,6 +12,7 @@ namespace nl::backup {
 namespace {
 
 constexpr const char* kWalArchivesDirectory = "archives/";
+constexpr const char* kWalFencesDirectory = "fences/";
 /// Segments are grouped by these leading digits of their names, which keeps listings short.
 constexpr std::size_t kWalGroupChars = 16;
 constexpr std::int64_t kWalGroupBytes = 1LL << 32;
@@ -137,6 +138,43 @@ Result<Bytes> WalStore::read_segment(const WalArchive& archive, std::int64_t num
     return read(segment_object(archive, number));
 }
 
+Result<std::optional<WalFence>> WalStore::fence(const std::string& archive_id) {
+    const auto json = read(kWalFencesDirectory + archive_id);
+    if (!json && json.error().code == ErrorCode::NotFound) {
+        return std::nullopt;
+    }
+    NL_TRY_VOID(json);
+    NL_TRY(const WalFence out, wire::from_json<WalFence>(*json));
+    return out;
+}
+
+Result<void> WalStore::write_fence(const std::string& archive_id, const WalFence& fence) {
+    return write(kWalFencesDirectory + archive_id, wire::to_json(fence));
+}
+
+Result<void> WalStore::remove_fence(const std::string& archive_id) {
+    return objects_->remove(directory_ + kWalFencesDirectory + archive_id);
+}
+
+std::string WalStore::segment_directory(const WalArchive& archive, std::int64_t number) const {
+    const std::string object = directory_ + segment_object(archive, number);
+    return object.substr(0, object.rfind('/') + 1);
+}
+
+Result<std::set<std::string>> WalStore::list(const std::string& directory) {
+    NL_TRY(const auto listed, objects_->list(directory));
+    std::set<std::string> out;
+    for (const io::S3Object& object : listed) {
+        out.insert(object.name.substr(object.name.rfind('/') + 1));
+    }
+    return out;
+}
+
+// The two directories differ only in their first component.
+Result<std::set<std::string>> WalStore::list_snapshots() {
+    return list("_backups" + directory_.substr(directory_.find('/')) + "snapshots/");
+}
+
 // The oldest segments go first, so what remains always ends at the first empty group.
 Result<void> WalStore::remove_before(const WalArchive& archive, std::int64_t number) {
     const std::int64_t group_size = kWalGroupBytes / archive.segment_bytes;
@@ -145,8 +183,7 @@ Result<void> WalStore::remove_before(const WalArchive& archive, std::int64_t num
     for (std::int64_t group = std::min(number, archive.last) / group_size;
          group >= archive.first / group_size;
          --group) {
-        const std::string object = directory_ + segment_object(archive, group * group_size);
-        NL_TRY(const auto listed, objects_->list(object.substr(0, object.rfind('/') + 1)));
+        NL_TRY(const auto listed, objects_->list(segment_directory(archive, group * group_size)));
         if (listed.empty()) {
             break;
         }
@@ -165,6 +202,7 @@ Result<void> WalStore::remove_before(const WalArchive& archive, std::int64_t num
 Result<void> WalStore::remove(const WalArchive& archive) {
     // An interrupted archiver may have stored segments after the last one that it recorded.
     NL_TRY_VOID(remove_before(archive, archive.last + kWalGroupBytes / archive.segment_bytes));
+    NL_TRY_VOID(remove_fence(archive.id));
     return objects_->remove(directory_ + kWalArchivesDirectory + archive.id);
 }
 

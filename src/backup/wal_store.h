@@ -8,6 +8,8 @@
 
 #include <functional>
 #include <memory>
+#include <optional>
+#include <set>
 
 namespace nl::backup {
 
@@ -49,6 +51,14 @@ struct WalArchive {
     )
 };
 
+/// Tells an archive's database that it has been restored elsewhere (archive_fence.h).
+struct WalFence {
+    /// The end of the WAL that the restore could see; 0 while it waits for the database to stop.
+    std::int64_t position{};
+
+    NL_FIELDS(WalFence, (1, position))
+};
+
 class WalStore {
 public:
     /// The first key encrypts, and any of them decrypts.
@@ -71,6 +81,16 @@ public:
     Result<void> write_segment(const WalArchive& archive, std::int64_t number, BytesView data);
     /// Errors: NotFound, Corruption, and those of the store.
     Result<Bytes> read_segment(const WalArchive& archive, std::int64_t number);
+
+    Result<std::optional<WalFence>> fence(const std::string& archive_id);
+    Result<void> write_fence(const std::string& archive_id, const WalFence& fence);
+    Result<void> remove_fence(const std::string& archive_id);
+
+    std::string segment_directory(const WalArchive& archive, std::int64_t number) const;
+    /// Returns the names of the objects in such a directory.
+    Result<std::set<std::string>> list(const std::string& directory);
+    /// Returns the names of the snapshots in the volume's restic repository, without reading them.
+    Result<std::set<std::string>> list_snapshots();
 
     /// Deletes the segments before `number`. If it is interrupted, the next call continues.
     Result<void> remove_before(const WalArchive& archive, std::int64_t number);

@@ -3,11 +3,15 @@
 import glob
 import os
 import shutil
+import signal
 import subprocess
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from contextlib import contextmanager
+from pathlib import Path
+from typing import Any
 
-from harness import DEADLINE, free_port, until  # type: ignore[import-not-found]
+from backup_support import backup_agent, wait_status  # type: ignore[import-not-found]
+from harness import DEADLINE, free_port, processes_in, until  # type: ignore[import-not-found]
 
 PROGRAMS = next(iter(glob.glob("/usr/lib/postgresql/*/bin")), "")
 IS_USABLE = bool(os.geteuid() == 0 and PROGRAMS and shutil.which("restic"))
@@ -98,7 +102,30 @@ class Database:
                 os.killpg(client.pid, 9)
                 client.wait()
 
+    @staticmethod
+    def pause_archiver(folder: str) -> Callable[[], None]:
+        """Pauses the only archiver that works in `folder`, and returns the function that resumes it."""
+        (pid,) = [one for one in processes_in(folder) if os.readlink(f"/proc/{one}/cwd").endswith("/archive")]
+        os.kill(pid, signal.SIGSTOP)
+        return lambda: os.kill(pid, signal.SIGCONT)
+
     def assert_intact(self) -> None:
         self.wait_ready()
         assert self.sql(TOTALS, "select pg_is_in_recovery()") == "t\nf"
         assert self.run("pg_amcheck", "--install-missing", "--heapallindexed", "app").stdout == ""
+
+
+def started(cluster: Any, folder: Path, database: Database, fill: bool = True) -> Any:
+    """Returns an agent on which the database has its first base backup."""
+    agent = backup_agent(cluster, shared=folder / "shared")
+    agent.cli("job", "run", "-detach", "-", input=database.job)
+    database.wait_ready()
+    if fill:
+        database.run("pgbench", "-iq")
+    wait_status(agent, database.volume, "the first base backup", lambda status: status["LastBackupID"])
+    return agent
+
+
+def data_directory(agent: Any, name: str) -> Path:
+    (stub,) = [one for one in agent.api().get("/v1/volumes?type=host") if one["Name"] == name]
+    return Path(agent.api().get(f"/v1/volume/host/{stub['ID']}")["HostPath"], "pgdata")

@@ -1,5 +1,6 @@
-// Fuzz targets for the binary codec, snapshots and archives.
+// Fuzz targets for the binary codec, snapshots, archives and PostgreSQL's WAL.
 
+#include "backup/postgres_wal.h"
 #include "base/check.h"
 #include "drivers/artifacts/extract.h"
 #include "drivers/files/alloc_archive.h"
@@ -10,6 +11,7 @@
 #include "state/store.h"
 #include "tests/fuzz/target.h"
 
+#include <cstring>
 #include <fstream>
 #include <numeric>
 
@@ -98,6 +100,57 @@ void task_archive(std::string_view input) {
     NL_ASSERT(std::distance(fs::directory_iterator(directory.path()), {}) == 2);
 }
 
+/// Gives the pages their addresses, and the records of the first page their checksums.
+Bytes with_wal_checksums(std::string_view input, std::uint64_t position) {
+    constexpr std::size_t kAddressAt = 8;
+    constexpr std::size_t kChecksumAt = 20;
+    constexpr std::size_t kHeaderBytes = 24;
+    constexpr std::size_t kAlignment = 8;
+    Bytes wal(input);
+    for (std::size_t page = 0; page + kHeaderBytes <= wal.size(); page += backup::kWalPageBytes) {
+        const std::uint64_t address = position + page;
+        std::memcpy(&wal[page + kAddressAt], &address, sizeof address);
+    }
+    const std::size_t end = std::min(wal.size(), backup::kWalPageBytes);
+    for (std::size_t at = backup::kWalSegmentHeaderBytes; at + kHeaderBytes <= end;) {
+        std::uint32_t size = 0;
+        std::memcpy(&size, &wal[at], sizeof size);
+        if (size < kHeaderBytes || size > end - at) {
+            break;
+        }
+        const BytesView record = BytesView(wal).substr(at, size);
+        const std::uint32_t sum =
+            crc32c(record.substr(0, kChecksumAt), crc32c(record.substr(kHeaderBytes)));
+        std::memcpy(&wal[at + kChecksumAt], &sum, sizeof sum);
+        at += (size + kAlignment - 1) / kAlignment * kAlignment;
+    }
+    return wal;
+}
+
+void postgres_wal(std::string_view input) {
+    constexpr std::uint64_t kSegmentBytes = 4 * backup::kWalPageBytes;
+    constexpr WallTime kTarget{946'684'802'000'000'000};
+    std::ignore = backup::parse_wal_name(input, backup::wal_segment_bytes(input));
+    NL_ASSERT(backup::parse_wal_history(input, 3).back().id == 3);
+    backup::WalReader whole({});
+    backup::WalReader limited(kTarget);
+    for (std::uint64_t number = 1; number <= 2; ++number) {
+        const backup::WalSegment segment{1, number, kSegmentBytes};
+        const Bytes wal = with_wal_checksums(input, segment.position());
+        const bool continues = whole.read(segment, wal);
+        if (!limited.has_passed_target()) {
+            limited.read(segment, wal);
+        }
+        NL_ASSERT(whole.stop_position() < segment.position() + kSegmentBytes);
+        if (!continues) {
+            break;
+        }
+    }
+    // A recovery to a time replays a prefix of the whole log.
+    NL_ASSERT(limited.last_commit() <= kTarget && limited.commits() <= whole.commits());
+    NL_ASSERT(limited.stop_position() <= whole.stop_position());
+}
+
 }  // namespace
 
 std::span<const Target> storage_targets() {
@@ -106,6 +159,7 @@ std::span<const Target> storage_targets() {
         {"state", saved_state},
         {"snapshot", snapshot_archive},
         {"archive", task_archive},
+        {"wal", postgres_wal},
     };
     return kTargets;
 }

@@ -5,7 +5,6 @@
 #include "agent/http/buffered_response.h"
 #include "agent/images/layer_store.h"
 #include "api/backups/backup_status.h"
-#include "api/backups/empty_volume.h"
 #include "api/batch_queue/batch_queue.h"
 #include "api/handling/writing.h"
 #include "api/images/stored_images.h"
@@ -228,9 +227,14 @@ Result<void> BackupRun::back_up_volume(const server::BackupVolume& volume, const
     ));
     NL_TRY_VOID(wait_for_job(volume.namespace_, job_id));
     NL_TRY(const auto after, api::backup_status(context(), volume));
-    const bool was_always_empty =
-        after.last_backup_id.empty() && after.problem.contains(api::kEmptyVolumeError);
-    if (after.last_backup_id != before.last_backup_id || was_always_empty) {
+    NL_TRY(
+        auto known,
+        api::backup_record(
+            context(), api::backup_repository_name(volume.namespace_, volume.type, volume.name)
+        )
+    );
+    if (after.last_backup_id != before.last_backup_id ||
+        api::was_always_empty(known.series[volume.series])) {
         if (!after.warning.empty() && inconsistent_.size() < kRecordedProblemsMax) {
             inconsistent_.push_back(volume.name);
         }

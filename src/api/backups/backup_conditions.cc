@@ -22,6 +22,28 @@ std::vector<server::Condition> backup_conditions(const Context& context) {
         ));
     }
     for (const server::BackupVolume& volume : volumes_with_upkeep(context)) {
+        const std::string title =
+            fmt::format("volume \"{}\" in namespace \"{}\"", volume.name, volume.namespace_);
+        const auto add = [&](const char* kind, const std::string& reason, const char* help) {
+            if (!reason.empty()) {
+                out.push_back(server::make_condition(
+                    server::ConditionKind::NotArchived,
+                    {.namespace_ = volume.namespace_,
+                     .id = volume.name + kind,
+                     .name = volume.name,
+                     .title = title,
+                     .reason = reason,
+                     .help = help}
+                ));
+            }
+        };
+        const RecoveryProblems recovery = recovery_problems(volume, context);
+        add("/restore",
+            recovery.unrestorable,
+            "A base backup starts by itself. Find out what deletes objects in the store.");
+        add("/fork",
+            recovery.fork,
+            "Compare the copy with the database, and carry over what is missing.");
         const std::string problem = archiving_problem(volume, context);
         if (problem.empty()) {
             continue;
@@ -30,8 +52,7 @@ std::vector<server::Condition> backup_conditions(const Context& context) {
             server::ConditionKind::NotArchived,
             {.namespace_ = volume.namespace_,
              .id = volume.name,
-             .title =
-                 fmt::format("volume \"{}\" in namespace \"{}\"", volume.name, volume.namespace_),
+             .title = title,
              .reason = problem,
              .help = fmt::format(
                  "Recent writes would be lost with the machine. More: nomad-lite volume status "

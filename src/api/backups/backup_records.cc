@@ -1,8 +1,10 @@
 #include "api/backups/backup_records.h"
 
+#include "api/backups/empty_volume.h"
 #include "api/cluster/internal_record.h"
 #include "base/bytes.h"
 #include "crypto/hash.h"
+#include "policy/variable_items.h"
 #include "server/backups/backup_jobs.h"
 #include "wire/json.h"
 
@@ -20,6 +22,11 @@ BytesView secret_bytes(const Context& context) {
 }
 
 }  // namespace
+
+bool was_always_empty(const BackupSeries& series) {
+    return series.backup_id.empty() &&
+           (series.was_empty || series.error.contains(kEmptyVolumeError));
+}
 
 std::string backup_repository_name(
     std::string_view ns, std::string_view type, std::string_view name
@@ -88,6 +95,14 @@ Outcome change_archive_records(
     return write_internal_record(
         {kArchiveRecordsPath + repository, make, std::move(then)}, context
     );
+}
+
+StringMap variable_items(const Context& context, std::string_view ns, std::string_view path) {
+    const state::VariableRow* row = context.state.variable(ns, path);
+    return row == nullptr
+               ? StringMap()
+               : policy::open_items(context.keyring.get(), row->key_id, ns, path, row->data.bytes)
+                     .value_or(StringMap());
 }
 
 Result<OutputStoreConfig> backup_store(const Context& context) {

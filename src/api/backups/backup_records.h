@@ -43,6 +43,12 @@ struct BackupSeries {
     std::string test_error;
     /// True if a user has removed the schedule, so that the leader does not set the default again.
     bool is_unscheduled{};
+    /// True if a user has turned restore tests off.
+    bool is_untested{};
+    /// Why the last restore test was skipped; empty if it ran.
+    std::string test_warning;
+    /// True if the last backup found the volume as empty as it has always been.
+    bool was_empty{};
     NL_FIELDS(
         BackupSeries,
         (1, backup_time),
@@ -57,9 +63,15 @@ struct BackupSeries {
         (10, test_time),
         (11, test_tried_time),
         (12, test_error),
-        (13, is_unscheduled)
+        (13, is_unscheduled),
+        (14, is_untested),
+        (15, test_warning),
+        (16, was_empty)
     )
 };
+
+/// Returns true if every backup has found the volume empty.
+bool was_always_empty(const BackupSeries& series);
 
 /// Metadata of one repository, which all volumes with the same namespace, type and name share.
 struct BackupRecord {
@@ -71,13 +83,19 @@ struct BackupRecord {
     std::string verify_error;
     /// The schedule of a deleted volume, until the next backup under this name.
     model::BackupPlan ended_plan;
+    /// The WAL archives whose end cannot be restored, until each gets a new base backup.
+    std::vector<model::RestoreCheck> broken;
+    /// The last archive that was restored by its ID, which settles a report of its fork.
+    std::string copied_archive;
     NL_FIELDS(
         BackupRecord,
         (1, series),
         (2, backups),
         (3, verify_time),
         (4, verify_error),
-        (5, ended_plan)
+        (5, ended_plan),
+        (6, broken),
+        (7, copied_archive)
     )
 };
 
@@ -90,13 +108,15 @@ struct ArchiveRecord {
     std::int64_t report_time{};
     /// The last time at which nothing was waiting to be archived, also during a recovery.
     std::int64_t current_time{};
+    model::ArchiveFork fork;
     NL_FIELDS(
         ArchiveRecord,
         (1, progress),
         (2, error),
         (3, start_time),
         (4, report_time),
-        (5, current_time)
+        (5, current_time),
+        (6, fork)
     )
 };
 
@@ -135,6 +155,9 @@ Outcome change_archive_records(
     std::function<void(ArchiveRecords&)> change,
     AfterBackupWrite then
 );
+
+/// Returns the items of a variable; none if it does not exist or this server cannot decrypt it.
+StringMap variable_items(const Context& context, std::string_view ns, std::string_view path);
 
 /// Returns the store configuration. Errors: InvalidArgument if the store does not support backups;
 /// Unavailable.

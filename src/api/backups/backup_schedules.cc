@@ -36,6 +36,15 @@ model::Job complete_backup_job(
         const auto record =
             backup_record(context, backup_repository_name(ns, order.from_type, order.from_name));
         order.is_consistent = record && selects_consistent_backup(*record, order);
+        // The helper task is chosen as for the volume's own backups.
+        for (const auto& from :
+             server::find_backup_volumes(context.state, ns, order.from_name, order.from_type, "")) {
+            if (const auto scheduled = scheduled_order(context, from)) {
+                order.plan.database = scheduled->plan.database;
+                order.plan.task = scheduled->plan.task;
+                order.node_exec = scheduled->node_exec;
+            }
+        }
     }
     model::Job job = server::backup_job(context.state, ns, id, order);
     job.region = context.agent->region;

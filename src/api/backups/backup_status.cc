@@ -1,6 +1,6 @@
 #include "api/backups/backup_status.h"
 
-#include "api/backups/backup_records.h"
+#include "api/backups/cluster_backup.h"
 #include "model/allocation/end_reason.h"
 #include "server/backups/backup_databases.h"
 #include "server/backups/backup_jobs.h"
@@ -16,6 +16,10 @@ namespace {
 constexpr Duration kBackupOverdueAfter = minutes(10);
 /// Archiving is reported as stalled after this time. An idle archiver reports every 30 seconds.
 constexpr Duration kArchiveStalledAfter = seconds(90);
+
+constexpr const char* kDefaultTestSchedule = "0 5 * * 0";
+/// Transactions after a fork are reported until they have been restored, but not for longer.
+constexpr Duration kForkReportedFor = hours(7 * 24);
 
 void add_backup_problem(model::VolumeBackupStatus& out, const std::string& problem) {
     out.problem += out.problem.empty() || problem.empty() ? problem : "; " + problem;
@@ -85,20 +89,34 @@ void add_backup_jobs(
 }
 
 void add_backup_schedule(
-    const Context& context, const model::Job& job, model::VolumeBackupStatus& out
+    const Context& context,
+    const model::Job& job,
+    const BackupSeries& own,
+    model::VolumeBackupStatus& out
 ) {
     out.job_id = job.id;
     out.schedule = job.periodic->spec;
     out.time_zone = job.periodic->time_zone;
     const model::BackupPlan plan = server::backup_order(job).value_or(model::BackupOrder{}).plan;
     out.keep = plan.keep;
-    out.test_schedule = plan.test_schedule;
+    out.test_schedule = restore_test_schedule(plan, own, context);
+    if (!own.test_warning.empty()) {
+        out.test_warning = "the last one was skipped: " + own.test_warning;
+    } else if (out.test_schedule.empty() && !own.is_untested) {
+        out.test_warning = fmt::format(
+            "off; each downloads the backup. For weekly ones, run `volume backup -test -schedule "
+            "\"{}\" {}`",
+            kDefaultTestSchedule,
+            out.name
+        );
+    }
     const auto launches = server::Launches::of(*job.periodic, context.agent->zones.get());
     if (!launches) {
         return;
     }
     out.next_backup_time = launches->next(context.wall).value_or(WallTime{}).unix_ns;
-    const auto due = launches->next(WallTime{std::max(out.last_backup_time, job.submit_time)});
+    const std::int64_t last = own.was_empty ? own.tried_time : own.backup_time;
+    const auto due = launches->next(WallTime{std::max(last, job.submit_time)});
     if (due && *due + kBackupOverdueAfter < context.wall && out.problem.empty() &&
         out.running_job_id.empty()) {
         out.problem = fmt::format("the backup scheduled for {} was missed", to_rfc3339(*due));
@@ -195,6 +213,55 @@ std::string archiving_problem(const server::BackupVolume& volume, const Context&
     );
 }
 
+const model::RestoreCheck* broken_archive(const BackupRecord& record, const std::string& id) {
+    const auto found = std::ranges::find(record.broken, id, &model::RestoreCheck::archive);
+    return found == record.broken.end() ? nullptr : &*found;
+}
+
+RecoveryProblems recovery_problems(const server::BackupVolume& volume, const Context& context) {
+    const std::string repository =
+        backup_repository_name(volume.namespace_, volume.type, volume.name);
+    const ArchiveRecord own =
+        archive_records(context, repository).value_or(ArchiveRecords{}).series[volume.series];
+    RecoveryProblems out;
+    if (own.progress.id.empty() || backup_schedule(context, volume) == nullptr) {
+        return out;
+    }
+    const BackupRecord record = backup_record(context, repository).value_or(BackupRecord{});
+    if (const model::RestoreCheck* broken = broken_archive(record, own.progress.id)) {
+        out.unrestorable =
+            "the latest point cannot be restored until the next base backup: " + broken->problem;
+    }
+    const model::ArchiveFork& fork = own.fork;
+    if (fork.commits > 0 && fork.archive != record.copied_archive &&
+        context.wall < WallTime{fork.last_commit_time} + kForkReportedFor) {
+        out.fork = fmt::format(
+            "the database on the old node committed {} transactions that the restored one lacks, "
+            "the "
+            "last at {}. To restore them into a copy: nomad-lite volume restore {}-create -from {} "
+            "-backup {} {}-fork",
+            fork.commits,
+            to_rfc3339(WallTime{fork.last_commit_time}),
+            volume.namespace_ == "default" ? "" : "-namespace=" + volume.namespace_ + " ",
+            volume.name,
+            fork.archive,
+            volume.name
+        );
+    }
+    return out;
+}
+
+std::string restore_test_schedule(
+    const model::BackupPlan& plan, const BackupSeries& series, const Context& context
+) {
+    if (!plan.test_schedule.empty() || series.is_untested ||
+        !state::has_verified_restores(context.state)) {
+        return plan.test_schedule;
+    }
+    const auto store = backup_store(context);
+    return store && store->tests_restores ? kDefaultTestSchedule : "";
+}
+
 Result<void> check_volume_unused(const Context& context, const server::BackupVolume& volume) {
     for (const state::AllocView& user : server::volume_users(context.state, volume)) {
         if (!user.server_terminal()) {
@@ -234,26 +301,39 @@ Result<model::VolumeBackupStatus> backup_status(
     out.warning = own.warning;
     out.replaces = own.replaces;
     out.last_verify_time = record.verify_time;
-    out.key_saved = keys.saved;
+    // A cluster backup contains the key of volume backups.
+    const auto cluster = cluster_backup_record(context);
+    out.key_saved =
+        keys.saved || (cluster && cluster->key_saved && !cluster->plan.schedule.empty());
     out.database = backup_database(context, volume);
     out.archives = is_archived(context, volume);
     out.last_test_time = own.test_time;
     NL_TRY(ArchiveRecords archives, archive_records(context, repository));
     const model::ArchiveProgress& archive = archives.series[volume.series].progress;
-    out.restorable_time =
-        std::max(own.backup_time, has_base_backup(record, archive) ? archive.time : 0);
+    if (const model::RestoreCheck* broken = broken_archive(record, archive.id)) {
+        out.restorable_time = broken->restorable_time;
+    } else {
+        // PostgreSQL is not started on files that changed while they were read.
+        const bool is_usable = own.warning.empty() || out.database != model::kPostgres;
+        out.restorable_time = std::max(
+            is_usable ? own.backup_time : 0, has_base_backup(record, archive) ? archive.time : 0
+        );
+    }
     out.backups = std::move(record.backups);
     if (!own.error.empty()) {
         out.problem = "the last backup failed: " + own.error;
     }
     add_backup_jobs(context, volume, own.tried_time, out);
     if (const auto job = backup_schedule(context, volume)) {
-        add_backup_schedule(context, *job, out);
+        add_backup_schedule(context, *job, own, out);
     }
     if (!record.verify_error.empty()) {
         add_backup_problem(out, "the last verification failed: " + record.verify_error);
     }
     add_backup_problem(out, archiving_problem(volume, context));
+    const RecoveryProblems recovery = recovery_problems(volume, context);
+    add_backup_problem(out, recovery.unrestorable);
+    add_backup_problem(out, recovery.fork);
     add_backup_problem(out, restore_test_problem(context, volume, own));
     return out;
 }

@@ -35,6 +35,20 @@ bool has_base_backup(const BackupRecord& record, const model::ArchiveProgress& a
 /// Returns why the database's WAL does not reach the store, or "" if it does.
 std::string archiving_problem(const server::BackupVolume& volume, const Context& context);
 
+/// Returns the record's problem with this archive, or null.
+const model::RestoreCheck* broken_archive(const BackupRecord& record, const std::string& id);
+struct RecoveryProblems {
+    /// Why the database's latest point cannot be restored, or "".
+    std::string unrestorable;
+    /// What an earlier copy of the database has committed after it was replaced, or "".
+    std::string fork;
+};
+RecoveryProblems recovery_problems(const server::BackupVolume& volume, const Context& context);
+/// Returns the cron expression of the restore tests of a volume with a schedule, or "".
+std::string restore_test_schedule(
+    const model::BackupPlan& plan, const BackupSeries& series, const Context& context
+);
+
 /// Checks that every allocation that uses the volume is stopping. Errors: Conflict.
 Result<void> check_volume_unused(const Context& context, const server::BackupVolume& volume);
 /// Returns the allocation's job ID, or a placeholder if it is in another namespace than the volume.

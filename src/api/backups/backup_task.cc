@@ -1,6 +1,6 @@
 // Routes that a backup task calls with its workload identity, to fetch its parameters and
 // credentials, run the `before` and `after` commands, and report its result.
-#include "api/backups/backup_records.h"
+#include "api/backups/backup_reports.h"
 #include "api/backups/backup_status.h"
 #include "api/handling/access.h"
 #include "api/handling/params.h"
@@ -15,6 +15,7 @@
 #include "server/backups/backup_jobs.h"
 #include "server/backups/database_commands.h"
 #include "state/commands/records.h"
+#include "state/features.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -26,12 +27,9 @@ namespace {
 /// Cannot collide with the output directories of namespaces, whose names have no underscore.
 constexpr std::string_view kBackupDirectory = "_backups";
 constexpr std::string_view kWalDirectory = "_wal";
-constexpr std::size_t kRecordedArchiversMax = 16;
 constexpr Duration kArchiveCommandTimeout = seconds(30);
-constexpr Duration kLoadDumpTimeout = hours(24);
-constexpr std::size_t kRecordedBackupsMax = 200;
-constexpr std::size_t kRecordedSeriesMax = 200;
-constexpr std::size_t kBackupErrorBytesMax = 1024;
+/// The limit of commands whose time depends on the database's size and the store's speed.
+constexpr Duration kBulkCommandTimeout = hours(24);
 constexpr Duration kBackupCommandTimeout = hours(1);
 /// Interval between heartbeats to the task while its command runs.
 constexpr Duration kBackupCommandHeartbeat = seconds(1);
@@ -259,6 +257,37 @@ Result<void> check_can_replay(
     );
 }
 
+/// An older agent would put the archive itself into the volume.
+Result<void> check_can_unpack(
+    const BackupRecord& record, const model::BackupOrder& order, const model::Node& node
+) {
+    const bool may_select_archive = std::ranges::any_of(record.backups, [&](const auto& backup) {
+        return !backup.format.empty() && (backup.id.starts_with(order.backup_id) ||
+                                          order.backup_id.size() > backup.id.size());
+    });
+    if (!may_select_archive || node.attributes.contains(model::kStreamedBackupsAttribute)) {
+        return {};
+    }
+    return fail(
+        ErrorCode::InvalidArgument,
+        "the agent on node \"{}\" is too old to restore these base backups: upgrade it",
+        node.name
+    );
+}
+
+/// Returns the password with which an application from `deploy` logs in to the volume's database.
+std::string application_password(const server::BackupVolume& volume, const Context& context) {
+    const auto jobs = server::deployed_jobs(context.state, volume.namespace_, volume.name);
+    const auto items_of = [&](const auto& job) {
+        return job == nullptr ? StringMap()
+                              : variable_items(context, volume.namespace_, "nomad/jobs/" + job->id);
+    };
+    // With an address of its own, the application may use another password or role.
+    return items_of(jobs.application).contains("DATABASE_URL")
+               ? ""
+               : items_of(jobs.database)["password"];
+}
+
 Result<void> permit_volume(
     const BackupTask& task,
     const model::Node& node,
@@ -307,7 +336,13 @@ Result<void> permit_volume(
     const BackupSeries& series = record.series[is_other ? order.backup_id : volume.series];
     out.continues = series.continues;
     out.size_bytes = series.size_bytes;
+    if (order.action != model::kBackUp) {
+        NL_TRY_VOID(check_can_unpack(record, order, node));
+    }
     if (order.action == model::kRestoreBackup) {
+        if (order.from_name == order.name && !out.helper_task.empty()) {
+            out.password = application_password(volume, context);
+        }
         out.database = server::deployed_database(context.state, volume.namespace_, order.from_name);
         return check_can_replay(record, order, node, context);
     }
@@ -371,6 +406,11 @@ Outcome give_backup_permit(const Request& request, const PathValues&, const Cont
     out.order = task.order;
     out.waits_for = earlier_backup_job(task, context);
     out.helper_task = task.alloc.group().tasks.size() > 1 ? server::kBackupHelperTask : "";
+    if (const auto reason = task.alloc.group().meta.find(server::kNoHelperMeta);
+        reason != task.alloc.group().meta.end()) {
+        out.no_helper_reason = reason->second;
+    }
+    out.streams = state::has_verified_restores(context.state);
     const std::string& action = task.order.action;
     if (out.waits_for.empty() && action == model::kArchiveWal) {
         NL_TRY_VOID(permit_archiver(task, *node, context, out));
@@ -378,6 +418,12 @@ Outcome give_backup_permit(const Request& request, const PathValues&, const Cont
         NL_TRY_VOID(permit_store(task, *node, context, out));
         if (action != model::kVerifyBackups && action != model::kListBackups) {
             NL_TRY_VOID(permit_volume(task, *node, context, out));
+        } else if (const auto volumes = server::find_backup_volumes(
+                       context.state, task.alloc.namespace_(), task.order.name, task.order.type, ""
+                   );
+                   volumes.size() == 1) {
+            out.series = volumes.front().series;
+            out.archives = is_archived(context, volumes.front());
         }
     }
     return json_response(wire::to_json(out));
@@ -461,6 +507,11 @@ Result<BackupCommand> requested_backup_command(
         }
         return out;
     }
+    const bool has_helper = task.alloc.group().tasks.size() > 1;
+    // The database's own task may have the helper's name, but only it needs a directory.
+    if (which == "stream" && has_helper && data.empty()) {
+        return BackupCommand{server::helper_command(which, model::kPostgres, "", {}), {task.alloc}};
+    }
     if (which == "before" || which == "after") {
         out.arguments = which == "before" ? order.plan.before : order.plan.after;
     } else if (order.action == model::kArchiveWal ||
@@ -502,10 +553,12 @@ Outcome run_backup_command(const Request& request, const PathValues&, const Cont
         Stream stream;
         stream.headers = {{"Content-Type", "text/plain; charset=utf-8"}};
         stream.source = std::move(source);
+        const bool is_bulk =
+            task.order.action == model::kRestoreBackup || text_param(request, "which") == "stream";
         const Duration timeout = task.order.action == model::kArchiveWal ? kArchiveCommandTimeout
-                                 : task.order.action == model::kRestoreBackup ? kLoadDumpTimeout
-                                 : plan.timeout == Duration{} ? kBackupCommandTimeout
-                                                              : plan.timeout;
+                                 : is_bulk                               ? kBulkCommandTimeout
+                                 : plan.timeout == Duration{}            ? kBackupCommandTimeout
+                                                                         : plan.timeout;
         stream.machine = std::make_unique<BackupCommandStream>(context.now, timeout);
         return stream;
     }
@@ -513,92 +566,6 @@ Outcome run_backup_command(const Request& request, const PathValues&, const Cont
 }
 
 // ---- results
-
-/// A restore that names a volume's ID instead of a backup's replaces that volume. The restored
-/// backup becomes the new volume's last one, so that it can be lost again at any time.
-void record_replacement(
-    BackupRecord& record, const model::BackupOrder& order, const model::BackupReport& report
-) {
-    const model::VolumeBackup& restored = report.restored;
-    if (order.action != model::kRestoreBackup || restored.id.empty() ||
-        !Uuid::parse(order.backup_id) || order.backup_id == report.series ||
-        order.from_name != order.name || order.from_type != order.type) {
-        return;
-    }
-    BackupSeries& series = record.series[report.series];
-    series.backup_time = series.tried_time = restored.time;
-    series.backup_id = series.continues = restored.id;
-    series.replaces = order.backup_id;
-    if (const auto old = record.series.find(restored.series); old != record.series.end()) {
-        series.size_bytes = old->second.size_bytes;
-    }
-}
-
-void record_backup_report(
-    BackupRecord& record,
-    const model::BackupOrder& order,
-    const model::BackupReport& report,
-    WallTime now
-) {
-    const std::string& action = order.action;
-    record_replacement(record, order, report);
-    if (report.listed) {
-        const std::size_t count = std::min(report.backups.size(), kRecordedBackupsMax);
-        record.backups.assign(
-            report.backups.end() - static_cast<std::ptrdiff_t>(count), report.backups.end()
-        );
-    }
-    const std::string error = report.error.substr(0, kBackupErrorBytesMax);
-    if (action == model::kVerifyBackups) {
-        record.verify_error = error;
-        record.verify_time = error.empty() ? now.unix_ns : record.verify_time;
-    }
-    if (action == model::kTestRestore && !report.series.empty()) {
-        BackupSeries& tested = record.series[report.series];
-        tested.test_tried_time = now.unix_ns;
-        tested.test_time = error.empty() ? now.unix_ns : tested.test_time;
-        tested.test_error = error;
-    }
-    if (action != model::kBackUp || report.series.empty()) {
-        return;
-    }
-    BackupSeries& series = record.series[report.series];
-    if (!report.backup_id.empty()) {
-        series.backup_time = now.unix_ns;
-        series.backup_id = report.backup_id;
-        series.size_bytes = report.size_bytes;
-        series.added_bytes = report.added_bytes;
-        series.warning = report.warning.substr(0, kBackupErrorBytesMax);
-        record.ended_plan = {};
-    }
-    series.tried_time = now.unix_ns;
-    series.error = error;
-    if (record.series.size() > kRecordedSeriesMax) {
-        record.series.erase(std::ranges::min_element(record.series, {}, [](const auto& entry) {
-            return entry.second.tried_time;
-        }));
-    }
-}
-
-void record_archive_report(
-    ArchiveRecords& records, const model::BackupReport& report, WallTime now
-) {
-    ArchiveRecord& record = records.series[report.series];
-    // An archiver that has just started, or that cannot reach the store, knows no archive.
-    if (!report.archive.id.empty()) {
-        record.start_time =
-            report.archive.id == record.progress.id ? record.start_time : now.unix_ns;
-        record.progress = report.archive;
-    }
-    record.error = report.error.substr(0, kBackupErrorBytesMax);
-    record.report_time = now.unix_ns;
-    record.current_time = std::max(record.current_time, report.archive.time);
-    if (records.series.size() > kRecordedArchiversMax) {
-        records.series.erase(std::ranges::min_element(records.series, {}, [](const auto& entry) {
-            return entry.second.report_time;
-        }));
-    }
-}
 
 /// Lets jobs use a volume that was created for this restore.
 Outcome open_restored_volume(const std::string& ns, const std::string& id, const Context& context) {
@@ -620,6 +587,37 @@ Outcome open_restored_volume(const std::string& ns, const std::string& id, const
     });
 }
 
+Outcome handle_archive_report(
+    const std::string& repository, const model::BackupReport& report, const Context& context
+) {
+    const AfterBackupWrite store_progress = [repository, report](const Context& c) {
+        return change_archive_records(
+            c,
+            repository,
+            [report, now = c.wall](ArchiveRecords& all) {
+                record_archive_report(all, report, now);
+            },
+            [](const Context&) -> Outcome { return json_response("{}"); }
+        );
+    };
+    if (report.checks.empty()) {
+        return store_progress(context);
+    }
+    NL_TRY(const BackupRecord known, backup_record(context, repository));
+    // A new archive is expected to lack a base backup, and gets one anyway.
+    if (!has_base_backup(known, report.archive)) {
+        return store_progress(context);
+    }
+    return change_backup_record(
+        context,
+        repository,
+        [check = report.checks.front()](BackupRecord& record) {
+            record_restore_check(record, check);
+        },
+        store_progress
+    );
+}
+
 Outcome handle_backup_report(const Request& request, const PathValues&, const Context& context) {
     NL_TRY(const BackupTask task, calling_backup_task(request, context));
     NL_TRY(auto report, wire::from_json<model::BackupReport>(request.body));
@@ -629,14 +627,7 @@ Outcome handle_backup_report(const Request& request, const PathValues&, const Co
     const std::string repository =
         backup_repository_name(task.alloc.namespace_(), task.order.from_type, task.order.from_name);
     if (task.order.action == model::kArchiveWal) {
-        return change_archive_records(
-            context,
-            repository,
-            [report, now = context.wall](ArchiveRecords& all) {
-                record_archive_report(all, report, now);
-            },
-            [](const Context&) -> Outcome { return json_response("{}"); }
-        );
+        return handle_archive_report(repository, report, context);
     }
     NL_TRY(const BackupRecord known, backup_record(context, repository));
     if (task.order.action != model::kBackUp && task.order.action != model::kTestRestore &&

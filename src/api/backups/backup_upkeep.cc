@@ -27,12 +27,19 @@ constexpr Duration kDatabaseStartupTime = seconds(20);
 /// A failed base backup is retried after as much time as its archive has existed, in these bounds.
 constexpr Duration kBaseBackupRetryMin = minutes(1);
 constexpr Duration kBaseBackupRetryMax = hours(1);
+/// The wait before a backup is repeated or an archive is repaired doubles from this value, with
+/// each backup that the cluster has started in the window.
+constexpr Duration kRepairDelay = seconds(15);
+constexpr Duration kRepairWindow = hours(4);
+constexpr std::int64_t kRepairDoublingsMax = 8;
 
 /// Summarizes a volume's jobs with one action.
 struct UpkeepJobs {
     std::shared_ptr<const model::Job> unfinished;
     WallTime last_submit;
     bool has_last_failed{};
+    /// How many of them started by themselves within kRepairWindow.
+    std::int64_t recent{};
 };
 
 UpkeepJobs jobs_with_action(
@@ -47,6 +54,8 @@ UpkeepJobs jobs_with_action(
             continue;
         }
         out.unfinished = job.status != "dead" && !job.stop ? row.job : out.unfinished;
+        out.recent +=
+            !order->is_manual && context.wall < WallTime{job.submit_time} + kRepairWindow ? 1 : 0;
         if (job.submit_time > out.last_submit.unix_ns) {
             out.last_submit = WallTime{job.submit_time};
             out.has_last_failed = false;
@@ -95,8 +104,7 @@ public:
             server::volume_tasks(context_.state, volume_, scheduled_ ? scheduled_->plan.task : "");
         const bool runs_postgres = !tasks.empty() && !tasks.front().alloc.server_terminal() &&
                                    backup_database(context_, volume_) == model::kPostgres;
-        const bool has_tests = scheduled_ && !scheduled_->plan.test_schedule.empty();
-        if ((!runs_postgres && !has_tests) || !backup_store(context_)) {
+        if ((!runs_postgres && !scheduled_) || !backup_store(context_)) {
             return std::nullopt;
         }
         auto record = backup_record(context_, repository_);
@@ -113,8 +121,7 @@ public:
         if (runs_postgres && needs_base_backup(tasks.front())) {
             return start(model::kBackUp);
         }
-        return has_tests && is_test_due() ? std::optional(start(model::kTestRestore))
-                                          : std::nullopt;
+        return is_test_due() ? std::optional(start(model::kTestRestore)) : std::nullopt;
     }
 
 private:
@@ -154,10 +161,19 @@ private:
         // Lost volumes are found by their backups, so each needs one that is recorded for it.
         const bool is_covered = has_base_backup(record_, own.progress) &&
                                 !record_.series[volume_.series].backup_id.empty();
-        if (own.progress.id.empty() || !own.error.empty() || !has_started || is_covered) {
+        if (own.progress.id.empty() || !own.error.empty() || !has_started) {
             return false;
         }
         const UpkeepJobs jobs = jobs_with_action(volume_, model::kBackUp, context_);
+        if (is_covered) {
+            const bool has_failed =
+                jobs.has_last_failed &&
+                record_.series[volume_.series].backup_time < jobs.last_submit.unix_ns;
+            const Duration delay =
+                kRepairDelay * (std::int64_t{1} << std::min(jobs.recent, kRepairDoublingsMax));
+            return (has_failed || broken_archive(record_, own.progress.id) != nullptr) &&
+                   jobs.unfinished == nullptr && jobs.last_submit + delay <= context_.wall;
+        }
         const Duration age = jobs.last_submit - WallTime{own.start_time};
         return jobs.unfinished == nullptr &&
                (age < Duration{} ||
@@ -167,9 +183,12 @@ private:
 
     bool is_test_due() {
         const BackupSeries& series = record_.series[volume_.series];
-        const UpkeepJobs jobs = jobs_with_action(volume_, model::kTestRestore, context_);
         model::PeriodicConfig periodic;
-        periodic.spec = scheduled_->plan.test_schedule;
+        periodic.spec = restore_test_schedule(scheduled_->plan, series, context_);
+        if (periodic.spec.empty()) {
+            return false;
+        }
+        const UpkeepJobs jobs = jobs_with_action(volume_, model::kTestRestore, context_);
         periodic.time_zone = scheduled_->plan.time_zone;
         const auto launches = server::Launches::of(periodic, context_.agent->zones.get());
         const WallTime last{std::max(
@@ -238,13 +257,16 @@ std::vector<server::BackupVolume> volumes_with_upkeep(const Context& context) {
             add({row.namespace_, "host", row.name, row.node_id, false, row.id});
         }
     }
+    const auto store = backup_store(context);
+    const bool tests_restores = store && store->tests_restores;
     for (const std::string& space : namespaces_with_jobs(context.state)) {
         for (const state::JobRow& row : context.state.jobs(space, server::kBackupJobPrefix)) {
             const bool is_stranded = server::is_unplaced_backup(context.state, *row.job);
             const auto order =
                 row.job->periodic || is_stranded ? server::backup_order(*row.job) : std::nullopt;
+            const bool has_default_tests = tests_restores && row.job->periodic;
             if (!order || (order->action != model::kArchiveWal && order->plan.database.empty() &&
-                           order->plan.test_schedule.empty())) {
+                           order->plan.test_schedule.empty() && !has_default_tests)) {
                 continue;
             }
             add(server::backup_target_volume(context.state, space, *order)

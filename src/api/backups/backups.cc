@@ -238,8 +238,9 @@ Result<void> check_database_support(
     if (!state::has_continuous_backups(context.state)) {
         return fail(
             ErrorCode::InvalidArgument,
-            "some servers are too old for {}: upgrade all servers first",
-            feature
+            "some servers are too old for {}: {}",
+            feature,
+            state::kRaiseLevelAdvice
         );
     }
     const model::Node* node = node_by_id(context, node_id);
@@ -363,6 +364,7 @@ Outcome back_up_volume(const Request& request, const PathValues& path, const Con
     }
     order.plan.max_pause = max_pause;
     order.plan.schedule.clear();
+    order.is_manual = true;
     NL_TRY_VOID(check_backup_place(context, volume));
     return start_backup_job(volume.namespace_, "", order, context);
 }
@@ -428,6 +430,7 @@ Outcome test_backups(const Request& request, const PathValues& path, const Conte
     const std::string& schedule = given.plan.schedule;
     if (schedule.empty()) {
         order.action = model::kTestRestore;
+        order.is_manual = true;
         order.plan.schedule.clear();
         return start_backup_job(volume.namespace_, "", order, context);
     }
@@ -440,7 +443,18 @@ Outcome test_backups(const Request& request, const PathValues& path, const Conte
     }
     order.plan.test_schedule = schedule == "off" ? "" : schedule;
     NL_TRY_VOID(check_database_settings(order, context));
-    return start_backup_job(volume.namespace_, server::backup_schedule_id(volume), order, context);
+    return change_backup_record(
+        context,
+        backup_repository_name(volume.namespace_, volume.type, volume.name),
+        [id = volume.series, is_off = schedule == "off"](BackupRecord& record) {
+            record.series[id].is_untested = is_off;
+        },
+        [volume, order](const Context& c) {
+            return start_backup_job(
+                volume.namespace_, server::backup_schedule_id(volume), order, c
+            );
+        }
+    );
 }
 
 /// Verifying and listing need only the store, so the volume may be deleted or in another cluster.
@@ -483,6 +497,7 @@ Result<void> parse_restore_target(
     const Value& body, const Context& context, model::BackupOrder& order
 ) {
     order.as_is = bool_member(body, "AsIs");
+    order.force = bool_member(body, "Force");
     const Value& time = value_or_null_at(body, {"TargetTime"});
     if (!time.is_null() && time.as_int() == nullptr) {
         return fail(

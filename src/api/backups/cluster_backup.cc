@@ -6,15 +6,44 @@
 #include "api/routes.h"
 #include "api/status.h"
 #include "crypto/hash.h"
+#include "model/host_volume.h"
+#include "server/backups/backup_databases.h"
 #include "server/runs/periodic.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
+
+#include <algorithm>
 
 namespace nl::api {
 namespace {
 
 constexpr const char* kClusterBackupPath = "nomad/private/backup";
 constexpr std::size_t kClusterBackupPlanBytesMax = 16U << 10;
+
+/// Lets `deploy` finish, and the database get its own schedule.
+constexpr Duration kNewDatabaseBackupDelay = seconds(30);
+
+/// A database is of little use without its jobs and its password, so these do not wait for the
+/// schedule. Returns when the first backup that has them is due.
+std::optional<WallTime> backup_for_new_database(
+    const ClusterBackupRecord& record, const Context& context
+) {
+    const bool is_first = record.backups.empty() && record.problems.empty();
+    std::int64_t created = 0;
+    for (const model::HostVolume& volume : context.state.host_volumes()) {
+        const auto jobs = server::deployed_jobs(context.state, volume.namespace_, volume.name);
+        if (jobs.database == nullptr || jobs.database->ttl) {
+            continue;
+        }
+        created = std::max(created, is_first ? record.schedule_time : 0);
+        for (const auto& job : {jobs.database, jobs.application}) {
+            if (job != nullptr && job->version == 0 && job->submit_time > record.schedule_time) {
+                created = std::max(created, job->submit_time);
+            }
+        }
+    }
+    return created == 0 ? std::nullopt : std::optional(WallTime{created} + kNewDatabaseBackupDelay);
+}
 
 Result<server::Launches> launches_of_plan(const ClusterBackupPlan& plan, const Context& context) {
     model::PeriodicConfig periodic;
@@ -175,7 +204,9 @@ std::optional<WallTime> next_cluster_backup(
         return context.wall;
     }
     const auto launches = launches_of_plan(record.plan, context);
-    return launches ? launches->next(WallTime{record.schedule_time}) : std::nullopt;
+    const auto next = launches ? launches->next(WallTime{record.schedule_time}) : std::nullopt;
+    const auto early = backup_for_new_database(record, context);
+    return next && early ? std::min(next, early) : next;
 }
 
 std::span<const Route> cluster_backup_routes() {

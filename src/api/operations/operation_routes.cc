@@ -64,7 +64,7 @@ constexpr Route kOperationRoutes[] = {
      "Start restoring the host volumes of lost nodes on another node.",
      start_volume_restore,
      {.body = "{VolumeIDs:[]string NodeID:string BackupID:string TargetTime:integer AsIs:boolean "
-              "RecordedBackups:boolean SkipMissing:boolean}"}},
+              "Force:boolean RecordedBackups:boolean SkipMissing:boolean}"}},
     {{kPut, "/v1/operations/remove", Where::Leader, "management", ""},
      "Start removing a machine from the cluster.",
      start_machine_removal,

@@ -1,7 +1,6 @@
 #include "api/operations/operation_steps.h"
 
 #include "api/backups/backup_schedules.h"
-#include "api/backups/empty_volume.h"
 #include "api/handling/writing.h"
 #include "api/host_volumes/volume_moves.h"
 #include "api/operations/operation_handlers.h"
@@ -98,7 +97,7 @@ struct StepExecutor {
         server::KnownBackups out{
             .has_store = backup_store(context).has_value() && !keys.keys.empty(),
             .recorded_id = series.backup_id,
-            .was_empty = series.error.contains(kEmptyVolumeError)
+            .was_empty = was_always_empty(series)
         };
         for (const model::VolumeBackup& backup : record.backups) {
             out.listed_id = backup.series == volume.id ? backup.id : out.listed_id;

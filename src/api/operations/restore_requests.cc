@@ -161,6 +161,7 @@ Outcome start_volume_restore(const Request& request, const PathValues&, const Co
     restore.source.backup_id = text_member(body, "BackupID");
     restore.source.target_time = int_member(body, "TargetTime").value_or(0);
     restore.source.as_is = bool_member(body, "AsIs");
+    restore.source.force = bool_member(body, "Force");
     restore.recorded_backups = bool_member(body, "RecordedBackups");
     restore.skip_missing = bool_member(body, "SkipMissing");
     if (restore.source.backup_id.size() > kRestoredBackupIdCharsMax ||

@@ -95,7 +95,8 @@ Result<OutputStoreConfig> output_store(const Context& context) {
         .secret_access_key = item("secret_access_key"),
         .grant_key = item("grant_key"),
         .session_token = item("session_token"),
-        .addressing = item("addressing")
+        .addressing = item("addressing"),
+        .tests_restores = !item("tests_restores").empty()
     };
 }
 

@@ -34,6 +34,8 @@ struct OutputStoreConfig {
     std::string session_token{};
     /// "virtual" if the bucket is part of the host name; "path" or empty if it is part of the path.
     std::string addressing{};
+    /// True if scheduled backups get weekly restore tests by default.
+    bool tests_restores{};
 };
 
 /// Returns the bucket of an S3 store, with its credentials.

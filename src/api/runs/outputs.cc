@@ -319,6 +319,11 @@ Outcome put_store(const Request& request, const PathValues&, const Context& cont
     if (const std::string problem = store_problem(items); !problem.empty()) {
         return text_response(400, problem);
     }
+    // Downloads can cost money, so a store from an earlier release gets no restore tests unasked.
+    const auto old = output_store(context);
+    if (old && (old->kind == protocol::kStoreOfNodes || old->tests_restores)) {
+        items["tests_restores"] = "true";
+    }
     return write_store(std::move(items), context);
 }
 

@@ -1,6 +1,7 @@
 // The `volume backup` and `volume restore` commands.
 #include "cli/backup/backup.h"
 
+#include "base/strings.h"
 #include "cli/runs/job_result.h"
 #include "cli/volume/volume_move.h"
 #include "cli/volume/volume_restore.h"
@@ -14,6 +15,7 @@ namespace nl::cli {
 namespace {
 
 constexpr std::int64_t kBackupsKeptDefault = 7;
+constexpr const char* kVolumeKeyExport = "operator store key > backup.key";
 constexpr std::array<std::string_view, 11> kBackupBlockKeys{
     "schedule",
     "time_zone",
@@ -91,14 +93,29 @@ Query backup_query(const char* type, Doc volume) {
 }
 
 void warn_of_unsaved_key(const Context& context, Doc status) {
-    if (!status["KeySaved"].flag()) {
-        context.ui().warn(fmt::format(
-            "The backup encryption key exists only in this cluster, and backups cannot be restored "
-            "without it. Store a copy elsewhere:\n"
-            "    {} operator store key > backup.key",
-            context.program()
-        ));
+    if (status["KeySaved"].flag()) {
+        return;
     }
+    const auto api = context.open_api();
+    context.ui().warn(fmt::format(
+        "The backup encryption key exists only in this cluster, and backups cannot be restored "
+        "without it. Store a copy elsewhere:\n    {} {}",
+        context.program(),
+        api ? key_export_command(**api) : kVolumeKeyExport
+    ));
+}
+
+/// Also accepts the form that PostgreSQL prints, such as "2027-01-31 14:05:00.25+01".
+Result<WallTime> parse_restore_time(std::string text) {
+    constexpr std::size_t kDateChars = 10;
+    constexpr std::size_t kHourZoneChars = 3;
+    text = strings::replace_all(text, " UTC", "Z");
+    if (text.size() > kDateChars + kHourZoneChars) {
+        text[kDateChars] = text[kDateChars] == ' ' ? 'T' : text[kDateChars];
+        const char sign = text[text.size() - kHourZoneChars];
+        text += sign == '+' || sign == '-' ? ":00" : "";
+    }
+    return parse_rfc3339(text);
 }
 
 /// Older servers ignore the fields that they do not know.
@@ -173,6 +190,9 @@ bool show_backup_status(const Context& context, Doc status, const Pairs& head = 
     }
     if (const std::string schedule = status["TestSchedule"].text(); !schedule.empty()) {
         pairs.emplace_back("Test Schedule", schedule);
+    }
+    if (const std::string warning = status["TestWarning"].text(); !warning.empty()) {
+        pairs.emplace_back("Restore Tests", warning);
     }
     if (const std::string job = status["RunningJobID"].text(); !job.empty()) {
         pairs.emplace_back("Running", job);
@@ -367,9 +387,13 @@ Result<int> run_volume_restore(Context& context, Api& api) {
             "-create supports only host volumes; create a CSI volume with `volume create` first"
         );
     }
-    Value::Map body{{"Replace", context.on("replace")}, {"AsIs", context.on("as-is")}};
+    Value::Map body{
+        {"Replace", context.on("replace")},
+        {"AsIs", context.on("as-is")},
+        {"Force", context.on("force")}
+    };
     if (context.flags().given("time")) {
-        const auto time = parse_rfc3339(context.text("time"));
+        const auto time = parse_restore_time(context.text("time"));
         if (!time || time->unix_ns <= 0) {
             return context.usage_error(fmt::format(
                 "-time must have a date, a time and a zone, as in 2027-01-31T14:05:00Z, got \"{}\"",
@@ -429,6 +453,12 @@ std::vector<FlagSpec> backup_volume_flags() {
 }
 
 }  // namespace
+
+const char* key_export_command(Api& api) {
+    const Value status = api.get({"cluster", "backup"}).value_or(Value());
+    return Doc(status)["Schedule"].text().empty() ? kVolumeKeyExport
+                                                  : "cluster backup -key > recovery.key";
+}
 
 Result<Value> read_backup_block(const Value::Map& specification) {
     const auto at = specification.find("backup");
@@ -575,7 +605,12 @@ void add_backup_commands(Registry& registry) {
             "Restore the files unchanged: replay no WAL, load no dump, and let PostgreSQL start on "
             "an inconsistent backup."
         )
-        .text_flag("backup", "The backup's ID, as shown by `volume backup -list`.")
+        .bool_flag(
+            "force",
+            "Restore although the old node's database still writes, which stops it, or although "
+            "the restored one accepts no login."
+        )
+        .text_flag("backup", "The ID of a backup or a volume, as shown by `volume backup -list`.")
         .text_flag(
             "from", "The volume from which the backup was taken. Defaults to the target volume."
         )

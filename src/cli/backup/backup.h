@@ -8,6 +8,14 @@
 
 namespace nl::cli {
 
+/// Returns the command that saves the one key to keep, which depends on whether the cluster itself
+/// is backed up.
+const char* key_export_command(Api& api);
+
+/// Schedules cluster backups if the cluster has just got its first store, and otherwise names the
+/// command if they are not scheduled.
+void offer_cluster_backups(const Context& context, Api& api, bool is_first_store);
+
 /// Converts the specification's `backup` block to API format; returns null if there is none. Error
 /// messages are ready to print.
 Result<Value> read_backup_block(const Value::Map& specification);

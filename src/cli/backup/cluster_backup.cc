@@ -1,11 +1,14 @@
 // `cluster backup` requests, schedules and shows backups of the whole cluster.
-#include "cli/context.h"
+#include "cli/backup/backup.h"
 #include "cli/requests/retry.h"
 
 namespace nl::cli {
 namespace {
 
 constexpr Duration kClusterBackupPoll = milliseconds(250);
+/// This follows the base backups of databases from `deploy`, and retains as many.
+constexpr const char* kDefaultClusterSchedule = "30 3 * * *";
+constexpr std::int64_t kDefaultClusterBackups = 14;
 
 /// Prints the last backup's problems, and returns the exit code.
 int print_backup_problems(const Context& context, Doc status) {
@@ -130,6 +133,30 @@ Result<int> run_cluster_backup(Context& context, Api& api) {
 }
 
 }  // namespace
+
+void offer_cluster_backups(const Context& context, Api& api, bool is_first_store) {
+    // Only an installed cluster has cluster backups.
+    const auto status = api.get({"cluster", "backup"});
+    if (!status || !Doc(*status)["Schedule"].text().empty()) {
+        return;
+    }
+    const Value::Map plan{{"Schedule", kDefaultClusterSchedule}, {"Keep", kDefaultClusterBackups}};
+    if (is_first_store && api.put({"cluster", "backup", "schedule"}, {}, plan)) {
+        context.line(
+            "The cluster and its volumes are backed up every night at 03:30 UTC; `cluster backup "
+            "-schedule` changes that"
+        );
+        warn_of_unsaved_recovery_key(context, *status);
+        return;
+    }
+    context.line(
+        "Jobs, variables and keys are not backed up. To change that: {} cluster backup -schedule "
+        "\"{}\" -keep {}",
+        context.program(),
+        kDefaultClusterSchedule,
+        kDefaultClusterBackups
+    );
+}
 
 void add_cluster_backup_commands(Registry& registry) {
     registry

@@ -1,6 +1,7 @@
 #include "cli/deploy/databases.h"
 
 #include "base/strings.h"
+#include "cli/backup/backup.h"
 #include "cli/deploy/preview.h"
 #include "cli/deploy/project_files.h"
 #include "cli/deploy/rollout.h"
@@ -19,6 +20,14 @@ namespace {
 constexpr std::size_t kDatabaseNameMax = 63;
 constexpr std::int64_t kDatabaseBackupsRetained = 14;
 
+/// The image reads the password only when it creates the database. Loopback clients need none.
+constexpr const char* kApplyPasswordScript = R"sh(
+exec psql -Xqw -h 127.0.0.1 -U "${POSTGRES_USER:-postgres}" -v ON_ERROR_STOP=1 -d template1 <<'END'
+\set password `printenv POSTGRES_PASSWORD`
+alter role current_user password :'password';
+END
+)sh";
+
 struct DatabaseKind {
     std::string_view name;
     const char* check;
@@ -28,7 +37,7 @@ struct DatabaseKind {
 
 constexpr DatabaseKind kDatabaseKinds[] = {
     {"postgres",
-     "pg_isready -h 127.0.0.1 -U app",
+     "exec psql -XAtw -h 127.0.0.1 -U app -c 'select 1' app",
      "pg_dump -U app --clean --if-exists -f /var/lib/postgresql/data/dump.sql app"},
     {"redis", "redis-cli ping | grep -q PONG", "redis-cli save | grep -q OK"},
 };
@@ -77,7 +86,11 @@ public:
             return stocked;
         }
         NL_TRY(Value job, load_job(directory, name));
+        const bool adopts_data = before_.is_null() && has_data();
         NL_TRY_VOID(run(std::move(job)));
+        if (adopts_data && kind_.name == "postgres") {
+            NL_TRY_VOID(apply_password());
+        }
         NL_TRY_VOID(check_address());
         if (!is_preview()) {
             schedule_backups();
@@ -106,9 +119,10 @@ private:
             detect::first_nonempty({own["password"], shared[url_.password_item]});
         if (known.empty() && has_data()) {
             return failure(
-                "the database {0} has data, but its password was deleted. Restore it with: "
+                "the database {0} has data, but its password was deleted. {1} with: "
                 "nomad-lite var set nomad/jobs/{0} password=...",
-                id_
+                id_,
+                before_.is_null() ? "Set the old one or a new one" : "Restore it"
             );
         }
         NL_TRY(
@@ -224,6 +238,27 @@ private:
         return follow_version(context_, api_, file_, {id_, version, Doc(reply)["EvalID"].text()});
     }
 
+    /// Existing data, such as that from another cluster's backup, may have another password.
+    Result<void> apply_password() {
+        if (read_job_secrets(api_, owner_).value_or(StringMap()).contains(url_.variable)) {
+            return {};
+        }
+        std::vector<std::string> words = context_.general_words();
+        words.insert(
+            words.end(),
+            {"-i=false", "-t=false", "-job", id_, "/bin/sh", "-c", kApplyPasswordScript}
+        );
+        NL_TRY(Context exec, context_.routed("alloc exec", words));
+        if (exec.run() != 0) {
+            return failure(
+                "the existing data of {0} could not be given the password in nomad/jobs/{0}. If it "
+                "has that password already, deploy again",
+                id_
+            );
+        }
+        return {};
+    }
+
     bool has_healthy_instance() {
         const Value instances = api_.get({"job", id_, "services"}).value_or(Value());
         return std::ranges::any_of(Doc(instances).list(), [](Doc one) {
@@ -269,9 +304,10 @@ private:
                 context_,
                 fmt::format(
                     "{} is backed up {}. Keep the encryption key outside the cluster: nomad-lite "
-                    "operator store key",
+                    "{}",
                     volume,
-                    archives ? "continuously" : "every night at 03:00 UTC"
+                    archives ? "continuously" : "every night at 03:00 UTC",
+                    key_export_command(api_)
                 )
             );
             return;

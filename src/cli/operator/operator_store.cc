@@ -2,6 +2,7 @@
 
 #include "cli/operator/operator_store.h"
 
+#include "cli/backup/backup.h"
 #include "cli/settings_file.h"
 #include "cli/text_file.h"
 
@@ -32,10 +33,14 @@ Result<int> run_store_apply(Context& context) {
         "Error reading the storage configuration file"
     );
     NL_TRY(const auto api, context.api());
+    const Value before = api->get({"operator", "store"}).value_or(Value());
     NL_TRY_VOID_OR(
         api->put({"operator", "store"}, {}, store), "Error updating the storage configuration"
     );
     context.line("Updated the storage for backups, images and outputs");
+    if (Doc(store)["Kind"].text() != "nodes") {
+        offer_cluster_backups(context, *api, Doc(before)["Kind"].text() == "nodes");
+    }
     if (Doc(store)["Kind"].text() != "s3") {
         return 0;
     }
@@ -138,7 +143,8 @@ void add_operator_store_commands(Registry& registry) {
             "bucket, region, access_key_id and secret_access_key, plus endpoint for providers "
             "other than Amazon. An S3 store is then tested, and the exit code is 1 if it does not "
             "work. Data in the previous storage is not migrated, and the cluster no "
-            "longer reads it."
+            "longer reads it. The first store of an installed cluster also schedules cluster "
+            "backups."
         )
         .example("operator store apply store.hcl");
 

@@ -60,7 +60,10 @@ public:
     }
 
     void fingerprint(Ticket ticket) override {
-        const StringMap features{{std::string(model::kDatabaseBackupsAttribute), "true"}};
+        const StringMap features{
+            {std::string(model::kDatabaseBackupsAttribute), "true"},
+            {std::string(model::kStreamedBackupsAttribute), "true"}
+        };
         report_fingerprint(
             ticket, io::find_program("restic").empty() ? undetected(kNoRestic) : healthy(features)
         );

@@ -82,7 +82,8 @@ TarWriter::TarWriter(std::function<bool(Bytes)> give)
         nullptr,
         [](archive*, void* self, const void* data, std::size_t size) -> la_ssize_t {
             auto& tar = *static_cast<TarWriter*>(self);
-            tar.has_left_ = tar.has_left_ || !tar.give_(Bytes(static_cast<const char*>(data), size));
+            tar.has_left_ =
+                tar.has_left_ || !tar.give_(Bytes(static_cast<const char*>(data), size));
             return tar.has_left_ ? -1 : static_cast<la_ssize_t>(size);
         },
         nullptr
@@ -91,7 +92,7 @@ TarWriter::TarWriter(std::function<bool(Bytes)> give)
 
 Result<void> TarWriter::add_tree(const io::UniqueFd& root, const std::string& path) {
     const std::ptrdiff_t top = std::ranges::count(path, '/');
-    NL_TRY_VOID(walk_tree(root, path, path, [&](const std::string& one) -> Result<bool> {
+    const TreeVisitor visit = [&](const std::string& one) -> Result<bool> {
         if (std::ranges::count(one, '/') - top > kTarDepthMax) {
             return fail(
                 ErrorCode::TooLarge,
@@ -102,7 +103,8 @@ Result<void> TarWriter::add_tree(const io::UniqueFd& root, const std::string& pa
         }
         NL_TRY_VOID(add_tree_entry(root, one));
         return true;
-    }));
+    };
+    NL_TRY_VOID(walk_tree(root, path, path, visit));
     return {};
 }
 
@@ -111,7 +113,7 @@ Result<void> TarWriter::add_tree_entry(const io::UniqueFd& root, const std::stri
     io::UniqueFd content;
     const auto open = [&]() -> Result<void> {
         NL_TRY(const TreeEntry entry, find_in_tree(root, path));
-        NL_TRY(file, describe_tree_entry(entry, path));
+        NL_TRY(file, describe_tree_entry(entry.path(), path));
         if (S_ISREG(file.mode)) {
             NL_TRY(content, open_in_tree(root, path, O_RDONLY));
         }

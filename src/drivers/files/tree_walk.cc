@@ -25,9 +25,8 @@ using protocol::VolumeFile;
 /// The target's own policy sets this attribute.
 constexpr std::string_view kSelinuxAttribute = "security.selinux";
 
-Result<StringMap> read_extended_attributes(const TreeEntry& entry, const std::string& path) {
+Result<StringMap> read_extended_attributes(const std::string& file, const std::string& path) {
     StringMap out;
-    const std::string file = entry.path();
     const ssize_t needed = ::llistxattr(file.c_str(), nullptr, 0);
     if (needed == 0 || (needed < 0 && errno == ENOTSUP)) {
         return out;
@@ -153,9 +152,9 @@ Result<bool> walk_tree(
     return true;
 }
 
-Result<VolumeFile> describe_tree_entry(const TreeEntry& entry, const std::string& path) {
+Result<VolumeFile> describe_tree_entry(const std::string& location, const std::string& path) {
     struct stat info{};
-    if (::lstat(entry.path().c_str(), &info) != 0) {
+    if (::lstat(location.c_str(), &info) != 0) {
         return tree_error("stat", path);
     }
     VolumeFile out{
@@ -173,26 +172,25 @@ Result<VolumeFile> describe_tree_entry(const TreeEntry& entry, const std::string
     }
     if (S_ISLNK(info.st_mode)) {
         std::error_code error;
-        out.symlink_target = std::filesystem::read_symlink(entry.path(), error);
+        out.symlink_target = std::filesystem::read_symlink(location, error);
         if (error) {
             errno = error.value() == EINVAL ? ENOENT : error.value();
             return tree_error("read the link", path);
         }
     }
-    NL_TRY(out.attributes, read_extended_attributes(entry, path));
+    NL_TRY(out.attributes, read_extended_attributes(location, path));
     return out;
 }
 
-Result<void> set_tree_metadata(const TreeEntry& entry, const VolumeFile& file) {
-    const std::string path = entry.path();
-    NL_TRY(VolumeFile found, describe_tree_entry(entry, file.path));
+Result<void> set_tree_metadata(const std::string& path, const VolumeFile& file) {
+    NL_TRY(VolumeFile found, describe_tree_entry(path, file.path));
     if (found.uid != file.uid || found.gid != file.gid) {
         if (::lchown(path.c_str(), static_cast<uid_t>(file.uid), static_cast<gid_t>(file.gid)) !=
             0) {
             return tree_error("set the owner of", file.path);
         }
         // That has cleared the set-user-ID bit and file capabilities.
-        NL_TRY(found, describe_tree_entry(entry, file.path));
+        NL_TRY(found, describe_tree_entry(path, file.path));
     }
     for (const auto& [name, value] : found.attributes) {
         if (!file.attributes.contains(name) && ::lremovexattr(path.c_str(), name.c_str()) != 0) {

@@ -51,8 +51,11 @@ Result<bool> walk_tree(
 );
 
 /// Returns a file's type, owner, mode, time, links and extended attributes, without block hashes.
-Result<protocol::VolumeFile> describe_tree_entry(const TreeEntry& entry, const std::string& path);
+/// `location` is as from TreeEntry::path().
+Result<protocol::VolumeFile> describe_tree_entry(
+    const std::string& location, const std::string& path
+);
 /// Applies them to an entry of the same type, in a tree that no task can change.
-Result<void> set_tree_metadata(const TreeEntry& entry, const protocol::VolumeFile& file);
+Result<void> set_tree_metadata(const std::string& location, const protocol::VolumeFile& file);
 
 }  // namespace nl::drivers

@@ -93,7 +93,7 @@ private:
             return {};
         }
         NL_TRY(const TreeEntry entry, find_in_tree(root_, path));
-        NL_TRY(VolumeFile file, describe_tree_entry(entry, path));
+        NL_TRY(VolumeFile file, describe_tree_entry(entry.path(), path));
         if (S_ISREG(file.mode)) {
             file.first_block = path == batch_.from.path ? batch_.from.block : 0;
             NL_TRY(const io::UniqueFd content, open_in_tree(root_, path, O_RDONLY));
@@ -206,7 +206,7 @@ Result<void> compare_tree_entry(
     }
     NL_TRY(const TreeEntry entry, find_in_tree(root, file.path));
     const std::string linked = file.link_key.empty() ? "" : links + "/" + file.link_key;
-    const auto found = describe_tree_entry(entry, file.path);
+    const auto found = describe_tree_entry(entry.path(), file.path);
     if (!found && !has_vanished(found)) {
         return std::unexpected(found.error());
     }
@@ -224,7 +224,7 @@ Result<void> compare_tree_entry(
     if (S_ISREG(file.mode)) {
         NL_TRY_VOID(compare_tree_content(root, file, differing));
     }
-    return set_tree_metadata(entry, file);
+    return set_tree_metadata(entry.path(), file);
 }
 
 Result<void> remove_extra_entries(const io::UniqueFd& root, const VolumeBatch& batch) {
@@ -255,7 +255,7 @@ Result<VolumeBatch> scan_volume(const std::string& root, const protocol::VolumeP
     NL_TRY(VolumeBatch batch, BatchScan(tree, from).run());
     // An unreadable volume must not look like an empty one.
     NL_TRY(const TreeEntry top, find_in_tree(tree, ""));
-    NL_TRY_VOID(describe_tree_entry(top, ""));
+    NL_TRY_VOID(describe_tree_entry(top.path(), ""));
     return batch;
 }
 

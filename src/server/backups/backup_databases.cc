@@ -1,6 +1,7 @@
 #include "server/backups/backup_databases.h"
 
 #include "server/backups/backup_jobs.h"
+#include "state/features.h"
 
 #include <algorithm>
 
@@ -58,6 +59,13 @@ std::string deployed_database(
     return "";
 }
 
+DeployedJobs deployed_jobs(
+    const state::Snapshot& snapshot, const std::string& ns, const std::string& volume_name
+) {
+    const auto job = deployed_database_job(snapshot, ns, volume_name);
+    return {job, job == nullptr ? nullptr : snapshot.job(ns, job->meta.at(kDatabaseOwnerMeta))};
+}
+
 bool is_preview_database(const state::Snapshot& snapshot, const BackupVolume& volume) {
     const auto job = deployed_database_job(snapshot, volume.namespace_, volume.name);
     return job != nullptr && job->ttl.has_value();
@@ -76,6 +84,12 @@ std::string declared_database(
 bool has_database_backups(const state::Snapshot& snapshot, const std::string& node_id) {
     const model::Node* node = snapshot.node(Uuid::parse(node_id).value_or(Uuid()));
     return node != nullptr && node->attributes.contains(model::kDatabaseBackupsAttribute);
+}
+
+bool has_streamed_backups(const state::Snapshot& snapshot, const std::string& node_id) {
+    const model::Node* node = snapshot.node(Uuid::parse(node_id).value_or(Uuid()));
+    return state::has_verified_restores(snapshot) && node != nullptr &&
+           node->attributes.contains(model::kStreamedBackupsAttribute);
 }
 
 const model::Task* task_of_volume(

@@ -5,6 +5,7 @@
 #include "model/volume_backup.h"
 #include "server/backups/backup_volumes.h"
 
+#include <memory>
 #include <string>
 
 namespace nl::server {
@@ -12,6 +13,14 @@ namespace nl::server {
 /// Returns model::kPostgres or model::kRedis if `deploy -with` created the host volume of this
 /// name, and "" otherwise.
 std::string deployed_database(
+    const state::Snapshot& snapshot, const std::string& ns, const std::string& volume_name
+);
+/// Returns the job of such a volume and the application's job, either of which can be null.
+struct DeployedJobs {
+    std::shared_ptr<const model::Job> database;
+    std::shared_ptr<const model::Job> application;
+};
+DeployedJobs deployed_jobs(
     const state::Snapshot& snapshot, const std::string& ns, const std::string& volume_name
 );
 /// Returns true if `deploy` created the volume for the database of a preview.
@@ -23,6 +32,9 @@ std::string declared_database(
 
 /// Returns true if the node's agent can archive and replay WAL, and test restores.
 bool has_database_backups(const state::Snapshot& snapshot, const std::string& node_id);
+
+/// Returns true if the node and all servers support streamed base backups and verified restores.
+bool has_streamed_backups(const state::Snapshot& snapshot, const std::string& node_id);
 
 /// Returns the task whose image and user can check a copy of the volume: the one called `named`, or
 /// else one that mounts it. A running job is preferred to a stopped one. Null if there is none.

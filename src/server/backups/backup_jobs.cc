@@ -2,10 +2,9 @@
 
 #include "base/check.h"
 #include "jobspec/canonicalize.h"
-#include "jobspec/driver_options.h"
 #include "model/csi_use.h"
 #include "model/host_volume.h"
-#include "server/backups/backup_databases.h"
+#include "server/backups/backup_helper.h"
 #include "server/nodes/node_evals.h"
 #include "state/commands/job.h"
 #include "wire/json.h"
@@ -22,7 +21,6 @@ constexpr const char* kBackupOrderKey = "backup";
 constexpr Duration kBackupKillTimeout = seconds(30);
 constexpr std::size_t kShortNodeId = 8;
 constexpr std::int64_t kArchiverRestarts = 3;
-constexpr std::int64_t kHelperMemoryMegabytes = 300;
 
 /// Returns the claim for a backup job that mounts a CSI volume. It claims write access if possible,
 /// because a dirty file system cannot be mounted read-only.
@@ -44,75 +42,9 @@ Value own_claim(const model::CSIVolume& volume) {
     };
 }
 
-/// Returns the task whose programs the job needs, or null.
-const model::Task* helper_source(
-    const state::Snapshot& snapshot, const std::string& ns, const model::BackupOrder& order
-) {
-    const BackupVolume from{ns, order.from_type, order.from_name, order.node_id, false, ""};
-    const bool checks =
-        order.action == model::kTestRestore &&
-        (!order.plan.check.empty() || !declared_database(snapshot, from, order.plan).empty());
-    const bool may_load = order.action == model::kRestoreBackup && !order.as_is &&
-                          !order.is_consistent && has_database_backups(snapshot, order.node_id) &&
-                          declared_database(snapshot, from, {}) == model::kPostgres;
-    const model::Task* task =
-        checks || may_load ? task_of_volume(snapshot, from, order.plan.task) : nullptr;
-    if (task == nullptr ||
-        (jobspec::isolation_of(task->driver) != jobspec::DriverIsolation::Image &&
-         task->driver != "exec" && task->driver != "raw_exec")) {
-        return nullptr;
-    }
-    // A restore must not wait for a driver that it probably does not need.
-    if (const model::Node* node = snapshot.node(Uuid::parse(order.node_id).value_or(Uuid()));
-        may_load && node != nullptr) {
-        const auto driver = node->drivers.find(task->driver);
-        return driver != node->drivers.end() && driver->second.healthy ? task : nullptr;
-    }
-    return task;
-}
-
-/// Returns an idle task with the image, user and environment of `source`, in which the backup task
-/// has commands run. It gets none of the volumes, secrets and privileges of `source`. It must
-/// not get an identity token either, with which it could request the keys.
-Value helper_task(const model::Task& source) {
-    const Value idle = "trap 'exit 0' TERM; while :; do sleep 3600 & wait $!; done";
-    ValueMap config;
-    if (jobspec::isolation_of(source.driver) == jobspec::DriverIsolation::Image) {
-        for (const char* key :
-             {"image", "auth", "auth_soft_fail", "image_pull_timeout", "shm_size"}) {
-            if (const auto at = source.config.find(key); at != source.config.end()) {
-                config.insert(*at);
-            }
-        }
-        config["entrypoint"] = Value::List{"/bin/sh", "-c", idle};
-        if (source.driver == "docker" || source.driver == "podman") {
-            config["network_mode"] = "none";
-        }
-    } else {
-        config = {{"command", "/bin/sh"}, {"args", Value::List{"-c", idle}}};
-    }
-    ValueMap env;
-    for (const auto& [name, value] : source.env) {
-        env[name] = value;
-    }
-    const std::int64_t memory = source.resources ? source.resources->memory_mb : 0;
-    return ValueMap{
-        {"Name", std::string(kBackupHelperTask)},
-        {"Driver", source.driver},
-        {"User", source.user},
-        {"Config", std::move(config)},
-        {"Env", std::move(env)},
-        {"KillSignal", "SIGTERM"},
-        {"Lifecycle", ValueMap{{"Hook", "prestart"}, {"Sidecar", true}}},
-        {"Resources",
-         ValueMap{{"CPU", 1}, {"MemoryMB", memory > 0 ? memory : kHelperMemoryMegabytes}}},
-        {"LogConfig", ValueMap{{"MaxFiles", 1}, {"MaxFileSizeMB", 1}}},
-    };
-}
-
-/// `claimed` is null unless the task mounts a CSI volume itself, and `helper` unless it needs one.
+/// `claimed` is null unless the task mounts a CSI volume itself.
 Value backup_group(
-    const model::BackupOrder& order, const model::CSIVolume* claimed, const model::Task* helper
+    const model::BackupOrder& order, const model::CSIVolume* claimed, const BackupHelper& helper
 ) {
     // Request minimal resources, so that the task fits on the same node as the volume's users.
     ValueMap task{
@@ -120,7 +52,7 @@ Value backup_group(
         {"Driver", std::string(model::kBackupDriver)},
         {"Identity", ValueMap{{"Env", true}}},
         {"KillTimeout", kBackupKillTimeout.ns},
-        {"Resources", ValueMap{{"CPU", 1}, {"MemoryMB", 10}}},
+        {"Resources", ValueMap{{"CPU", 1}, {"MemoryMB", kBackupTaskMegabytes}}},
         {"LogConfig", ValueMap{{"MaxFiles", 2}, {"MaxFileSizeMB", 1}}},
     };
     ValueMap group{
@@ -143,8 +75,10 @@ Value backup_group(
         };
     }
     Value::List tasks{Value(std::move(task))};
-    if (helper != nullptr) {
-        tasks.push_back(helper_task(*helper));
+    if (!helper.task.is_null()) {
+        tasks.push_back(helper.task);
+    } else if (!helper.missing_reason.empty()) {
+        group["Meta"] = ValueMap{{kNoHelperMeta, helper.missing_reason}};
     }
     group["Tasks"] = std::move(tasks);
     return group;
@@ -242,7 +176,7 @@ model::Job backup_job(
         {"Type", "batch"},
         {"NodePool", "all"},
         {"Meta", ValueMap{{kBackupOrderKey, wire::to_json(order)}}},
-        {"TaskGroups", Value::List{backup_group(order, claimed, helper_source(snapshot, ns, order))}
+        {"TaskGroups", Value::List{backup_group(order, claimed, backup_helper(snapshot, ns, order))}
         },
     };
     if (!node.empty()) {

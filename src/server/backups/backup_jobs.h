@@ -16,8 +16,11 @@ namespace nl::server {
 
 /// The ID prefix of all backup jobs.
 inline constexpr std::string_view kBackupJobPrefix = "backup.";
-/// The task that gives a restore or a test the programs of the volume's job.
+/// The task that gives a backup job the programs of the volume's job.
 inline constexpr std::string_view kBackupHelperTask = "database";
+/// The key in the group's meta that says why a job has no helper.
+inline constexpr const char* kNoHelperMeta = "no_helper";
+inline constexpr std::int64_t kBackupTaskMegabytes = 10;
 
 /// Escapes a volume name for use in a job ID or path: "db[0]" becomes "db=5B0=5D".
 std::string backup_name_part(std::string_view name);

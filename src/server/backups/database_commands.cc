@@ -15,7 +15,22 @@ export PGPASSWORD="${PGPASSWORD:-$POSTGRES_PASSWORD}"
 sql() { psql -XqAtw -v ON_ERROR_STOP=1 -d postgres "$@"; }
 )sh";
 
-// The volume's other files are copied too, so that the backup has the volume's layout.
+// Commands in the database's own task use `exec` and start no child. A server that is process 1
+// would inherit such a child, and take its death for a crash.
+constexpr std::string_view kStreamScript = R"sh(
+exec pg_basebackup -w -D - --format=tar --wal-method=none --checkpoint=fast --no-manifest > "$1/$work"
+)sh";
+
+// The backup task relays the server's socket. Its absolute path may be too long.
+constexpr std::string_view kRelayPrelude = R"sh(
+cd "$NOMAD_ALLOC_DIR"
+unset PGHOSTADDR
+export PGHOST=/proc/self/cwd PGPORT=5432
+set -- .
+)sh";
+
+// This is for nodes and clusters below feature level 10. The volume's other files are copied too,
+// so that the backup has the volume's layout.
 constexpr std::string_view kBaseBackupScript = R"sh(
 tries=30
 until pg_isready -q -d postgres || [ $((tries -= 1)) = 0 ]; do sleep 1; done
@@ -37,7 +52,7 @@ pg_basebackup -w -D "$to" --wal-method=stream --checkpoint=fast --no-sync
 // if nothing else runs. The limit is a quarter of the available space, from 64 MiB to 10 GiB.
 // A reload also ends the wal_keep_size of a recovery, so it waits until the slot covers that WAL.
 constexpr std::string_view kSlotScript = R"sh(
-sql -v position="$1" -v free="$2" -v switch="$3" > /dev/null <<'END'
+exec psql -XqAtw -v ON_ERROR_STOP=1 -d postgres -v position="$1" -v free="$2" -v switch="$3" > /dev/null <<'END'
 select pg_drop_replication_slot(slot_name) from pg_replication_slots
   where slot_name = 'nomad_lite_archive' and wal_status = 'lost';
 select count(*) = 0 as is_new, coalesce(max(restart_lsn) <= :'position', false) as covers,
@@ -61,8 +76,8 @@ END
 )sh";
 
 constexpr std::string_view kReleaseScript = R"sh(
-sql -c "select pg_drop_replication_slot(slot_name) from pg_replication_slots
-  where slot_name = 'nomad_lite_archive'"
+exec psql -XqAtw -d postgres -c "select pg_drop_replication_slot(slot_name)
+  from pg_replication_slots where slot_name = 'nomad_lite_archive'"
 )sh";
 
 // Only the standard error of a command is reported.
@@ -104,6 +119,32 @@ constexpr std::string_view kPostgresCheckScript = R"sh(
 start
 pg_amcheck --all --install-missing --heapallindexed
 "$@"
+)sh";
+
+// What the helper lacks, such as files and variables from templates, says nothing about the backup.
+constexpr std::string_view kLoginScript = R"sh(
+cannot_tell() { echo "$1" > "$NOMAD_ALLOC_DIR/unverified"; exit 0; }
+as_owner postgres -D "$data" -C port > /dev/null ||
+  cannot_tell "PostgreSQL does not start without its job's own files and settings"
+password=$(cat "$NOMAD_ALLOC_DIR/password" 2> /dev/null) || :
+database=${POSTGRES_DB:-$PGUSER}
+[ -z "$password" ] || printf 'local template1 all trust\nlocal all all md5\n' > "$PGHOST/hba"
+start
+query() { PGDATABASE=$1 psql -XqAtw -c 'select count(*) from information_schema.tables' > /dev/null; }
+if [ -n "$password" ]; then
+  export PGPASSWORD="$password"
+  query "$database" 2> /dev/null || psql -Xqw -v ON_ERROR_STOP=1 -d template1 <<'END'
+\set password `printenv PGPASSWORD`
+alter role current_user password :'password';
+END
+  query "$database"
+elif names=$(sql -c 'select datname from pg_database where datallowconn'); then
+  echo "$names" | while IFS= read -r name; do query "$name" || exit; done
+else
+  stop fast
+  cannot_tell "it has recovered, but the job's env block names no role that can log in"
+fi
+stop fast
 )sh";
 
 constexpr std::string_view kRedisCheckScript = R"sh(
@@ -153,6 +194,11 @@ std::vector<std::string> database_script(
 std::vector<std::string> postgres_command(
     std::string_view which, const std::vector<std::string>& arguments
 ) {
+    if (which == "stream") {
+        return database_script(
+            model::kBaseBackupPipe, {kPostgresPrelude, kStreamScript}, arguments
+        );
+    }
     const std::string_view script = which == "base"      ? kBaseBackupScript
                                     : which == "slot"    ? kSlotScript
                                     : which == "release" ? kReleaseScript
@@ -171,11 +217,18 @@ std::vector<std::string> helper_command(
 ) {
     std::vector<std::string> arguments{data};
     arguments.insert(arguments.end(), check.begin(), check.end());
-    if (which != "load" && which != "check") {
+    if (which == "stream") {
+        return database_script(
+            model::kBaseBackupPipe, {kRelayPrelude, kPostgresPrelude, kStreamScript}, {}
+        );
+    }
+    if (which != "load" && which != "check" && which != "login") {
         return {};
     }
     if (database == model::kPostgres) {
-        const std::string_view script = which == "load" ? kLoadDumpScript : kPostgresCheckScript;
+        const std::string_view script = which == "load"    ? kLoadDumpScript
+                                        : which == "login" ? kLoginScript
+                                                           : kPostgresCheckScript;
         return database_script(
             model::kScratchDirectory,
             {kHelperPrelude, kPostgresPrelude, kScratchServerPrelude, script},

@@ -11,6 +11,8 @@
 namespace nl::server {
 
 /// Returns the command `which` for the database's own task, or nothing if there is no such command.
+/// - "stream" writes a base backup without WAL to `kBaseBackupPipe`, in the directory that its
+///   argument names.
 /// - "base" writes a copy of the volume with a base backup to `kBaseBackupDirectory` in the data
 ///   directory. Its argument is that directory's path in the volume.
 /// - "slot" maintains the replication slot that retains WAL until it is archived. Its arguments are
@@ -20,10 +22,14 @@ std::vector<std::string> postgres_command(
     std::string_view which, const std::vector<std::string>& arguments
 );
 
-/// Returns the command `which` for the helper task of a restore or a test, or nothing. It works on
+/// Returns the command `which` for the helper task of a backup job, or nothing. It works on
 /// `kScratchDirectory` in the allocation's shared directory. `data` is the path of PostgreSQL's
 /// data directory in it.
 /// - "check" runs the database's check, and then the user's `check` if there is one.
+/// - "login" lets PostgreSQL recover, logs in and runs a query. If the shared directory has
+///   `kPasswordFile`, it logs in as the application, and first gives the role that password if
+///   needed.
+/// - "stream" is as above, but uses the shared directory for the pipe and the server's socket.
 /// - "load" replaces PostgreSQL's files with a new database that is loaded from dump.sql.
 std::vector<std::string> helper_command(
     std::string_view which,

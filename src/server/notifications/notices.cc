@@ -116,7 +116,9 @@ void find_unplaced_backups(
             continue;
         }
         const auto job = snapshot.job(eval->namespace_, eval->job_id);
-        if (job != nullptr && is_unplaced_backup(snapshot, *job)) {
+        // An archiver is left unplaced when its node is lost, which is reported by itself.
+        if (job != nullptr && is_unplaced_backup(snapshot, *job) &&
+            !job->id.contains("@archive-")) {
             out.push_back(
                 {.kind = NoticeKind::JobFailed,
                  .namespace_ = job->namespace_,

@@ -138,7 +138,7 @@ OperationStep OperationMachine::next_of_move() {
         return *step;
     }
     return phase_ == Phase::Copying || phase_ == Phase::Copied ? copy_while_running(leaving)
-                                                                       : verify_and_switch(leaving);
+                                                               : verify_and_switch(leaving);
 }
 
 // ---- starting
@@ -279,7 +279,8 @@ OperationStep OperationMachine::verify_and_switch(const Rows& rows) {
         moved.state = model::kVolumeReady;
         std::erase(moved.superseded_node_ids, op_.target_id);
     }
-    return op_.until == traits_of(Phase::Verified).name ? enter(Phase::Verified) : write_rows(std::move(changed));
+    return op_.until == traits_of(Phase::Verified).name ? enter(Phase::Verified)
+                                                        : write_rows(std::move(changed));
 }
 
 OperationMachine::MaybeStep OperationMachine::wait_for_other_jobs(const Rows& rows) {
@@ -289,8 +290,12 @@ OperationMachine::MaybeStep OperationMachine::wait_for_other_jobs(const Rows& ro
             const MaybeStep step = tell(
                 fmt::format("Waiting for job \"{}\", which uses \"{}\", to finish", job, row->name)
             );
-            return step ? *step : wait_for(fmt::format("job \"{}\" to finish", job),
-                traits_of(phase_).keeps_jobs_stopped ? kMoveStragglerWait : kMoveIdleWaitMax);
+            return step ? *step
+                        : wait_for(
+                              fmt::format("job \"{}\" to finish", job),
+                              traits_of(phase_).keeps_jobs_stopped ? kMoveStragglerWait
+                                                                   : kMoveIdleWaitMax
+                          );
         }
     }
     return std::nullopt;
@@ -325,12 +330,17 @@ OperationMachine::MaybeStep OperationMachine::stop_users(const Rows& rows) {
         const bool lingers = std::ranges::any_of(rows, [&](const model::HostVolume* row) {
             return lingering_volume_alloc(*snapshot_, *row, wall_).has_value();
         });
-        return lingers ? MaybeStep(wait_for("the tasks of a failed allocation to end", kMoveStragglerWait)) : std::nullopt;
+        return lingers ? MaybeStep(
+                             wait_for("the tasks of a failed allocation to end", kMoveStragglerWait)
+                         )
+                       : std::nullopt;
     }
     if (auto step = tell(fmt::format("Stopping job \"{}\"", op_.job_id))) {
         return step;
     }
-    return command.items.empty() ? wait_for(fmt::format("the tasks of job \"{}\" to end", op_.job_id), expected) : propose(command);
+    return command.items.empty()
+               ? wait_for(fmt::format("the tasks of job \"{}\" to end", op_.job_id), expected)
+               : propose(command);
 }
 
 OperationMachine::MaybeStep OperationMachine::copy_pass(const model::HostVolume& row) {
@@ -403,8 +413,7 @@ OperationStep OperationMachine::revert_move(const Rows& rows) {
             kept.state = model::kVolumeReady;
         }
     }
-    return changed.empty() ? enter(Phase::Activating)
-                           : write_rows(std::move(changed));
+    return changed.empty() ? enter(Phase::Activating) : write_rows(std::move(changed));
 }
 
 OperationMachine::MaybeStep OperationMachine::activate(const Rows& rows) {
@@ -436,8 +445,8 @@ OperationMachine::MaybeStep OperationMachine::activate(const Rows& rows) {
 // the source's copies are still current.
 OperationMachine::MaybeStep OperationMachine::switch_back(const Rows& rows) {
     const model::Node* target = node_with_id(*snapshot_, op_.target_id);
-    if (phase_ != Phase::Activating || !state::has_operations(*snapshot_) ||
-        target == nullptr || target->status != model::NodeStatus::Down ||
+    if (phase_ != Phase::Activating || !state::has_operations(*snapshot_) || target == nullptr ||
+        target->status != model::NodeStatus::Down ||
         !(op_.cancel_requested || has_stalled_for(kStoppedJobsGiveUpAfter))) {
         return std::nullopt;
     }
@@ -525,7 +534,8 @@ OperationStep OperationMachine::finish_move(const Rows& rows) {
     if (phase_ == Phase::Activating) {
         return enter(Phase::Switched);
     }
-    if (op_.until == op_.phase && !is_stopping() && !has_waited(kNextMoveRequest, kMoveIdleWaitMax)) {
+    if (op_.until == op_.phase && !is_stopping() &&
+        !has_waited(kNextMoveRequest, kMoveIdleWaitMax)) {
         return wait_for(kNextMoveRequest, kMoveIdleWaitMax);
     }
     bool has_arrived = !rows.empty() && first_volume(status::kFailed) == nullptr;

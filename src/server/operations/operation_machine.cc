@@ -133,7 +133,9 @@ OperationStep OperationMachine::enter(Phase phase) {
     NL_ASSERT(traits.type == op_.type || op_.type == model::kRemoveOperation);
     // A machine that is up never has its volumes replaced by backups, and a lost one has no data.
     NL_ASSERT(!op_.drain || traits.type != model::kRestoreOperation);
-    NL_ASSERT(op_.drain || op_.type != model::kRemoveOperation || traits.type != model::kMoveOperation);
+    NL_ASSERT(
+        op_.drain || op_.type != model::kRemoveOperation || traits.type != model::kMoveOperation
+    );
     op_.phase = traits.name;
     op_.problem.clear();
     op_.job_id.clear();

@@ -109,8 +109,7 @@ OperationStep OperationMachine::await_drain() {
         wall_ < node->last_drain->updated_at + kDrainedNodeStopsWithin) {
         return wait_for("the node's tasks to end", kDrainedNodeStopsWithin);
     }
-    return volume_on_removed_node() != nullptr ? enter(Phase::Evacuating)
-                                               : start_removal();
+    return volume_on_removed_node() != nullptr ? enter(Phase::Evacuating) : start_removal();
 }
 
 OperationStep OperationMachine::remove_vote() {
@@ -181,7 +180,8 @@ OperationStep OperationMachine::revoke_node() {
         op_.machine_name
     ));
     // Leaders below feature level 10 restore the volumes only now.
-    const bool has_restores = !op_.drain && first_volume(model::operation_status::kPending) != nullptr;
+    const bool has_restores =
+        !op_.drain && first_volume(model::operation_status::kPending) != nullptr;
     return has_restores ? restore_next_volume() : finish(model::operation_status::kComplete);
 }
 

@@ -142,7 +142,8 @@ OperationStep OperationMachine::check_backups() {
         );
         return store();
     }
-    return op_.type == model::kRemoveOperation && !removes_after_restores() ? start_removal() : restore_next_volume();
+    return op_.type == model::kRemoveOperation && !removes_after_restores() ? start_removal()
+                                                                            : restore_next_volume();
 }
 
 OperationStep OperationMachine::list_backups(const model::HostVolume& volume) {

@@ -102,8 +102,8 @@ def test_a_database_keeps_its_data_and_password(world, tmp_path):
         server.cli("var", "purge", f"nomad/jobs/{job}")
         (shop / f"{job}.nomad.hcl").unlink()
     assert "has data, but its password was deleted" in last_line(world.deploy(shop, *ORDERS, code=1))
-    server.cli("var", "set", "nomad/jobs/shop-postgres", f"password={password}")
-    # The second row was written after the base backup, so only the WAL has it.
+    server.cli("var", "set", "nomad/jobs/shop-postgres", "password=a-new-one")
+    # The second row was written after the base backup, so only the WAL has it. The restored role has the old password.
     assert "and its WAL" in shell(server, "nomad-lite volume restore -replace shop-postgres_data")
     assert visit(world.deploy(shop, *ORDERS).stdout)[1] == b"3\n"
 

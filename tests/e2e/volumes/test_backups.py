@@ -173,6 +173,8 @@ def test_only_changes_are_sent_old_backups_go_and_damage_is_found(tmp_path, monk
     monkeypatch.setenv("PATH", f"{tmp_path}/bin:{os.environ['PATH']}")
     with Cluster() as cluster:
         agent = backup_agent(cluster, shared=store, db=data)
+        assert "there is nothing to back up" in shell(agent, "nomad-lite volume backup db")
+        assert agent.api().get("/v1/volume/backup/db")["Problem"] == ""
         chance = random.Random(1)
         for number in range(100):
             (data / f"file{number}").write_bytes(chance.randbytes(MIB // 4))

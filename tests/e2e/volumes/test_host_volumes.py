@@ -199,6 +199,19 @@ def test_a_move_outlives_its_command_and_its_leader(cluster):
 
 @long_test
 @needs_exec
+def test_a_move_whose_job_does_not_stop_is_shown_and_rolled_back(cluster):
+    server = cluster.servers[0]
+    hanging = 'task "after" {\nrun = "sleep 9999"\nkill_timeout = "1s"\nlifecycle {\nhook = "poststop"\n}\n}\ntask "t" {'
+    server.cli("job", "run", "-detach", "-", input=JOB.replace('task "t" {', hanging))
+    source = running_on(server)["NodeName"]
+    server.cli("volume", "move", "-detach", "data", next(one.name for one in cluster.clients if one.name != source))
+    until("the stall", lambda: 'waiting for the tasks of job "db" to end' in server.cli("top", "-once").stdout, 60)
+    until("the rollback", lambda: server.api().get("/v1/operations")[-1]["Status"] == "failed", 180)
+    assert volume(server, "data")["NodeID"] == node_id(server, source) and volume(server, "data")["State"] == "ready"
+
+
+@long_test
+@needs_exec
 def test_a_stalled_move_is_shown_until_it_is_cancelled(cluster):
     server, source, target = start_job(cluster)
     target.kill()

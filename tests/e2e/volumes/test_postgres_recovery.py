@@ -1,6 +1,9 @@
 """Point-in-time recovery and restore tests of a real PostgreSQL that has no backup settings."""
 
+import os
+import random
 import re
+import subprocess
 import time
 from datetime import UTC, datetime
 from pathlib import Path
@@ -9,7 +12,7 @@ import pytest
 from backup_support import TIMEOUT, backup_agent, shell, static_volumes, wait_status
 from harness import BINARY, Cluster, earlier_release, free_port, stop_leftovers, until
 from installed import ON_LOOPBACK, Machine
-from postgres_support import IS_USABLE, Database
+from postgres_support import IS_USABLE, Database, data_directory, started
 from private_network import long_test
 from s3_server import KEY, SECRET, S3Server
 
@@ -91,8 +94,8 @@ def test_every_restore_path_loses_at_most_a_minute(tmp_path):
         assert database.sql("table orders", TIMELINE) == "first\nsecond\n3" and len(status()["Backups"]) == 1
 
         (tmp_path / "key").write_text(server.cli("cluster", "backup", "-key").stdout)
-        with database.under_load():
-            server.cli("cluster", "backup")
+        # The store has scheduled cluster backups, and a database does not wait for the night.
+        until("a cluster backup", lambda: server.get("/v1/cluster/backup")["Backups"], TIMEOUT)
         database.sql("insert into orders values ('third')")
         check = lose(database, server, status)
         server = Machine(cluster, "new", ports)
@@ -128,21 +131,6 @@ def test_the_archive_continues_through_a_move(tmp_path):
         server.cli("node", "remove", "-yes", "-restore-to", "server", "node")
         check()
         assert len(status()["Backups"]) == 1
-
-
-def started(cluster, tmp_path, database, more=""):
-    """Returns an agent on which the database has its first base backup."""
-    agent = backup_agent(cluster, more, shared=tmp_path / "shared")
-    agent.cli("job", "run", "-detach", "-", input=database.job)
-    database.wait_ready()
-    database.run("pgbench", "-iq")
-    wait_status(agent, database.volume, "the first base backup", lambda status: status["LastBackupID"])
-    return agent
-
-
-def data_directory(agent, name):
-    (stub,) = [one for one in agent.api().get("/v1/volumes?type=host") if one["Name"] == name]
-    return Path(agent.api().get(f"/v1/volume/host/{stub['ID']}")["HostPath"], "pgdata")
 
 
 @long_test
@@ -193,7 +181,7 @@ def test_copies_retention_and_damage(tmp_path):
 
         max((one for one in segments() if one.name.startswith("00000001")), key=lambda one: one.stat().st_size).unlink()
         assert "the archived WAL is missing the segment" in shell(agent, f"nomad-lite volume backup -test {name}", fails=True)
-        (backup,) = agent.api().get(f"/v1/volume/backup/{name}")["Backups"]
+        backup, _ = wait_status(agent, name, "a new base backup", lambda status: len(status["Backups"]) == 2 and not status["RunningJobID"])["Backups"]
         shell(agent, f"nomad-lite job stop -detach {database.id}; nomad-lite volume restore -replace -backup {backup['ID']} {name}")
         agent.cli("job", "start", "-detach", database.id)
         database.assert_intact()
@@ -204,6 +192,80 @@ def test_copies_retention_and_damage(tmp_path):
         until("the slot to be dropped", lambda: not database.sql("select slot_name from pg_replication_slots"), TIMEOUT)
         shown = agent.cli("volume", "status", "-type", "host", name).stdout
         assert "to archive WAL, run `volume backup -schedule" in shown, shown
+
+
+@long_test
+def test_a_database_that_fills_most_of_its_disk_is_backed_up_under_writes(tmp_path):
+    with Cluster() as cluster:
+        database, store = Database(options="-c max_wal_size=4MB -c min_wal_size=2MB"), f"client {{\n{static_volumes(shared=tmp_path / 'store')}}}\n"
+        server = Machine(cluster, "server", ON_LOOPBACK + store).install()
+        node = Machine(cluster, "node", ON_LOOPBACK + store)
+        disk = Path(node.root, "var/lib/nomad-lite")
+        disk.mkdir(parents=True)
+        subprocess.run(["mount", "-t", "tmpfs", "-o", "size=2g,mode=755", "none", disk], check=True)
+        node.install(*server.invite())
+        until("the nodes", lambda: len(server.ready_nodes()) == 2)
+        server.cli("node", "eligibility", "-disable", "-self")
+        server.cli("job", "run", "-detach", "-", given=database.job)
+        database.wait_ready()
+        server.cli("node", "eligibility", "-enable", "-self")
+        database.run("pgbench", "-iq", "-s", "10")
+        database.sql("checkpoint", "checkpoint")
+        usage = os.statvfs(disk)
+        subprocess.run(["mount", "-o", f"remount,size={(usage.f_blocks - usage.f_bfree) * usage.f_frsize * 10 // 7}", disk], check=True)
+
+        def status():
+            return server.get(f"/v1/volume/backup/{database.volume}")
+
+        with database.under_load():
+            server.cli("operator", "store", "apply", "-", given='volume {\n  name = "shared"\n}\n')
+            until("the first base backup", lambda: status()["LastBackupID"] or status()["Problem"], TIMEOUT)
+            assert status()["Problem"] == ""
+        check = lose(database, node, status)
+        server.cli("node", "remove", "-yes", "-detach", "-restore-to", "server", "node")
+        until("the removal", lambda: server.get("/v1/operations")[-1]["Status"] == "complete", TIMEOUT)
+        check()
+
+
+@long_test
+def test_every_restore_gives_what_the_database_held_at_its_time(tmp_path):
+    """NL_SEED repeats a run."""
+    seed = int(os.environ.get("NL_SEED", random.randrange(1 << 32)))
+    print("seed", seed)
+    chance, database = random.Random(seed), Database()
+    contents = "select count(*), md5(string_agg(t::text, '' order by id)) from orders t"
+    with Cluster() as cluster:
+        agent, name = started(cluster, tmp_path, database, fill=False), database.volume
+        database.sql("create table orders (id serial, note text)")
+        # Each moment has its contents, and whether retention may have removed it.
+        moments = []
+
+        def write():
+            database.sql(chance.choice([
+                f"insert into orders (note) select md5(random()::text) from generate_series(1, {chance.choice([1, 100, 30_000])})",
+                "delete from orders where id % 3 = 0", "update orders set note = note || 'x' where id % 7 = 0", "truncate orders",
+                "select pg_switch_wal()", "checkpoint", "vacuum full orders", f"alter system set max_connections = {chance.randrange(20, 200)}",
+            ]))
+
+        def back_up():
+            keep = chance.choice([0, 0, 2])
+            shell(agent, f"nomad-lite volume backup -keep {keep} {name}")
+            for moment in moments if keep else []:
+                moment["may_be_gone"] = True
+
+        def restore():
+            moment, before = chance.choice(moments), database.sql(contents)
+            agent.cli("job", "stop", "-detach", database.id)
+            said = shell(agent, f"nomad-lite volume restore -replace -time {moment['time']} {name} || echo REFUSED")
+            agent.cli("job", "start", "-detach", database.id)
+            database.wait_ready()
+            assert "REFUSED" not in said or moment["may_be_gone"], said
+            assert database.sql(contents) == (before if "REFUSED" in said else moment["contents"]), said
+            wait_restorable(lambda: agent.api().get(f"/v1/volume/backup/{name}"))
+
+        for step in [write, *chance.choices([write, back_up, restore], [6, 1, 2], k=20), restore]:
+            step()
+            moments.append({"contents": database.sql(contents), "time": now(), "may_be_gone": False})
 
 
 @long_test
@@ -273,11 +335,13 @@ def test_a_database_of_an_earlier_release_is_restored_from_its_dump_and_then_arc
         agent.arguments[0] = BINARY
         agent.start()
         agent.api().wait_leader()
+        until("the new feature level", lambda: agent.cli("cluster", "upgrade", "-finalize", check=False).returncode == 0)
         status = wait_status(agent, name, "a base backup", lambda status: status["Backups"][-1]["Archive"])
         assert status["Schedule"] == "0 3 1 1 *" and database.sql("select pg_postmaster_start_time()") == started_at
 
-        said = shell(agent, f"nomad-lite job stop -detach {database.id}; nomad-lite volume restore -replace -backup {without_dump} {name}")
+        said = shell(agent, f"nomad-lite job stop -detach {database.id}; nomad-lite volume restore -replace -backup {without_dump} {name}", fails=True)
         assert "PostgreSQL will not start on these files" in said, said
+        shell(agent, f"nomad-lite volume restore -replace -force -backup {without_dump} {name}")
         agent.cli("job", "start", "-detach", database.id)
         logs = ("alloc", "logs", "-stderr", "-job", database.id)
         until("PostgreSQL to refuse", lambda: "restored_from_an_inconsistent_backup" in agent.cli(*logs, check=False).stdout)

@@ -1,11 +1,13 @@
 config {
   image    = "postgres:17" # another major version cannot read these data files
+  init     = true # PostgreSQL takes the death of an orphan that it inherits for a crash
   ports    = ["db"]
   shm_size = 268435456
 }
 env {
-  POSTGRES_USER = "app"
-  PGDATA        = "/var/lib/postgresql/data/pgdata"
+  POSTGRES_USER        = "app"
+  POSTGRES_INITDB_ARGS = "--data-checksums"
+  PGDATA               = "/var/lib/postgresql/data/pgdata"
 }
 resources {
   memory = 512

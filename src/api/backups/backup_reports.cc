@@ -1,0 +1,134 @@
+#include "api/backups/backup_reports.h"
+
+#include <algorithm>
+
+namespace nl::api {
+namespace {
+
+constexpr std::size_t kRecordedArchiversMax = 16;
+constexpr std::size_t kRecordedBackupsMax = 200;
+constexpr std::size_t kRecordedSeriesMax = 200;
+constexpr std::size_t kArchiveIdChars = 16;
+
+/// A restore that names a volume's ID instead of a backup's replaces that volume. The restored
+/// backup becomes the new volume's last one, so that it can be lost again at any time.
+void record_replacement(
+    BackupRecord& record, const model::BackupOrder& order, const model::BackupReport& report
+) {
+    const model::VolumeBackup& restored = report.restored;
+    if (order.action != model::kRestoreBackup || restored.id.empty() ||
+        !Uuid::parse(order.backup_id) || order.backup_id == report.series ||
+        order.from_name != order.name || order.from_type != order.type) {
+        return;
+    }
+    BackupSeries& series = record.series[report.series];
+    series.backup_time = series.tried_time = restored.time;
+    series.backup_id = series.continues = restored.id;
+    series.replaces = order.backup_id;
+    if (const auto old = record.series.find(restored.series); old != record.series.end()) {
+        series.size_bytes = old->second.size_bytes;
+    }
+}
+
+}  // namespace
+
+void record_restore_check(BackupRecord& record, model::RestoreCheck check) {
+    std::erase_if(record.broken, [&](const auto& one) { return one.archive == check.archive; });
+    if (!check.problem.empty()) {
+        check.problem = check.problem.substr(0, kBackupErrorBytesMax);
+        record.broken.push_back(std::move(check));
+    }
+    if (record.broken.size() > kRecordedArchiversMax) {
+        record.broken.erase(record.broken.begin());
+    }
+}
+
+void record_backup_report(
+    BackupRecord& record,
+    const model::BackupOrder& order,
+    const model::BackupReport& report,
+    WallTime now
+) {
+    const std::string& action = order.action;
+    record_replacement(record, order, report);
+    if (report.listed) {
+        const std::size_t count = std::min(report.backups.size(), kRecordedBackupsMax);
+        record.backups.assign(
+            report.backups.end() - static_cast<std::ptrdiff_t>(count), report.backups.end()
+        );
+    }
+    const std::string error = report.error.substr(0, kBackupErrorBytesMax);
+    for (const model::RestoreCheck& check : report.checks) {
+        record_restore_check(record, check);
+    }
+    if (action == model::kRestoreBackup && error.empty() &&
+        order.backup_id.size() == kArchiveIdChars) {
+        record.copied_archive = order.backup_id;
+    }
+    if (action == model::kVerifyBackups) {
+        // A broken archive is reported by itself, and only until it is repaired.
+        const bool is_explained =
+            !error.empty() &&
+            std::ranges::count(report.checks, report.error, &model::RestoreCheck::problem) > 0;
+        record.verify_error = is_explained ? "" : error;
+        record.verify_time = error.empty() ? now.unix_ns : record.verify_time;
+    }
+    if (action == model::kTestRestore && !report.series.empty()) {
+        BackupSeries& tested = record.series[report.series];
+        tested.test_tried_time = now.unix_ns;
+        tested.test_warning = report.warning.substr(0, kBackupErrorBytesMax);
+        if (report.warning.empty()) {
+            tested.test_time = error.empty() ? now.unix_ns : tested.test_time;
+            tested.test_error = error;
+        }
+    }
+    if (action != model::kBackUp || report.series.empty()) {
+        return;
+    }
+    BackupSeries& series = record.series[report.series];
+    if (!report.backup_id.empty()) {
+        series.backup_time = now.unix_ns;
+        series.backup_id = report.backup_id;
+        series.size_bytes = report.size_bytes;
+        series.added_bytes = report.added_bytes;
+        series.warning = report.warning.substr(0, kBackupErrorBytesMax);
+        record.ended_plan = {};
+        // A restore of the latest point now starts after whatever was missing.
+        for (const model::VolumeBackup& backup : record.backups) {
+            if (backup.id == report.backup_id) {
+                record_restore_check(record, {.archive = backup.archive});
+            }
+        }
+    }
+    series.was_empty = report.was_empty;
+    series.tried_time = now.unix_ns;
+    series.error = error;
+    if (record.series.size() > kRecordedSeriesMax) {
+        record.series.erase(std::ranges::min_element(record.series, {}, [](const auto& entry) {
+            return entry.second.tried_time;
+        }));
+    }
+}
+
+void record_archive_report(
+    ArchiveRecords& records, const model::BackupReport& report, WallTime now
+) {
+    ArchiveRecord& record = records.series[report.series];
+    // An archiver that has just started, or that cannot reach the store, knows no archive.
+    if (!report.archive.id.empty()) {
+        record.start_time =
+            report.archive.id == record.progress.id ? record.start_time : now.unix_ns;
+        record.progress = report.archive;
+    }
+    record.error = report.error.substr(0, kBackupErrorBytesMax);
+    record.report_time = now.unix_ns;
+    record.fork = report.fork.archive.empty() ? record.fork : report.fork;
+    record.current_time = std::max(record.current_time, report.archive.time);
+    if (records.series.size() > kRecordedArchiversMax) {
+        records.series.erase(std::ranges::min_element(records.series, {}, [](const auto& entry) {
+            return entry.second.report_time;
+        }));
+    }
+}
+
+}  // namespace nl::api

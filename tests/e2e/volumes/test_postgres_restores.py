@@ -1,0 +1,46 @@
+"""A restore ends with a database that the application can use, and the status says what can be restored."""
+
+import re
+
+import pytest
+from backup_support import TIMEOUT, shell, wait_status
+from harness import Cluster, until
+from postgres_support import IS_USABLE, Database, data_directory, started
+
+pytestmark = pytest.mark.skipif(not IS_USABLE, reason="needs root, restic and PostgreSQL")
+
+
+def test_a_dropped_database_comes_back_with_its_password_and_a_hole_is_repaired(tmp_path):
+    with Cluster() as cluster:
+        database = Database(options="-c autovacuum=off")
+        agent, name = started(cluster, tmp_path, database, fill=False), database.volume
+        (job,) = agent.api().get(f"/v1/jobs?prefix=backup.host.{name}@backup")
+        assert "own task" not in agent.cli("alloc", "logs", "-task", "backup", "-job", job["ID"]).stdout
+        assert agent.api().get(f"/v1/volume/backup/{name}")["TestSchedule"] == "0 5 * * 0"
+        agent.cli("var", "put", f"nomad/jobs/{database.id}", "password=it's new")
+        database.sql("create table orders as select 'first' as name")
+        before_drop = database.sql("select now()")
+        database.run("psql", "-d", "postgres", "-c", "drop database app with (force)")
+        agent.cli("job", "stop", "-detach", database.id)
+
+        kept = data_directory(agent, name) / "kept"
+        kept.write_text("")
+        said = shell(agent, f"nomad-lite volume restore -replace {name}", fails=True)
+        assert 'database "app" does not exist' in said and "The volume is unchanged" in said and kept.exists(), said
+        said = shell(agent, f"nomad-lite volume restore -replace -time '{before_drop}' {name}")
+        assert "The application's user logged in" in said and not kept.exists(), said
+        (data_directory(agent, name) / "pg_hba.conf").write_text("local all all trust\nlocal replication all trust\nhost all all all md5\n")
+        database.environment["PGPASSWORD"] = "it's new"
+        agent.cli("job", "start", "-detach", database.id)
+        database.wait_ready()
+        assert database.sql("table orders") == "first"
+
+        lost = database.sql("create table later ()", "select pg_walfile_name(pg_switch_wal())")
+        newest = database.sql("create table last ()", "select pg_walfile_name(pg_current_wal_lsn())")
+        until("the upload", lambda: list(tmp_path.glob(f"shared/_wal/**/{newest}")), TIMEOUT)
+        next(tmp_path.glob(f"shared/_wal/**/{lost}")).unlink()
+        status = wait_status(agent, name, "the problem", lambda status: status["Problem"])
+        assert re.search(f"cannot be restored .* missing the segment {lost}", status["Problem"]), status
+        assert status["RestorableTime"] == status["Backups"][0]["Time"]
+        wait_status(agent, name, "the repair", lambda status: len(status["Backups"]) == 2 and not status["Problem"])
+        assert "without errors" in shell(agent, f"nomad-lite volume backup -verify {name}")
