@@ -1,6 +1,8 @@
 // Job files read on the user's machine, where their file functions and variables belong.
 
+#include "base/strings.h"
 #include "cli/environment.h"
+#include "cli/job/file_glob.h"
 #include "jobspec/jobspec.h"
 
 #include <sys/random.h>
@@ -16,42 +18,6 @@ namespace nl::cli {
 namespace {
 
 namespace fs = std::filesystem;
-
-constexpr std::size_t kMaxMatches = 100'000;
-
-// "*" and "?" stay within a path segment, "**" crosses them.
-bool matches(std::string_view pattern, std::string_view path) {
-    if (pattern.empty()) {
-        return path.empty();
-    }
-    if (pattern.starts_with("**")) {
-        std::string_view rest = pattern.substr(2);
-        if (rest.starts_with('/') && matches(rest.substr(1), path)) {
-            return true;
-        }
-        for (std::size_t i = 0; i <= path.size(); ++i) {
-            if (matches(rest, path.substr(i))) {
-                return true;
-            }
-        }
-        return false;
-    }
-    if (pattern[0] == '*') {
-        for (std::size_t i = 0; i <= path.size(); ++i) {
-            if (matches(pattern.substr(1), path.substr(i))) {
-                return true;
-            }
-            if (i < path.size() && path[i] == '/') {
-                return false;
-            }
-        }
-        return false;
-    }
-    if (path.empty() || (pattern[0] != path[0] && (pattern[0] != '?' || path[0] == '/'))) {
-        return false;
-    }
-    return matches(pattern.substr(1), path.substr(1));
-}
 
 class LocalFiles final : public hcl::FileAccess {
 public:
@@ -69,25 +35,25 @@ public:
 
     Result<std::vector<std::string>> match(std::string_view directory, std::string_view pattern)
         const override {
+        // Nomad reads the directory as a part of the pattern, and so finds nothing in one with a
+        // name such as "[id]". A directory that exists is taken as it is.
         std::error_code error;
-        std::vector<std::string> found;
-        fs::recursive_directory_iterator it(fs::path(directory), error);
-        if (error) {
-            return fail(ErrorCode::NotFound, "cannot list {}: {}", directory, error.message());
+        const fs::path base = strings::clean_path(directory);
+        const bool is_literal = fs::is_directory(base, error);
+        const std::string start = is_literal ? base.string() : ".";
+        const std::string whole = fmt::format("{}/{}", is_literal ? "." : base.string(), pattern);
+        const auto paths = glob_paths(start, whole);
+        if (!paths) {
+            return fail(
+                paths.error().code, "failed to glob pattern ({}): {}", pattern, paths.error().message
+            );
         }
-        for (; it != fs::recursive_directory_iterator() && !error; it.increment(error)) {
-            std::error_code ignored;
-            if (!it->is_regular_file(ignored)) {
-                continue;
-            }
-            const std::string path = it->path().lexically_relative(fs::path(directory)).string();
-            if (matches(pattern, path)) {
-                found.push_back(path);
-            }
-            if (found.size() > kMaxMatches) {
-                return fail(
-                    ErrorCode::TooLarge, "more than {} files in {} match the pattern", kMaxMatches, directory
-                );
+        std::vector<std::string> found;
+        const fs::path absolute_base = fs::absolute(base, error).lexically_normal();
+        for (const std::string& path : *paths) {
+            const fs::path file = fs::absolute(fs::path(start) / path, error).lexically_normal();
+            if (fs::is_regular_file(file, error)) {
+                found.push_back(file.lexically_relative(absolute_base).string());
             }
         }
         std::ranges::sort(found);
