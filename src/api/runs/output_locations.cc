@@ -81,6 +81,7 @@ Result<std::vector<model::OutputEntry>> entries_of(const NodeAnswered& reply) {
 /// The state of a search across several nodes.
 struct Search {
     std::string prefix;
+    std::string location;
     std::vector<std::pair<Uuid, std::string>> left;
     FoundOutputs found;
     WithOutputs then;
@@ -97,6 +98,7 @@ Outcome search_on(const std::shared_ptr<Search>& search, const Context& context)
     search->left.pop_back();
     protocol::OutputQuery query;
     query.grant.prefix = search->prefix;
+    query.run = search->location;
     return ask_node(
         call_there(node, protocol::kOutputList, std::move(query)),
         [search,
@@ -116,7 +118,9 @@ Outcome search_on(const std::shared_ptr<Search>& search, const Context& context)
     );
 }
 
-Outcome search_nodes(std::string prefix, const Context& context, WithOutputs then) {
+Outcome search_nodes(
+    std::string prefix, std::string location, const Context& context, WithOutputs then
+) {
     auto search = std::make_shared<Search>();
     for (const Uuid& id : nodes_with_outputs(prefix, context)) {
         const model::Node* node = context.state.node(id);
@@ -131,6 +135,7 @@ Outcome search_nodes(std::string prefix, const Context& context, WithOutputs the
         }
     }
     search->prefix = std::move(prefix);
+    search->location = std::move(location);
     search->then = std::move(then);
     return search_on(search, context);
 }
@@ -160,13 +165,15 @@ Response permit_response(const protocol::OutputPermit& permit) {
 
 }  // namespace
 
-Outcome find_outputs(std::string prefix, const Context& context, WithOutputs then) {
+Outcome find_outputs(
+    std::string prefix, const Context& context, WithOutputs then, std::string location
+) {
     const auto store = output_store(context);
     if (!store) {
         return then(context, std::unexpected(store.error()));
     }
     if (store->kind == protocol::kStoreOfNodes) {
-        return search_nodes(std::move(prefix), context, std::move(then));
+        return search_nodes(std::move(prefix), std::move(location), context, std::move(then));
     }
     const auto node = node_for(*store, context);
     if (!node) {
@@ -174,6 +181,7 @@ Outcome find_outputs(std::string prefix, const Context& context, WithOutputs the
     }
     protocol::OutputQuery query;
     query.grant = grant_outputs(*store, std::move(prefix), context.wall);
+    query.run = std::move(location);
     WaitNode call;
     call.node = *node;
     call.request.method = protocol::kOutputList;

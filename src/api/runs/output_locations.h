@@ -21,8 +21,11 @@ struct FoundOutputs {
 };
 using WithOutputs = std::function<Outcome(const Context&, Result<FoundOutputs>&&)>;
 
-/// Lists the outputs under `prefix`, which has the form "NAMESPACE/JOB/".
-Outcome find_outputs(std::string prefix, const Context& context, WithOutputs then);
+/// Lists the outputs under `prefix`, which has the form "NAMESPACE/JOB/". A `location`
+/// ("RUN/STEP/COPY") limits the search to one copy of a step.
+Outcome find_outputs(
+    std::string prefix, const Context& context, WithOutputs then, std::string location = {}
+);
 /// Builds the node call that reads an output file.
 Result<WaitNode> output_read_call(
     const std::string& prefix, const model::OutputEntry& file, const Context& context

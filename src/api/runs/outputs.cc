@@ -68,6 +68,11 @@ Outcome with_entries(
 ) {
     OutputsOf requested = outputs_of(request, id, context);
     std::string prefix = requested.prefix;
+    std::string location = text_param(request, "location");
+    if (location.starts_with('/') || location.contains('\0') ||
+        model::has_dot_component(location)) {
+        return text_response(400, "location must be the Location of a listed output");
+    }
     return find_outputs(
         std::move(prefix),
         context,
@@ -99,7 +104,8 @@ Outcome with_entries(
                 });
             }
             return then(c, requested.prefix, std::move(entries));
-        }
+        },
+        std::move(location)
     );
 }
 
@@ -137,6 +143,7 @@ Outcome list_outputs_of_job(
                     {"Copy", one.copy == model::kOutputOnlyCopy ? "" : one.copy},
                     {"Name", one.name},
                     {"Path", path_of(one, false)},
+                    {"Location", fmt::format("{}/{}/{}", one.run, one.step, one.copy)},
                     {"Size", one.size},
                     {"Succeeded", one.good()},
                 });
@@ -360,7 +367,7 @@ Outcome test_store(const Request&, const PathValues&, const Context& context) {
 }
 
 constexpr Route kOutputRoutes[] = {
-    {{kGet, "/v1/job/{id*}/outputs", Where::Server, "ns:read-fs", "version all file"},
+    {{kGet, "/v1/job/{id*}/outputs", Where::Server, "ns:read-fs", "version all file location"},
      "List a run's output files, or download one.",
      list_outputs_of_job},
     {{kGet, "/v1/job/{id*}/output/{path*}", Where::Server, "ns:read-fs", "version"},

@@ -2,37 +2,14 @@
 
 #include "cli/context.h"
 #include "cli/requests/lookup.h"
+#include "cli/runs/output_download.h"
 #include "model/runs/output.h"
 
 #include <filesystem>
-#include <fstream>
 
 namespace nl::cli {
 
 namespace {
-
-/// Downloads to a temporary file first, so that a partial download is never mistaken for a complete
-/// one.
-Result<void> fetch_output(
-    Api& api, const std::string& from, const Query& query, const std::filesystem::path& to
-) {
-    std::error_code error;
-    std::filesystem::create_directories(to.parent_path(), error);
-    const std::string partial_path = to.string() + ".part";
-    std::ofstream file(partial_path, std::ios::binary | std::ios::trunc);
-    const auto got = api.stream(from, query, [&](std::string_view chunk) {
-        file.write(chunk.data(), static_cast<std::streamsize>(chunk.size()));
-        return file.good();
-    });
-    file.close();
-    if (!got || !file) {
-        std::filesystem::remove(partial_path, error);
-        return got ? fail(ErrorCode::Unavailable, "cannot write the file {}", to.string()) : got;
-    }
-    std::filesystem::rename(partial_path, to, error);
-    return error ? fail(ErrorCode::Unavailable, "{}: {}", to.string(), error.message())
-                 : Result<void>();
-}
 
 Result<int> run_job_outputs(Context& context, Api& api) {
     const std::string job = context.argument(0);
@@ -71,15 +48,8 @@ Result<int> run_job_outputs(Context& context, Api& api) {
         if (directory.empty()) {
             continue;
         }
-        // Use the run that was listed, even if a newer one has finished since.
-        const Query one_file{{"version", file["Run"].text()}, {"file", path}};
         NL_TRY_VOID_OR(
-            fetch_output(
-                api,
-                api_path({"job", job, "outputs"}),
-                one_file,
-                std::filesystem::path(directory) / path
-            ),
+            download_output(api, job, file, (std::filesystem::path(directory) / path).string()),
             "Error fetching {}",
             path
         );

@@ -52,6 +52,10 @@ private:
             if (fetch.source.starts_with("image::")) {
                 // Whatever the job says: it gets the images of its own namespace.
                 fetch.options["namespace"] = c.alloc.namespace_;
+                // The items of an array share one download.
+                if (!c.group.each.is_null()) {
+                    fetch.options["cache"] = "true";
+                }
             }
             point_to_outputs(fetch, c.alloc);
             work.emplace_back(std::move(fetch));

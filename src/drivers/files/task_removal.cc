@@ -198,7 +198,9 @@ DiskTaskFiles::Answer DiskTaskFiles::remove_tree(const std::string& path) {
 }
 
 void DiskTaskFiles::remove_some() {
-    for (int i = 0; i < kRemoveAtOnce && !removed_.empty(); ++i) {
+    // Each item of an array has a copy of the upload, which may be thousands of files.
+    const Instant enough = io::now() + kRemoveAfter;
+    for (int i = 0; i < kRemoveAtOnce && !removed_.empty() && io::now() < enough; ++i) {
         static_cast<void>(remove_tree(removed_.front()));
         removed_.pop_front();
     }

@@ -31,10 +31,14 @@ public:
           requester_(std::move(rights)),
           own_(open_output_directory(options_.folder, options_.given_up)) {}
 
-    Result<void> prepare(const std::string& run, std::int64_t bytes) override {
+    Result<void> prepare() override {
         protocol::OutputAccess access = requester_;
         access.method = protocol::kKeepHere;
         NL_TRY_VOID(options_.ask(access, options_.given_up));
+        return {};
+    }
+
+    Result<void> reserve(const std::string& run, std::int64_t bytes) override {
         return evict_old_runs(run, bytes);
     }
 

@@ -294,7 +294,7 @@ private:
 
 }  // namespace
 
-Result<void> OutputStore::prepare(const std::string& /*run*/, std::int64_t /*bytes*/) {
+Result<void> OutputStore::reserve(const std::string& /*run*/, std::int64_t /*bytes*/) {
     return {};
 }
 

@@ -23,9 +23,10 @@ public:
     OutputStore& operator=(const OutputStore&) = delete;
     virtual ~OutputStore() = default;
 
-    /// Reserves about `bytes` before the first upload of a run ("NAMESPACE/JOB/RUN"). Errors:
-    /// ResourceExhausted.
-    virtual Result<void> prepare(const std::string& run, std::int64_t bytes);
+    /// Must be called before an allocation's first upload.
+    virtual Result<void> prepare() { return {}; }
+    /// Frees space for about `bytes` of a run ("NAMESPACE/JOB/RUN"). Errors: ResourceExhausted.
+    virtual Result<void> reserve(const std::string& run, std::int64_t bytes);
     /// These methods match io::S3Objects. A directory store does not use multipart uploads.
     virtual Result<void> put_file(
         const std::string& name,

@@ -23,6 +23,9 @@ namespace nl::drivers {
 namespace {
 
 constexpr std::string_view kOfJob = "job.";
+// A cleanup lists every stored file, so one for each copy of a step would take quadratic time.
+constexpr Duration kOutputCleanupInterval = seconds(30);
+constexpr std::int64_t kOutputBytesBetweenCleanups = 16 << 20;
 
 std::string format_upload_summary(const OutputProgress& progress) {
     std::int64_t bytes = 0;
@@ -208,7 +211,13 @@ Result<std::string> Outputs::upload_files(
             bytes += what.st_size;
         }
     }
-    NL_TRY_VOID(store->prepare(job + order.run, bytes));
+    NL_TRY_VOID(store->prepare());
+    const std::string step = fmt::format("{}{}/{}", job, order.run, order.step);
+    const bool cleans_up =
+        order.keep_bytes > 0 || order.copy == model::kOutputOnlyCopy || is_cleanup_due(step, bytes);
+    if (cleans_up) {
+        NL_TRY_VOID(store->reserve(job + order.run, bytes));
+    }
     for (const OutputFile& file : files) {
         if (progress.taken.contains(file.name)) {
             continue;
@@ -251,7 +260,12 @@ Result<std::string> Outputs::upload_files(
     ));
     progress.complete = true;
     NL_TRY_VOID(save_progress(directory, progress));
-    if (const auto removed = remove_old(*store, order); !removed) {
+    if (!cleans_up) {
+        return format_upload_summary(progress);
+    }
+    if (const auto removed = remove_old(*store, order)) {
+        record_cleanup(step);
+    } else {
         // The run is marked, so the job's next upload retries the removal.
         options_.log(fmt::format(
             "cannot remove old outputs of job \"{}\": {}",
@@ -260,6 +274,27 @@ Result<std::string> Outputs::upload_files(
         ));
     }
     return format_upload_summary(progress);
+}
+
+bool Outputs::is_cleanup_due(const std::string& step, std::int64_t bytes) {
+    const WallTime now = options_.wall();
+    const std::lock_guard lock(mutex_);
+    const auto last = cleanups_.find(step);
+    if (last == cleanups_.end()) {
+        return true;
+    }
+    last->second.bytes_since += bytes;
+    return now - last->second.time > kOutputCleanupInterval ||
+           last->second.bytes_since > kOutputBytesBetweenCleanups;
+}
+
+void Outputs::record_cleanup(const std::string& step) {
+    const WallTime now = options_.wall();
+    const std::lock_guard lock(mutex_);
+    std::erase_if(cleanups_, [&](const auto& entry) {
+        return now - entry.second.time > kOutputCleanupInterval;
+    });
+    cleanups_[step] = {.time = now};
 }
 
 Result<void> Outputs::remove_old(OutputStore& store, const model::OutputOrder& order) {

@@ -12,6 +12,7 @@
 #include <atomic>
 #include <condition_variable>
 #include <functional>
+#include <map>
 #include <mutex>
 #include <set>
 #include <string>
@@ -75,6 +76,9 @@ private:
     Result<std::string> upload_files(
         const Uuid& alloc, const model::OutputOrder& order, const std::string& directory
     );
+    /// Returns true if an upload of `bytes` for the step must enforce the limits on stored outputs.
+    bool is_cleanup_due(const std::string& step, std::int64_t bytes);
+    void record_cleanup(const std::string& step);
     Result<void> remove_old(OutputStore& store, const model::OutputOrder& order);
     OutputStoreOptions store_options() const;
 
@@ -84,6 +88,12 @@ private:
     std::condition_variable turns_;
     /// Allocations with an upload in progress.
     std::set<Uuid> busy_;
+    struct Cleanup {
+        WallTime time;
+        std::int64_t bytes_since{};
+    };
+    /// The recent cleanups, by "NAMESPACE/JOB/RUN/STEP".
+    std::map<std::string, Cleanup> cleanups_;
     Workers workers_{"outputs", kParallel};
 };
 

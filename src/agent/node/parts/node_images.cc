@@ -38,10 +38,30 @@ Result<api::ImageRef> image_of_namespace(const std::string& text, const std::str
     return named;
 }
 
+Result<void> download_layer(
+    const ImageClient& client,
+    const api::ImageLayer& layer,
+    const std::string& file,
+    const std::function<std::optional<Error>()>& stop
+) {
+    NL_TRY_VOID(client.read_layer(layer.digest, 0, layer.size, [&](BytesView chunk) {
+        const auto stopped = stop();
+        return stopped ? std::unexpected(*stopped) : append_to_file(file, chunk);
+    }));
+    NL_TRY(const std::string digest, digest_of_file(file));
+    if (digest != layer.digest) {
+        return fail(
+            ErrorCode::Corruption, "downloaded layer {} does not match its digest", layer.digest
+        );
+    }
+    return {};
+}
+
 }  // namespace
 
 Result<void> fetch_image_layers(
     const NodeSetup& setup,
+    LayerCache& cache,
     const env::FetchArtifact& work,
     const std::string& directory,
     const std::function<std::optional<Error>()>& stop,
@@ -63,21 +83,19 @@ Result<void> fetch_image_layers(
             ErrorCode::InvalidArgument, "the manifest lists multiple images: specify one of them"
         );
     }
-    const std::string file = directory + "/layer";
     // The first is the configuration.
     for (auto layer = manifest.layers.begin() + 1; layer != manifest.layers.end(); ++layer) {
-        NL_TRY_VOID(client.read_layer(layer->digest, 0, layer->size, [&](BytesView chunk) {
-            const auto stopped = stop();
-            return stopped ? std::unexpected(*stopped) : append_to_file(file, chunk);
-        }));
-        NL_TRY(const std::string digest, digest_of_file(file));
-        if (digest != layer->digest) {
-            return fail(
-                ErrorCode::Corruption,
-                "downloaded layer {} does not match its digest",
-                layer->digest
-            );
+        const auto download = [&](const std::string& to) {
+            return download_layer(client, *layer, to, stop);
+        };
+        if (work.options.contains("cache")) {
+            const std::string key = fmt::format("{}.{}", named.namespace_, layer->digest);
+            NL_TRY(const std::string cached, cache.get(key, work.alloc, stop, download));
+            NL_TRY_VOID(take(cached));
+            continue;
         }
+        const std::string file = directory + "/layer";
+        NL_TRY_VOID(download(file));
         NL_TRY_VOID(take(file));
         NL_TRY_VOID(io::remove_file(file));
     }

@@ -4,6 +4,7 @@
 // use and requires a password known only to the drivers.
 
 #include "agent/images/registry_frontend.h"
+#include "agent/node/parts/layer_cache.h"
 #include "agent/node/parts/node_setup.h"
 #include "client/driver.h"
 #include "env/task_files.h"
@@ -15,9 +16,11 @@
 namespace nl::agent {
 
 /// Downloads and verifies each layer of an "image::..." artifact, lowest first, and passes its file
-/// to `take`. Blocks until done or until `stop` returns an error.
+/// to `take`. Blocks until done or until `stop` returns an error. With the option "cache", the
+/// layers go through `cache`.
 Result<void> fetch_image_layers(
     const NodeSetup& setup,
+    LayerCache& cache,
     const env::FetchArtifact& work,
     const std::string& directory,
     const std::function<std::optional<Error>()>& stop,

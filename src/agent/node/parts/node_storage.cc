@@ -14,6 +14,10 @@ namespace nl::agent {
 
 Result<void> NodeStorage::open() {
     const ClientConfig& c = setup_->options.config;
+    layers_ = std::make_unique<LayerCache>(LayerCache::Options{
+        .directory = setup_->state_dir + "/layer-cache",
+        .running_allocs = [this] { return tasks_->running_allocs(); }
+    });
     drivers::ArtifactOptions artifacts = fetcher_options();
     NL_TRY_VOID(open_outputs());
     NL_TRY(
@@ -47,7 +51,8 @@ drivers::ArtifactOptions NodeStorage::fetcher_options() {
     artifacts.fetch_outputs = [this](const auto& work, const auto& tree, const auto& ended) {
         return outputs_->fetch(work, tree, ended);
     };
-    artifacts.fetch_image = std::bind_front(fetch_image_layers, std::cref(*setup_));
+    artifacts.fetch_image =
+        std::bind_front(fetch_image_layers, std::cref(*setup_), std::ref(*layers_));
     return artifacts;
 }
 
@@ -174,6 +179,7 @@ void NodeStorage::stop() {
     }
     files_.reset();
     fetcher_.reset();
+    layers_.reset();
     outputs_.reset();
     volumes_.reset();
 }

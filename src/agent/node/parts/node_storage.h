@@ -6,6 +6,7 @@
 // secret_plugins() are valid for this object's lifetime, and the other accessors until stop().
 
 #include "agent/log_forwarding/log_forwarding.h"
+#include "agent/node/parts/layer_cache.h"
 #include "agent/node/parts/node_loop.h"
 #include "agent/node/parts/node_setup.h"
 #include "agent/node/parts/task_table.h"
@@ -54,6 +55,7 @@ private:
     const TaskTable* tasks_;
     std::unique_ptr<drivers::HostVolumes> volumes_;
     std::unique_ptr<drivers::Outputs> outputs_;
+    std::unique_ptr<LayerCache> layers_;
     std::unique_ptr<drivers::ArtifactFetcher> fetcher_;
     std::unique_ptr<drivers::SecretPlugins> secret_plugins_;
     /// Retains and forwards task logs. Declared before files_, whose threads hand it the logs to

@@ -1,0 +1,13 @@
+#pragma once
+
+#include "cli/requests/api.h"
+
+#include <string>
+
+namespace nl::cli {
+
+/// Downloads `file`, an entry of the list of the job's outputs, to the path `to`. That path has
+/// either its old content or the whole file, never a part of it.
+Result<void> download_output(Api& api, const std::string& job, Doc file, const std::string& to);
+
+}  // namespace nl::cli
