@@ -1,0 +1,129 @@
+#!/usr/bin/env python3
+"""Measures `job submit`, and the same work with Slurm and GNU parallel. Needs root, and for the peers Debian's slurmctld, slurmd, slurm-client and parallel.
+
+usage: submit_bench.py PROGRAM [--systems raw_exec,exec,slurm,parallel] [--sizes 100,10000] [--rounds 20]
+
+PROGRAM is the path of nomad-lite. `raw_exec` runs it without isolation, like the peers, and `exec` with its default driver. Each sample gets
+a new server and a new node with the same number of slots, in private namespaces and on tmpfs, and prints one JSON line. Every item is `true`.
+
+Fields:
+  single_ms                 the median time of `job submit -wait true` or `srun true`
+  items_per_second          the size of the array, divided by the time until the command that submitted it returns
+  server_cpu_ms_per_item    the server's CPU time during that command
+  bytes_per_record          what the server's memory has grown by for each further item, once the arrays are garbage-collected. The
+                            allocator's slack counts too, so it is an upper bound that needs thousands of items. It includes the input.
+"""
+import argparse
+import json
+import os
+import re
+import statistics
+import subprocess
+import sys
+import tempfile
+import time
+from pathlib import Path
+
+from queue_bench import SLOT_MB, Json, Nomad, Slurm, now, require
+
+ADDRESS = "http://127.0.0.1:5000"
+SYSTEMS = ("raw_exec", "exec", "slurm", "parallel")
+# jemalloc returns unused pages at once, so that resident memory shows what is in use.
+EAGER_ALLOCATOR = "dirty_decay_ms:0,muzzy_decay_ms:0"
+
+
+def timed(*command: str) -> float:
+    began = now()
+    done = subprocess.run(command, capture_output=True, text=True, check=False)
+    if done.returncode != 0:
+        raise SystemExit(f"submit_bench: {' '.join(command[:8])} exited with {done.returncode}: {done.stderr[-2000:]}")
+    return now() - began
+
+
+def bytes_per_record(system: Nomad, array: list[str], size: int) -> int:
+    """Compares the memory after one more array with that before it, so that caches are already full."""
+    def collected_kb() -> int:
+        def is_empty() -> bool:
+            system.call("PUT", "/v1/system/gc")
+            return not system.call("GET", "/v1/allocations?per_page=1")
+        require("garbage collection", is_empty)
+        system.server.rest()
+        return system.server.memory_kb()
+
+    def run_array() -> None:
+        # The job's retain block would keep it from being collected.
+        text = subprocess.run(["-print" if word == "-wait" else word for word in array], capture_output=True, text=True, check=True).stdout
+        job = system.folder / "array.hcl"
+        job.write_text(re.sub(r"retain \{[^}]*\}", "", text))
+        timed(system.program, "job", "run", "-address", ADDRESS, str(job))
+
+    run_array()
+    before = collected_kb()
+    run_array()
+    return round((collected_kb() - before) * 1024 / size)
+
+
+def measure(options: argparse.Namespace, folder: Path, name: str, size: int) -> Json:
+    inputs = folder / "inputs"
+    inputs.mkdir()
+    for number in range(size):
+        (inputs / str(number)).touch()
+    os.chdir(inputs)
+    if name == "parallel":
+        return {"items_per_second": round(size / timed("parallel", "--jobs", str(options.slots), "true", ":::", *os.listdir()), 1)}
+
+    # Both systems begin with a job that waits for this file.
+    (folder / "go").touch()
+    system: Slurm | Nomad
+    if name == "slurm":
+        system = Slurm("/usr/sbin/slurmctld", folder, "dispatch", options.slots)
+        single = ["srun", "true"]
+        # `sbatch --wait` would add the seconds between its polls.
+        array = ["sh", "-ec", f"sbatch --output=/dev/null --array=0-{size - 1} --wrap true; while squeue -h | grep -q .; do sleep 0.2; done"]
+    else:
+        if options.memory:
+            os.environ["MALLOC_CONF"] = EAGER_ALLOCATOR
+        system = Nomad(options.program, folder, "dispatch", options.slots)
+        submit = [options.program, "job", "submit", "-address", ADDRESS, "-wait", "-driver", name, "-memory", str(SLOT_MB), "-disk", "110"]
+        single = [*submit, "true"]
+        array = [*submit, "-each", "*", "true"]
+        if options.memory:
+            return {"bytes_per_record": bytes_per_record(system, array, size)}
+    timed(*single)
+    system.server.rest()
+    result = {"single_ms": round(1000 * statistics.median(timed(*single) for _ in range(options.rounds)), 1)}
+    cpu = system.server.cpu()
+    result["items_per_second"] = round(size / timed(*array), 1)
+    result["server_cpu_ms_per_item"] = round(1000 * (system.server.cpu() - cpu) / size, 2)
+    return result
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
+    parser.add_argument("program", type=os.path.abspath)
+    parser.add_argument("--systems", default=",".join(SYSTEMS))
+    parser.add_argument("--sizes", default="100,10000")
+    parser.add_argument("--rounds", type=int, default=20)
+    parser.add_argument("--slots", type=int, default=8)
+    parser.add_argument("--memory", action="store_true", help="measure only bytes_per_record, whose allocator setting costs time")
+    parser.add_argument("--inside", nargs=3, help=argparse.SUPPRESS)
+    options = parser.parse_args()
+    if options.inside:
+        folder, name, size = options.inside
+        subprocess.run(["ip", "link", "set", "lo", "up"], check=True)
+        subprocess.run(["mount", "-t", "tmpfs", "bench", folder], check=True)
+        result = measure(options, Path(folder), name, int(size))
+        print(json.dumps({"system": name, "items": int(size), **result, "load": round(os.getloadavg()[0], 1)}), flush=True)
+        # The node removes the cgroups of the last tasks.
+        time.sleep(0.5)
+        return 0
+    systems = ["raw_exec"] if options.memory else options.systems.split(",")
+    if unknown := set(systems) - set(SYSTEMS):
+        parser.error(f"unknown systems: {', '.join(sorted(unknown))}")
+    private = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc", sys.executable, *sys.argv]
+    with tempfile.TemporaryDirectory(prefix="submit-bench-") as folder:
+        return max(subprocess.run([*private, "--inside", folder, name, size], check=False).returncode for name in systems for size in options.sizes.split(","))
+
+
+if __name__ == "__main__":
+    sys.exit(main())
