@@ -13,6 +13,9 @@ namespace nl::cli {
 /// argument is no UUID or no batch queue knows it.
 std::optional<int> try_batch_queue_status(Context& context, const std::string& typed);
 
+/// Adds the batch queue's form to the command `job submit`.
+void add_batch_queue_submit_form(Registry& registry);
+
 bool wants_json(const Context& context);
 /// JSON with two spaces.
 void print_batch_queue_json(const Context& context, const Value& value);

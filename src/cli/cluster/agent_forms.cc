@@ -3,6 +3,7 @@
 #include "cli/output/product_version.h"
 
 #include <algorithm>
+#include <array>
 
 namespace nl::cli {
 namespace {
@@ -97,6 +98,92 @@ std::optional<Error> batch_queue_absence(
     return std::nullopt;
 }
 
+/// Mentions the batch queue if the agent is unreachable too.
+void mention_absent_queue(Command& form, const Error& absence) {
+    form.run = [run = form.run, reason = absence.message](Context& context) {
+        Result<int> result = run(context);
+        if (!result && result.error().code == ErrorCode::Unavailable) {
+            result.error().message += "\nNo batch queue responded either: " + reason;
+        }
+        return result;
+    };
+}
+
+bool has_queue_only_flag(const FlagValues& flags) {
+    return flags.given("addr") || flags.given("output") || flags.given("cert") ||
+           flags.given("key");
+}
+
+/// Chooses the form of `job submit`. Its flags for the batch queue may follow the command, where
+/// the other form has the command's own arguments.
+std::optional<Command> job_submit_form(
+    const Command& command, const std::vector<std::string>& words, const Environment& environment
+) {
+    const Command& queue = *command.batch_queue_form;
+    const std::vector<FlagSpec> queue_flags = queue.flags + general_flags(queue.family);
+    const auto for_queue = parse_flags(queue_flags, words, FlagOrder::Anywhere);
+    const auto for_agent =
+        parse_flags(command.flags + general_flags(command.family), words, FlagOrder::First);
+    if (!for_agent) {
+        // An attached value, as in -ojson, is accepted only by the batch queue's form.
+        return for_queue ? std::optional(queue) : std::nullopt;
+    }
+    Command form = command;
+    // In `job submit ls -al` and `job submit sort -o file`, the flag is the program's.
+    const bool is_queue_line =
+        for_queue && for_queue->arguments.size() <= 1 &&
+        for_queue->flags.text("addr").contains(':') &&
+        (for_queue->flags.text("output") == "table" || for_queue->flags.text("output") == "json");
+    if (is_queue_line && has_queue_only_flag(for_queue->flags)) {
+        return queue;
+    }
+    if (for_queue && !has_queue_only_flag(for_queue->flags)) {
+        const auto absence = batch_queue_absence(environment, for_queue->flags.text("addr"));
+        if (!absence) {
+            return queue;
+        }
+        mention_absent_queue(form, *absence);
+    }
+    form.batch_queue_form = nullptr;
+    return form;
+}
+
+/// Returns a form that only names the equivalent command, if `command` has one and would fail for
+/// lack of a batch queue.
+std::optional<Command> pointer_to_equivalent(
+    const Command& command, const std::vector<std::string>& words, const Environment& environment
+) {
+    using Equivalent = std::pair<std::string_view, std::string_view>;
+    constexpr std::array<Equivalent, 3> kEquivalents{{
+        {"cluster drain", "node drain -enable -self"},
+        {"cluster transfer-leader", "operator raft transfer-leadership -peer-id ID"},
+        {"log list", "operator raft logs DATA_DIR"},
+    }};
+    const auto* const found = std::ranges::find(kEquivalents, command.path, &Equivalent::first);
+    if (found == kEquivalents.end()) {
+        return std::nullopt;
+    }
+    const auto line =
+        parse_flags(command.flags + general_flags(command.family), words, FlagOrder::Anywhere);
+    if (!line || line->flags.given("addr") || line->flags.given("ca-cert") ||
+        line->flags.given("cert") || !batch_queue_absence(environment, line->flags.text("addr"))) {
+        return std::nullopt;
+    }
+    Command form = command;
+    form.run = [equivalent = found->second](Context& context) -> Result<int> {
+        return failure(
+            "`{}` is a command of the batch queue, and none responds at {}.\nFor a cluster of "
+            "agents, "
+            "use: {} {}",
+            context.command().path,
+            context.text("addr"),
+            context.program(),
+            equivalent
+        );
+    };
+    return form;
+}
+
 }  // namespace
 
 std::optional<Command> agent_form(
@@ -112,8 +199,10 @@ std::optional<Command> agent_form(
     } else if (command.path == "cluster status") {
         form.flags = object_flags();
         form.run = show_cluster_summary;
+    } else if (command.path == "job submit") {
+        return job_submit_form(command, words, environment);
     } else {
-        return std::nullopt;
+        return pointer_to_equivalent(command, words, environment);
     }
     form.path = form.help_path = command.path;
     const auto parse_as = [&](const Command& one) {
@@ -129,13 +218,7 @@ std::optional<Command> agent_form(
     if (!absence) {
         return std::nullopt;
     }
-    form.run = [run = form.run, reason = absence->message](Context& context) {
-        Result<int> result = run(context);
-        if (!result && result.error().code == ErrorCode::Unavailable) {
-            result.error().message += "\nNo batch queue responded either: " + reason;
-        }
-        return result;
-    };
+    mention_absent_queue(form, *absence);
     return form;
 }
 

@@ -1,6 +1,6 @@
 #pragma once
-// `job list` and `cluster status` are commands of the batch queue, but they are also what users of
-// an ordinary cluster type first. This file selects and implements their forms for an agent.
+// The commands of the batch queue are also what users of an ordinary cluster type first. This file
+// selects between the two, and implements the small forms for an agent.
 
 #include "cli/context.h"
 

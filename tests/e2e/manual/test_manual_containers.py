@@ -113,11 +113,13 @@ def test_the_pages_run():
         # A response shows that the containers are running sooner than the deployment does.
         COMPOSE, *page("compose.md", filled_in=[("job run shop.nomad.hcl\n", "job run -detach shop.nomad.hcl; visit 10.0.0.5:8080\n")]), WITH_A_VOLUME,
         *page("docker.md", filled_in=[("alpine:3", "base:1")]), "until nomad-lite job logs hello | grep hello; do sleep 0.1; done",
+        "mkdir items; echo one > items/1.in; nomad-lite job submit -wait -image base:1 -upload items -each '*.in' -collect '*.out' 'read x < {}; echo $x > {}.out'",
+        "grep one items/1.in.out; nomad-lite job submit -wait -image base:1 busybox echo in a container",
         *web_app(), "nomad-lite job stop -detach -purge shop; nomad-lite var purge nomad/jobs/shop",
         *deploying(),
     ])
     for wanted in (
-        "\nfrom the database\n", "\nvisits: 1\n", "\nhttp://shop.apps.example.org/\n", "\nfrom the Dockerfile\n",
+        "\nfrom the database\n", "\nin a container\n", "\nvisits: 1\n", "\nhttp://shop.apps.example.org/\n", "\nfrom the Dockerfile\n",
         "\nhttp://shop-fix-cart.apps.example.org/\n", "\nremote: http://shop.apps.example.org/", "\nfrom git\n", '"shop:1"',
         "report, version 0: runs at 30 3 * * *", "from the site\n",
     ):

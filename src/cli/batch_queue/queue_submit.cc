@@ -27,8 +27,8 @@ Result<int> run_job_submit(Context& context) {
 
 }  // namespace
 
-void add_job_submit_commands(Registry& registry) {
-    registry.add("job submit", "Submit a shell command to the batch queue", run_job_submit)
+void add_batch_queue_submit_form(Registry& registry) {
+    registry.add_batch_queue_form("job submit", "Submit a shell command to the batch queue", run_job_submit)
         .usage("[-a URL] [-o table|json] [--image IMAGE] <command>")
         .arguments(1, 1, "one argument: <command> (quote it)")
         .help(
@@ -37,8 +37,7 @@ void add_job_submit_commands(Registry& registry) {
         )
         .example("job submit \"echo hello\"")
         .example("job -a http://10.0.0.5:50051 submit --image alpine:3 \"sleep 5\"")
-        .text_flag("image", "The container image to run it in.")
-        .family(Family::BatchQueue);
+        .text_flag("image", "The container image to run it in.");
 }
 
 }  // namespace nl::cli

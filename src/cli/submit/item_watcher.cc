@@ -1,0 +1,152 @@
+#include "cli/submit/item_watcher.h"
+
+#include "base/strings.h"
+#include "cli/output/tables.h"
+
+namespace nl::cli {
+namespace {
+
+/// Long enough for an election, or for the only server to restart.
+constexpr Duration kItemsUnreachableMax = minutes(1);
+constexpr Duration kItemsRetryPause = milliseconds(500);
+constexpr Duration kQueueCheckInterval = seconds(1);
+/// How long a job may be unable to fit. One that has run gets time for its node to restart.
+constexpr Duration kUnableToFitMax = seconds(5);
+constexpr Duration kUnableToFitAfterStartMax = minutes(5);
+constexpr Duration kFirstDecisionTimeout = seconds(1);
+constexpr Duration kFirstDecisionPause = milliseconds(20);
+
+bool is_unable_to_fit(Doc entry) {
+    return entry["Standing"].text() == "unfit";
+}
+
+std::unexpected<Error> unable_to_fit(const Context& context, Api& api, const std::string& job) {
+    const Value evaluations = api.get_newest_first({"job", job, "evaluations"}).value_or(Value());
+    std::string reasons;
+    for (const Doc evaluation : Doc(evaluations).list()) {
+        if (reasons.empty() && !evaluation["FailedTGAllocs"].map().empty()) {
+            reasons = "\n" + failed_groups(context, evaluation["FailedTGAllocs"], "");
+        }
+    }
+    return fail(
+        ErrorCode::ResourceExhausted,
+        "No node can run {}. It stays in the queue, and starts when one can.{}",
+        job,
+        strings::trim_right(reasons)
+    );
+}
+
+}  // namespace
+
+bool have_items_ended(Doc items) {
+    const std::string status = items["Status"].text();
+    // The items of a stopped job may still be shutting down.
+    return status != "pending" && status != "running" && items["Running"].integer() == 0;
+}
+
+ItemWatcher::ItemWatcher(
+    const Context& context,
+    Api& api,
+    std::string job,
+    std::function<void(const std::string&)> report
+)
+    : context_(context), api_(api), job_(std::move(job)), report_(std::move(report)) {}
+
+Result<Value> ItemWatcher::read(const Query& query) {
+    std::optional<WallTime> failing_since;
+    while (true) {
+        Result<Value> items = api_.get({"job", job_, "items"}, query);
+        if (items) {
+            return items;
+        }
+        const ErrorCode code = items.error().code;
+        const WallTime now = context_.env().now();
+        if (code == ErrorCode::NotFound || code == ErrorCode::PermissionDenied ||
+            now - failing_since.value_or(now) > kItemsUnreachableMax) {
+            return failure("Error waiting for job \"{}\": {}", job_, items.error().message);
+        }
+        if (!failing_since) {
+            failing_since = now;
+            report_("Waiting up to a minute for the servers: " + items.error().message);
+        }
+        context_.env().sleep(kItemsRetryPause);
+    }
+}
+
+Result<Value> ItemWatcher::next() {
+    NL_TRY(
+        Value items, read({{"summary", "true"}, {"index", std::to_string(index_)}, {"wait", "1s"}})
+    );
+    index_ = api_.last_index();
+    NL_TRY_VOID(explain_wait(items));
+    return items;
+}
+
+Result<Value> ItemWatcher::all() {
+    return read({});
+}
+
+Value ItemWatcher::queue_entry() {
+    const Value entries = api_.get({"queue", "jobs"}, {{"job", job_}}).value_or(Value());
+    for (const Value& entry : Doc(entries).list()) {
+        if (Doc(entry)["JobID"].text() == job_) {
+            return entry;
+        }
+    }
+    return {};
+}
+
+Result<void> ItemWatcher::explain_wait(Doc items) {
+    const WallTime now = context_.env().now();
+    has_started_ = has_started_ || items["Running"].integer() > 0;
+    if (items["Running"].integer() > 0 || have_items_ended(items)) {
+        next_queue_check_.reset();
+        unable_since_.reset();
+        return {};
+    }
+    if (!next_queue_check_ || now < *next_queue_check_) {
+        next_queue_check_ = next_queue_check_.value_or(now + kQueueCheckInterval);
+        return {};
+    }
+    next_queue_check_ = now + kQueueCheckInterval;
+    const Value found = queue_entry();
+    const Doc entry(found);
+    if (const std::string reason = entry["WaitsFor"].text();
+        !reason.empty() && reason != reported_) {
+        reported_ = reason;
+        report_(fmt::format(
+            "Waiting in the queue (position {}) for {}.", entry["Position"].integer(), reason
+        ));
+    }
+    if (!is_unable_to_fit(entry)) {
+        unable_since_.reset();
+        return {};
+    }
+    unable_since_ = unable_since_.value_or(now);
+    if (now - *unable_since_ >= (has_started_ ? kUnableToFitAfterStartMax : kUnableToFitMax)) {
+        return unable_to_fit(context_, api_, job_);
+    }
+    return {};
+}
+
+Result<void> ItemWatcher::check_placement() {
+    const WallTime deadline = context_.env().now() + kFirstDecisionTimeout;
+    while (context_.env().now() < deadline) {
+        // The job is registered, so a token that cannot read it has nothing more to learn.
+        const auto items = api_.get({"job", job_, "items"}, {{"summary", "true"}});
+        if (!items || Doc(*items)["Running"].integer() > 0 || have_items_ended(*items)) {
+            return {};
+        }
+        const Value entry = queue_entry();
+        if (is_unable_to_fit(entry)) {
+            return unable_to_fit(context_, api_, job_);
+        }
+        if (!entry.is_null()) {
+            return {};
+        }
+        context_.env().sleep(kFirstDecisionPause);
+    }
+    return {};
+}
+
+}  // namespace nl::cli

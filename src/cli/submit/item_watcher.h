@@ -1,0 +1,52 @@
+#pragma once
+// Follows the items of a job through GET /v1/job/ID/items, and explains why they wait.
+
+#include "cli/context.h"
+
+#include <cstdint>
+#include <functional>
+#include <optional>
+#include <string>
+
+namespace nl::cli {
+
+/// Returns true if no item of this response will run any more.
+bool have_items_ended(Doc items);
+
+class ItemWatcher {
+public:
+    /// `report` prints a line about the job's place in the queue.
+    ItemWatcher(
+        const Context& context,
+        Api& api,
+        std::string job,
+        std::function<void(const std::string&)> report
+    );
+
+    /// Returns the counts of the items when they have changed, or after a second. Errors:
+    /// ResourceExhausted if no node can run the waiting items, or that of servers which have been
+    /// unreachable for a minute.
+    Result<Value> next();
+    /// Returns the counts and every item, without waiting.
+    Result<Value> all();
+    /// Waits briefly for the scheduler's first decision. Errors: ResourceExhausted, as above.
+    Result<void> check_placement();
+
+private:
+    Result<Value> read(const Query& query);
+    /// Returns the job's entry in the queue, or null.
+    Value queue_entry();
+    Result<void> explain_wait(Doc items);
+
+    const Context& context_;
+    Api& api_;
+    const std::string job_;
+    std::function<void(const std::string&)> report_;
+    std::uint64_t index_{};
+    std::optional<WallTime> next_queue_check_;
+    std::optional<WallTime> unable_since_;
+    bool has_started_{};
+    std::string reported_;
+};
+
+}  // namespace nl::cli

@@ -1,0 +1,283 @@
+// `job submit` runs a command, or a command for each of many inputs, as an ordinary batch job.
+
+#include "api/images/manifest.h"
+#include "base/strings.h"
+#include "cli/batch_queue/batch_queue.h"
+#include "cli/context.h"
+#include "cli/deploy/image_packer.h"
+#include "cli/deploy/job_images.h"
+#include "cli/submit/submission.h"
+#include "cli/submit/submitted_files.h"
+#include "cli/submit/submitted_job.h"
+#include "io/entropy.h"
+
+#include <algorithm>
+#include <filesystem>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::size_t kSubmissionSuffixBytes = 4;
+/// The repository of all uploads. Jobs refer to them by digest.
+constexpr const char* kSubmissionImageName = "submitted";
+
+std::string first_given_flag(const Context& context, std::initializer_list<const char*> flags) {
+    const auto* const found =
+        std::ranges::find_if(flags, [&](const char* flag) { return context.flags().given(flag); });
+    return found == flags.end() ? "" : *found;
+}
+
+/// Returns what is wrong with the arguments of a new job, or "".
+std::string submitted_command_problem(const Context& context) {
+    const std::vector<std::string>& command = context.arguments();
+    if (command.empty() || strings::trim(command.front()).empty()) {
+        return "This command takes a command to run, such as: job submit -wait \"echo hello\"";
+    }
+    if (!std::ranges::all_of(command, strings::is_utf8)) {
+        return "The command is not valid UTF-8";
+    }
+    if (command.size() == 1) {
+        return "";
+    }
+    if (command.front().contains(' ') && command[1].starts_with('-') &&
+        !context.env().file_exists(command.front())) {
+        return fmt::format("Flags such as {} must come before the command", command[1]);
+    }
+    // The shell has replaced the pattern with several files, and only the first went to the flag.
+    namespace fs = std::filesystem;
+    std::error_code error;
+    const fs::file_status status = fs::status(command.front(), error);
+    const bool is_data = fs::is_regular_file(status) &&
+                         (status.permissions() & fs::perms::owner_exec) == fs::perms::none;
+    if (is_data && !first_given_flag(context, {"each", "collect"}).empty()) {
+        return fmt::format(
+            "\"{}\" is not a program. Put patterns in quotes, as in -each 'data/*.csv', and make a "
+            "script executable",
+            command.front()
+        );
+    }
+    return "";
+}
+
+/// Returns what is wrong with the combination of flags and arguments, or "".
+std::string submit_usage_problem(const Context& context) {
+    const std::string mode = first_given_flag(context, {"attach", "resume"});
+    if (context.flags().given("to") && !context.on("wait") && mode != "attach") {
+        return "Flag -to requires -wait, because results are downloaded when the command waits";
+    }
+    if (mode.empty()) {
+        if (context.on("print") && context.on("wait")) {
+            return "Flag -print submits nothing, so it cannot be combined with -wait";
+        }
+        return submitted_command_problem(context);
+    }
+    std::string other =
+        first_given_flag(context, {"each", "upload", "collect", "image", "driver", "print"});
+    if (other.empty() && mode == "attach") {
+        other = first_given_flag(
+            context, {"resume", "cpus", "memory", "time", "gpus", "disk", "retries"}
+        );
+    }
+    if (!other.empty()) {
+        return fmt::format("Flag -{} cannot be combined with -{}", mode, other);
+    }
+    return context.arguments().empty()
+               ? ""
+               : fmt::format("Flag -{} uses the job's own command, so it takes none", mode);
+}
+
+/// Returns the first suitable driver that a node has. If the token cannot list the nodes, it is the
+/// usual one.
+std::string choose_submission_driver(const Context& context, Api& api) {
+    if (context.flags().given("driver")) {
+        return context.text("driver");
+    }
+    const std::vector<std::string> drivers = context.text("image").empty()
+                                                 ? std::vector<std::string>{"exec", "raw_exec"}
+                                                 : std::vector<std::string>{"docker", "podman"};
+    const Value nodes = api.get({"nodes"}).value_or(Value());
+    for (const std::string& driver : drivers) {
+        // A node that is down counts, so that an outage does not take the isolation away.
+        if (std::ranges::any_of(Doc(nodes).list(), [&](Doc node) {
+                return node["Drivers"][driver]["Healthy"].flag();
+            })) {
+            if (driver == "raw_exec") {
+                context.ui().warn(
+                    "No node has the exec driver, so the command runs without isolation."
+                );
+            }
+            return driver;
+        }
+    }
+    return drivers.front();
+}
+
+Result<void> upload_submitted_files(
+    const Context& context, Api& api, const SubmittedFiles& files, Submission& submission
+) {
+    const agent::ImageClient client = image_client(api);
+    NL_TRY_OR(
+        const SentImage sent,
+        pack_and_send(files.directory, *files.upload, false, kSubmissionImageName, client),
+        "Error uploading {}",
+        files.directory
+    );
+    print_progress(context, sent.words);
+    submission.upload =
+        api::ImageRef{client.namespace_, kSubmissionImageName, sent.manifest.digest}.str();
+    // Even a small file takes a block on the node's disk.
+    constexpr std::int64_t kBlockBytes = 4096;
+    for (const ProjectEntry& entry : *files.upload) {
+        submission.upload_bytes += entry.size + kBlockBytes;
+    }
+    return {};
+}
+
+Result<int> register_submitted_job(
+    const Context& context, Api& api, const SubmittedJob& submitted, Value::Map request
+) {
+    request["Job"] = submitted.job;
+    NL_TRY_OR(const Value reply, api.put({"jobs"}, {}, std::move(request)), "Error submitting job");
+    // Standard output belongs to the command, or has only the job's ID.
+    if (const std::string warnings = Doc(reply)["Warnings"].text(); !warnings.empty()) {
+        context.ui().warn(warnings);
+    }
+    return context.on("wait") ? wait_for_submitted_job(context, api, submitted)
+                              : leave_submitted_job(context, api, submitted);
+}
+
+Result<int> submit_new_job(Context& context, const ItemLimits& limits) {
+    NL_TRY(const SubmittedFiles files, select_submitted_files(context));
+    NL_TRY(Api* const api, context.api());
+    Submission submission{
+        .command = context.arguments(),
+        .inputs = files.inputs,
+        .collect = files.collect,
+        .id = submission_id(
+            context.arguments(), hex_encode(io::random_bytes(kSubmissionSuffixBytes))
+        ),
+        .driver = choose_submission_driver(context, *api),
+        .image = context.text("image"),
+        .limits = limits,
+    };
+    if (files.upload) {
+        NL_TRY_VOID(upload_submitted_files(context, *api, files, submission));
+    }
+    NL_TRY(const std::string file, submission_file(submission));
+    if (context.on("print")) {
+        context.ui().raw(file);
+        return 0;
+    }
+    SubmittedJob submitted{.job = {}, .directory = strings::clean_path(context.text("to"))};
+    if (files.upload && !files.collect.empty() && !context.flags().given("to")) {
+        submitted.directory = strings::clean_path(context.text("upload"));
+    }
+    NL_TRY(submitted.job, submission_job(context, submission, file));
+    for (const auto& [field, value] :
+         {std::pair("Namespace", api->settings().namespace_),
+          std::pair("Region", api->settings().region)}) {
+        if (!value.empty()) {
+            submitted.job.as_map()->insert_or_assign(field, value);
+        }
+    }
+    return register_submitted_job(
+        context,
+        *api,
+        submitted,
+        {{"Submission", Value::Map{{"Source", file}, {"Format", "hcl2"}}},
+         {"EnforceIndex", true},
+         {"JobModifyIndex", 0}}
+    );
+}
+
+Result<SubmittedJob> read_submitted_job(const Context& context, Api& api, const std::string& id) {
+    SubmittedJob out{.job = {}, .directory = strings::clean_path(context.text("to"))};
+    NL_TRY_OR(out.job, api.get({"job", id}), "Error reading job \"{}\"", id);
+    const Doc job(out.job);
+    const bool launches_children =
+        !job["Dispatched"].flag() &&
+        !(job["Periodic"].is_null() && job["ParameterizedJob"].is_null());
+    if (job["Type"].text() != "batch" || launches_children ||
+        job["TaskGroups"].list().size() != 1 ||
+        job["TaskGroups"].at(0)["Tasks"].list().size() != 1) {
+        return failure(
+            "Job \"{}\" is not a batch job with one task, as `job submit` creates them", id
+        );
+    }
+    return out;
+}
+
+Result<int> run_cluster_job_submit(Context& context) {
+    if (const std::string problem = submit_usage_problem(context); !problem.empty()) {
+        return context.usage_error(problem);
+    }
+    const Result<ItemLimits> limits = read_item_limits(context);
+    if (!limits) {
+        return context.usage_error(limits.error().message);
+    }
+    const std::string mode = first_given_flag(context, {"attach", "resume"});
+    if (mode.empty()) {
+        return submit_new_job(context, *limits);
+    }
+    NL_TRY(Api* const api, context.api());
+    NL_TRY(SubmittedJob submitted, read_submitted_job(context, *api, context.text(mode)));
+    if (mode == "attach") {
+        return wait_for_submitted_job(context, *api, submitted);
+    }
+    change_item_limits(submitted.job, *limits);
+    submitted.job.as_map()->insert_or_assign("Stop", false);
+    return register_submitted_job(context, *api, submitted, {{"Resume", true}});
+}
+
+}  // namespace
+
+void add_job_submit_commands(Registry& registry) {
+    registry
+        .add("job submit", "Run a command, once or for each of many files", run_cluster_job_submit)
+        .usage("[options] [--] <command> [<argument>...]")
+        .arguments(0, kManyArguments, "a command")
+        .runs_a_program()
+        .misuse(2)
+        .help(
+            "Runs a command as a batch job, and prints the job's ID. A single argument is a line "
+            "for the shell. With -each, the command runs once for each input, which replaces {} or "
+            "is added as the last argument. A failure is not retried without -retries, but work on "
+            "a lost node runs again.\n\n"
+            "With -wait, a single command prints its output and returns its exit code: 124 if it "
+            "timed out, and 137 if it ran out of memory. An array returns 0 if every item "
+            "succeeded, and otherwise 1. Both return 2 if no node can run the job, and 3 if it was "
+            "stopped.\n\n"
+            "While a batch queue runs at its default address, a command with no flag other than "
+            "-image goes to that queue."
+        )
+        .example("job submit -wait \"echo hello\"")
+        .example(
+            "job submit -wait -upload . -each 'data/*.csv' -collect 'out/*' -- python3 fit.py {}"
+        )
+        .example("job submit -wait -memory 8G -resume fit-3fa9c2d1")
+        .bool_flag("wait", "Wait for the job, and download its results.")
+        .text_flag("upload", "Run the command in a copy of this directory.")
+        .list_flag(
+            "each",
+            "Run the command for each file or directory that matches this pattern, which is "
+            "relative to the uploaded directory."
+        )
+        .list_flag("collect", "Keep the results that match this pattern.")
+        .text_flag("to", "Download the results here, instead of into the uploaded directory.")
+        .integer_flag("cpus", "The number of cores for each item. Without it, items share cores.")
+        .text_flag("memory", "The memory limit of each item, such as 4G. Defaults to 300M.")
+        .duration_flag("time", "The time limit of each item, such as 30m.")
+        .integer_flag("gpus", "The number of GPUs for each item.")
+        .text_flag("disk", "The disk limit of each item. Defaults to 300M more than the upload.")
+        .integer_flag("retries", "How often a failed item runs again.")
+        .text_flag("image", "The container image to run it in.")
+        .text_flag("driver", "The task driver, such as raw_exec to use the node's file system.")
+        .bool_flag("print", "Print the job file instead of submitting it. -upload still uploads.")
+        .text_flag("attach", "Wait for this job, which was submitted earlier.")
+        .text_flag(
+            "resume", "Run the items of this job that have not succeeded, with the given limits."
+        );
+    add_batch_queue_submit_form(registry);
+}
+
+}  // namespace nl::cli

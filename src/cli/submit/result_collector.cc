@@ -1,0 +1,234 @@
+#include "cli/submit/result_collector.h"
+
+#include "base/strings.h"
+#include "cli/deploy/deploy_output.h"
+#include "cli/output/one_line.h"
+#include "cli/runs/output_download.h"
+#include "model/runs/output.h"
+
+#include <algorithm>
+#include <filesystem>
+
+namespace nl::cli {
+namespace {
+
+constexpr Duration kResultPollInterval = seconds(1);
+/// Listing all results loads the cluster, so the pause is this many times as long as the listing.
+constexpr std::int64_t kResultPollPauseFactor = 10;
+constexpr int kResultFinalPasses = 3;
+constexpr std::size_t kResultLabelWidth = 40;
+constexpr std::size_t kMissingResultsShown = 5;
+
+std::string result_name(Doc file) {
+    return std::string(model::output_short_name(file["Name"].text()));
+}
+
+}  // namespace
+
+ResultCollector::ResultCollector(const Context& context, Api& api, Doc job, std::string directory)
+    : context_(context),
+      api_(api),
+      job_(job["ID"].text()),
+      group_(job["TaskGroups"].at(0)),
+      directory_(std::move(directory)) {}
+
+Result<ResultCollector::Listing> ResultCollector::list() {
+    NL_TRY(const Value files, api_.get({"job", job_, "outputs"}, {{"all", "true"}}));
+    Listing out;
+    for (const Value& entry : Doc(files).list()) {
+        const Doc file(entry);
+        if (!file["Succeeded"].flag()) {
+            continue;
+        }
+        // An item that wrote no result still has a summary.
+        Value::List& results = out[Attempt(
+            parse_integer(file["Run"].text()).value_or(-1),
+            parse_integer(file["Copy"].text()).value_or(0)
+        )];
+        if (file["Name"].text() != model::kOutputSummary) {
+            results.push_back(entry);
+        }
+    }
+    return out;
+}
+
+std::string ResultCollector::path_of(std::int64_t index, const std::string& name) const {
+    std::filesystem::path path = std::filesystem::path(directory_) / name;
+    if (producers_.at(name).size() > 1) {
+        const std::string input = group_["Each"].at(static_cast<std::size_t>(index)).text();
+        path.replace_filename(fmt::format(
+            "{}.{}-{}{}",
+            path.stem().string(),
+            index,
+            one_line(std::filesystem::path(input).stem().string(), kResultLabelWidth),
+            path.extension().string()
+        ));
+    }
+    return path.string();
+}
+
+Result<void> ResultCollector::claim_paths(std::int64_t index, const Value::List& files) {
+    for (const Doc file : files) {
+        const std::string name = result_name(file);
+        if (name.empty() || name.starts_with('/') || model::has_dot_component(name)) {
+            return failure("the result \"{}\" is outside the working directory", name);
+        }
+        std::set<std::int64_t>& producers = producers_[name];
+        const std::int64_t first = producers.empty() ? index : *producers.begin();
+        const std::string before = producers.empty() ? "" : path_of(first, name);
+        if (!producers.insert(index).second || producers.size() != 2 ||
+            written_.erase(before) == 0) {
+            continue;
+        }
+        // The first item's file was saved before its name turned out to be ambiguous.
+        std::error_code error;
+        std::filesystem::rename(before, path_of(first, name), error);
+        if (error) {
+            complete_.erase(first);
+        } else {
+            written_.insert(path_of(first, name));
+        }
+    }
+    return {};
+}
+
+Result<void> ResultCollector::download(
+    std::int64_t index, const Value::List& files, bool keeps_existing
+) {
+    NL_TRY_VOID(claim_paths(index, files));
+    for (const Doc file : files) {
+        const std::string path = path_of(index, result_name(file));
+        std::error_code error;
+        const auto size = static_cast<std::int64_t>(std::filesystem::file_size(path, error));
+        if (!keeps_existing || error || size != file["Size"].integer()) {
+            NL_TRY_VOID(download_output(api_, job_, file, path));
+            written_.insert(path);
+        }
+    }
+    complete_.insert(index);
+    return {};
+}
+
+void ResultCollector::poll(std::int64_t version) {
+    const WallTime start = context_.env().now();
+    if (group_["Output"].list().empty() || start < next_poll_) {
+        return;
+    }
+    const Listing listing = list().value_or(Listing());
+    const Duration took = context_.env().now() - start;
+    for (const auto& [attempt, files] : listing) {
+        if (attempt.first == version && !complete_.contains(attempt.second) &&
+            !download(attempt.second, files, false)) {
+            break;
+        }
+    }
+    next_poll_ =
+        context_.env().now() + std::max(kResultPollInterval, took * kResultPollPauseFactor);
+}
+
+std::vector<Doc> ResultCollector::download_remaining(const Value::List& items) {
+    const auto listed = list();
+    problem_ = listed ? "their node is unreachable, or has deleted them" : listed.error().message;
+    const Listing listing = listed.value_or(Listing());
+    std::vector<std::pair<Doc, const Value::List*>> found;
+    std::vector<Doc> missing;
+    for (const Doc item : items) {
+        const std::int64_t index = item["Index"].integer();
+        if (item["Outcome"].text() != "succeeded" || complete_.contains(index)) {
+            continue;
+        }
+        const auto files = listing.find(Attempt(item["JobVersion"].integer(), index));
+        if (files == listing.end()) {
+            missing.push_back(item);
+            continue;
+        }
+        // Knowing all names first lets a resumed job recognize the files that it already has.
+        static_cast<void>(claim_paths(index, files->second));
+        found.emplace_back(item, &files->second);
+    }
+    for (const auto& [item, files] : found) {
+        if (const auto done = download(item["Index"].integer(), *files, item["Reused"].flag());
+            !done) {
+            problem_ = done.error().message;
+            missing.push_back(item);
+        }
+    }
+    return missing;
+}
+
+bool ResultCollector::has_unmatched_pattern() const {
+    bool has_one = false;
+    for (const std::string& stored : texts(group_["Output"].list())) {
+        const std::string_view pattern = model::output_short_name(stored);
+        if (std::ranges::none_of(producers_, [&](const auto& entry) {
+                return model::output_matches(pattern, entry.first);
+            })) {
+            context_.error("The command wrote no file that matches -collect \"{}\".", pattern);
+            has_one = true;
+        }
+    }
+    return has_one;
+}
+
+bool ResultCollector::finish(const Value::List& items) {
+    const auto has_succeeded = [](Doc item) { return item["Outcome"].text() == "succeeded"; };
+    if (group_["Output"].list().empty() || std::ranges::none_of(items, has_succeeded)) {
+        return true;
+    }
+    // The command that first ran an item has downloaded its results, or has reported them missing.
+    const auto is_reused = [](Doc item) { return item["Reused"].flag(); };
+    std::vector<Doc> missing = download_remaining(items);
+    for (int pass = 1; pass < kResultFinalPasses && !std::ranges::all_of(missing, is_reused);
+         ++pass) {
+        context_.env().sleep(kResultPollInterval);
+        missing = download_remaining(items);
+    }
+    if (!written_.empty()) {
+        print_progress(
+            context_,
+            fmt::format(
+                "Downloaded {} file{}{}.",
+                written_.size(),
+                written_.size() == 1 ? "" : "s",
+                directory_ == "." ? "" : " to " + directory_
+            )
+        );
+    }
+    const auto shared =
+        std::ranges::find_if(producers_, [](const auto& entry) { return entry.second.size() > 1; });
+    if (shared != producers_.end()) {
+        context_.ui().warn(fmt::format(
+            "Several items wrote {}, so each has its own name, such as {}.",
+            shared->first,
+            path_of(*shared->second.begin(), shared->first)
+        ));
+    }
+    if (missing.empty()) {
+        return !has_unmatched_pattern();
+    }
+    if (std::ranges::all_of(missing, is_reused)) {
+        context_.ui().warn(fmt::format(
+            "{} items succeeded earlier, and their results cannot be downloaded again: {}.",
+            missing.size(),
+            problem_
+        ));
+        return true;
+    }
+    std::erase_if(missing, is_reused);
+    std::string inputs;
+    for (std::size_t i = 0; i < std::min(missing.size(), kMissingResultsShown); ++i) {
+        inputs += (i == 0 ? "" : ", ") + missing[i]["Input"].text_or("the command");
+    }
+    context_.error(
+        "Cannot download the results of {}{}: {}.",
+        inputs,
+        missing.size() > kMissingResultsShown
+            ? fmt::format(" and {} more", missing.size() - kMissingResultsShown)
+            : "",
+        problem_
+    );
+    is_incomplete_ = true;
+    return false;
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,57 @@
+#pragma once
+// Downloads the results of a job's items while it runs, so that losing a node loses few of them.
+// Each file gets the path that it had in the command's working directory. If several items return
+// the same path, the name of each file also contains its item's input.
+
+#include "cli/context.h"
+
+#include <cstdint>
+#include <map>
+#include <set>
+#include <string>
+#include <vector>
+
+namespace nl::cli {
+
+class ResultCollector {
+public:
+    /// `job` has one group, and must outlive this object.
+    ResultCollector(const Context& context, Api& api, Doc job, std::string directory);
+
+    /// Downloads what the items of this job version have stored so far, unless it has just done so.
+    /// A failure is left for finish() to report.
+    void poll(std::int64_t version);
+    /// Downloads the remaining results of the successful `items`, and prints a summary. Returns
+    /// false if results are missing.
+    bool finish(const Value::List& items);
+    /// Returns true if finish() could not download results that the items have stored.
+    bool is_incomplete() const { return is_incomplete_; }
+
+private:
+    /// A job version and the index of an item.
+    using Attempt = std::pair<std::int64_t, std::int64_t>;
+    using Listing = std::map<Attempt, Value::List>;
+
+    Result<Listing> list();
+    Result<void> claim_paths(std::int64_t index, const Value::List& files);
+    std::string path_of(std::int64_t index, const std::string& name) const;
+    Result<void> download(std::int64_t index, const Value::List& files, bool keeps_existing);
+    /// Returns the items whose results are missing.
+    std::vector<Doc> download_remaining(const Value::List& items);
+    bool has_unmatched_pattern() const;
+
+    const Context& context_;
+    Api& api_;
+    const std::string job_;
+    const Doc group_;
+    const std::string directory_;
+    WallTime next_poll_;
+    /// The indexes of the items that return each file name.
+    std::map<std::string, std::set<std::int64_t>> producers_;
+    std::set<std::int64_t> complete_;
+    std::set<std::string> written_;
+    std::string problem_;
+    bool is_incomplete_{};
+};
+
+}  // namespace nl::cli

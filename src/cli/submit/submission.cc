@@ -1,0 +1,327 @@
+#include "cli/submit/submission.h"
+
+#include "base/letters.h"
+#include "base/size_text.h"
+#include "base/strings.h"
+#include "compose/hcl_text.h"
+
+#include <algorithm>
+
+namespace nl::cli {
+namespace {
+
+constexpr std::int64_t kItemMebibyte = 1 << 20;
+constexpr std::int64_t kItemScratchDiskMb = 300;
+constexpr std::size_t kSubmissionNameMax = 24;
+constexpr std::string_view kInputMark = "{}";
+/// Nodes substitute it once, so the input's own characters have no meaning.
+constexpr std::string_view kInputOnNode = "${NOMAD_EACH}";
+/// Retries are counted over this time, so it has to be longer than all attempts together.
+constexpr Duration kItemRetryInterval = hours(365 * 24);
+/// Resuming a job and downloading its results need the job.
+constexpr Duration kSubmissionRetention = hours(7 * 24);
+
+Result<std::optional<std::int64_t>> count_flag(
+    const Context& context, std::string_view name, std::int64_t least
+) {
+    if (!context.flags().given(name)) {
+        return std::nullopt;
+    }
+    const std::int64_t count = context.flags().integer(name);
+    if (count < least) {
+        return failure("flag -{} must be at least {}, not {}", name, least, count);
+    }
+    return count;
+}
+
+/// Reads a size in MiB. As in Docker and Slurm, every unit is a power of 1024.
+Result<std::optional<std::int64_t>> mebibytes_flag(const Context& context, std::string_view name) {
+    if (!context.flags().given(name)) {
+        return std::nullopt;
+    }
+    const std::string text = context.text(name);
+    const bool has_unit = text.find_first_not_of("0123456789.") != std::string::npos;
+    const auto bytes =
+        parse_size(std::string(strings::trim_right(text, "iIbB")) + (has_unit ? "i" : "Mi"));
+    if (!bytes || *bytes == 0) {
+        return failure("flag -{} must be a size such as 512M or 4G, not \"{}\"", name, text);
+    }
+    return static_cast<std::int64_t>(*bytes - 1) / kItemMebibyte + 1;
+}
+
+/// Returns the object `key` of `parent`, or the first one if that is a list. It is made if needed.
+Value::Map& object_in(Value::Map& parent, const std::string& key) {
+    Value* found = &parent[key];
+    if (Value::List* list = found->as_list(); list != nullptr && !list->empty()) {
+        found = &list->front();
+    }
+    if (found->as_map() == nullptr) {
+        *found = Value::Map{};
+    }
+    return *found->as_map();
+}
+
+/// Returns the command as a program and arguments, in the syntax that nodes interpolate.
+std::vector<std::string> interpolated_command(const Submission& submission) {
+    const auto escaped = [](std::string_view text) {
+        return strings::replace_all(text, "${", "$${");
+    };
+    const bool is_array = !submission.inputs.empty();
+    const bool appends_input =
+        is_array && std::ranges::none_of(submission.command, [](const std::string& word) {
+            return word.contains(kInputMark) || word.contains("NOMAD_EACH");
+        });
+    if (submission.command.size() == 1) {
+        std::string line = submission.command.front();
+        if (appends_input) {
+            line = fmt::format("{} {}", strings::trim_right(line), kInputMark);
+        }
+        return {"/bin/sh", "-c", escaped(is_array ? with_input_references(line) : line)};
+    }
+    std::vector<std::string> out;
+    if (submission.image.empty()) {
+        // The drivers would prefer an uploaded file to a program of the same name.
+        out = {"/bin/sh", "-c", "exec \"$@\"", "sh"};
+    }
+    for (const std::string& word : submission.command) {
+        std::vector<std::string> parts;
+        for (const std::string_view part :
+             strings::split(word, kInputMark, is_array ? SIZE_MAX : 1)) {
+            parts.push_back(escaped(part));
+        }
+        out.push_back(join(parts, kInputOnNode));
+    }
+    if (appends_input) {
+        out.emplace_back(kInputOnNode);
+    }
+    return out;
+}
+
+/// Returns the options of the task's driver.
+Value::Map submission_config(const Submission& submission) {
+    const std::vector<std::string> command = interpolated_command(submission);
+    Value::Map out;
+    if (!submission.image.empty()) {
+        out["image"] = submission.image;
+    }
+    if (!submission.image.empty() && submission.command.size() == 1) {
+        out["entrypoint"] = Value::List(command.begin(), command.end());
+    } else {
+        out["command"] = command.front();
+        out["args"] = Value::List(command.begin() + 1, command.end());
+    }
+    if (submission.image.empty() || !submission.upload.empty() || !submission.collect.empty()) {
+        out["work_dir"] = "${NOMAD_TASK_DIR}";
+    }
+    return out;
+}
+
+std::string verbatim_hcl_list(const std::vector<std::string>& items) {
+    constexpr std::size_t kItemsOnOneLine = 8;
+    std::vector<std::string> quoted;
+    for (const std::string& item : items) {
+        const std::string text = compose::hcl_raw_text(item);
+        // The terminator of a heredoc must be alone on its line.
+        quoted.push_back(text.starts_with("<<") ? text + "\n" : text);
+    }
+    return quoted.size() <= kItemsOnOneLine ? "[" + join(quoted, ", ") + "]"
+                                            : "[\n" + join(quoted, ",\n") + ",\n]";
+}
+
+void write_submission_task(const Submission& submission, compose::HclBody& task) {
+    task.set_text("driver", submission.driver);
+    compose::HclBody& config = task.block("config");
+    for (const auto& [key, value] : submission_config(submission)) {
+        config.set(
+            key,
+            value.as_list() != nullptr ? verbatim_hcl_list(texts(*value.as_list()))
+                                       : compose::hcl_raw_text(Doc(value).text())
+        );
+    }
+    if (!submission.upload.empty()) {
+        compose::HclBody& artifact = task.block("artifact");
+        artifact.set_text("source", "image::" + submission.upload);
+        if (submission.driver == "exec") {
+            // The command may write to the uploaded directories.
+            task.set_text("user", "nobody");
+            artifact.set("chown", "true");
+        }
+    }
+    const ItemLimits& limits = submission.limits;
+    if (!limits.cpus && !limits.memory_mb && !limits.gpus) {
+        return;
+    }
+    compose::HclBody& resources = task.block("resources");
+    if (limits.cpus) {
+        resources.set("cores", std::to_string(*limits.cpus));
+    }
+    if (limits.memory_mb) {
+        resources.set("memory", std::to_string(*limits.memory_mb));
+    }
+    if (limits.gpus) {
+        resources.block("device", {"gpu"}).set("count", std::to_string(*limits.gpus));
+    }
+}
+
+}  // namespace
+
+Result<ItemLimits> read_item_limits(const Context& context) {
+    ItemLimits out;
+    NL_TRY(out.cpus, count_flag(context, "cpus", 1));
+    NL_TRY(out.gpus, count_flag(context, "gpus", 1));
+    NL_TRY(out.retries, count_flag(context, "retries", 0));
+    NL_TRY(out.memory_mb, mebibytes_flag(context, "memory"));
+    NL_TRY(out.disk_mb, mebibytes_flag(context, "disk"));
+    if (context.flags().given("time")) {
+        out.time = context.flags().duration("time");
+        if (out.time->ns <= 0) {
+            return failure("flag -time must be a positive duration, such as 30m");
+        }
+    }
+    return out;
+}
+
+void change_item_limits(Value& job, const ItemLimits& limits) {
+    NL_ASSERT(job.as_map() != nullptr);
+    Value::Map& group = object_in(*job.as_map(), "TaskGroups");
+    Value::Map& resources = object_in(object_in(group, "Tasks"), "Resources");
+    if (limits.cpus) {
+        resources["Cores"] = *limits.cpus;
+        resources["CPU"] = 0;
+    }
+    if (limits.memory_mb) {
+        resources["MemoryMB"] = *limits.memory_mb;
+        resources.erase("MemoryMaxMB");
+    }
+    if (limits.gpus) {
+        resources["Devices"] =
+            Value::List{Value(Value::Map{{"Name", "gpu"}, {"Count", *limits.gpus}})};
+    }
+    if (limits.disk_mb) {
+        object_in(group, "EphemeralDisk")["SizeMB"] = *limits.disk_mb;
+    }
+    if (limits.time) {
+        group["MaxRunDuration"] = limits.time->ns;
+    }
+    if (limits.retries) {
+        Value::Map& reschedule = object_in(group, "ReschedulePolicy");
+        reschedule["Attempts"] = *limits.retries;
+        reschedule["Interval"] = kItemRetryInterval.ns;
+    }
+}
+
+std::string submission_id(const std::vector<std::string>& command, std::string_view suffix) {
+    const std::string line = join(command, " ");
+    const auto words = strings::split(strings::trim(line), " ", 3);
+    // "python3 fit.py" is better known by its script.
+    const bool has_script = words.size() > 1 && !words[0].contains('.') && words[1].contains('.') &&
+                            !words[1].starts_with('-');
+    std::string_view program = strings::split(words[has_script ? 1 : 0], "/").back();
+    program = program.substr(0, kSubmissionNameMax);
+    std::string name;
+    for (const char c : program) {
+        const char lower = lower_case(c);
+        if ((lower < 'a' || lower > 'z') && (c < '0' || c > '9')) {
+            break;
+        }
+        name += lower;
+    }
+    return fmt::format("{}-{}", name.empty() ? "job" : name, suffix);
+}
+
+std::string with_input_references(std::string_view line) {
+    // The quotes and command substitutions that are open, by the character that closes each.
+    std::string open;
+    std::string out;
+    while (!line.empty()) {
+        const char inside = open.empty() ? '\0' : open.back();
+        const char c = line.front();
+        std::size_t length = 1;
+        if (line.starts_with(kInputMark)) {
+            out += inside == '\''  ? "'\"$NOMAD_EACH\"'"
+                   : inside == '"' ? "${NOMAD_EACH}"
+                                   : "\"$NOMAD_EACH\"";
+            line.remove_prefix(kInputMark.size());
+            continue;
+        }
+        if (!open.empty() && c == inside) {
+            open.pop_back();
+        } else if (inside == '\'') {
+            // No other character is special here.
+        } else if (c == '\\') {
+            length = std::min<std::size_t>(2, line.size());
+        } else if (line.starts_with("$(")) {
+            open += ')';
+            length = 2;
+        } else if (c == '"' || c == '`' || (c == '\'' && inside != '"')) {
+            open += c;
+        } else if (c == '(' && inside != '"') {
+            open += ')';
+        } else if (c == '#' && inside != '"' &&
+                   (out.empty() || strings::kWhiteSpace.contains(out.back()))) {
+            length = std::min(line.find('\n'), line.size());
+        }
+        out += line.substr(0, length);
+        line.remove_prefix(length);
+    }
+    return out;
+}
+
+Result<std::string> submission_file(const Submission& submission) {
+    const ItemLimits& limits = submission.limits;
+    compose::HclBody file;
+    compose::HclBody& job = file.block("job", {submission.id});
+    job.set_text("type", "batch");
+    if (!submission.inputs.empty() || !submission.collect.empty()) {
+        job.block("retain").set_text("age", short_duration(kSubmissionRetention));
+    }
+    compose::HclBody& group = job.block("group", {"run"});
+    if (limits.time) {
+        group.set_text("max_run_duration", short_duration(*limits.time));
+    }
+    std::vector<std::string> outputs;
+    for (const std::string& pattern : submission.collect) {
+        outputs.push_back("local/" + pattern);
+    }
+    if (!outputs.empty()) {
+        group.set("output", verbatim_hcl_list(outputs));
+    }
+    if (!submission.inputs.empty()) {
+        group.set("each", verbatim_hcl_list(submission.inputs));
+    }
+    compose::HclBody& restart = group.block("restart");
+    restart.set("attempts", "0");
+    restart.set_text("mode", "fail");
+    // A retry gets a new allocation, and so a clean directory.
+    compose::HclBody& reschedule = group.block("reschedule");
+    reschedule.set("attempts", std::to_string(limits.retries.value_or(0)));
+    if (limits.retries.value_or(0) > 0) {
+        reschedule.set_text("interval", short_duration(kItemRetryInterval));
+    }
+    if (limits.disk_mb || submission.upload_bytes >= kItemMebibyte) {
+        const std::int64_t size =
+            limits.disk_mb.value_or(kItemScratchDiskMb + submission.upload_bytes / kItemMebibyte);
+        group.block("ephemeral_disk").set("size", std::to_string(size));
+    }
+    write_submission_task(submission, group.block("task", {"run"}));
+    return compose::formatted_job_file(file.str(), "the job file for this command");
+}
+
+Result<Value> submission_job(
+    const Context& context, const Submission& submission, const std::string& file
+) {
+    JobText text;
+    text.source = file;
+    text.filename = submission.id + ".nomad.hcl";
+    NL_TRY_OR(ParsedJob parsed, context.env().parse_job(text), "Error creating the job");
+    // HCL normalizes Unicode, but a file is found only by the exact bytes of its name.
+    NL_ASSERT(parsed.job.as_map() != nullptr);
+    Value::Map& group = object_in(*parsed.job.as_map(), "TaskGroups");
+    object_in(group, "Tasks")["Config"] = submission_config(submission);
+    if (!submission.inputs.empty()) {
+        group["Each"] = Value::List(submission.inputs.begin(), submission.inputs.end());
+    }
+    return std::move(parsed.job);
+}
+
+}  // namespace nl::cli

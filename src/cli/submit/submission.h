@@ -1,0 +1,56 @@
+#pragma once
+// Turns the flags of `job submit` into an ordinary batch job.
+
+#include "cli/context.h"
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <vector>
+
+namespace nl::cli {
+
+/// The resources and limits of each item. Resuming a job can change them.
+struct ItemLimits {
+    std::optional<std::int64_t> cpus{};
+    std::optional<std::int64_t> gpus{};
+    std::optional<std::int64_t> memory_mb{};
+    std::optional<std::int64_t> disk_mb{};
+    std::optional<std::int64_t> retries{};
+    std::optional<Duration> time{};
+};
+
+Result<ItemLimits> read_item_limits(const Context& context);
+/// Changes those limits of a job with one task that are set in `limits`.
+void change_item_limits(Value& job, const ItemLimits& limits);
+
+struct Submission {
+    /// One argument is a line for the shell. Several are a program and its arguments.
+    std::vector<std::string> command{};
+    /// Empty for a single command.
+    std::vector<std::string> inputs{};
+    /// Patterns of results, relative to the command's working directory.
+    std::vector<std::string> collect{};
+    std::string id{};
+    std::string driver{};
+    std::string image{};
+    /// The image reference of the uploaded files, or "".
+    std::string upload{};
+    std::int64_t upload_bytes{};
+    ItemLimits limits{};
+};
+
+/// Returns a job ID made of the name of the command's script or program, and `suffix`.
+std::string submission_id(const std::vector<std::string>& command, std::string_view suffix);
+
+/// Replaces each `{}` in a shell line with a reference to the item's input that stays one word,
+/// whatever quotes surround it.
+std::string with_input_references(std::string_view line);
+
+Result<std::string> submission_file(const Submission& submission);
+/// Parses the submission's `file` into a job for the API.
+Result<Value> submission_job(
+    const Context& context, const Submission& submission, const std::string& file
+);
+
+}  // namespace nl::cli

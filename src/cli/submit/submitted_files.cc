@@ -1,0 +1,194 @@
+#include "cli/submit/submitted_files.h"
+
+#include "base/strings.h"
+#include "cli/job/file_glob.h"
+#include "cli/output/one_line.h"
+#include "model/runs/output.h"
+
+#include <algorithm>
+#include <filesystem>
+#include <set>
+
+namespace nl::cli {
+namespace {
+
+/// The servers' limit on the allocations of a run.
+constexpr std::size_t kSubmittedInputsMax = 10'000;
+constexpr std::size_t kSubmittedPathWidth = 200;
+
+Result<std::vector<std::string>> read_collect_patterns(const Context& context) {
+    std::vector<std::string> out;
+    for (const std::string& given : context.flags().list("collect")) {
+        NL_TRY_OR(const auto patterns, expand_glob_alternatives(given), "-collect \"{}\"", given);
+        for (const std::string& pattern : patterns) {
+            const std::string clean = strings::clean_path(pattern);
+            if (clean.starts_with('/') || model::has_dot_component(clean)) {
+                return failure(
+                    "-collect \"{}\" must name files below the command's working directory, such "
+                    "as 'out/*'",
+                    given
+                );
+            }
+            if (clean.contains('[')) {
+                return failure("-collect \"{}\" cannot have a class: use *, ? or {{a,b}}", given);
+            }
+            out.push_back(clean);
+        }
+    }
+    return out;
+}
+
+Result<std::vector<std::string>> match_input_pattern(
+    const std::string& directory, const std::string& pattern
+) {
+    namespace fs = std::filesystem;
+    std::error_code error;
+    // A name such as "a[1].csv" means that file if it exists.
+    if (!pattern.empty() && !pattern.contains('*') &&
+        fs::exists(fs::path(directory) / pattern, error)) {
+        return std::vector{strings::clean_path(pattern)};
+    }
+    NL_TRY_OR(auto paths, glob_paths(directory, pattern), "-each \"{}\"", pattern);
+    if (pattern.ends_with("**")) {
+        // A directory would repeat the files in it.
+        std::erase_if(paths, [&](const std::string& path) {
+            return fs::is_directory(fs::path(directory) / path, error);
+        });
+    }
+    if (pattern.empty() || paths.empty()) {
+        return failure("-each \"{}\" matches nothing in {}", pattern, directory);
+    }
+    return paths;
+}
+
+Result<std::vector<std::string>> match_inputs(
+    const Context& context, const std::string& directory, bool is_uploaded
+) {
+    std::vector<std::string> out;
+    std::set<std::string> seen;
+    for (const std::string& pattern : context.flags().list("each")) {
+        NL_TRY(auto paths, match_input_pattern(directory, pattern));
+        for (std::string& path : paths) {
+            if (!strings::is_utf8(path)) {
+                return failure(
+                    "the name of the input \"{}\" is not valid UTF-8: rename the file",
+                    percent_encode(path)
+                );
+            }
+            if (is_uploaded && path.starts_with(directory + "/")) {
+                path.erase(0, directory.size() + 1);
+            }
+            if (seen.insert(path).second) {
+                out.push_back(std::move(path));
+            }
+        }
+    }
+    if (out.size() > kSubmittedInputsMax) {
+        return failure(
+            "-each matches {} inputs, but a job can have {}: submit them in parts",
+            out.size(),
+            kSubmittedInputsMax
+        );
+    }
+    return out;
+}
+
+Result<std::vector<ProjectEntry>> list_uploaded_directory(
+    const Context& context, const std::string& directory
+) {
+    NL_TRY(const IgnoreRules rules, read_ignore_rules({directory + "/.dockerignore"}));
+    NL_TRY_OR(ProjectListing listing, list_project_files(directory, "", rules), "-upload");
+    for (const std::string& note : listing.notes) {
+        context.ui().warn(note);
+    }
+    return std::move(listing.entries);
+}
+
+/// The command would return uploaded files as its own results. That would pass off the results of
+/// an earlier run as new, and overwrite files that the user has edited in the meantime.
+Result<void> leave_out_earlier_results(const Context& context, SubmittedFiles& files) {
+    const auto is_result = [&](std::string_view path) {
+        return std::ranges::any_of(files.collect, [&](const std::string& pattern) {
+            return model::output_matches(pattern, path);
+        });
+    };
+    if (const auto input = std::ranges::find_if(files.inputs, is_result);
+        input != files.inputs.end()) {
+        return failure(
+            "-collect matches the input \"{}\", so every item would return it: write the results "
+            "to a directory such as out, and collect only that",
+            one_line(*input, kSubmittedPathWidth)
+        );
+    }
+    std::string example;
+    const std::size_t count = std::erase_if(*files.upload, [&](const ProjectEntry& entry) {
+        const bool is_left_out =
+            entry.kind != ProjectEntry::Kind::Directory && is_result(entry.path);
+        example = is_left_out ? entry.path : example;
+        return is_left_out;
+    });
+    if (count > 0) {
+        context.ui().warn(fmt::format(
+            "Not uploaded, because -collect matches them: {}{}",
+            one_line(example, kSubmittedPathWidth),
+            count > 1 ? fmt::format(" and {} more", count - 1) : ""
+        ));
+    }
+    return {};
+}
+
+Result<void> check_inputs_are_uploaded(const SubmittedFiles& files) {
+    std::set<std::string_view> uploaded;
+    std::set<std::string_view> links;
+    for (const ProjectEntry& entry : *files.upload) {
+        (entry.kind == ProjectEntry::Kind::Link ? links : uploaded).insert(entry.path);
+    }
+    for (const std::string& input : files.inputs) {
+        // An absolute path may be on a file system that the nodes share.
+        bool is_there = input.starts_with('/') || uploaded.contains(input);
+        for (std::filesystem::path at = input; !is_there && !at.empty(); at = at.parent_path()) {
+            is_there = links.contains(at.native());
+        }
+        if (!is_there) {
+            return failure(
+                "the input \"{}\" is not among the uploaded files: upload a directory that "
+                "contains it, or include it with !PATH in .dockerignore",
+                one_line(input, kSubmittedPathWidth)
+            );
+        }
+    }
+    return {};
+}
+
+}  // namespace
+
+Result<SubmittedFiles> select_submitted_files(const Context& context) {
+    namespace fs = std::filesystem;
+    const bool uploads = context.flags().given("upload");
+    const std::string given = uploads ? context.text("upload") : ".";
+    std::error_code error;
+    SubmittedFiles out{.directory = fs::canonical(given, error).string()};
+    if (error) {
+        return failure("cannot read the directory \"{}\": {}", given, error.message());
+    }
+    if (!fs::is_directory(out.directory, error)) {
+        return failure("-upload takes a directory, but \"{}\" is a file: use -upload .", given);
+    }
+    NL_TRY(out.collect, read_collect_patterns(context));
+    NL_TRY(out.inputs, match_inputs(context, out.directory, uploads));
+    if (!uploads) {
+        if (!out.inputs.empty() && !out.inputs.front().starts_with('/')) {
+            context.ui().warn(
+                "The command gets only the names of the inputs. To send the files too, add "
+                "-upload ."
+            );
+        }
+        return out;
+    }
+    NL_TRY(out.upload, list_uploaded_directory(context, out.directory));
+    NL_TRY_VOID(leave_out_earlier_results(context, out));
+    NL_TRY_VOID(check_inputs_are_uploaded(out));
+    return out;
+}
+
+}  // namespace nl::cli

@@ -1,0 +1,373 @@
+#include "cli/submit/submitted_job.h"
+
+#include "base/strings.h"
+#include "cli/deploy/deploy_output.h"
+#include "cli/follow/failure.h"
+#include "cli/output/one_line.h"
+#include "cli/submit/item_watcher.h"
+#include "cli/submit/log_relay.h"
+#include "cli/submit/progress_bar.h"
+#include "cli/submit/result_collector.h"
+#include "compose/value_parsers.h"
+
+#include <unistd.h>
+
+#include <algorithm>
+#include <atomic>
+#include <csignal>
+#include <set>
+
+namespace nl::cli {
+namespace {
+
+constexpr int kSubmitExitUnplaced = 2;
+constexpr int kSubmitExitStopped = 3;
+/// As `timeout` reports it.
+constexpr int kSubmitExitTimedOut = 124;
+constexpr int kSubmitExitBySignal = 128;
+constexpr std::int64_t kSubmitExitMax = 255;
+/// An array's counts change with every item, and each read costs the servers time.
+constexpr Duration kArrayRefreshPause = milliseconds(100);
+/// Each explained failure takes two requests.
+constexpr std::size_t kFailuresExplainedMax = 20;
+constexpr std::size_t kFailureTextWidth = 200;
+constexpr const char* kFailureLogBytes = "2000";
+
+/// While it exists, SIGINT prints the notice and ends the process, even during a request.
+class InterruptNotice {
+public:
+    explicit InterruptNotice(std::string notice) : notice_(std::move(notice)) {
+        current = &notice_;
+        before_ = std::signal(SIGINT, on_interrupt);
+        // A shell starts its background commands with the signal ignored.
+        if (before_ == SIG_IGN) {
+            std::signal(SIGINT, SIG_IGN);
+        }
+    }
+    ~InterruptNotice() { std::signal(SIGINT, before_); }
+    InterruptNotice(const InterruptNotice&) = delete;
+    InterruptNotice& operator=(const InterruptNotice&) = delete;
+
+private:
+    static void on_interrupt(int number) {
+        const std::string* notice = current;
+        [[maybe_unused]] const ssize_t written =
+            ::write(STDERR_FILENO, notice->data(), notice->size());
+        // A shell leaves its loop only if the command dies from the signal.
+        std::signal(number, SIG_DFL);
+        std::raise(number);
+    }
+
+    static inline std::atomic<const std::string*> current{nullptr};
+    const std::string notice_;
+    void (*before_)(int){};
+};
+
+/// Writes the commands that the user may want to run next.
+class NextCommands {
+public:
+    NextCommands(const Context& context, const SubmittedJob& submitted)
+        : program_(context.program()), job_(compose::shell_word(Doc(submitted.job)["ID"].text())) {
+        // The token is left out, because these lines end up in logs.
+        for (const char* flag :
+             {"address", "region", "namespace", "ca-cert", "client-cert", "client-key"}) {
+            if (context.flags().given(flag)) {
+                general_ += fmt::format(" -{} {}", flag, compose::shell_word(context.text(flag)));
+            }
+        }
+        if (submitted.directory != ".") {
+            to_ = " -to " + compose::shell_word(submitted.directory);
+        }
+    }
+
+    std::string on_job(std::string_view command, std::string_view flags = "") const {
+        return fmt::format("{} job {}{}{} {}", program_, command, general_, flags, job_);
+    }
+    std::string attach() const { return on_job("submit", to_ + " -attach"); }
+    std::string resume(const std::string& limits) const {
+        return on_job("submit", " -wait" + limits + to_ + " -resume");
+    }
+    std::string attach_or_cancel() const {
+        return fmt::format("To wait for it: {}\nTo cancel it:   {}", attach(), on_job("stop"));
+    }
+
+private:
+    std::string program_;
+    std::string job_;
+    std::string general_;
+    std::string to_;
+};
+
+class SubmittedJobFollower {
+public:
+    SubmittedJobFollower(const Context& context, Api& api, const SubmittedJob& submitted)
+        : context_(context),
+          api_(api),
+          id_(Doc(submitted.job)["ID"].text()),
+          group_(Doc(submitted.job)["TaskGroups"].at(0)),
+          task_(group_["Tasks"].at(0)["Name"].text()),
+          next_(context, submitted),
+          bar_(context),
+          watcher_(context, api, id_, [this](const std::string& line) { note(line); }),
+          results_(context, api, submitted.job, submitted.directory) {}
+
+    int run() {
+        const InterruptNotice notice(
+            fmt::format("\nThe job {} continues.\n{}\n", id_, next_.attach_or_cancel())
+        );
+        const bool is_array = !group_["Each"].is_null() || group_["Count"].integer() > 1;
+        const Result<int> code = is_array ? follow_array() : follow_command();
+        if (code) {
+            return *code;
+        }
+        bar_.clear();
+        context_.ui().error(code.error().message);
+        note(next_.attach_or_cancel());
+        return code.error().code == ErrorCode::ResourceExhausted ? kSubmitExitUnplaced : 1;
+    }
+
+private:
+    void note(const std::string& line) {
+        bar_.clear();
+        print_progress(context_, line);
+    }
+
+    Result<int> follow_array() {
+        note("Waiting for " + id_ + ".");
+        std::int64_t reused = 0;
+        while (true) {
+            NL_TRY(const Value response, watcher_.next());
+            const Doc counts(response);
+            if (counts["Reused"].integer() > reused) {
+                reused = counts["Reused"].integer();
+                note(fmt::format(
+                    "{} of {} items have already succeeded.", reused, counts["Total"].integer()
+                ));
+            }
+            if (have_items_ended(counts)) {
+                break;
+            }
+            bar_.update(counts);
+            if (counts["Succeeded"].integer() > reused) {
+                results_.poll(counts["JobVersion"].integer());
+            }
+            context_.env().sleep(kArrayRefreshPause);
+        }
+        NL_TRY(const Value response, watcher_.all());
+        const Doc items(response);
+        bar_.clear();
+        const bool has_results = collect(items);
+        const std::int64_t succeeded = items["Succeeded"].integer();
+        note(fmt::format(
+            "{} of {} items succeeded. Their output: {}",
+            succeeded,
+            items["Total"].integer(),
+            next_.on_job("logs")
+        ));
+        if (succeeded == items["Total"].integer()) {
+            return has_results ? 0 : 1;
+        }
+        print_failed_items(items["Items"].list());
+        note(
+            "To run only the others again:\n  " + next_.resume(raised_limits(items["Items"].list()))
+        );
+        return items["Status"].text() == "stopped" ? kSubmitExitStopped : 1;
+    }
+
+    void print_failed_items(const Value::List& items) {
+        std::vector<Row> rows{{"Input", "Reason"}};
+        for (const Doc item : items) {
+            const std::string outcome = item["Outcome"].text();
+            if (outcome == "succeeded" || outcome == "stopped" || outcome == "waiting") {
+                continue;
+            }
+            const bool is_explained = rows.size() <= kFailuresExplainedMax;
+            std::string reason = reason_of(item, is_explained);
+            if (const std::string last =
+                    is_explained && outcome == "failed" ? last_error_line(item) : "";
+                !last.empty()) {
+                reason += ": " + last;
+            }
+            rows.push_back(
+                {one_line(item["Input"].text_or(item["Index"].integer_text()), kFailureTextWidth),
+                 one_line(reason, kFailureTextWidth)}
+            );
+        }
+        if (rows.size() > 1) {
+            note("\n" + table(rows) + "\n");
+        }
+    }
+
+    Result<int> follow_command() {
+        bool has_ended = false;
+        while (!has_ended) {
+            NL_TRY(const Value counts, watcher_.next());
+            has_ended = have_items_ended(counts);
+            relay_attempts(Doc(counts)["JobVersion"].integer());
+        }
+        NL_TRY(const Value response, watcher_.all());
+        const Doc items(response);
+        const Doc item = items["Items"].at(0);
+        const std::string outcome = item["Outcome"].text();
+        if (item["StartTime"].integer() != 0 && outcome != "lost") {
+            relay(item["AllocID"].text(), true);
+        }
+        const bool has_results = collect(items);
+        if (outcome == "succeeded") {
+            return has_results && !lacks_output_ ? 0 : 1;
+        }
+        const std::int64_t code = item["ExitCode"].integer();
+        if (outcome == "failed" && code > 0) {
+            return static_cast<int>(std::min(code, kSubmitExitMax));
+        }
+        context_.error("{}: {}", id_, reason_of(item, true));
+        if (const std::string limits = raised_limits(items["Items"].list()); !limits.empty()) {
+            note("To run it again with a higher limit:\n  " + next_.resume(limits));
+            return outcome == "timed out" ? kSubmitExitTimedOut : kSubmitExitBySignal + SIGKILL;
+        }
+        return items["Status"].text() == "stopped" ? kSubmitExitStopped : 1;
+    }
+
+    /// Relays the output of each attempt in turn. If the list cannot be read, a later call catches
+    /// up.
+    void relay_attempts(std::int64_t version) {
+        Value::List allocs = Doc(api_.get({"job", id_, "allocations"}).value_or(Value())).list();
+        std::ranges::sort(allocs, {}, [](Doc alloc) { return alloc["CreateIndex"].integer(); });
+        for (const Doc alloc : allocs) {
+            const std::string id = alloc["ID"].text();
+            if (alloc["JobVersion"].integer() != version || relayed_.contains(id)) {
+                continue;
+            }
+            const std::string status = alloc["ClientStatus"].text();
+            const Doc task = alloc["TaskStates"][task_];
+            if (status == "lost") {
+                relay_.reset();
+                relayed_.insert(id);
+                note(
+                    "The node that ran the command was lost. The command starts again on another "
+                    "one."
+                );
+            } else if (!read_time(task["StartedAt"]).is_zero()) {
+                const bool has_exited = task["State"].text() == "dead";
+                relay(id, has_exited);
+                if (!has_exited) {
+                    return;
+                }
+                if (!alloc["FollowupEvalID"].text().empty()) {
+                    note("The command failed, and will be retried.");
+                }
+            }
+        }
+    }
+
+    void relay(const std::string& alloc, bool has_exited) {
+        if (relayed_.contains(alloc)) {
+            return;
+        }
+        if (!relay_ || relay_alloc_ != alloc) {
+            relay_.reset();
+            relay_ = std::make_unique<LogRelay>(context_, alloc, task_);
+            relay_alloc_ = alloc;
+        }
+        if (has_exited) {
+            const Result<void> copied = std::exchange(relay_, nullptr)->finish();
+            relayed_.insert(alloc);
+            lacks_output_ = !copied;
+            if (!copied) {
+                context_.error("Cannot read the output of {}: {}", id_, copied.error().message);
+            }
+        }
+    }
+
+    bool collect(Doc items) {
+        const bool has_results = results_.finish(items["Items"].list());
+        if (results_.is_incomplete()) {
+            note("To download them later: " + next_.attach());
+        }
+        return has_results;
+    }
+
+    /// `reads_events` allows a request for the node's own explanation.
+    std::string reason_of(Doc item, bool reads_events) {
+        const std::string outcome = item["Outcome"].text();
+        if (outcome == "out of memory") {
+            return fmt::format("out of memory (limit {} MiB)", item["MemoryMB"].integer());
+        }
+        if (outcome == "timed out") {
+            return fmt::format("timed out after {}", short_duration(time_limit()));
+        }
+        if (outcome != "failed") {
+            return outcome == "lost" ? "its node was lost" : "stopped";
+        }
+        if (const std::int64_t code = item["ExitCode"].integer(); code > 0) {
+            return fmt::format("exit code {}", code);
+        }
+        const Value alloc = reads_events
+                                ? api_.get({"allocation", item["AllocID"].text()}).value_or(Value())
+                                : Value();
+        const auto failure = first_failure(Doc(alloc));
+        return failure ? failure->text : Doc(alloc)["ClientDescription"].text_or("failed");
+    }
+
+    std::string last_error_line(Doc item) {
+        const Query query{
+            {"task", task_},
+            {"type", "stderr"},
+            {"plain", "true"},
+            {"origin", "end"},
+            {"offset", kFailureLogBytes}
+        };
+        const auto text = api_.get_text({"client", "fs", "logs", item["AllocID"].text()}, query);
+        return text ? std::string(strings::trim(last_lines(*text, 1))) : "";
+    }
+
+    Duration time_limit() const { return {group_["MaxRunDuration"].integer()}; }
+
+    /// Returns the flags that double each limit that an item has reached.
+    std::string raised_limits(const Value::List& items) const {
+        std::string memory;
+        std::string time;
+        for (const Doc item : items) {
+            if (item["Outcome"].text() == "out of memory") {
+                memory = fmt::format(" -memory {}M", item["MemoryMB"].integer() * 2);
+            } else if (item["Outcome"].text() == "timed out" && time_limit().ns > 0) {
+                time = " -time " + short_duration(time_limit() * 2);
+            }
+        }
+        return memory + time;
+    }
+
+    const Context& context_;
+    Api& api_;
+    const std::string id_;
+    const Doc group_;
+    const std::string task_;
+    const NextCommands next_;
+    ProgressBar bar_;
+    ItemWatcher watcher_;
+    ResultCollector results_;
+    std::unique_ptr<LogRelay> relay_;
+    std::string relay_alloc_;
+    /// The allocations whose output has been copied or given up.
+    std::set<std::string> relayed_;
+    bool lacks_output_{};
+};
+
+}  // namespace
+
+int leave_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted) {
+    const std::string id = Doc(submitted.job)["ID"].text();
+    context.ui().line(id);
+    const Result<void> placed = ItemWatcher(context, api, id, {}).check_placement();
+    if (!placed) {
+        context.ui().error(placed.error().message);
+    }
+    print_progress(context, NextCommands(context, submitted).attach_or_cancel());
+    return placed ? 0 : kSubmitExitUnplaced;
+}
+
+int wait_for_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted) {
+    return SubmittedJobFollower(context, api, submitted).run();
+}
+
+}  // namespace nl::cli

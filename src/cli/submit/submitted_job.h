@@ -1,0 +1,25 @@
+#pragma once
+// What `job submit` does once its job is registered.
+
+#include "cli/context.h"
+
+#include <string>
+
+namespace nl::cli {
+
+struct SubmittedJob {
+    /// A batch job with one task, in the API's form.
+    Value job;
+    /// Where its results are downloaded.
+    std::string directory;
+};
+
+/// Prints the job's ID and how to wait for it. Returns 2 if no node can run it, and otherwise 0.
+int leave_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted);
+
+/// Waits until the job has ended, downloads its results and reports its failures. Returns the exit
+/// code that the help of `job submit` describes. SIGINT ends the process, and leaves the job
+/// running.
+int wait_for_submitted_job(const Context& context, Api& api, const SubmittedJob& submitted);
+
+}  // namespace nl::cli
