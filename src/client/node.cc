@@ -348,6 +348,10 @@ void Node::handle(FromServer& event, Effects& out) {
         heartbeat_due_ =
             std::min(heartbeat_due_, now_.instant + heartbeat_ttl_ / kHeartbeatsPerTtl);
     }
+    if (frame.heartbeat_ack && frame.heartbeat_ack->probe_interval.ns > 0) {
+        heartbeat_due_ =
+            std::min(heartbeat_due_, now_.instant + frame.heartbeat_ack->probe_interval);
+    }
     if (frame.allocs) {
         apply_changes(*frame.allocs, out);
     }

@@ -14,6 +14,7 @@ void Node::say_hello(Effects& out) {
     protocol::NodeToServer frame;
     frame.hello.ensure().protocol = protocol::kNodeProtocolVersion;
     frame.hello->process_id = options_.process_id;
+    frame.hello->has_started = heartbeat_sequence_ == 0;
     frame.hello->node = node_;
     frame.hello->node.status = model::NodeStatus::Ready;
     out.send.push_back(std::move(frame));

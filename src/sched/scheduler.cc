@@ -1,15 +1,16 @@
 #include "sched/scheduler.h"
 
 #include "base/check.h"
-#include "model/allocation/instance_data.h"
 #include "model/runs/steps.h"
 #include "sched/assemble.h"
 #include "sched/place/placer.h"
+#include "sched/placements.h"
 #include "sched/rebalance.h"
 #include "sched/reconcile/gang.h"
 #include "sched/reconcile/reconcile.h"
 #include "sched/system.h"
 #include "sched/turn.h"
+#include "state/features.h"
 #include "state/queries/region_jobs.h"
 
 #include <fmt/format.h>
@@ -109,140 +110,19 @@ std::vector<const model::Job*> older_versions_placed(
     return out;
 }
 
-/// Returns why the request must wait for other jobs, or null if it may be placed.
-const model::AllocMetric* reason_to_wait(const Turn* turn, const PlaceRequest& request) {
-    const bool replaces_running =
-        request.stop_previous && !model::is_terminal(request.previous->client);
-    if (turn == nullptr || replaces_running) {
-        return nullptr;
-    }
-    auto at = turn->behind.find(request.group);
-    at = at == turn->behind.end() ? turn->behind.find("") : at;
-    return at == turn->behind.end() ? nullptr : &at->second;
-}
+struct CountPass {
+    model::Plan plan;
+    /// The groups that have optional canaries, and something that did not fit.
+    std::vector<std::string> crowded;
+};
 
-/// Places all members or none.
-void place_gang(const Changes& changes, const Turn* turn, Placer& placer, Assembly& assembly) {
-    std::vector<const PlaceRequest*> requests;
-    for (const auto& [name, group] : changes.groups) {
-        for (const PlaceRequest& request : group.place) {
-            requests.push_back(&request);
-        }
-    }
-    std::vector<Placed> members;
-    for (const PlaceRequest* request : requests) {
-        const model::AllocMetric* waits = reason_to_wait(turn, *request);
-        auto placed = waits == nullptr ? placer.place(*request) : std::nullopt;
-        if (!placed) {
-            const model::AllocMetric reason =
-                waits == nullptr ? placer.explain(*request->job, request->group) : *waits;
-            for (const PlaceRequest* member : requests) {
-                assembly.fail(*member, reason);
-            }
-            return;
-        }
-        members.push_back(std::move(*placed));
-    }
-    for (std::size_t i = 0; i < requests.size(); ++i) {
-        assembly.place(*requests[i], std::move(members[i]));
-    }
-}
-
-/// Returns true if all requests are for new allocations that can go to the same nodes, so that the
-/// first failure stands for the rest.
-bool are_alike(const GroupChanges& changes) {
-    const model::TaskGroup* group = changes.group;
-    return group != nullptr && group->volumes.empty() && !model::has_sticky_disk(*group) &&
-           std::ranges::all_of(changes.place, [&](const PlaceRequest& request) {
-               return request.previous == nullptr && request.job == changes.place.front().job;
-           });
-}
-
-/// `placer`: null for a job that places nothing.
-void place_all(const Changes& changes, const Turn* turn, Placer* placer, Assembly& assembly) {
-    std::size_t wanted = 0;
-    bool are_all_new = true;
-    for (const auto& [name, group] : changes.groups) {
-        wanted += group.place.size();
-        are_all_new = are_all_new && (group.place.empty() || are_alike(group));
-    }
-    NL_ASSERT(wanted == 0 || placer != nullptr);
-    assembly.expect(wanted);
-    std::vector<const PlaceRequest*> failed;
-    std::vector<std::pair<std::string, std::int64_t>> untried;
-    bool freed_since = false;
-    const auto place_beside = [&](PlaceRequest request) {
-        request.stop_previous.reset();
-        auto placed = placer->place(request);
-        if (placed) {
-            assembly.place(request, std::move(*placed));
-        }
-        return placed.has_value();
-    };
-    const auto place = [&](const PlaceRequest& request, bool last_try) {
-        if (const model::AllocMetric* reason = reason_to_wait(turn, request)) {
-            assembly.fail(request, *reason);
-            return false;
-        }
-        if (request.starts_first && place_beside(request)) {
-            return true;
-        }
-        if (request.stop_previous) {
-            placer->release(*request.previous);
-        }
-        if (auto placed = placer->place(request)) {
-            freed_since |= !failed.empty() && request.stop_previous.has_value();
-            assembly.place(request, std::move(*placed));
-            return true;
-        }
-        // One that was to move to a certain node is not missing: it runs on where it is.
-        if (request.only_node.is_nil()) {
-            if (last_try) {
-                assembly.fail(request, *placer);
-            } else {
-                failed.push_back(&request);
-            }
-        }
-        // Better the old one than none.
-        if (request.stop_previous) {
-            placer->take_back(*request.previous);
-        }
-        return false;
-    };
-    for (const auto& [name, group] : changes.groups) {
-        for (const ExistingAlloc* alloc : group.in_place) {
-            assembly.update_in_place(*alloc, name, group.in_deployment);
-        }
-        std::int64_t left = std::ssize(group.place);
-        for (const PlaceRequest& request : group.place) {
-            --left;
-            const bool is_placed = place(request, false);
-            if (is_placed && turn != nullptr && turn->is_forecast) {
-                return;
-            }
-            if (!is_placed && are_all_new) {
-                untried.emplace_back(name, left);
-                break;
-            }
-        }
-    }
-    // What was replaced after a failure may have left the room that was missing. Otherwise trying
-    // again only tells why.
-    for (const PlaceRequest* request : failed) {
-        if (freed_since || !assembly.has_failed(request->group)) {
-            place(*request, true);
-        } else {
-            assembly.fail(*request, *placer);
-        }
-    }
-    for (const auto& [group, count] : untried) {
-        if (assembly.has_failed(group)) {
-            assembly.fail_more(group, count);
-        }
-    }
-}
-
-model::Plan schedule_by_count(const Input& in, std::shared_ptr<const model::Job> job, Rng& rng) {
+CountPass run_count_pass(
+    const Input& in,
+    const std::shared_ptr<const model::Job>& job,
+    const model::Deployment* deployment,
+    std::span<const std::string> without_canaries,
+    Rng& rng
+) {
     const bool placing = job != nullptr && !job->stop;
     // A plan that is only tried out has no run: it shows everything that is to come.
     const bool has_run = job != nullptr && in.proposed == nullptr && model::is_workflow(*job);
@@ -259,8 +139,6 @@ model::Plan schedule_by_count(const Input& in, std::shared_ptr<const model::Job>
             return !is_sparse || !alloc.client_terminal() || running.contains(alloc.task_group());
         }
     );
-    const model::Deployment* deployment =
-        in.snapshot.latest_deployment(in.eval.namespace_, in.eval.job_id);
     apply_moves(in.eval.moves, deployment, allocs);
     std::optional<Placer> placer;
     if (placing) {
@@ -271,10 +149,16 @@ model::Plan schedule_by_count(const Input& in, std::shared_ptr<const model::Job>
         return steps.find(version, group);
     };
     const bool is_gang = placing && job->gang;
-    const Changes changes = (is_gang ? reconcile_gang : reconcile)(
+    const auto reconcile_job = [&](const ReconcileInput& input) {
+        // During an upgrade, older nodes would start a gang's next attempt without its delay.
+        return is_gang ? reconcile_gang(input, state::has_replacement_owners(in.snapshot))
+                       : reconcile(input);
+    };
+    const Changes changes = reconcile_job(
         {.job = job.get(),
          .allocs = allocs,
          .deployment = deployment,
+         .without_canaries = without_canaries,
          .eval_id = in.eval.id,
          .eval_priority = in.eval.priority,
          .now = in.now,
@@ -303,11 +187,55 @@ model::Plan schedule_by_count(const Input& in, std::shared_ptr<const model::Job>
     }
     if (is_gang) {
         place_gang(changes, in.turn, *placer, assembly);
-    } else {
-        place_all(changes, in.turn, placing ? &*placer : nullptr, assembly);
+    } else if (placing) {
+        place_changes(in, changes, allocs, *placer, assembly);
     }
     assembly.annotate(changes);
-    return assembly.finish(placing ? &*placer : nullptr);
+    CountPass out;
+    for (const auto& [name, group] : changes.groups) {
+        if (group.has_optional_canaries && group.counts.canary > 0 && assembly.has_failed(name)) {
+            out.crowded.push_back(name);
+        }
+    }
+    out.plan = assembly.finish(placing ? &*placer : nullptr);
+    return out;
+}
+
+std::int64_t unplaced_count(const model::Plan& plan) {
+    std::int64_t count = 0;
+    for (const auto& [group, queued] : plan.eval->queued_allocations) {
+        count += queued;
+    }
+    return count;
+}
+
+model::Plan schedule_by_count(
+    const Input& in, const std::shared_ptr<const model::Job>& job, Rng& rng
+) {
+    const model::Deployment* latest =
+        in.snapshot.latest_deployment(in.eval.namespace_, in.eval.job_id);
+    CountPass preferred = run_count_pass(in, job, latest, {}, rng);
+    if (preferred.crowded.empty()) {
+        return std::move(preferred.plan);
+    }
+    // Starting first is only a preference. A deployment that already waits for its canaries makes
+    // way for one that has none.
+    std::optional<model::Deployment> cancelled;
+    if (latest != nullptr && preferred.plan.deployment_id == latest->id) {
+        cancelled = *latest;
+        cancelled->status = model::DeploymentStatus::Cancelled;
+    }
+    model::Plan fallback =
+        run_count_pass(in, job, cancelled ? &*cancelled : latest, preferred.crowded, rng).plan;
+    if (unplaced_count(fallback) >= unplaced_count(preferred.plan)) {
+        return std::move(preferred.plan);
+    }
+    if (cancelled) {
+        fallback.deployment_updates.push_back(
+            {cancelled->id, cancelled->status, "Cancelled because there is no room for its canaries"}
+        );
+    }
+    return fallback;
 }
 
 }  // namespace
@@ -331,7 +259,7 @@ model::Plan schedule_once(const Input& input) {
     // The job knows better than the evaluation what it is.
     const std::string_view type = job != nullptr ? job->type : input.eval.type;
     if (type == "service" || type == "batch") {
-        return schedule_by_count(input, std::move(job), rng);
+        return schedule_by_count(input, job, rng);
     }
     if (type == "system" || type == "sysbatch") {
         return schedule_by_node(input, std::move(job), rng);

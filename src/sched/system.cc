@@ -8,6 +8,8 @@
 #include "sched/reconcile/update_kind.h"
 #include "state/queries/region_jobs.h"
 
+#include <fmt/ranges.h>
+
 #include <algorithm>
 #include <iterator>
 #include <map>
@@ -256,9 +258,17 @@ private:
             );
             return;
         }
-        end_deployment(
-            *deployment_, model::DeploymentStatus::Successful, "Deployment completed successfully"
-        );
+        std::string description = "Deployment completed successfully";
+        if (!full_nodes_.empty()) {
+            constexpr std::size_t kNamesMax = 10;
+            const std::size_t named = std::min(full_nodes_.size(), kNamesMax);
+            description += fmt::format(
+                ", except on nodes without room: {}{}",
+                fmt::join(full_nodes_.begin(), std::next(full_nodes_.begin(), static_cast<long>(named)), ", "),
+                named < full_nodes_.size() ? fmt::format(" and {} more", full_nodes_.size() - named) : ""
+            );
+        }
+        end_deployment(*deployment_, model::DeploymentStatus::Successful, std::move(description));
     }
 
     /// What goes on under a new version is part of its deployment, which may consist of nothing
@@ -332,15 +342,17 @@ private:
         ++changes_.groups[std::string(alloc.group)].counts.stop;
     }
 
-    /// Returns true if an operator has asked for a failed system allocation to be replaced.
+    /// Returns true if the evaluation asks for a failed system allocation to be replaced.
     bool is_retry_requested(const ExistingAlloc& alloc, const GroupVersions& versions) const {
         if (alloc.canary || (is_in_deployment(alloc) && model::is_active(deployment_->status))) {
             return false;
         }
         // `job run` and `job eval` retry approved tasks once, and never a replacement that they
-        // have placed themselves.
-        const bool is_registered =
-            in_.eval.triggered_by == "job-register" && alloc.create_index < in_.eval.create_index;
+        // have placed themselves. So does the return of the node or its agent.
+        const bool is_node_back =
+            in_.eval.triggered_by == "node-update" && in_.eval.node_id == alloc.node_id;
+        const bool is_registered = (in_.eval.triggered_by == "job-register" || is_node_back) &&
+                                   alloc.create_index < in_.eval.create_index;
         return alloc.reschedule || (is_registered && (!is_in_deployment(alloc) ||
                                                       versions.has_approved_tasks(*alloc.job)));
     }
@@ -540,15 +552,19 @@ private:
                 : static_cast<std::int64_t>(held_[group.name].size() + uncovered.size());
         std::size_t limit = update_limit(group, canaries, nodes);
         auto placed_new = static_cast<std::int64_t>(uncovered.size());
+        const std::size_t failed_before = failures_;
         if (in_steps && waits_for_turn_) {
             changes.counts.ignore += placed_new;
             goes_on_ = true;
         } else {
             changes.counts.place += placed_new;
-            goes_on_ |= !uncovered.empty();
             placed_new = place_new(group, uncovered, canaries, limit);
         }
-        std::int64_t spare = in_steps ? spare_ones(group, uncovered.size(), canaries, nodes)
+        // A node without room is not a missing instance, and no deployment waits for it.
+        const std::size_t too_full = failures_ - failed_before;
+        goes_on_ |= uncovered.size() > too_full;
+        auto updatable = std::ssize(updates);
+        std::int64_t spare = in_steps ? spare_ones(group, uncovered.size() - too_full, canaries, nodes)
                                       : static_cast<std::int64_t>(updates.size());
         std::size_t postponed = 0;
         // Updated in place, but no faster than the others.
@@ -559,33 +575,32 @@ private:
                 ++changes.counts.ignore;
                 continue;
             }
-            --limit;
-            spare -= is_well(*alloc) ? 1 : 0;
             if (!canaries && !needs_replacement(*alloc->job, *job_, group.name)) {
                 stepped.push_back(alloc);
                 ++changes.counts.in_place_update;
-                continue;
-            }
-            if (canaries) {
-                ++changes.counts.canary;
             } else {
-                ++changes.counts.destructive_update;
+                ++(canaries ? changes.counts.canary : changes.counts.destructive_update);
+                if (!place(group, *alloc, canaries)) {
+                    --updatable;
+                    continue;
+                }
             }
-            place(group, *alloc, canaries);
+            --limit;
+            spare -= is_well(*alloc) ? 1 : 0;
         }
-        goes_on_ |= !updates.empty();
+        goes_on_ |= updatable > 0;
         if (canaries) {
             const std::int64_t vacant = std::ranges::count_if(uncovered, [&](std::uint32_t i) {
                 return placer_->refusal(i, group) == nullptr;
             });
-            restart_if_nodes_are_gone(group, std::ssize(updates) + vacant);
+            restart_if_nodes_are_gone(group, updatable + vacant - static_cast<std::int64_t>(too_full));
         }
         if (postponed > 0 && !in_steps) {
             const auto stagger = group.update ? group.update->stagger : Duration{};
             assembly_.follow_up({in_.now + stagger, "rolling-update", {}});
         }
         if (in_steps) {
-            open_deployment(group, static_cast<std::int64_t>(updates.size()), placed_new, canaries);
+            open_deployment(group, updatable, placed_new, canaries);
         }
         std::ranges::copy(stepped, std::back_inserter(in_place_[group.name]));
         update_in_place(group);
@@ -621,13 +636,21 @@ private:
                 limit -= trial ? 1U : 0U;
                 assembly_.place(request, std::move(*placed));
             } else {
-                assembly_.fail(request, *placer_);
+                fail(request, i);
             }
         }
         return count;
     }
 
-    void place(const model::TaskGroup& group, const ExistingAlloc& alloc, bool canary) {
+    void fail(const PlaceRequest& request, std::uint32_t position) {
+        assembly_.fail(request, *placer_);
+        full_nodes_.insert(placer_->candidate(position).name);
+        ++failures_;
+    }
+
+    /// Returns false if the new version does not fit on the allocation's node, where the old one
+    /// then keeps running.
+    bool place(const model::TaskGroup& group, const ExistingAlloc& alloc, bool canary) {
         PlaceRequest request{
             .group = group.name,
             .canary = canary,
@@ -642,9 +665,10 @@ private:
         if (placed) {
             assembly_.place(request, std::move(*placed));
         } else {
-            assembly_.fail(request, *placer_);
+            fail(request, *position);
             placer_->take_back(alloc);
         }
+        return placed.has_value();
     }
 
     /// The last allocation of the group on the node, which a new one follows.
@@ -681,6 +705,9 @@ private:
     bool is_newest_{false};
     /// This pass changes something, or would.
     bool goes_on_{false};
+    /// The placements that found no room, and the names of their nodes.
+    std::size_t failures_{0};
+    std::set<std::string> full_nodes_;
     /// By group: nodes that have their allocation.
     std::map<std::string, std::set<Uuid>, std::less<>> held_;
     std::map<std::string, std::vector<const ExistingAlloc*>, std::less<>> updates_;

@@ -7,6 +7,7 @@
 #include "server/nodes/connection_events.h"
 #include "server/nodes/missed_heartbeats.h"
 #include "server/nodes/node_evals.h"
+#include "server/nodes/node_probes.h"
 #include "server/nodes/node_reachability.h"
 #include "server/runs/expiry.h"
 #include "server/runs/gang_peers.h"
@@ -18,6 +19,7 @@
 #include "server/updates/replacements.h"
 #include "server/updates/restarts.h"
 #include "server/updates/rollouts.h"
+#include "server/updates/spares.h"
 #include "server/volumes/volume_claims.h"
 #include "state/commands/eval.h"
 #include "state/commands/node.h"
@@ -87,7 +89,7 @@ struct Leader::Duties {
           drainer(options.drains),
           restarts(options.drains.interval),
           rollouts(options.drains.interval),
-          replacements(options.drains.interval),
+          replacements(options.drains.interval, probes),
           rebalancer(options.zones),
           periodic(options.zones),
           gc(options.gc) {
@@ -106,6 +108,7 @@ struct Leader::Duties {
         drainer.rebuild(snapshot, now);
         rollouts.rebuild(snapshot, now);
         replacements.rebuild(snapshot, now);
+        spares.rebuild(snapshot);
         periodic.rebuild(snapshot, now, wall);
         expiry.rebuild(snapshot, now, wall);
         triggers.rebuild(snapshot, now);
@@ -115,7 +118,7 @@ struct Leader::Duties {
     }
 
     NodeStreams::Now at(Instant now, WallTime wall) {
-        return {snapshot, now, wall, rng, heartbeats};
+        return {snapshot, now, wall, rng, heartbeats, &probes};
     }
 
     Ticket propose(state::Command command) {
@@ -170,6 +173,7 @@ struct Leader::Duties {
             triggers.applied(effects, snapshot, now);
             rebalancer.applied(effects, now);
             replacements.applied(effects, snapshot, now);
+            spares.applied(effects, snapshot);
             for (const Uuid& node : volumes.applied(effects, snapshot)) {
                 queue.capacity_changed(node);
             }
@@ -221,6 +225,11 @@ struct Leader::Duties {
         const bool ready = change.after == model::NodeStatus::Ready;
         if (change.deleted || change.after == model::NodeStatus::Down) {
             heartbeats.forget(change.id);
+            if (probes.is_silent(change.id) && streams.is_connected(change.id)) {
+                // It may return in the same session, which nothing would report as a connection.
+                reach.connected(change.id);
+            }
+            probes.forget(change.id);
         } else if (change.created || change.before != change.after) {
             heartbeats.expect(change.id, now);
         }
@@ -236,8 +245,13 @@ struct Leader::Duties {
 
     /// Nodes that came or went since the last round.
     void follow_connections(Instant now, WallTime wall) {
-        for (const auto& [id, is_connected] : streams.take_connections()) {
+        auto connections = streams.take_connections();
+        for (const Uuid& id : probes.take_returned()) {
+            connections.emplace_back(id, streams.is_connected(id));
+        }
+        for (const auto& [id, is_connected] : connections) {
             if (!is_connected) {
+                probes.closed(id);
                 reach.lost(id);
             }
             const bool is_back = is_connected && reach.connected(id);
@@ -318,6 +332,24 @@ struct Leader::Duties {
         }
     }
 
+    void start_spares(Instant checked_at, WallTime wall) {
+        const std::vector<Uuid> silent = probes.take_silent(heartbeats.size(), checked_at);
+        for (const Uuid& id : silent) {
+            reach.lost(id);
+        }
+        if (auto command = request_spares(snapshot, silent, wall, rng)) {
+            propose(std::move(*command));
+        }
+    }
+
+    void choose_probed_nodes(Instant now) {
+        if (const auto nodes = spares.take_nodes(snapshot, now)) {
+            for (const Uuid& id : probes.watch(*nodes, now)) {
+                streams.request_probes(id, probes.interval());
+            }
+        }
+    }
+
     // --- instances that are taken down on purpose
 
     /// One duty after the other: each sees what those before it have just decided.
@@ -341,6 +373,7 @@ struct Leader::Duties {
 
     void run(Instant now, WallTime wall) {
         follow_connections(now, wall);
+        choose_probed_nodes(now);
         broker.tick(now);
         if (disruptions.tick(now)) {
             look_for_room(now);
@@ -502,6 +535,7 @@ struct Leader::Duties {
                 [](WorkersChanged&) {},
                 [&](Tick& e) {
                     on_missed(heartbeats.take_missed(std::min(now, e.queued_at)), now, wall);
+                    start_spares(std::min(now, e.queued_at), wall);
                 },
             },
             event
@@ -554,6 +588,8 @@ struct Leader::Duties {
              restarts.next_deadline(),
              rollouts.next_deadline(),
              replacements.next_deadline(),
+             spares.next_deadline(),
+             probes.next_deadline(),
              rebalancer.next_deadline(),
              periodic.next_deadline(),
              expiry.next_deadline(),
@@ -570,6 +606,7 @@ struct Leader::Duties {
     Rng rng;
     Broker broker;
     Heartbeats heartbeats;
+    NodeProbes probes;
     NodeReachability reach;
     JobQueue queue{snapshot, reach};
     ConnectionEvents connection_events;
@@ -582,6 +619,7 @@ struct Leader::Duties {
     Restarts restarts;
     Rollouts rollouts;
     Replacements replacements;
+    Spares spares;
     Rebalancer rebalancer;
     std::uint64_t moves_token{0};
     Periodic periodic;

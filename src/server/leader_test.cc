@@ -616,7 +616,7 @@ TEST(Leader, ADrainWithNowhereToGoEndsAtItsDeadline) {
     strategy.force_deadline = cluster.wall + minutes(5);
     ASSERT_TRUE(cluster.command(drain).has_value());
     cluster.advance(minutes(4));
-    EXPECT_EQ(cluster.live("web").size(), 2U) << "better the old ones than none, until then";
+    EXPECT_EQ(cluster.live("web").size(), 1U) << "only max_parallel stop before the deadline";
     cluster.fail_over();
     cluster.advance(minutes(2));
     EXPECT_TRUE(cluster.live("web").empty());

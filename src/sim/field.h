@@ -35,10 +35,10 @@ public:
     }
     void end_faults() {
         faulty_ = false;
-        life_.end_faults();
         for (auto& [id, machine] : machines.all()) {
             machines.mend(machine);
         }
+        life_.end_faults();
     }
     void step(Duration span) {
         if (faulty_ && faults_.node_loss && life_.rng.below(6) == 0) {

@@ -4,7 +4,10 @@
 
 #include "server/testing/cluster.h"
 #include "server/verdicts/verdicts.h"
+#include "sim/lives/full_nodes.h"
 #include "sim/lives/job_life.h"
+#include "state/commands/settings.h"
+#include "state/features.h"
 
 #include <fmt/format.h>
 
@@ -41,14 +44,6 @@ inline std::int64_t serving(const state::Snapshot& snapshot, const std::string& 
         n += serves(alloc) ? 1 : 0;
     }
     return n;
-}
-
-/// Returns the index of the state that the scheduler placed the allocation on. Entries after it may
-/// commit before the plan does.
-inline Index planned_at(const state::Snapshot& snapshot, const state::AllocView& alloc) {
-    const model::Evaluation* eval = snapshot.eval(alloc.eval_id());
-    return eval != nullptr ? std::min(eval->snapshot_index, alloc.create_index())
-                           : alloc.create_index();
 }
 
 inline std::string picture(const state::Snapshot& snapshot, const std::string& job) {
@@ -118,13 +113,19 @@ public:
         server::LeaderOptions options = {},
         Nodes nodes = Nodes::Fake
     )
-        : rng(seed), cluster(std::move(options)), faults_(faults) {
+        : rng(seed), cluster(std::move(options)), faults_(faults), full_nodes_(cluster, seed) {
         if (faults.lost_commands || faults.full_disks) {
             cluster.lose = [this](const state::Command&) {
                 return leader_is_full_ || (faulty_ && faults_.lost_commands && rng.below(25) == 0);
             };
         }
         cluster.lead();
+        if (faults.full_nodes) {
+            // Half of the seeds run as during an upgrade, unless their scenario sets the level.
+            static_cast<void>(cluster.command(
+                state::commands::ClusterMetaSet{.feature_level = state::kFeatureLevel - seed % 2}
+            ));
+        }
         if (nodes == Nodes::Elsewhere) {
             return;
         }
@@ -147,6 +148,9 @@ public:
             if (node.silent) {
                 cluster.wake(node);
             }
+        }
+        if (faults_.full_nodes && good()) {
+            violate(full_nodes_.settle());
         }
     }
 
@@ -176,6 +180,9 @@ public:
             } else {
                 cluster.crash(node);
             }
+        }
+        if (faulty_ && faults_.full_nodes) {
+            full_nodes_.step();
         }
         cluster.advance(span);
         check_verdicts();
@@ -258,6 +265,7 @@ private:
     }
 
     LifeFaults faults_;
+    FullNodes full_nodes_;
     bool faulty_{false};
     bool leader_is_full_{false};
     std::deque<std::string> states_;

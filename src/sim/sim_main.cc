@@ -68,7 +68,7 @@ int usage() {
         stderr,
         "usage: sim [--seeds N] [--seed FIRST] [--trace] [--life NAME [--faults F,...]]\n"
         "       sim --check FILE\n"
-        "faults: leader, commands, nodes, calendar, disks, none; lives: all"
+        "faults: leader, commands, nodes, calendar, disks, capacity, none; lives: all"
     );
     for (const NamedLife& life : kLives) {
         fmt::print(stderr, " {}", life.name);
@@ -102,6 +102,8 @@ int lives(
         if (name != "all" && life.name != name) {
             continue;
         }
+        // This scenario fills the nodes itself, and its checks rely on their size.
+        on.full_nodes = faults.contains("capacity") && life.name != "backlogs";
         std::string bad;
         std::size_t broken = 0;
         for (std::uint64_t seed = first; seed < first + seeds; ++seed) {

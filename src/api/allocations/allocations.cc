@@ -12,6 +12,8 @@
 #include "server/updates/rollback.h"
 #include "state/commands/alloc.h"
 #include "state/commands/deployment.h"
+#include "state/features.h"
+#include "state/queries/sticky_disks.h"
 #include "wire/json.h"
 
 namespace nl::api {
@@ -88,6 +90,20 @@ Outcome stop(const Request& request, const PathValues& path, const Context& cont
     if (replace == "false") {
         command.items[0].transition.migrate = true;
         command.items[0].transition.migrate_disable_placement = true;
+    }
+    NL_TRY(const bool abandons_disk, flag(request, "abandon_disk"));
+    if (abandons_disk) {
+        if (state::disk_owned_by(context.state, *id) == nullptr) {
+            return text_response(400, "the allocation has no sticky disk to abandon");
+        }
+        if (!state::has_replacement_owners(context.state)) {
+            return text_response(
+                400, fmt::format("a disk cannot be abandoned yet: {}", state::kRaiseLevelAdvice)
+            );
+        }
+        command.items[0].transition.abandon_disk = true;
+        // A failed allocation is replaced at once, whatever its reschedule policy has left.
+        command.items[0].transition.force_reschedule = true;
     }
     command.evals = {eval};
     return propose(command, context, [eval_id = eval.id](const Context&, const Applied& applied) {
@@ -552,7 +568,7 @@ constexpr Route kAllocRoutes[] = {
       "/v1/allocation/{id}/stop",
       Where::Leader,
       "alloc:alloc-lifecycle",
-      "no_shutdown_delay reschedule replace"},
+      "no_shutdown_delay reschedule replace abandon_disk"},
      "Stop and replace an allocation.",
      stop,
      {.answer = "AllocStopResponse", .timer = "alloc.stop"}},

@@ -283,6 +283,18 @@ std::expected<Intake, Response> take_job(
     if (thorough) {
         std::ranges::move(jobspec::ignored_settings(*spec), std::back_inserter(found.warnings));
     }
+    for (model::TaskGroup& group : out.job.task_groups) {
+        // Rejecting it would stop `deploy` from working until an upgrade is finalized.
+        if (group.disconnect && group.disconnect->spare && context.state &&
+            !state::has_replacement_owners(context.state)) {
+            group.disconnect->spare.reset();
+            found.warnings.push_back(fmt::format(
+                "Group \"{}\" gets no spare instances yet: {}, and run the job again.",
+                group.name,
+                state::kRaiseLevelAdvice
+            ));
+        }
+    }
     out.errors = std::move(found.errors);
     if (context.state && count_network_groups(out.job) > 0 &&
         !state::has_private_network(context.state)) {

@@ -5,6 +5,7 @@
 #include "api/jobs/job_handlers.h"
 #include "api/routes.h"
 #include "api/status.h"
+#include "model/allocation/instance_data.h"
 #include "model/answers/overview.h"
 #include "server/updates/restarts.h"
 #include "state/commands/eval.h"
@@ -45,6 +46,14 @@ model::JobRestart restart_view(const Context& c, const model::Evaluation& eval) 
         if (old && !alloc.terminal() &&
             !alloc.details().desired_transition.migrate.value_or(false)) {
             ++out.left;
+        }
+        const auto& record = alloc.details().replacement;
+        const bool lacked_room = record && record->owner_id == eval.id &&
+                                 record->order == model::ReplacementOrder::StopFirst &&
+                                 model::starts_successor_first(alloc.job(), alloc.group());
+        if (lacked_room && eval.status == model::EvalStatus::Pending) {
+            out.status_description =
+                "No node has room for a successor, so each allocation stops first";
         }
     }
     return out;

@@ -10,7 +10,9 @@ namespace {
 
 Result<int> run_stop(Context& context, Api& api) {
     NL_TRY(const Value alloc, find_by_id(context, api, IdNoun::Allocation, context.argument(0)));
-    Query query = context.query({{"no-shutdown-delay", "no_shutdown_delay"}});
+    Query query = context.query(
+        {{"no-shutdown-delay", "no_shutdown_delay"}, {"abandon-disk", "abandon_disk"}}
+    );
     // A batch job has what was stopped run once more.
     if (Doc(alloc)["JobType"].text() == "batch") {
         query.emplace(query.begin(), "reschedule", "true");
@@ -114,6 +116,7 @@ void add_alloc_change_commands(Registry& registry) {
         .example("alloc stop 5a1c")
         .flag(detach_flag())
         .bool_flag("no-shutdown-delay", "Do not wait for shutdown_delay.")
+        .bool_flag("abandon-disk", "Let the replacement start elsewhere, without the sticky disk.")
         .bool_flag("no-replacement", "Do not replace the allocation until the job changes.")
         .flag(verbose_flag());
 

@@ -544,7 +544,22 @@ Result<int> restart_rolling(Context& context, Api& api, const std::string& job) 
             return failure("The restart of job \"{}\" has not finished yet", job);
         }
         context.env().sleep(kPoll);
+        const std::string before = Doc(restart)["StatusDescription"].text();
         NL_TRY_OR(restart, api.get({"job", job, "restart"}), "Error following the restart");
+        if (const std::string now = Doc(restart)["StatusDescription"].text();
+            now != before && Doc(restart)["Status"].text() == "pending") {
+            context.ui().warn(now + ".");
+        }
+    }
+    if (Doc(restart)["Status"].text() == "failed") {
+        return failure(
+            "The restart did not finish: {1}\nUndo what has changed since the job started, such as "
+            "a secret or an image's tag. Then start what is down with: {0} job eval "
+            "-force-reschedule {2}",
+            context.program(),
+            Doc(restart)["StatusDescription"].text(),
+            job
+        );
     }
     if (Doc(restart)["Status"].text() != "complete") {
         return failure("The restart did not finish: {}", Doc(restart)["StatusDescription"].text());

@@ -71,6 +71,9 @@ public:
             seen_ = api_.last_index();
             const bool running = show(Doc(allocations).list());
             const bool draining = !Doc(node)["DrainStrategy"].is_null();
+            if (draining) {
+                warn_of_wait(node);
+            }
             if (!draining && !told_) {
                 told_ = true;
                 const std::string status = Doc(node)["LastDrain"]["Status"].text();
@@ -94,6 +97,27 @@ public:
 private:
     void say(const std::string& text) const {
         context_.line("{}: {}", context_.time(context_.env().now()), text);
+    }
+
+    void warn_of_wait(Doc node) {
+        std::string waits_for;
+        for (const Value& event : node["Events"].list()) {
+            if (Doc(event)["Subsystem"].text() == "Drain") {
+                waits_for = Doc(event)["Details"]["waits_for"].text();
+            }
+        }
+        if (std::exchange(waits_for_, waits_for) == waits_for || waits_for.empty()) {
+            return;
+        }
+        const Doc strategy = node["DrainStrategy"];
+        context_.ui().warn(fmt::format(
+            "The drain waits{} for {}.\nTo stop what is left now: {} node drain -enable -force {}{}",
+            strategy["Deadline"].integer() > 0 ? " until its deadline" : "",
+            waits_for,
+            context_.program(),
+            strategy["IgnoreSystemJobs"].flag() ? "-ignore-system " : "",
+            node_
+        ));
     }
 
     void warn_of_remaining_disks(const Value::List& events) const {
@@ -147,6 +171,7 @@ private:
     Api& api_;
     std::string node_;
     bool told_{false};
+    std::string waits_for_;
     struct Seen {
         std::string client;
         bool migrates{false};

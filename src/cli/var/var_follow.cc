@@ -15,8 +15,8 @@ constexpr Duration kVariablePoll = milliseconds(250);
 constexpr Duration kChangeNoticedWithin = seconds(5);
 constexpr Duration kChangeFollowedFor = minutes(30);
 
-/// Returns the groups that have canaries and a template with change_mode "rollout".
-std::set<std::string> groups_with_successors(Doc job) {
+/// Returns the groups that have a template with change_mode "rollout".
+std::set<std::string> groups_with_rollouts(Doc job) {
     const auto rolls_out = [](const Value& task) {
         return std::ranges::any_of(Doc(task)["Templates"].list(), [](const Value& file) {
             return Doc(file)["ChangeMode"].text() == "rollout";
@@ -25,8 +25,7 @@ std::set<std::string> groups_with_successors(Doc job) {
     std::set<std::string> out;
     for (const Value& item : job["TaskGroups"].list()) {
         const Doc group(item);
-        if (group["Update"]["Canary"].integer() > 0 && group["Count"].integer() > 0 &&
-            std::ranges::any_of(group["Tasks"].list(), rolls_out)) {
+        if (group["Count"].integer() > 0 && std::ranges::any_of(group["Tasks"].list(), rolls_out)) {
             out.insert(group["Name"].text());
         }
     }
@@ -39,9 +38,41 @@ struct ChangeProgress {
     bool is_open{false};
     /// The allocations are still where an earlier, failed change has left them.
     bool is_stale{false};
+    /// An allocation had to stop before its successor could start.
+    bool has_stopped_first{false};
     std::string failure;
     std::string failed_alloc;
+    /// The failure has cost an instance, which waits for its reschedule delay.
+    bool is_down{false};
+    /// An allocation that failed with the change, if no replacement's result says so.
+    std::string crashed_alloc;
+    bool awaits_result{false};
 };
+
+/// Notes an allocation that has stopped or failed since the change.
+void note_ended(ChangeProgress& progress, Doc alloc, std::int64_t index) {
+    const Doc replacement = alloc["Replacement"];
+    if (replacement["Owner"].text() == "template" && replacement["CreateIndex"].integer() > index) {
+        const bool stopped_first = replacement["Order"].text() == "stop-first";
+        progress.has_stopped_first = progress.has_stopped_first || stopped_first;
+        progress.awaits_result = progress.awaits_result || replacement["Result"].text() == "open";
+        if (replacement["Result"].text() == "failed" && stopped_first) {
+            progress.failure = fmt::format(
+                "a new allocation failed: {}. The old one had to stop first",
+                replacement["Failure"].text()
+            );
+            progress.failed_alloc = replacement["Successor"].text();
+            progress.is_down = true;
+        }
+        return;
+    }
+    const bool has_change =
+        alloc["CreateIndex"].integer() > index || !alloc["Rollout"]["Taken"].is_null();
+    if (alloc["ClientStatus"].text() == "failed" && alloc["DesiredStatus"].text() == "run" &&
+        has_change && alloc["ModifyIndex"].integer() > index) {
+        progress.crashed_alloc = alloc["ID"].text();
+    }
+}
 
 void note_progress(ChangeProgress& progress, Doc alloc, std::int64_t index) {
     const Doc rollout = alloc["Rollout"];
@@ -49,6 +80,7 @@ void note_progress(ChangeProgress& progress, Doc alloc, std::int64_t index) {
     const bool waits = !rollout["Waiting"].is_null();
     const bool is_judged = !rollout["Healthy"].is_null();
     progress.has_live = true;
+    progress.awaits_result = progress.awaits_result || replacement["Pending"].flag();
     if (waits && !replacement["Failure"].is_null() &&
         replacement["Content"].text() == rollout["Waiting"].text()) {
         if (replacement["FailedIndex"].integer() <= index) {
@@ -78,10 +110,18 @@ ChangeProgress progress_of_change(
     for (const Value& item : Doc(allocs).list()) {
         const Doc alloc(item);
         const std::string status = alloc["ClientStatus"].text();
-        if (groups.contains(alloc["TaskGroup"].text()) && alloc["DesiredStatus"].text() == "run" &&
-            (status == "running" || status == "pending")) {
-            note_progress(progress, alloc, index);
+        if (!groups.contains(alloc["TaskGroup"].text())) {
+            continue;
         }
+        const bool is_live =
+            alloc["DesiredStatus"].text() == "run" && (status == "running" || status == "pending");
+        (is_live ? note_progress : note_ended)(progress, alloc, index);
+    }
+    progress.is_open = progress.is_open || progress.awaits_result;
+    if (progress.failure.empty() && !progress.awaits_result && !progress.crashed_alloc.empty()) {
+        progress.failure = "an allocation failed";
+        progress.failed_alloc = progress.crashed_alloc;
+        progress.is_down = true;
     }
     return progress;
 }
@@ -97,9 +137,17 @@ Result<int> failed_change(
                                        short_id(progress.failed_alloc, IdLength::Short)
                                    );
     return failure(
-        "The variable is stored, but in job \"{}\", {}. Correct the variable.{}",
+        "The variable is stored, but in job \"{}\", {}. {}{}",
         job,
         progress.failure,
+        progress.is_down
+            ? fmt::format(
+                  "Set the previous value again, and start the instance with: {} job eval "
+                  "-force-reschedule {}",
+                  context.program(),
+                  job
+              )
+            : "Correct the variable.",
         logs
     );
 }
@@ -115,9 +163,9 @@ Result<int> follow_variable_change(
     }
     const std::string id = path.substr(kJobs.size(), path.find('/', kJobs.size()) - kJobs.size());
     const auto job = api.get({"job", id});
-    const std::set<std::string> groups =
-        job ? groups_with_successors(*job) : std::set<std::string>();
+    const std::set<std::string> groups = job ? groups_with_rollouts(*job) : std::set<std::string>();
     bool has_begun = false;
+    bool has_warned = false;
     for (Duration waited; !groups.empty() && waited < kChangeFollowedFor;
          waited = waited + kVariablePoll) {
         const auto allocs = api.get({"job", id, "allocations"});
@@ -131,6 +179,10 @@ Result<int> follow_variable_change(
         if (!progress.failure.empty()) {
             return failed_change(context, id, progress);
         }
+        if (progress.has_stopped_first && !std::exchange(has_warned, true)) {
+            context.ui().warn("No node has room for a successor, so the old allocation stops first."
+            );
+        }
         if (is_open && !std::exchange(has_begun, true)) {
             context.ui().error(fmt::format("Starting job \"{}\" with the new value...", id));
         } else if (!is_open && has_begun && progress.has_live) {
@@ -141,14 +193,17 @@ Result<int> follow_variable_change(
         }
         context.env().sleep(kVariablePoll);
     }
-    if (has_begun) {
-        context.ui().warn(fmt::format(
-            "The change is still being rolled out. To follow it: {} job status {}",
-            context.program(),
-            id
-        ));
+    if (!has_begun) {
+        return 0;
     }
-    return 0;
+    return failure(
+        "The variable is stored, but not every allocation of job \"{}\" has it after {}. To see "
+        "what they wait for: {} job status {}",
+        id,
+        to_string(kChangeFollowedFor),
+        context.program(),
+        id
+    );
 }
 
 }  // namespace nl::cli

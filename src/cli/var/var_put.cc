@@ -279,6 +279,10 @@ Result<int> run_put(Context& context) {
             fmt::format("/variables/var/{}@{}", path, Doc(made)["Namespace"].text()),
             "View variable details"
         );
+        if (!context.env().out_is_terminal) {
+            // Scripts that were written for Nomad expect it to return after the write.
+            return 0;
+        }
         return follow_variable_change(context, *api, path, Doc(made)["ModifyIndex"].integer());
     }
     if (context.on("verbose")) {

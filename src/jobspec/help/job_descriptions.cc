@@ -166,7 +166,7 @@ health_check: `checks` or `task_states`
 min_healthy_time: how long a replacement must be healthy before the next allocation moves
 healthy_deadline: marks a replacement unhealthy if it is not healthy within this time
 rebalance = `true`: `false` excludes the group from rebalancing
-! An allocation that cannot be placed elsewhere runs until the drain's deadline, and is then stopped.
+! An allocation that only lacks capacity elsewhere runs until the drain's deadline. One that no other node could run is stopped.
 
 # restart guides/job-lives.md
 > Restarts a failed task on the same node. A task's block overrides its group's.
@@ -204,6 +204,7 @@ lost_after: how long allocations stay `unknown` and can reconnect
 replace: starts a replacement while the node is disconnected
 reconcile: which allocation to keep if both are running: `best_score`, `longest_running`, `keep_original` or `keep_replacement`
 stop_on_client_after: the node stops the allocations after this long without server contact; they are not replaced earlier
+spare: starts a spare instance on another node after a few seconds of silence; for services that may run twice
 ! With `replace = true`, the original and its replacement can run at the same time. To prevent that, set `replace = false`.
 
 # ephemeral_disk guides/volumes.md

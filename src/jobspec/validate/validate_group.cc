@@ -1,6 +1,7 @@
 // Rules and warnings of groups and of the policies they have.
 #include "expr/cron.h"
 #include "jobspec/validate/findings.h"
+#include "model/allocation/instance_data.h"
 #include "model/job/restart_modes.h"
 #include "model/runs/steps.h"
 
@@ -285,6 +286,27 @@ void check_disconnect(const model::DisconnectStrategy& d, const Job& job, Mistak
     }
 }
 
+void check_spare(const TaskGroup& group, const Job& job, Mistakes& out) {
+    if (!group.disconnect->spare.value_or(false)) {
+        return;
+    }
+    const auto conflict = [&](std::string_view what) {
+        out.add("spare runs two copies of an instance at once, so it cannot be used with {}", what);
+    };
+    if (job.type != "service" || model::runs_to_completion(job, group)) {
+        out.add("spare can only be used in the groups of a service");
+    }
+    if (model::has_single_writer_data(group) || model::has_instance_data(job, group)) {
+        conflict("a sticky disk or a volume that has a single writer");
+    }
+    if (!group.disconnect->replace.value_or(true) || group.prevent_reschedule_on_lost) {
+        conflict("replace = false");
+    }
+    if (group.disconnect->stop_on_client_after || group.stop_after_client_disconnect) {
+        conflict("stop_on_client_after");
+    }
+}
+
 void check_scaling(const model::ScalingPolicy& s, const TaskGroup& group, Mistakes& out) {
     const auto invalid = [&](std::string_view why) { out.add("Scaling policy invalid: {}", why); };
     if (s.type.empty()) {
@@ -408,6 +430,7 @@ void check_group(const TaskGroup& group, const Job& job, Mistakes& out) {
     }
     if (group.disconnect) {
         check_disconnect(*group.disconnect, job, out);
+        check_spare(group, job, out);
     }
     if (group.max_run_duration) {
         if (*group.max_run_duration <= Duration{}) {

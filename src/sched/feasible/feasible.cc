@@ -403,6 +403,12 @@ bool Feasibility::is_pinned_by_disk(const state::StickyDisk& disk, std::uint32_t
     if (node == nullptr || node->drain_strategy) {
         return false;
     }
+    const bool was_drained = node->scheduling_eligibility == model::NodeEligibility::Ineligible &&
+                             node->last_drain && node->last_drain->status == "complete" && owner &&
+                             owner->details().desired_transition.migrate.value_or(false);
+    if (was_drained || (owner && owner->details().desired_transition.abandon_disk.value_or(false))) {
+        return false;
+    }
     // If the successor has to wait for the node's return anyway, it may as well keep its data.
     const bool is_awaited =
         node->status == model::NodeStatus::Ready ||

@@ -392,7 +392,9 @@ bool Placer::accept(Pass& pass, std::uint32_t position, const PlaceRequest& requ
         pass.refused[position] = {std::move(why), false};
         return false;
     }
-    why = volume_problem(pass, position, request.name_index);
+    why = request.is_spare && candidate(position).id == request.previous->node_id
+              ? std::string(model::kNodeUnreachablePhrase)
+              : volume_problem(pass, position, request.name_index);
     if (!why.empty()) {
         pass.refused[position] = {std::move(why), false};
         pass.try_again.push_back(position);
@@ -539,7 +541,7 @@ std::optional<Placed> Placer::find_place(Pass& p, const PlaceRequest& request) {
     if (!choice) {
         p.over_quota =
             std::ranges::any_of(p.refused, [](const auto& r) { return r.second.by_quota; });
-        return preempt(p, request, std::nullopt);
+        return request.is_spare ? std::nullopt : preempt(p, request, std::nullopt);
     }
     return commit(p, choice->node, choice->score);
 }

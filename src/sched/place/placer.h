@@ -99,6 +99,10 @@ public:
     /// To this node, as was decided before; false if it cannot take it.
     bool move_to(const ExistingAlloc& alloc, const Uuid& node);
 
+    /// Returns true if some node could take the request once all other jobs had left it. The placer
+    /// is of no use afterwards.
+    bool fits_without_other_jobs(const PlaceRequest& request);
+
     /// Whether the node the allocation is on may still run the group as the job has it now.
     bool allows_in_place(const ExistingAlloc& alloc, const model::TaskGroup& group);
 

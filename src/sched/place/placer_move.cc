@@ -197,6 +197,35 @@ std::optional<Placer::Moved> Placer::move_if_better(
     return std::nullopt;
 }
 
+bool Placer::fits_without_other_jobs(const PlaceRequest& request) {
+    Pass& p = pass(*request.job, request.group);
+    const NodeColumns& c = candidates_.columns;
+    for (std::uint32_t position = 0; position < candidates_.size(); ++position) {
+        const bool is_large_enough = p.ask.cpu <= c.cpu[position] &&
+                                     p.ask.memory_mb <= c.memory[position] &&
+                                     p.ask.disk_mb <= c.disk[position];
+        if (p.feasible[position] == 0 || !is_large_enough) {
+            continue;
+        }
+        for (const state::AllocView alloc : snapshot_.allocs_of_node(candidate(position).id)) {
+            if (alloc.terminal() || alloc.job_id() != job_.id ||
+                alloc.namespace_() != job_.namespace_) {
+                assume_ended(alloc.id());
+            } else if (alloc.holds_resources()) {
+                // The job's own allocations keep their ports and count for its constraints, but
+                // what they take of the node's size is only a shortage of capacity.
+                candidates_.use(position, alloc.takes(), -1);
+            }
+        }
+        uses_.erase(position);
+        changed(position);
+        if (p.ranker->score_of(position) && accept(p, position, request)) {
+            return true;
+        }
+    }
+    return false;
+}
+
 bool Placer::move_to(const ExistingAlloc& alloc, const Uuid& node) {
     const auto there = position_of(node);
     if (!there) {

@@ -4,6 +4,7 @@
 #include "model/runs/steps.h"
 #include "state/features.h"
 #include "state/queries/rebalancing.h"
+#include "state/queries/replacements.h"
 
 #include <algorithm>
 
@@ -78,7 +79,8 @@ bool is_available_alloc(
 }
 
 bool is_leaving(const state::Snapshot& snapshot, const state::AllocView& alloc) {
-    return alloc.details().desired_transition.migrate.value_or(false) ||
+    const state::MoveKind move = state::move_request(snapshot, alloc).kind;
+    return move == state::MoveKind::Planned || move == state::MoveKind::Immediate ||
            std::ranges::any_of(
                state::rebalancing(snapshot).progress.moves,
                [&](const model::RebalanceStep& step) {

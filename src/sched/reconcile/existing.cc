@@ -2,12 +2,17 @@
 
 #include "base/check.h"
 #include "model/job/change_modes.h"
+#include "model/runs/steps.h"
 #include "sched/place/placer.h"
 #include "sched/reconcile/availability.h"
+#include "sched/reconcile/group_capacity.h"
 #include "state/queries/attempts.h"
 #include "state/queries/instances.h"
+#include "state/queries/replacements.h"
 
 #include <algorithm>
+#include <map>
+#include <utility>
 
 namespace nl::sched {
 namespace {
@@ -50,6 +55,16 @@ bool is_unproven(const state::Snapshot& snapshot, const state::AllocView& alloc,
            !is_available_alloc(snapshot, alloc, alloc.group(), now);
 }
 
+/// Returns true for started batch work that must not be repeated after a drain has stopped it.
+/// Workflows and gangs have their own rules for attempts.
+bool runs_at_most_once(const state::AllocView& alloc) {
+    const model::Job& job = alloc.job();
+    const auto& policy = alloc.group().reschedule_policy;
+    const bool has_no_attempts = policy && !policy->unlimited && policy->attempts == 0;
+    return job.type == "batch" && has_no_attempts && !job.gang && state::has_started(alloc) &&
+           alloc.details().next_allocation.is_nil() && !model::is_workflow(job);
+}
+
 void fill(
     ExistingAlloc& a, const state::Snapshot& snapshot, const state::AllocView& view, WallTime now
 ) {
@@ -75,15 +90,20 @@ void fill(
     a.next_allocation = details.next_allocation;
     a.followup_eval_id = details.followup_eval_id;
     const model::DesiredTransition& wish = details.desired_transition;
-    a.migrate = wish.migrate.value_or(false);
+    const state::MoveRequest move = state::move_request(snapshot, view);
+    a.migrate = wish.migrate.value_or(false) && move.kind != state::MoveKind::Cancelled;
+    a.stops_at_once = move.kind == state::MoveKind::Immediate;
+    a.move_owner = move.owner;
     a.reschedule = wish.force_reschedule.value_or(false);
     // A deployment's wish is about what becomes of it when it fails: only `alloc stop`, which
     // says of `migrate` that it is not meant, wants to be rid of one that runs.
     a.may_reschedule =
-        wish.reschedule.value_or(false) && (view.client_terminal() || wish.migrate.has_value());
-    a.no_replacement = wish.migrate_disable_placement.value_or(false);
+        wish.reschedule.value_or(false) && (view.client_terminal() || a.stops_at_once);
+    a.no_replacement = wish.migrate_disable_placement.value_or(false) ||
+                       (a.migrate && a.reschedule && runs_at_most_once(view));
     // Nothing relies on a canary, so it is replaced at once.
-    if (details.replacement && details.replacement->pending && !a.canary) {
+    if (details.replacement && details.replacement->pending && !a.canary &&
+        (a.migrate || !details.replacement->successor.is_nil())) {
         a.awaits_successor = true;
         a.successor = details.replacement->successor;
     }
@@ -99,6 +119,7 @@ void fill(
     a.score = static_cast<double>(view.row().score);
     const model::Node* node = snapshot.node(view.node_id());
     a.node = condition(node);
+    a.is_node_purged = node == nullptr;
     a.node_since.unix_ns = node == nullptr ? 0 : node->status_updated_at * 1'000'000'000;
     a.ended_at = WallTime{view.modify_time()};
     a.started_at = WallTime{view.create_time()};
@@ -122,11 +143,19 @@ std::vector<ExistingAlloc> existing_allocs(
 ) {
     std::vector<ExistingAlloc> out;
     bool some_came_back = false;
+    std::map<std::pair<std::string_view, model::ReplacementOwner>, std::optional<std::int64_t>>
+        rooms;
     for (const state::AllocView view : snapshot.allocs_of_job(ns, job_id)) {
         if (matters && !matters(view)) {
             continue;
         }
-        fill(out.emplace_back(), snapshot, view, now);
+        ExistingAlloc& alloc = out.emplace_back();
+        fill(alloc, snapshot, view, now);
+        if (alloc.migrate && is_planned_disruption(snapshot, view, now)) {
+            auto& room = rooms[{alloc.group, alloc.move_owner}];
+            room = room ? room : room_to_stop(snapshot, view, now);
+            alloc.room_to_stop = room;
+        }
         some_came_back |= out.back().reconnected;
     }
     if (some_came_back) {

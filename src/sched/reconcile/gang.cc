@@ -4,16 +4,19 @@
 
 #include <algorithm>
 #include <map>
+#include <set>
 #include <utility>
 
 namespace nl::sched {
 namespace {
 
 constexpr std::string_view kStoppedWithGang = "alloc is stopped because its gang lost a member";
+constexpr std::string_view kStoppedByLeader = "alloc is stopped because its gang's leader finished";
 
 class GangReconciler {
 public:
-    explicit GangReconciler(const ReconcileInput& input) : in_(input), job_(*input.job) {
+    GangReconciler(const ReconcileInput& input, bool nodes_delay_starts)
+        : in_(input), job_(*input.job), nodes_delay_starts_(nodes_delay_starts) {
         for (const ExistingAlloc& alloc : in_.allocs) {
             const ExistingAlloc*& known = newest_[{alloc.group, alloc.name_index}];
             if (known == nullptr || known->create_index < alloc.create_index) {
@@ -21,6 +24,9 @@ public:
             }
             if (is_current(alloc)) {
                 attempt_ = std::max(attempt_, alloc.create_index);
+            }
+            if (is_lost(alloc)) {
+                interrupted_.insert(alloc.create_index);
             }
         }
         for (const ExistingAlloc& alloc : in_.allocs) {
@@ -35,23 +41,27 @@ public:
     }
 
     Changes run() {
-        const bool is_intact =
-            std::ssize(members_) == size_ && std::ranges::all_of(members_, is_in_order);
+        const bool has_leader_finished = is_leader_done();
+        const bool is_intact = !has_leader_finished && std::ssize(members_) == size_ &&
+                               std::ranges::all_of(members_, is_in_order);
         for (const ExistingAlloc& alloc : in_.allocs) {
             if (is_intact && is_member(alloc)) {
                 ++counts_of(alloc).ignore;
             } else {
-                stop(alloc);
+                stop(alloc, has_leader_finished ? kStoppedByLeader : kStoppedWithGang);
             }
         }
-        if (is_intact || std::ranges::any_of(members_, &ExistingAlloc::no_replacement)) {
+        if (is_intact || has_leader_finished ||
+            std::ranges::any_of(members_, &ExistingAlloc::no_replacement)) {
             return std::move(out_);
         }
-        const ExistingAlloc* failed = first_failure();
+        // Peers fail as soon as a connection breaks, long before its node is known to be lost. The
+        // job has not ended while a member may still turn out to be lost, and is evaluated then.
+        const ExistingAlloc* failed = interrupted_.contains(attempt_) ? nullptr : first_failure();
         if (failed == nullptr) {
-            place_all(members_.empty() ? nullptr : members_.front()->tracker);
+            place_all(used_attempts());
         } else if (const auto tracker = next_attempt(*failed)) {
-            place_all(&*tracker);
+            place_all(*tracker);
         }
         return std::move(out_);
     }
@@ -64,6 +74,10 @@ private:
     }
     static bool is_unreachable(const ExistingAlloc& alloc) {
         return alloc.node == NodeCondition::Down || alloc.node == NodeCondition::Disconnected;
+    }
+    static bool is_lost(const ExistingAlloc& alloc) {
+        return alloc.client == Status::Lost ||
+               (!model::is_terminal(alloc.client) && is_unreachable(alloc));
     }
     static bool is_in_order(const ExistingAlloc* alloc) {
         if (model::is_terminal(alloc->client)) {
@@ -82,7 +96,38 @@ private:
         return out_.groups[std::string(alloc.group)].counts;
     }
 
-    void stop(const ExistingAlloc& alloc) {
+    /// Returns true if the gang has members with a leader task, and all of those have succeeded.
+    bool is_leader_done() const {
+        std::int64_t leaders = 0;
+        std::int64_t done = 0;
+        for (const model::TaskGroup& group : job_.task_groups) {
+            if (!std::ranges::any_of(group.tasks, &model::Task::leader)) {
+                continue;
+            }
+            leaders += group.count;
+            done += std::ranges::count_if(members_, [&](const ExistingAlloc* alloc) {
+                return alloc->group == group.name && is_wanted(*alloc) &&
+                       alloc->client == Status::Complete;
+            });
+        }
+        return leaders > 0 && done == leaders;
+    }
+
+    /// Returns the attempts so far, without those that lost a node.
+    model::RescheduleTracker used_attempts() const {
+        model::RescheduleTracker out;
+        if (!members_.empty() && members_.front()->tracker != nullptr) {
+            out.events = members_.front()->tracker->events;
+        }
+        std::erase_if(out.events, [&](const model::RescheduleEvent& event) {
+            const auto failed =
+                std::ranges::find(in_.allocs, event.prev_alloc_id, &ExistingAlloc::id);
+            return failed != in_.allocs.end() && interrupted_.contains(failed->create_index);
+        });
+        return out;
+    }
+
+    void stop(const ExistingAlloc& alloc, std::string_view why_member_stops) {
         if (model::is_terminal(alloc.client) || (!is_wanted(alloc) && !is_unreachable(alloc))) {
             return;
         }
@@ -91,7 +136,7 @@ private:
             request.description = kStoppedLost;
             request.client_status = Status::Lost;
         } else if (is_member(alloc)) {
-            request.description = kStoppedWithGang;
+            request.description = why_member_stops;
         }
         out_.stops.push_back(request);
         ++counts_of(alloc).stop;
@@ -109,47 +154,54 @@ private:
         return out;
     }
 
-    /// Returns the next attempt's tracker if the reschedule policy allows that attempt now.
+    /// Returns the next attempt's tracker if the reschedule policy allows that attempt. It is
+    /// placed at once, so that the gang keeps its capacity. Its members wait until the time of the
+    /// tracker's last event (server/nodes/predecessors.h).
     std::optional<model::RescheduleTracker> next_attempt(const ExistingAlloc& failed) {
         const model::TaskGroup* group = out_.groups[std::string(failed.group)].group;
         const model::ReschedulePolicy policy = group != nullptr && group->reschedule_policy
                                                    ? *group->reschedule_policy
                                                    : model::ReschedulePolicy{};
-        if (!failed.reschedule) {
-            const auto at = next_reschedule_time(policy, failed.tracker, failed.ended_at);
-            if (!at) {
-                return std::nullopt;
-            }
-            const bool has_follow_up = !failed.followup_eval_id.is_nil();
-            const bool has_waited =
-                has_follow_up && (failed.followup_over || failed.followup_eval_id == in_.eval_id);
-            if (*at > in_.now + kRescheduleWindow && !has_waited) {
-                if (!has_follow_up) {
-                    out_.follow_ups.push_back({*at, "alloc-reschedule", {&failed}});
-                    ++counts_of(failed).reschedule_later;
-                }
-                return std::nullopt;
-            }
+        const model::RescheduleTracker used = used_attempts();
+        const auto at = failed.reschedule ? std::optional(in_.now)
+                                          : next_reschedule_time(policy, &used, failed.ended_at);
+        if (!at || (!nodes_delay_starts_ && must_wait(failed, *at))) {
+            return std::nullopt;
         }
         failed_ = &failed;
         return extended_tracker(
             policy,
-            failed.tracker,
-            {.reschedule_time = in_.now.unix_ns,
+            &used,
+            {.reschedule_time = std::max(*at, in_.now).unix_ns,
              .prev_alloc_id = failed.id,
              .prev_node_id = failed.node_id,
-             .delay = next_reschedule_delay(policy, failed.tracker, failed.ended_at)}
+             .delay = next_reschedule_delay(policy, &used, failed.ended_at)}
         );
     }
 
+    /// Returns true until `at`, and requests an evaluation for then.
+    bool must_wait(const ExistingAlloc& failed, WallTime at) {
+        const bool has_follow_up = !failed.followup_eval_id.is_nil();
+        const bool has_waited =
+            has_follow_up && (failed.followup_over || failed.followup_eval_id == in_.eval_id);
+        if (at <= in_.now + kRescheduleWindow || has_waited) {
+            return false;
+        }
+        if (!has_follow_up) {
+            out_.follow_ups.push_back({at, "alloc-reschedule", {&failed}});
+            ++counts_of(failed).reschedule_later;
+        }
+        return true;
+    }
+
     /// Every member carries the tracker, so that the policy counts the attempts of the whole gang.
-    void place_all(const model::RescheduleTracker* tracker) {
+    void place_all(const model::RescheduleTracker& tracker) {
         for (const model::TaskGroup& group : job_.task_groups) {
             GroupChanges& changes = out_.groups[group.name];
             for (std::uint32_t index = 0; index < group.count; ++index) {
                 PlaceRequest request{.group = group.name, .name_index = index, .job = &job_};
-                if (tracker != nullptr) {
-                    request.tracker = *tracker;
+                if (!tracker.events.empty()) {
+                    request.tracker = tracker;
                 }
                 const auto previous = newest_.find({group.name, index});
                 if (previous != newest_.end() && (is_member(*previous->second) ||
@@ -177,11 +229,14 @@ private:
 
     const ReconcileInput& in_;
     const model::Job& job_;
+    bool nodes_delay_starts_;
     Changes out_;
     std::int64_t size_{0};
     /// The create index of the latest attempt of the job's version.
     Index attempt_;
     std::vector<const ExistingAlloc*> members_;
+    /// The create indexes of the attempts that lost a member with its node.
+    std::set<Index> interrupted_;
     /// The newest allocation of each group and name index.
     std::map<std::pair<std::string_view, std::uint32_t>, const ExistingAlloc*> newest_;
     /// The member whose failure the next attempt is for.
@@ -190,8 +245,8 @@ private:
 
 }  // namespace
 
-Changes reconcile_gang(const ReconcileInput& input) {
-    return GangReconciler(input).run();
+Changes reconcile_gang(const ReconcileInput& input, bool nodes_delay_starts) {
+    return GangReconciler(input, nodes_delay_starts).run();
 }
 
 }  // namespace nl::sched

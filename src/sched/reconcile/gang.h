@@ -8,6 +8,7 @@
 namespace nl::sched {
 
 /// `input.job` is a gang that is not stopped. The caller places all requests or none.
-Changes reconcile_gang(const ReconcileInput& input);
+/// `nodes_delay_starts`: an attempt may be placed before its reschedule delay has passed.
+Changes reconcile_gang(const ReconcileInput& input, bool nodes_delay_starts);
 
 }  // namespace nl::sched

@@ -101,7 +101,8 @@ Reconciler::GroupPass Reconciler::begin_group(
             {.deployment = deployment_,
              .waits = waits,
              .has_outdated = has_outdated,
-             .has_serving_outdated = has_serving_outdated}
+             .has_serving_outdated = has_serving_outdated,
+             .skips_canaries = std::ranges::count(in_.without_canaries, group.name) > 0}
         )
     };
 }

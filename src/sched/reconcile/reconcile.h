@@ -106,6 +106,14 @@ struct ExistingAlloc {
     /// With `migrate`: it keeps running until a successor is healthy. `successor` may be nil.
     bool awaits_successor{false};
     Uuid successor{};
+    /// With `migrate` or `may_reschedule`: it stops even if no node has room for a successor.
+    bool stops_at_once{false};
+    /// With `migrate`: who planned the move.
+    model::ReplacementOwner move_owner{};
+    /// Set if the move is a planned disruption: how many instances of the group may stop now.
+    std::optional<std::int64_t> room_to_stop{};
+    /// Its node was purged, so it never comes back.
+    bool is_node_purged{false};
     /// state::keeps_high_index().
     bool keeps_index{false};
 };
@@ -137,6 +145,8 @@ struct PlaceRequest {
     Uuid only_node{};
     /// If there is room for both, `previous` is not stopped (model/allocation/replacement.h).
     bool starts_first{false};
+    /// A spare instance avoids the node of `previous`, and neither stops nor evicts anything.
+    bool is_spare{false};
 };
 
 struct GroupChanges {
@@ -147,6 +157,8 @@ struct GroupChanges {
     model::DesiredUpdates counts;
     /// The group takes part in the deployment.
     bool in_deployment{false};
+    /// The group's canaries need no approval, and only keep it available during the update.
+    bool has_optional_canaries{false};
 };
 
 /// Allocations to look at again at a time.
@@ -171,6 +183,8 @@ struct ReconcileInput {
     std::span<const ExistingAlloc> allocs;
     /// The job's latest deployment, if any.
     const model::Deployment* deployment{nullptr};
+    /// The groups whose optional canaries have no room.
+    std::span<const std::string> without_canaries{};
     Uuid eval_id;
     std::int64_t eval_priority{0};
     WallTime now;

@@ -201,6 +201,16 @@ void Reconciler::place_canaries(GroupPass& pass) {
     }
 }
 
+bool Reconciler::has_optional_canaries(const model::TaskGroup& group, const Sorted& sorted) const {
+    const auto has_update = [&](UpdateKind kind) {
+        return std::ranges::any_of(sorted.keep, [&](const Alloc* alloc) {
+            return !alloc->canary && update_kind(*alloc, group) == kind;
+        });
+    };
+    return !in_.in_turn && (in_.history.is_approved || (has_update(UpdateKind::InSteps) &&
+                                                        !has_update(UpdateKind::Destructive)));
+}
+
 void Reconciler::open_deployment(const GroupPass& pass, bool has_outdated) {
     const model::TaskGroup& group = pass.group;
     const bool wants_canaries = pass.versions.needs_canaries();
@@ -230,6 +240,11 @@ void Reconciler::open_deployment(const GroupPass& pass, bool has_outdated) {
     model::Deployment& d = *out_.new_deployment;
     d.task_groups[group.name] = state;
     d.status_description = running_description(d);
+    if (!in_.without_canaries.empty()) {
+        d.status_description += in_.history.is_approved
+                                    ? "; there is no room for canaries, so allocations stop first"
+                                    : "; there is no room for canaries, so it updates in place";
+    }
     d.is_multiregion = in_.in_turn;
     if (waits_for_turn_) {
         d.status = DeploymentStatus::Pending;

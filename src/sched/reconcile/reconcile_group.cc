@@ -120,8 +120,7 @@ void Reconciler::replace_moved(GroupPass& pass) {
         PlaceRequest request = replacement(*alloc, pass, kStoppedByMigration);
         request.is_reschedule = alloc->may_reschedule;
         request.only_node = alloc->move_to;
-        if (alloc->reschedule) {
-            // The drain deadline has passed, so stop it whether or not a replacement can be placed.
+        if (alloc->stops_at_once) {
             stop(*alloc, kStoppedByMigration);
             request.stop_previous.reset();
         }
@@ -213,6 +212,7 @@ void Reconciler::roll_out(GroupPass& pass) {
     const bool goes_on = !has_failed() && !is_paused();
     if (goes_on && wants_canaries) {
         place_canaries(pass);
+        changes.has_optional_canaries = has_optional_canaries(group, pass.sorted);
     }
     limit -= std::min(limit, already_replaced);
     replace_outdated(pass, goes_on && !versions.is_held() ? limit : 0);

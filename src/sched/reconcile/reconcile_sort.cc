@@ -201,6 +201,10 @@ bool Reconciler::may_be_revived(const Alloc& alloc, const model::TaskGroup& grou
 }
 
 void Reconciler::sort_live(const model::TaskGroup& group, const Alloc& alloc, Sorted& sorted) {
+    if (alloc.is_node_purged && lease_of(alloc).ns == 0) {
+        sorted.lost.push_back(&alloc);
+        return;
+    }
     if (alloc.client == AllocClientStatus::Unknown) {
         sort_out_of_sight(group, alloc, sorted);
         return;

@@ -49,8 +49,15 @@ void Reconciler::place_successors(GroupPass& pass, const Allocs& on_trial) {
             ++changes.counts.ignore;
             continue;
         }
+        if (!old->migrate) {
+            continue;
+        }
         PlaceRequest request = replacement(*old, pass, kStoppedByMigration);
         request.starts_first = true;
+        if (old->move_owner == model::ReplacementOwner::Failover) {
+            request.is_spare = true;
+            request.stop_previous.reset();
+        }
         place(changes, std::move(request));
         ++changes.counts.migrate;
     }

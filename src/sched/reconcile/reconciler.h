@@ -251,6 +251,8 @@ private:
     /// A promoted canary takes the place of the older allocation of its name.
     void stop_replaced_by_canaries(Sorted& sorted, GroupChanges& changes);
     void place_canaries(GroupPass& pass);
+    /// Returns true for a rollback, and for an update that every allocation takes in place.
+    bool has_optional_canaries(const model::TaskGroup& group, const Sorted& sorted) const;
     void open_deployment(const GroupPass& pass, bool has_outdated);
 
     const ReconcileInput& in_;

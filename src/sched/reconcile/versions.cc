@@ -136,9 +136,10 @@ GroupVersions::GroupVersions(
         const bool starts_beside = rollout.has_serving_outdated && !job.stable &&
                                    rollout.deployment == nullptr &&
                                    !model::has_single_writer_data(group);
-        is_gated = state != nullptr ? is_unpromoted(*state)
-                                    : group.update->canary > 0 && group.count > 0 &&
-                                          (!history.is_approved || starts_beside);
+        is_gated = state != nullptr
+                       ? is_unpromoted(*state)
+                       : group.update->canary > 0 && group.count > 0 && !rollout.skips_canaries &&
+                             (!history.is_approved || starts_beside);
     }
     if (!has_failed_ && !is_gated && !rollout.waits) {
         return;

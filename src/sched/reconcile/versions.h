@@ -52,6 +52,8 @@ public:
         bool has_outdated{false};
         /// One of those serves requests, and a canary can run beside it.
         bool has_serving_outdated{false};
+        /// The group's canaries are optional, and have no room.
+        bool skips_canaries{false};
     };
 
     GroupVersions(

@@ -499,9 +499,8 @@ TEST_F(Queueing, AFailedMemberRestartsTheGangUntilItsAttemptsAreUsedUp) {
     cluster.run_job(gang("train", 1, 3));
     end("train");
     end("train", Status::Failed);
-    EXPECT_TRUE(cluster.live("train").empty());
+    EXPECT_EQ(cluster.live("train").size(), 3U) << "the next attempt keeps the capacity";
     cluster.advance(seconds(6));
-    EXPECT_EQ(cluster.live("train").size(), 3U);
     end("train", Status::Failed);
     cluster.advance(minutes(1));
     EXPECT_EQ(starts("train"), 6);

@@ -5,6 +5,7 @@
 #include "sched/feasible/quota_use.h"
 #include "sched/reconcile/availability.h"
 #include "sched/reconcile/update_kind.h"
+#include "server/evals/stale_placements.h"
 #include "server/regions/region_failover.h"
 #include "state/containers/keys.h"
 
@@ -621,6 +622,9 @@ PlanApplier::Refused PlanApplier::refused_of(
             out.limited.push_back(number);
         }
     }
+    std::ranges::copy(
+        stale_placements(draft.snapshot, sorted.plan, draft.now), std::back_inserter(out.limited)
+    );
     if (places_held_back(draft.snapshot, sorted.plan, draft.now)) {
         for (const model::Placement& placement : sorted.plan.placements) {
             out.limited.push_back(placement.number);

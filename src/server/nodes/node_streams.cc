@@ -3,6 +3,7 @@
 #include "base/check.h"
 #include "server/network/controller.h"
 #include "server/nodes/node_evals.h"
+#include "server/nodes/node_probes.h"
 #include "state/commands/node.h"
 #include "state/queries/network.h"
 #include "state/queries/sticky_disks.h"
@@ -38,6 +39,14 @@ bool gains_csi_plugin(const model::Node& known, const model::Node& said) {
         const auto before = known.csi_node_plugins.find(entry.first);
         return entry.second.healthy &&
                (before == known.csi_node_plugins.end() || !before->second.healthy);
+    });
+}
+
+bool has_failed_system_alloc(const state::Snapshot& snapshot, const Uuid& node) {
+    return std::ranges::any_of(snapshot.allocs_of_node(node), [](const state::AllocView alloc) {
+        return alloc.job().type == "system" && !alloc.server_terminal() &&
+               alloc.client_status() == model::AllocClientStatus::Failed &&
+               alloc.details().next_allocation.is_nil();
     });
 }
 
@@ -204,7 +213,10 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
     }
     session.node = node.id;
     session.process_id = hello.process_id;
-    if (known != nullptr && is_known_as(*known, node)) {
+    // As in Nomad, a system job's failed allocation gets another attempt when its agent restarts.
+    const bool retries_system_jobs = hello.has_started && session.stage == Stage::New &&
+                                     has_failed_system_alloc(at.snapshot, node.id);
+    if (known != nullptr && is_known_as(*known, node) && !retries_system_jobs) {
         go_live(id, at);
         return;
     }
@@ -213,7 +225,7 @@ void NodeStreams::hello(SessionId id, protocol::NodeHello hello, const Now& at) 
     state::commands::NodeRegister command;
     if (known == nullptr || known->status != model::NodeStatus::Ready ||
         (model::has_full_disk(known->attributes) && !model::has_full_disk(node.attributes)) ||
-        gains_csi_plugin(*known, node)) {
+        gains_csi_plugin(*known, node) || retries_system_jobs) {
         model::Node after = node;
         if (known != nullptr) {
             after.drain_strategy = known->drain_strategy;
@@ -295,6 +307,9 @@ void NodeStreams::go_live(SessionId id, const Now& at) {
         .eligibility = node->scheduling_eligibility
     };
     send(id, std::move(answer));
+    if (at.probes != nullptr) {
+        request_probes(session.node, at.probes->heard(session.node, at.now));
+    }
     if (state::has_private_network(at.snapshot)) {
         // This precedes the allocations, so that the node knows to wait for their addresses.
         protocol::ServerMore invitation;
@@ -307,6 +322,16 @@ void NodeStreams::go_live(SessionId id, const Now& at) {
     }
     send_allocs(id, allocs, {}, at.snapshot.index(), true);
     begin_awaiting_calls(id);
+}
+
+void NodeStreams::request_probes(const Uuid& node, Duration interval) {
+    const auto session = by_node_.find(node);
+    if (interval.ns > 0 && session != by_node_.end() &&
+        sessions_.at(session->second).stage == Stage::Live) {
+        protocol::ServerToNode request;
+        request.heartbeat_ack.ensure().probe_interval = interval;
+        send(session->second, std::move(request));
+    }
 }
 
 void NodeStreams::heartbeat(SessionId id, const protocol::NodeHeartbeat& beat, const Now& at) {
@@ -326,7 +351,8 @@ void NodeStreams::heartbeat(SessionId id, const protocol::NodeHeartbeat& beat, c
     answer.heartbeat_ack = protocol::HeartbeatAck{
         .sequence = beat.sequence,
         .heartbeat_ttl = at.heartbeats.heard(session.node, at.now),
-        .servers = servers_
+        .servers = servers_,
+        .probe_interval = at.probes != nullptr ? at.probes->heard(session.node, at.now) : Duration{}
     };
     send(id, std::move(answer));
     if (node->status == model::NodeStatus::Ready) {
@@ -470,8 +496,11 @@ std::vector<model::Evaluation> NodeStreams::report_evals(
         const bool failed = report.client_status == model::AllocClientStatus::Failed;
         const bool returned = alloc->client_status() == model::AllocClientStatus::Unknown;
         // A service does not end by itself, however well its tasks did.
+        // The end of a gang's leader ends the other members.
+        const bool leads_gang =
+            alloc->job().gang && std::ranges::any_of(alloc->group().tasks, &model::Task::leader);
         const bool ended = report.client_status == model::AllocClientStatus::Complete &&
-                           alloc->job().type == "service";
+                           (alloc->job().type == "service" || leads_gang);
         if (!failed && !returned && !ended) {
             continue;
         }
@@ -654,6 +683,9 @@ void NodeStreams::end_awaiting_calls(Instant now) {
 
 Instant NodeStreams::next_deadline() const {
     Instant next = catalogue_.next_deadline();
+    if (!timed_watches_.empty()) {
+        next = std::min(next, std::get<0>(*timed_watches_.begin()));
+    }
     if (network_) {
         next = std::min(next, network_->next_deadline());
     }

@@ -37,6 +37,8 @@
 
 namespace nl::server {
 
+class NodeProbes;
+
 class NetworkController;
 
 /// Reports in one command at most.
@@ -96,6 +98,8 @@ public:
         WallTime wall;
         Rng& rng;
         Heartbeats& heartbeats;
+        /// May be null.
+        NodeProbes* probes{nullptr};
     };
 
     /// Opens a variable that the state holds encrypted. Errors: as the keyring says.
@@ -145,6 +149,10 @@ public:
     void call_grant(std::uint64_t call, std::uint64_t bytes);
     void call_stop(std::uint64_t call);
     void call_input(std::uint64_t call, Bytes data);
+
+    /// Tells a connected node to send its heartbeats at this shorter interval.
+    void request_probes(const Uuid& node, Duration interval);
+    bool is_connected(const Uuid& node) const { return by_node_.contains(node); }
 
     Output take_output() { return std::exchange(out_, {}); }
     /// Nodes that got a session (true) or lost it, in order.
@@ -216,6 +224,8 @@ private:
     void service_written(std::uint64_t tag, const Result<Index>& result);
     void watch(SessionId id, protocol::WatchRequest request, const Now& at);
     void tell(SessionId id, Watch& watch, const Now& at);
+    /// Arranges to tell the watch of a gang's member again when its reschedule delay ends.
+    void time_watch(SessionId id, std::uint64_t number, const Now& at);
     void watch_changes(const std::vector<state::Effects>& effects, const Now& at);
     Result<Bytes> look(const Uuid& node, const protocol::WatchRequest& request, const Now& at)
         const;
@@ -254,6 +264,7 @@ private:
     /// of the namespace matters).
     using WatchName = std::tuple<protocol::WatchKind, std::string, std::string>;
     std::map<WatchName, std::set<std::pair<SessionId, std::uint64_t>>> watchers_;
+    std::set<std::tuple<Instant, SessionId, std::uint64_t>> timed_watches_;
     static WatchName name_of(const protocol::WatchRequest& request);
     /// Service commands on their way: whose batch, and how many of its commands are left.
     std::map<std::uint64_t, std::pair<SessionId, std::uint64_t>> service_commands_;

@@ -88,6 +88,14 @@ void NodeStreams::more(SessionId id, protocol::NodeMore frame, const Now& at) {
 void NodeStreams::tick(const Now& at) {
     end_awaiting_calls(at.now);
     advance_network(at);
+    while (!timed_watches_.empty() && std::get<0>(*timed_watches_.begin()) <= at.now) {
+        const auto [due, id, number] = timed_watches_.extract(timed_watches_.begin()).value();
+        const auto session = sessions_.find(id);
+        if (session != sessions_.end() && session->second.watches.contains(number)) {
+            tell(id, session->second.watches.at(number), at);
+            time_watch(id, number, at);
+        }
+    }
     const auto news = catalogue_.take_news(at.snapshot, at.now);
     if (!news) {
         return;
@@ -96,6 +104,16 @@ void NodeStreams::tick(const Now& at) {
         protocol::ServerMore frame;
         frame.catalogue = *news;
         send_more(follower, std::move(frame));
+    }
+}
+
+void NodeStreams::time_watch(SessionId id, std::uint64_t number, const Now& at) {
+    const protocol::WatchRequest& request = sessions_.at(id).watches.at(number).request;
+    const auto alloc = request.kind == protocol::WatchKind::Alloc ? at.snapshot.alloc(request.alloc_id)
+                                                                  : std::nullopt;
+    if (const Duration left = alloc ? remaining_gang_delay(*alloc, at.wall) : Duration{};
+        left.ns > 0) {
+        timed_watches_.emplace(at.now + left, id, number);
     }
 }
 
@@ -238,6 +256,7 @@ void NodeStreams::watch(SessionId id, protocol::WatchRequest request, const Now&
     Watch& fresh = session.watches[number];
     fresh.request = std::move(request);
     tell(id, fresh, at);
+    time_watch(id, number, at);
 }
 
 void NodeStreams::tell(SessionId id, Watch& watch, const Now& at) {
@@ -357,7 +376,13 @@ Result<Bytes> NodeStreams::look(
                 return fail(ErrorCode::PermissionDenied, "Permission denied");
             }
             NL_TRY(const Uuid id, Uuid::parse(request.name));
-            return encode(describe_predecessors(at.snapshot, *own, id));
+            protocol::AllocAnswer response = describe_predecessors(at.snapshot, *own, id);
+            if (response.gone && remaining_gang_delay(*own, at.wall).ns > 0) {
+                response.found = true;
+                response.gone = false;
+                response.waits_for = "the gang's reschedule timer";
+            }
+            return encode(response);
         }
         case protocol::WatchKind::Identity: {
             const auto own = at.snapshot.alloc(request.alloc_id);

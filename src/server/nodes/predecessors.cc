@@ -70,6 +70,14 @@ std::optional<AllocView> stopping_predecessor(
         }
         link = snapshot.alloc(link->details().previous_allocation);
     }
+    if (own.job().gang && !state::has_started(own)) {
+        // A member must not meet the peers of an earlier attempt.
+        for (const AllocView other : snapshot.allocs_of_job(own.namespace_(), own.job_id())) {
+            if (other.create_index() < own.create_index() && is_still_stopping(other)) {
+                return other;
+            }
+        }
+    }
     if (runs_alone(own.group())) {
         // After a stop or a preemption, no link leads to the predecessor.
         const state::Instance instance = state::Instance::of(own);
@@ -318,6 +326,17 @@ protocol::AllocAnswer describe_predecessors(
     return response;
 }
 
+Duration remaining_gang_delay(const AllocView& alloc, WallTime now) {
+    const auto& tracker = alloc.details().reschedule_tracker;
+    if (!alloc.job().gang || !tracker || tracker->events.empty() || state::has_started(alloc)) {
+        return {};
+    }
+    const model::RescheduleEvent& attempt = tracker->events.back();
+    const Duration left = WallTime{attempt.reschedule_time} - now;
+    // More than the whole delay is left only if a clock is wrong.
+    return left.ns > 0 && left <= attempt.delay + seconds(1) ? left : Duration{};
+}
+
 std::optional<protocol::AllocAnswer> describe_collected_owner(
     const state::Snapshot& snapshot, const Uuid& alloc, const Uuid& node
 ) {
@@ -334,6 +353,16 @@ std::vector<Uuid> watches_affected_by(const state::Snapshot& snapshot, const All
     for (int i = 0; link && i < state::kAllocChainMax; ++i) {
         out.push_back(link->id());
         link = snapshot.alloc(link->details().next_allocation);
+    }
+    if (changed.job().gang && changed.has_stopped()) {
+        const auto members = snapshot.allocs_of_job(changed.namespace_(), changed.job_id());
+        const bool was_last = std::ranges::none_of(members, is_still_stopping);
+        for (const AllocView other : members) {
+            if (was_last && !other.terminal()) {
+                out.push_back(other.id());
+                out.push_back(other.details().previous_allocation);
+            }
+        }
     }
     // The group may have got its sticky disk in a later version than that of `changed`.
     const auto job = snapshot.job(changed.namespace_(), changed.job_id());

@@ -18,6 +18,10 @@ protocol::AllocAnswer describe_predecessors(
     const state::Snapshot& snapshot, const state::AllocView& own, const Uuid& named
 );
 
+/// Returns how long a gang's member still has to wait. Its attempt is placed before the reschedule
+/// delay has passed, so that the gang keeps its capacity.
+Duration remaining_gang_delay(const state::AllocView& alloc, WallTime now);
+
 /// Responds to the watch of an allocation that has been garbage collected while its node was down.
 /// Returns nullopt unless the node still has to keep its sticky disk.
 std::optional<protocol::AllocAnswer> describe_collected_owner(

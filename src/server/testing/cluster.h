@@ -449,7 +449,11 @@ private:
             node.next_beat = now + node.ttl / 3;
         }
         if (frame.heartbeat_ack) {
-            node.ttl = frame.heartbeat_ack->heartbeat_ttl;
+            const protocol::HeartbeatAck& ack = *frame.heartbeat_ack;
+            node.ttl = ack.heartbeat_ttl.ns > 0 ? ack.heartbeat_ttl : node.ttl;
+            if (ack.probe_interval.ns > 0) {
+                node.next_beat = std::min(node.next_beat, now + ack.probe_interval);
+            }
         }
         if (!frame.allocs) {
             return;

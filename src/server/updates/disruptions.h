@@ -1,7 +1,7 @@
 #pragma once
 // Tracks the jobs for which a command that stops instances is in flight. A controller must wait for
 // that command before it disrupts the job again, so that two controllers never spend the same
-// disruption budget (server/updates/group_capacity.h).
+// disruption budget (sched/reconcile/group_capacity.h).
 //
 // Owned by server::Leader; exists only during leadership. A new leader starts empty, because its
 // state already includes every earlier command that will ever commit.

@@ -2,8 +2,9 @@
 
 #include "model/allocation/instance_data.h"
 #include "model/csi_use.h"
+#include "sched/reconcile/group_capacity.h"
 #include "server/nodes/node_evals.h"
-#include "server/updates/group_capacity.h"
+#include "server/updates/drain_waits.h"
 #include "server/updates/replacements.h"
 #include "state/commands/alloc.h"
 #include "state/commands/node.h"
@@ -200,7 +201,7 @@ private:
             const bool is_settled = disruptions_.is_settled({alloc.namespace_(), alloc.job_id()});
             const std::int64_t spare =
                 is_settled
-                    ? capacity_of(snapshot_, alloc, wall_).room(migrate_parallel(alloc.group()))
+                    ? sched::capacity_of(snapshot_, alloc, wall_).room(sched::migrate_parallel(alloc.group()))
                     : 0;
             room = budget_.emplace(key, spare).first;
         }
@@ -215,12 +216,13 @@ private:
             (forced ? asked_to_go(alloc) : asked_to_migrate(alloc)) || alloc.server_terminal()) {
             return;
         }
-        state::commands::TransitionItem item = planned_replacement(snapshot_, alloc);
-        if (forced) {
-            item.transition.force_reschedule = true;
-            item.start_first = false;
-        }
-        moves_.items.push_back(item);
+        moves_.items.push_back(
+            forced ? state::commands::TransitionItem{
+                         .alloc_id = alloc.id(),
+                         .transition = {.migrate = true, .force_reschedule = true}
+                     }
+                   : planned_replacement(snapshot_, alloc, model::ReplacementOwner::Drain)
+        );
         if (woken_.emplace(alloc.namespace_(), alloc.job_id()).second) {
             const auto job = snapshot_.job(alloc.namespace_(), alloc.job_id());
             moves_.evals.push_back(
@@ -272,11 +274,26 @@ std::vector<state::Command> Drainer::tick(
     }
     due_ = now + options_.interval;
     DrainRound round(options_, snapshot, disruptions, wall, rng);
+    const bool reports_waits = now >= waits_due_;
+    state::commands::NodeEventsAdd waits;
     for (const Uuid& id : nodes_) {
         const model::Node* node = snapshot.node(id);
-        if (node != nullptr && node->drain_strategy && round.drain(*node)) {
-            commands.push_back(state::make_command(drain_complete(snapshot, *node, wall), wall, rng.next()));
+        if (node == nullptr || !node->drain_strategy) {
+            continue;
         }
+        if (round.drain(*node)) {
+            commands.push_back(state::make_command(drain_complete(snapshot, *node, wall), wall, rng.next()));
+        } else if (reports_waits && !is_forced(*node->drain_strategy, wall)) {
+            if (auto event = new_drain_wait_event(snapshot, *node, wall)) {
+                waits.events.push_back({id, std::move(*event)});
+            }
+        }
+    }
+    if (!waits.events.empty()) {
+        commands.push_back(state::make_command(waits, wall, rng.next()));
+    }
+    if (reports_waits) {
+        waits_due_ = now + options_.interval;
     }
     const state::commands::AllocDesiredTransition& moves = round.finish();
     if (!moves.items.empty()) {

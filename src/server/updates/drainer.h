@@ -46,6 +46,8 @@ private:
     DrainOptions options_;
     std::set<Uuid> nodes_;
     Instant due_ = Instant::max();
+    /// When to check next what the drains wait for.
+    Instant waits_due_;
 };
 
 }  // namespace nl::server

@@ -1,9 +1,9 @@
 #include "server/updates/rebalancer.h"
 
 #include "sched/reconcile/availability.h"
+#include "sched/reconcile/group_capacity.h"
 #include "server/nodes/node_evals.h"
 #include "server/runs/periodic.h"
-#include "server/updates/group_capacity.h"
 #include "state/commands/rebalance.h"
 #include "state/queries/rebalancing.h"
 
@@ -50,7 +50,7 @@ bool is_about_this(state::CommandType type) {
 
 /// How many of the group may be missing at once.
 std::int64_t parallel_of(const model::TaskGroup& group) {
-    return std::min(migrate_parallel(group), update_parallel(group));
+    return std::min(sched::migrate_parallel(group), sched::update_parallel(group));
 }
 
 bool is_over(const model::Evaluation* eval) {
@@ -378,7 +378,8 @@ private:
             return MoveDecision::Wait;
         }
         const bool can_spare =
-            move.start_first || capacity_of(snapshot_, *alloc, wall_).room(parallel) > begun_now;
+            move.start_first ||
+            sched::capacity_of(snapshot_, *alloc, wall_).room(parallel) > begun_now;
         return can_spare ? MoveDecision::Go : MoveDecision::Wait;
     }
 

@@ -141,7 +141,9 @@ TEST_F(PlannedChanges, ACanaryThatIsAboutToStopCannotBePromoted) {
     const model::Deployment& deployment = *snapshot.latest_deployment("default", "web");
     const Uuid canary = deployment.task_groups.begin()->second.placed_canaries.at(0);
     state::commands::AllocDesiredTransition request;
-    request.items.push_back(planned_replacement(snapshot, *snapshot.alloc(canary)));
+    request.items.push_back(
+        planned_replacement(snapshot, *snapshot.alloc(canary), model::ReplacementOwner::Template)
+    );
     ASSERT_TRUE(cluster.command(request));
     state::commands::DeploymentPromote promotion;
     promotion.deployment_id = deployment.id;

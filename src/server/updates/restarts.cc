@@ -1,8 +1,9 @@
 #include "server/updates/restarts.h"
 
+#include "model/allocation/end_reason.h"
 #include "sched/reconcile/availability.h"
+#include "sched/reconcile/group_capacity.h"
 #include "server/nodes/node_evals.h"
-#include "server/updates/group_capacity.h"
 #include "server/updates/replacements.h"
 #include "state/commands/alloc.h"
 #include "state/commands/eval.h"
@@ -21,6 +22,9 @@ namespace {
 /// Older servers treat a restart as an ordinary evaluation, but not before this delay has passed.
 constexpr Duration kRestartMax = hours(7 * 24);
 
+/// How much longer than a successor's deadline a restart may make no progress.
+constexpr Duration kRestartStallGrace = minutes(5);
+
 /// One group of a job that is being restarted.
 struct GroupState {
     /// Allocations still to replace. Unavailable ones go first, because stopping them costs no
@@ -29,8 +33,9 @@ struct GroupState {
     std::vector<state::AllocView> available;
     /// Allocations that are stopping, or stopped without a healthy replacement yet.
     std::int64_t in_progress = 0;
-    GroupCapacity capacity;
+    sched::GroupCapacity capacity;
     std::int64_t parallel = 1;
+    Duration deadline;
 
     std::size_t left() const { return unavailable.size() + available.size(); }
     /// Returns the allocations to replace now.
@@ -49,6 +54,14 @@ struct GroupState {
     }
 };
 
+Duration time_to_stop(const model::TaskGroup& group) {
+    Duration out = group.shutdown_delay.value_or(Duration{});
+    for (const model::Task& task : group.tasks) {
+        out = out + task.shutdown_delay + task.kill_timeout;
+    }
+    return out;
+}
+
 std::map<std::string, GroupState> groups_of(
     const state::Snapshot& snapshot, const model::Evaluation& restart, WallTime wall
 ) {
@@ -57,18 +70,23 @@ std::map<std::string, GroupState> groups_of(
          snapshot.allocs_of_job(restart.namespace_, restart.job_id)) {
         // A restart may be limited to some groups.
         const auto& planned = restart.plan_annotations;
-        if (alloc.client_terminal() ||
+        // A stopped allocation is in progress until its successor has been judged.
+        const model::AllocReplacement* record = alloc.details().replacement.get();
+        const bool is_awaited =
+            state::is_open_replacement(record) && record->owner_id == restart.id;
+        if ((alloc.client_terminal() && !is_awaited) ||
             (planned && !planned->desired_tg_updates.contains(alloc.task_group()))) {
             continue;
         }
         const auto [at, is_first] = out.try_emplace(std::string(alloc.task_group()));
         GroupState& state = at->second;
         if (is_first) {
-            state.capacity = GroupCapacity(snapshot, alloc);
-            state.parallel = migrate_parallel(alloc.group());
+            state.capacity = sched::GroupCapacity(snapshot, alloc);
+            state.parallel = sched::migrate_parallel(alloc.group());
+            state.deadline = time_to_stop(alloc.group()) + state::successor_deadline(alloc.group());
         }
         const bool is_well = state.capacity.add(snapshot, alloc, wall);
-        if (alloc.server_terminal() || sched::is_leaving(snapshot, alloc)) {
+        if (alloc.terminal() || sched::is_leaving(snapshot, alloc)) {
             ++state.in_progress;
         } else if (alloc.create_index() < restart.create_index) {
             (is_well ? state.available : state.unavailable).push_back(alloc);
@@ -87,13 +105,31 @@ std::map<std::string, GroupState> groups_of(
 
 /// Returns why the restart has failed, or "".
 std::string restart_failure(const state::Snapshot& snapshot, const model::Evaluation& restart) {
+    const auto stopped_first = [](const state::AllocView& alloc, const std::string& why) {
+        return fmt::format("{} had to stop first, and its successor failed: {}", alloc.name(), why);
+    };
     for (const state::AllocView alloc :
          snapshot.allocs_of_job(restart.namespace_, restart.job_id)) {
+        // Below feature level 10, a replacement that stops first has no record.
+        const auto next = snapshot.alloc(alloc.details().next_allocation);
+        const bool was_restarted = alloc.create_index() < restart.create_index &&
+                                   alloc.details().desired_transition.migrate.value_or(false) &&
+                                   next && next->create_index() > restart.create_index;
+        if (was_restarted && !alloc.details().replacement &&
+            next->client_status() == model::AllocClientStatus::Failed) {
+            return stopped_first(alloc, model::end_reason(next->task_states()));
+        }
         const model::AllocReplacement* failed = failed_replacement(alloc);
-        if (failed != nullptr && failed->failed_index > restart.create_index && !alloc.terminal()) {
+        if (failed == nullptr || failed->failed_index < restart.create_index) {
+            continue;
+        }
+        if (!alloc.terminal()) {
             return fmt::format(
                 "{} keeps running, because its successor failed: {}", alloc.name(), failed->failure
             );
+        }
+        if (failed->owner_id == restart.id && failed->order == model::ReplacementOrder::StopFirst) {
+            return stopped_first(alloc, failed->failure);
         }
     }
     return "";
@@ -110,7 +146,7 @@ model::Evaluation restart_evaluation(
     eval.job_id = job.id;
     eval.type = job.type;
     eval.priority = job.priority;
-    eval.triggered_by = kJobRestart;
+    eval.triggered_by = state::kJobRestart;
     eval.status = model::EvalStatus::Pending;
     eval.status_description = "The job's allocations are being replaced";
     eval.job_modify_index = job.modify_index;
@@ -131,7 +167,7 @@ void Restarts::changed(const model::Evaluation& eval, Instant now) {
         evals_.erase(eval.id);
         return;
     }
-    evals_.insert(eval.id);
+    evals_.try_emplace(eval.id, Progress{.since = now});
     due_ = now;
 }
 
@@ -162,10 +198,10 @@ std::vector<state::Command> Restarts::tick(
         }
         commands.push_back(state::make_command(upsert, wall, rng.next()));
     };
-    std::erase_if(evals_, [&](const Uuid& id) { return snapshot.eval(id) == nullptr; });
+    std::erase_if(evals_, [&](const auto& one) { return snapshot.eval(one.first) == nullptr; });
     // Sort by age, so that the first of two concurrent restarts wins.
     std::set<std::pair<Index, Uuid>> restarts;
-    for (const Uuid& id : evals_) {
+    for (const auto& [id, progress] : evals_) {
         restarts.emplace(snapshot.eval(id)->create_index, id);
     }
     std::set<Disruptions::JobKey> jobs;
@@ -191,12 +227,20 @@ std::vector<state::Command> Restarts::tick(
         state::commands::AllocDesiredTransition moves;
         std::size_t left = 0;
         std::int64_t unwell = 0;
+        Duration deadline;
         for (const auto& [name, group] : groups_of(snapshot, restart, wall)) {
             left += group.left();
             unwell += group.in_progress;
+            deadline = std::max(deadline, group.deadline + kRestartStallGrace);
             for (const state::AllocView& alloc : group.next()) {
-                moves.items.push_back(planned_replacement(snapshot, alloc));
+                moves.items.push_back(
+                    planned_replacement(snapshot, alloc, model::ReplacementOwner::Restart, id)
+                );
             }
+        }
+        Progress& progress = evals_.at(id);
+        if (progress.left != left) {
+            progress = {left, now};
         }
         if (!moves.items.empty()) {
             disruptions.begin(key);
@@ -204,6 +248,14 @@ std::vector<state::Command> Restarts::tick(
             commands.push_back(state::make_command(moves, wall, rng.next()));
         } else if (left == 0 && unwell == 0) {
             end(restart, model::EvalStatus::Complete, "All allocations were replaced");
+        } else if (now - progress.since >= deadline) {
+            end(restart,
+                model::EvalStatus::Failed,
+                fmt::format(
+                    "it has waited {} for unavailable instances, with {} left to replace",
+                    to_string(deadline),
+                    left
+                ));
         }
     }
     return commands;

@@ -11,19 +11,16 @@
 #include "model/allocation/evaluation.h"
 #include "server/updates/disruptions.h"
 #include "state/command.h"
+#include "state/queries/replacements.h"
 #include "state/snapshot.h"
 
-#include <set>
-#include <string_view>
+#include <map>
 #include <vector>
 
 namespace nl::server {
 
-/// The TriggeredBy value of a restart's evaluation.
-inline constexpr std::string_view kJobRestart = "job-restart";
-
 inline bool is_restart(const model::Evaluation& eval) {
-    return eval.triggered_by == kJobRestart;
+    return eval.triggered_by == state::kJobRestart;
 }
 
 /// Returns the evaluation that represents a new restart of the job. Its annotations contain the
@@ -52,7 +49,12 @@ public:
 private:
     /// The poll interval when nothing changes.
     Duration interval_;
-    std::set<Uuid> evals_;
+    /// A restart fails if the number of allocations that are left stays the same for too long.
+    struct Progress {
+        std::size_t left{0};
+        Instant since;
+    };
+    std::map<Uuid, Progress> evals_;
     Instant due_ = Instant::max();
 };
 

@@ -3,8 +3,8 @@
 #include "model/allocation/rollout.h"
 #include "model/job/change_modes.h"
 #include "sched/reconcile/availability.h"
+#include "sched/reconcile/group_capacity.h"
 #include "server/nodes/node_evals.h"
-#include "server/updates/group_capacity.h"
 #include "server/updates/replacements.h"
 #include "state/commands/rollout.h"
 
@@ -23,7 +23,7 @@ constexpr Duration kPausePerAlloc = microseconds(10);
 /// A group that has allocations with pending changes.
 struct GroupState {
     const model::TaskGroup* group = nullptr;
-    GroupCapacity capacity;
+    sched::GroupCapacity capacity;
     /// Waiting allocations. Those not known to be healthy go first.
     std::vector<state::AllocView> unavailable;
     std::vector<state::AllocView> available;
@@ -103,7 +103,7 @@ std::map<std::string, GroupState> groups_of(
     for (const model::TaskGroup& group : job.task_groups) {
         GroupState& state = out[group.name];
         state.group = &group;
-        state.capacity = GroupCapacity(job, group);
+        state.capacity = sched::GroupCapacity(job, group);
     }
     for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
         const auto at = out.find(alloc.task_group());
@@ -145,7 +145,7 @@ std::vector<state::AllocView> next_of(
     const GroupState& state, const model::Job& job, bool is_updated, WallTime wall, WallTime& later
 ) {
     std::vector<state::AllocView> out;
-    const std::int64_t parallel = update_parallel(*state.group);
+    const std::int64_t parallel = sched::update_parallel(*state.group);
     const auto take = [&](const std::vector<state::AllocView>& from, std::int64_t room) {
         for (const state::AllocView& alloc : from) {
             if (room-- <= 0) {
@@ -258,7 +258,9 @@ std::vector<state::Command> Rollouts::tick(
             for (const state::AllocView& alloc : next_of(group, *job, is_updated, wall, later)) {
                 if (may_serve(alloc) && is_replaced_beside(snapshot, alloc)) {
                     // The successor starts with the new content.
-                    replacements.items.push_back(planned_replacement(snapshot, alloc));
+                    replacements.items.push_back(
+                        planned_replacement(snapshot, alloc, model::ReplacementOwner::Template)
+                    );
                 } else {
                     command.turns.push_back({alloc.id(), alloc.details().rollout->waiting});
                 }

@@ -2,6 +2,7 @@
 
 #include "base/check.h"
 #include "base/strings.h"
+#include "model/allocation/instance_data.h"
 #include "model/job/restart_modes.h"
 #include "model/runs/steps.h"
 #include "overlay/callers.h"
@@ -15,6 +16,7 @@
 #include "server/verdicts/verdicts.h"
 #include "server/volumes/volume_location.h"
 #include "state/queries/attempts.h"
+#include "state/queries/sticky_disks.h"
 
 #include <fmt/format.h>
 
@@ -178,19 +180,34 @@ private:
                std::ssize(live_) + done_ < wanted_;
     }
 
+    /// Returns true if the replacement of the failed allocation is due, and has no node.
+    bool waits_for_node(const AllocView& failed) const {
+        const auto& attempts = failed.details().reschedule_tracker;
+        return attempts && attempts->last_reschedule == "no placement" &&
+               std::ranges::any_of(
+                   state_.evals_of_job(job_.namespace_, job_.id),
+                   [](const model::Evaluation& eval) { return !model::is_terminal(eval.status); }
+               );
+    }
+
+    /// Returns how to give up the sticky disk that this ended allocation has, or "".
+    std::string disk_advice(const AllocView& ended) const {
+        const state::StickyDisk* disk = state::disk_owned_by(state_, ended.id());
+        if (disk == nullptr || model::migrates_disk(ended.group()) ||
+            !state::is_disk_wanted(state_, *disk) || state::is_disk_awaited(state_, ended)) {
+            return "";
+        }
+        return "Its replacement waits for the node that has its sticky disk. To start elsewhere "
+               "with an empty disk: nomad-lite alloc stop -abandon-disk{namespace} " +
+               ended.id().str();
+    }
+
     /// Returns true if nothing but a command will replace the failed allocation.
     bool needs_operator(const AllocView& failed) const {
         const model::Evaluation* retry = state_.eval(failed.details().followup_eval_id);
-        const auto& attempts = failed.details().reschedule_tracker;
-        const bool waits_for_node =
-            attempts && attempts->last_reschedule == "no placement" &&
-            std::ranges::any_of(
-                state_.evals_of_job(job_.namespace_, job_.id),
-                [](const model::Evaluation& eval) { return !model::is_terminal(eval.status); }
-            );
         return seen_.states.kind == Kind::Service && !is_deploying() &&
                !model::runs_to_completion(failed.job(), failed.group()) &&
-               (retry == nullptr || model::is_terminal(retry->status)) && !waits_for_node;
+               (retry == nullptr || model::is_terminal(retry->status)) && !waits_for_node(failed);
     }
 
     void inspect_tasks() {
@@ -211,7 +228,10 @@ private:
             if (is_missed(alloc, served_nodes)) {
                 ++missed;
                 Evidence failure = failure_of(state_, alloc);
-                if (needs_operator(alloc)) {
+                if (const auto advice = waits_for_node(alloc) ? disk_advice(alloc) : "";
+                    !advice.empty()) {
+                    failure.hint.help += " " + advice;
+                } else if (needs_operator(alloc)) {
                     failure.hint.help +=
                         " It is not rescheduled. To start it again: nomad-lite job eval "
                         "-force-reschedule{namespace} {job}";
@@ -334,6 +354,13 @@ private:
                 !advice.empty()) {
                 seen_.room.hint.help = "{argument}";
                 seen_.room.hint.argument = std::move(advice);
+            } else if (problem.cause == FailureCause::DataOnNode) {
+                for (const AllocView alloc : state_.allocs_of_job(job_.namespace_, job_.id)) {
+                    if (advice = alloc.terminal() ? disk_advice(alloc) : ""; !advice.empty()) {
+                        seen_.room.hint.help += " " + advice;
+                        break;
+                    }
+                }
             } else if (problem.message.contains(overlay::kOutsideNetworkPhrase)) {
                 seen_.room.hint.help =
                     "It calls a service on the private network. See why the "

@@ -395,8 +395,7 @@ LifeOutcome run_batches(std::uint64_t seed, const LifeFaults& faults) {
                 alloc.desired_status() == AllocDesiredStatus::Run) {
                 completed.emplace(alloc.name_index(), snapshot.index());
             } else if (done != completed.end() && life.good() &&
-                       alloc.create_index() == snapshot.index() &&
-                       planned_at(snapshot, alloc) >= done->second) {
+                       alloc.create_index() == snapshot.index()) {
                 life.violate(fmt::format(
                     "seed {}: index {} runs again after it has completed\n{}",
                     seed,

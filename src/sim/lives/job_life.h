@@ -33,6 +33,8 @@ struct LifeFaults {
     bool clock_jumps{false};
     /// Of nodes and of leaders. So far only run_steps knows them.
     bool full_disks{false};
+    /// See sim/lives/full_nodes.h.
+    bool full_nodes{false};
     /// The states before a violation are told with it.
     bool trace{false};
     PlantedBug planted{PlantedBug::None};

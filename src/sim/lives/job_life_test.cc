@@ -55,6 +55,16 @@ TEST(JobLife, UpdatesWhileNodesAreLost) {
     ASSERT_EQ(all(run_updates, kEverything, 400).violation, "");
 }
 
+TEST(JobLife, EveryWaitEndsOrIsNamedOnFullNodes) {
+    LifeFaults faults = kEverything;
+    faults.full_nodes = true;
+    for (const ::nl::sim::Run run :
+         {run_updates, run_groups, run_system_updates, run_drains, run_batches, run_services, run_steps,
+          run_switches, run_rollouts, run_rebalances, run_disruptions, run_guarantees, run_convergence, run_instances}) {
+        EXPECT_EQ(all(run, faults, 20).violation, "");
+    }
+}
+
 TEST(JobLife, VolumesHaveOneWriterWhilePluginsFailAndLeadersFall) {
     const LifeOutcome out = all(run_volumes, {.leader_loss = true, .lost_commands = true}, 50);
     ASSERT_EQ(out.violation, "");
@@ -121,7 +131,7 @@ TEST(JobLife, ARenamedGroupIsReportedAfterAnAllocationThatNeverStarted) {
 }
 
 TEST(JobLife, PlannedStopsCountOnlyOnAllocationsThatServe) {
-    for (const std::uint64_t seed : {50'049U, 50'087U}) {
+    for (const std::uint64_t seed : {50'049U, 50'087U, 80'027U}) {
         EXPECT_EQ(run_disruptions(seed, kFullDisksToo).violation, "");
     }
 }

@@ -81,6 +81,17 @@ std::string check_attempts(const state::Snapshot& snapshot, const ServicePlan& p
     return "";
 }
 
+/// A replacement that was stopped when the allocation's node reconnected has used an attempt too.
+bool has_no_attempt_left(
+    const state::Snapshot& snapshot, state::AllocView alloc, const model::ReschedulePolicy& policy
+) {
+    while (const auto next = snapshot.alloc(alloc.details().next_allocation)) {
+        alloc = *next;
+    }
+    const auto& tracker = alloc.details().reschedule_tracker;
+    return !policy.unlimited && (tracker ? std::ssize(tracker->events) : 0) >= policy.attempts;
+}
+
 /// What is still to be hoped for, or "".
 std::string unsettled_service(
     server::testing::Cluster& cluster, const ServicePlan& plan, std::int64_t count
@@ -101,7 +112,8 @@ std::string unsettled_service(
             }
             live.insert(alloc.id());
         } else if (alloc.client_status() == AllocClientStatus::Failed &&
-                   alloc.desired_status() == AllocDesiredStatus::Run && !plan.reschedule.unlimited) {
+                   alloc.desired_status() == AllocDesiredStatus::Run &&
+                   has_no_attempt_left(snapshot, alloc, plan.reschedule)) {
             held.insert(alloc.name_index());
         } else if (wish.migrate_disable_placement.value_or(false) &&
                    alloc.job().version == job->version) {

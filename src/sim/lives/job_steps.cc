@@ -257,9 +257,8 @@ private:
         const StepGraph graph(job);
         const StepGraph::Step& of = graph[*graph.find(alloc.task_group())];
         // A running step may retry until the cancellation has reached it.
-        const bool is_retry =
-            running_before_cancel_.contains({run->id, step->name}) &&
-            (model::is_running(step->state) || planned_at(snapshot, alloc) < step->modify_index);
+        const bool is_retry = running_before_cancel_.contains({run->id, step->name}) &&
+                              model::is_running(step->state);
         if (!is_retry && (run->cancelled > 1 || (run->cancelled == 1 && !of.cleans_up))) {
             return fmt::format("{} begins in a cancelled run", alloc.task_group());
         }

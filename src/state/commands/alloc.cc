@@ -5,6 +5,7 @@
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
 #include "state/apply/stop_proofs.h"
+#include "state/queries/replacements.h"
 
 #include <set>
 #include <utility>
@@ -158,17 +159,38 @@ void take_report(
     }
 }
 
-void request_replacement(AllocDetails& details, const TransitionItem& item) {
-    if (!item.start_first) {
-        // A drain's deadline and `alloc stop` do not wait for a successor.
-        if (details.replacement && item.transition.migrate.has_value()) {
-            details.replacement->pending = false;
+/// Returns false if the request is dropped, because the allocation is already being replaced.
+bool request_replacement(
+    const Applying& a, const AllocView& alloc, AllocDetails& details, const TransitionItem& item
+) {
+    const bool is_requested = details.desired_transition.migrate.value_or(false);
+    const WallTime content = details.rollout ? details.rollout->waiting : WallTime{};
+    if (item.owner != model::ReplacementOwner::None) {
+        if (is_requested || alloc.terminal()) {
+            return false;
         }
-    } else if (!details.desired_transition.migrate.value_or(false)) {
         details.replacement = model::AllocReplacement{
-            .pending = true, .content = details.rollout ? details.rollout->waiting : WallTime{}
+            .pending = item.start_first,
+            .content = content,
+            .owner = item.owner,
+            .owner_id = item.owner_id,
+            .order = item.start_first ? model::ReplacementOrder::StartFirst
+                                      : model::ReplacementOrder::StopFirst,
+            .deadline = successor_deadline(alloc.group()),
+            .create_index = a.index()
         };
+    } else if (item.start_first) {
+        if (!is_requested) {
+            details.replacement = model::AllocReplacement{.pending = true, .content = content};
+        }
+    } else if (details.replacement && item.transition.migrate.has_value()) {
+        // A drain's deadline and `alloc stop` do not wait for a successor.
+        details.replacement->pending = false;
+        if (is_open_replacement(details.replacement.get())) {
+            details.replacement.reset();
+        }
     }
+    return true;
 }
 
 }  // namespace
@@ -198,7 +220,9 @@ Result<void> apply(Applying& a, const AllocDesiredTransition& command) {
         }
         AllocRow row = *old;
         AllocDetails details = all_details(*old);
-        request_replacement(details, item);
+        if (!request_replacement(a, AllocView(*old), details, item)) {
+            continue;
+        }
         // Only `alloc stop` sets both. Drains and deployments each set one.
         if (item.transition.migrate.has_value() && item.transition.reschedule.has_value()) {
             prove_by_operator(a.tables(), row);
@@ -209,6 +233,7 @@ Result<void> apply(Applying& a, const AllocDesiredTransition& command) {
         set_if(wish.force_reschedule, item.transition.force_reschedule);
         set_if(wish.no_shutdown_delay, item.transition.no_shutdown_delay);
         set_if(wish.migrate_disable_placement, item.transition.migrate_disable_placement);
+        set_if(wish.abandon_disk, item.transition.abandon_disk);
         set_details(row, std::move(details));
         row.modify_time = a.time().unix_ns;
         // A wish to the scheduler; the node learns of what comes of it.

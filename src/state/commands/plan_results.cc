@@ -2,6 +2,7 @@
 
 #include "state/apply/applying.h"
 #include "state/apply/stop_proofs.h"
+#include "state/queries/replacements.h"
 
 #include <cmath>
 #include <map>
@@ -49,6 +50,22 @@ model::AllocatedResources carry_over(
         fresh.shared->ports = own.shared->ports;
     }
     return fresh;
+}
+
+/// Updates an open replacement when its allocation stops before a successor has taken over.
+void note_stop(Box<model::AllocReplacement>& record) {
+    if (!is_open_replacement(record.get())) {
+        return;
+    }
+    record->pending = false;
+    if (record->successor.is_nil()) {
+        record->order = model::ReplacementOrder::StopFirst;
+    }
+    // These owners only need the allocation to leave its node.
+    if (record->owner == model::ReplacementOwner::Drain ||
+        record->owner == model::ReplacementOwner::Failover) {
+        record->result = model::ReplacementResult::Succeeded;
+    }
 }
 
 class PlanApplication {
@@ -155,6 +172,7 @@ private:
         Edit edit(*old);
         if (stop.stop) {
             edit.row.desired = model::AllocDesiredStatus::Stop;
+            note_stop(edit.details.replacement);
         }
         if (!stop.description.empty()) {
             set_desired_description(edit.row, edit.details, stop.description);

@@ -2,6 +2,7 @@
 
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/queries/replacements.h"
 
 #include <string_view>
 #include <utility>
@@ -18,9 +19,22 @@ void stop_replaced(Applying& a, AllocRow row, AllocDetails details, std::string_
     a.put_alloc(std::move(row), true);
 }
 
+void set_result(const Applying& a, model::AllocReplacement& record, const std::string& failure) {
+    record.pending = false;
+    if (is_open_replacement(&record)) {
+        record.result = failure.empty() ? model::ReplacementResult::Succeeded
+                                        : model::ReplacementResult::Failed;
+    }
+    if (!failure.empty()) {
+        record.failure = failure;
+        record.failed_at = a.time();
+        record.failed_index = a.index();
+    }
+}
+
 void complete_replacement(Applying& a, const AllocRow& old, AllocRow next) {
     AllocDetails old_details = all_details(old);
-    old_details.replacement->pending = false;
+    set_result(a, *old_details.replacement, "");
     // A link before now would have made the successor wait for the old allocation to stop.
     old_details.next_allocation = next.id;
     AllocDetails next_details = all_details(next);
@@ -30,18 +44,39 @@ void complete_replacement(Applying& a, const AllocRow& old, AllocRow next) {
     a.put_alloc(std::move(next), true);
 }
 
+/// The allocation stays, because its successor has failed or is not wanted any more.
 void abandon_replacement(Applying& a, AllocRow old, const ReplacementEnd& item) {
     AllocDetails details = all_details(old);
     details.desired_transition.migrate.reset();
-    details.replacement->pending = false;
-    details.replacement->failure = item.failure;
-    details.replacement->failed_at = a.time();
-    details.replacement->failed_index = a.index();
+    if (item.cancelled) {
+        details.replacement.reset();
+    } else {
+        set_result(a, *details.replacement, item.failure);
+    }
     set_details(old, std::move(details));
     a.put_alloc(std::move(old), true);
     if (const AllocRow* next = a.alloc(item.successor)) {
-        stop_replaced(a, *next, all_details(*next), "alloc did not become healthy");
+        stop_replaced(
+            a,
+            *next,
+            all_details(*next),
+            item.cancelled ? "alloc not needed as its replacement was cancelled"
+                           : "alloc did not become healthy"
+        );
     }
+}
+
+/// The allocation has stopped, so its successor stays whatever the result is.
+void close_replacement(Applying& a, AllocRow old, const ReplacementEnd& item) {
+    AllocDetails details = all_details(old);
+    if (item.cancelled) {
+        details.replacement.reset();
+    } else {
+        details.replacement->successor = item.successor;
+        set_result(a, *details.replacement, item.failure);
+    }
+    set_details(old, std::move(details));
+    a.put_alloc(std::move(old), false);
 }
 
 }  // namespace
@@ -57,14 +92,22 @@ bool is_promotable(const Tables& tables, const AllocView& canary) {
 Result<void> apply(Applying& a, const ReplacementsEnd& command) {
     for (const ReplacementEnd& item : command.items) {
         const AllocRow* old = a.alloc(item.alloc_id);
-        if (old == nullptr || AllocView(*old).terminal()) {
+        const model::AllocReplacement* record =
+            old == nullptr ? nullptr : AllocView(*old).details().replacement.get();
+        if (record == nullptr) {
             continue;
         }
-        const auto& replacement = AllocView(*old).details().replacement;
-        if (!replacement || !replacement->pending || replacement->successor != item.successor) {
+        const bool is_open = is_open_replacement(record);
+        if (AllocView(*old).terminal()) {
+            if (is_open) {
+                close_replacement(a, *old, item);
+            }
             continue;
         }
-        if (!item.failure.empty()) {
+        if ((!record->pending && !is_open) || record->successor != item.successor) {
+            continue;
+        }
+        if (item.cancelled || !item.failure.empty()) {
             abandon_replacement(a, *old, item);
         } else if (const AllocRow* next = a.alloc(item.successor);
                    next != nullptr && !AllocView(*next).terminal()) {

@@ -71,6 +71,17 @@ std::vector<AllocView> deciding_attempts(const Snapshot& snapshot, const model::
     for (const auto& [instance, alloc] : by_instance) {
         out.push_back(alloc);
     }
+    const auto leads = [](const AllocView& alloc) {
+        return std::ranges::any_of(alloc.group().tasks, &model::Task::leader);
+    };
+    const auto is_unfinished_leader = [&](const AllocView& alloc) {
+        return leads(alloc) && !rank(alloc).first;
+    };
+    if (job.gang && std::ranges::any_of(out, leads) &&
+        std::ranges::none_of(out, is_unfinished_leader)) {
+        // The leaders have ended the gang, so it does not matter how the others stopped.
+        std::erase_if(out, [&](const AllocView& alloc) { return !leads(alloc); });
+    }
     return out;
 }
 

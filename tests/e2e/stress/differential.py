@@ -141,6 +141,7 @@ class Side:
         # Only the node of a job that runs on every node does not depend on the scores.
         place = (lambda alloc: "@" + alloc["NodeName"]) if job.on_every_node else (lambda alloc: "")
         return {"status": stored.get("Status"), "version": stored.get("Version"), "created": len(created),
+                "wanted": sum(group["Count"] for group in stored.get("TaskGroups") or []),
                 "deploying": deployment == "running", "deployment_failed": deployment == "failed",
                 "running": sorted(f"{a['TaskGroup']}v{a['JobVersion']}{place(a)}" for a in self.live(job)),
                 "services": sorted(service["Tags"] for service in self.get(f"service/{job.name}") or [])}
@@ -190,7 +191,7 @@ class Trial:
                 continue
             job.history.append(operation if argument is None else f"{operation}({argument})")
             ours, theirs = ({**response, **side.outcome(job)} for side, response in zip(self.sides, responses, strict=True))
-            keys = {key for key in ours | theirs if ours.get(key) != theirs.get(key)}
+            keys = {key for key in ours | theirs if ours.get(key) != theirs.get(key)} - {"wanted"}
             is_misplaced = operation in EDITS and "tier" in job.settings and "tier" in job.history
             if not job.on_every_node and (operation in ("drain", "tier") or argument in ("distinct", "tier", "volume") or is_misplaced):
                 # Which allocations have to move depends on the nodes that they happen to be on.

@@ -4,6 +4,8 @@ from dataclasses import dataclass
 
 from differential_jobs import EDITS, Job
 
+NODES = ("a", "b")
+
 
 @dataclass
 class Difference:
@@ -33,6 +35,11 @@ class Difference:
     def runs_older(self):
         return self.keys == {"running"} and len(self.ours["running"]) == len(self.theirs["running"]) and self.ours["running"] < self.theirs["running"]
 
+    @property
+    def runs_expected_number(self):
+        """Returns whether as many instances run as before, as on Nomad, or as the job wants."""
+        return len(self.ours["running"]) in (len(self.before.get("running", ())), len(self.theirs["running"]), self.ours["wanted"])
+
     def after(self, *operations):
         return any(step.split("(")[0] in operations for step in self.job.history)
 
@@ -44,8 +51,6 @@ class Difference:
 RULES = {
     "Scaling a group to its current count": lambda d: d.operation == "scale" and d.kept_version,
     "A job that is registered again after a purge": lambda d: d.after("purge") and d.plans_differ_in("RescheduleNow"),
-    "`alloc stop` when no node can run the replacement": lambda d: (
-        d.operation == "alloc_stop" and d.runs_more and d.ours["created"] == d.theirs["created"] == 0),
     "Stopping a stopped job": lambda d: d.operation == "stop" and d.kept_version and d.keys == {"version"},
     "of a running array": lambda d: (
         d.job.type == "batch" and d.kept_version and (d.operation in ("count", "scale", "revert") or d.argument == "priority")),
@@ -55,15 +60,17 @@ RULES = {
         d.job.on_every_node and d.operation in ("alloc_stop", "eligible") and d.created_more),
     "A failed system allocation": lambda d: d.job.type == "system" and d.after("crash", "break") and d.theirs["created"] > d.ours["created"],
     "`job eval -force-reschedule` of a batch job": lambda d: d.job.type == "batch" and d.operation == "eval" and d.argument % 2 and d.created_more,
-    "A batch allocation that a drain's deadline stops": lambda d: d.job.type == "batch" and d.operation == "drain" and d.runs_more,
+    "A batch allocation that a drain's deadline stops": lambda d: (
+        d.job.type == "batch" and d.job.reschedules and d.operation == "drain" and d.runs_more),
     "`job plan` of a batch job with a lower `count`": lambda d: d.job.type == "batch" and d.plans_differ_in("Stop"),
     "The status of a service whose deployment has placed nothing": lambda d: d.keys == {"status"} and d.ours["deploying"] and not d.ours["running"],
     "missing instances are placed with the approved version": lambda d: (
         d.job.canary and (d.plans_differ_in("Place") or (d.ours["deploying"] and (d.runs_more or d.runs_older)))),
-    "An allocation that becomes healthy and then fails during its deployment": lambda d: d.operation == "crash" and d.before.get("deploying"),
+    "An allocation that becomes healthy and then fails during its deployment": lambda d: (
+        d.operation == "crash" and d.before.get("deploying") and d.runs_expected_number),
     "A failed allocation that `reschedule` does not replace": lambda d: (
         d.after("crash", "break") and d.after("gc") and d.theirs["created"] > d.ours["created"]),
-    "A new placement rule": lambda d: d.argument == "distinct" and "distinct" in d.job.settings,
+    "A new placement rule": lambda d: d.argument == "distinct" and "distinct" in d.job.settings and d.runs_expected_number,
     "Promoting a deployment in which no canaries wait": lambda d: d.operation == "promote" and d.keys == {"accepted"} and d.theirs["accepted"],
     "A rollback to a stable version needs no manual promotion": lambda d: (
         d.job.canary == "manual" and d.operation in ("revert", *EDITS) and d.theirs["deploying"] and not d.ours["deploying"]),
@@ -75,9 +82,10 @@ RULES = {
              or (d.keys == {"deploying"} and d.ours["deploying"]) or (d.keys == {"plan"} and "RescheduleNow" in " ".join(d.ours["plan"])))),
     "An instance that waits for a node while another instance fails": lambda d: d.operation == "eligible" and d.after("crash") and d.runs_more,
     "A system job on a node that stops or starts matching it": lambda d: (
-        d.job.on_every_node and (d.argument in ("nowhere", "tier", "volume") or (d.operation == "tier" and "tier" in d.job.settings))),
+        d.job.on_every_node and (d.argument in ("nowhere", "tier", "volume") or (d.operation == "tier" and "tier" in d.job.settings))
+        and len(set(d.ours["running"])) == len(d.ours["running"]) and abs(len(d.ours["running"]) - len(d.theirs["running"])) <= len(NODES)),
     "A lower `count` in an update takes effect only after promotion": lambda d: d.job.canary and d.plans_differ_in("Stop"),
-    "After a failed deployment, new and replacement instances": lambda d: d.before.get("deployment_failed"),
+    "After a failed deployment, new and replacement instances": lambda d: d.before.get("deployment_failed") and d.runs_expected_number,
 }
 
 

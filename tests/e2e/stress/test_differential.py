@@ -26,11 +26,20 @@ def test_the_manual_lists_every_accepted_difference():
 @pytest.mark.skipif(not NOMAD, reason="NL_NOMAD names no nomad")
 @pytest.mark.parametrize("seed", SEEDS or ["8"])
 def test_nomad_behaves_the_same(seed):
+    compare("differential.py", seed, [] if SEEDS else ["--jobs", "6", "--rounds", "3"])
+
+
+@pytest.mark.skipif(not NOMAD, reason="NL_NOMAD names no nomad")
+@pytest.mark.parametrize("seed", SEEDS or ["1"])
+def test_commands_end_as_on_nomad_when_the_nodes_are_full(seed):
+    compare("differential_commands.py", seed, [] if SEEDS else ["--rounds", "1"])
+
+
+def compare(script, seed, size):
     if reason := missing():
         pytest.skip(reason)
     work = tempfile.mkdtemp(prefix="nomad-lite-differential-")
-    size = [] if SEEDS else ["--jobs", "6", "--rounds", "3"]
-    done = subprocess.run([sys.executable, Path(__file__).with_name("differential.py"), "--bin", os.path.abspath(BINARY), "--nomad", NOMAD,
+    done = subprocess.run([sys.executable, Path(__file__).with_name(script), "--bin", os.path.abspath(BINARY), "--nomad", NOMAD,
                            "--work", work, "--seed", seed, *size], capture_output=True, text=True, timeout=900 * SLOWDOWN, check=False)
     assert done.returncode == 0, f"{done.stdout}{done.stderr}\nthe logs are in {work}"
     assert done.stdout.splitlines()[-1].startswith("PASS")

@@ -1,11 +1,12 @@
-#include "server/updates/group_capacity.h"
+#include "sched/reconcile/group_capacity.h"
 
 #include "sched/reconcile/availability.h"
+#include "state/queries/replacements.h"
 
 #include <algorithm>
 #include <limits>
 
-namespace nl::server {
+namespace nl::sched {
 
 GroupCapacity::GroupCapacity(const model::Job& job, const model::TaskGroup& group)
     : count_(job.type == "service" ? group.count : 0) {}
@@ -29,14 +30,18 @@ bool GroupCapacity::add(
     if (alloc.terminal()) {
         return false;
     }
-    const bool is_counted_on = !alloc.canary() && !sched::is_leaving(snapshot, alloc) &&
-                               sched::is_available_alloc(snapshot, alloc, alloc.group(), wall);
+    const bool is_counted_on = !alloc.canary() && !is_leaving(snapshot, alloc) &&
+                               is_available_alloc(snapshot, alloc, alloc.group(), wall);
     if (is_counted_on) {
         available_.insert(alloc.name_index());
     } else {
         ++others_;
     }
     return is_counted_on;
+}
+
+void GroupCapacity::keep(const state::AllocView& alloc) {
+    available_.insert(alloc.name_index());
 }
 
 std::int64_t GroupCapacity::missing() const {
@@ -60,6 +65,34 @@ GroupCapacity capacity_of(
     return out;
 }
 
+bool is_planned_disruption(
+    const state::Snapshot& snapshot, const state::AllocView& alloc, WallTime wall
+) {
+    return !alloc.terminal() && !alloc.canary() && alloc.job().type == "service" &&
+           state::move_request(snapshot, alloc).kind == state::MoveKind::Planned &&
+           is_available_alloc(snapshot, alloc, alloc.group(), wall);
+}
+
+std::int64_t room_to_stop(
+    const state::Snapshot& snapshot, const state::AllocView& planned, WallTime wall
+) {
+    GroupCapacity capacity(snapshot, planned);
+    for (const state::AllocView alloc :
+         snapshot.allocs_of_job(planned.namespace_(), planned.job_id())) {
+        if (alloc.task_group() != planned.task_group()) {
+            continue;
+        }
+        if (is_planned_disruption(snapshot, alloc, wall)) {
+            capacity.keep(alloc);
+        } else {
+            capacity.add(snapshot, alloc, wall);
+        }
+    }
+    const bool is_update =
+        state::move_request(snapshot, planned).owner == model::ReplacementOwner::Template;
+    return capacity.room((is_update ? update_parallel : migrate_parallel)(planned.group()));
+}
+
 std::int64_t migrate_parallel(const model::TaskGroup& group) {
     return group.migrate ? std::max<std::int64_t>(group.migrate->max_parallel, 1) : 1;
 }
@@ -70,4 +103,4 @@ std::int64_t update_parallel(const model::TaskGroup& group) {
     return given > 0 ? given : std::numeric_limits<std::int32_t>::max();
 }
 
-}  // namespace nl::server
+}  // namespace nl::sched

@@ -1,0 +1,69 @@
+#include "server/evals/stale_placements.h"
+
+#include "model/runs/steps.h"
+#include "sched/reconcile/group_capacity.h"
+#include "state/queries/replacements.h"
+
+#include <map>
+#include <optional>
+#include <set>
+#include <string>
+
+namespace nl::server {
+namespace {
+
+bool has_step_ended(
+    const state::Snapshot& snapshot, const model::Plan& plan, const state::AllocView& previous
+) {
+    const model::Run* run = snapshot.run_of_version(*plan.job);
+    const model::RunStep* step =
+        run == nullptr ? nullptr : snapshot.run_step(run->id, previous.task_group());
+    return step != nullptr && step->modify_index > plan.snapshot_index &&
+           !model::is_running(step->state);
+}
+
+}  // namespace
+
+std::vector<std::uint32_t> stale_placements(
+    const state::Snapshot& snapshot, const model::Plan& plan, WallTime now
+) {
+    std::vector<std::uint32_t> out;
+    if (plan.job == nullptr || snapshot.index() == plan.snapshot_index) {
+        return out;
+    }
+    std::set<Uuid> stopped;
+    for (const model::PlannedStop& stop : plan.stops) {
+        if (stop.stop && !stop.client_status) {
+            stopped.insert(stop.alloc_id);
+        }
+    }
+    std::map<std::string, std::optional<std::int64_t>> rooms;
+    const auto is_stale = [&](const state::AllocView& previous) {
+        const bool has_changed = previous.modify_index() > plan.snapshot_index;
+        if (model::runs_to_completion(previous.job(), previous.group())) {
+            const bool has_succeeded =
+                !previous.server_terminal() &&
+                previous.client_status() == model::AllocClientStatus::Complete;
+            return (has_changed && has_succeeded) || has_step_ended(snapshot, plan, previous);
+        }
+        if (!stopped.contains(previous.id()) ||
+            !sched::is_planned_disruption(snapshot, previous, now)) {
+            return false;
+        }
+        auto& room = rooms[previous.task_group()];
+        room = room ? room : sched::room_to_stop(snapshot, previous, now);
+        return --*room < 0;
+    };
+    for (const model::Placement& placement : plan.placements) {
+        if (placement.previous_allocation.is_nil()) {
+            continue;
+        }
+        const auto previous = snapshot.alloc(placement.previous_allocation);
+        if (previous && is_stale(*previous)) {
+            out.push_back(placement.number);
+        }
+    }
+    return out;
+}
+
+}  // namespace nl::server

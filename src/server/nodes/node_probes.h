@@ -1,0 +1,73 @@
+#pragma once
+// Notices within seconds that a node has fallen silent. It watches only the nodes that run groups
+// with `disconnect.spare`, which send their heartbeats faster for that. Silence does not make a
+// node down; server/nodes/heartbeats.h decides that.
+//
+// Owned by server::Leader.
+
+#include "base/time.h"
+#include "base/uuid.h"
+
+#include <cstddef>
+#include <cstdint>
+#include <map>
+#include <set>
+#include <vector>
+
+namespace nl::server {
+
+inline constexpr Duration kProbeIntervalMin = milliseconds(500);
+/// All nodes together send at most this many probes per second.
+inline constexpr std::int64_t kProbesPerSecondMax = 200;
+/// A node is silent after this many intervals without a heartbeat.
+inline constexpr std::int64_t kProbesMissedMax = 5;
+/// After a silence, the same node is not reported again for this long. The pause doubles each time.
+inline constexpr Duration kSilenceBackoffMin = minutes(1);
+inline constexpr Duration kSilenceBackoffMax = hours(1);
+
+class NodeProbes {
+public:
+    /// Sets the nodes to watch. Returns those that are new, which must be told the interval.
+    std::vector<Uuid> watch(const std::set<Uuid>& nodes, Instant now);
+    /// Call when the node is down or deleted.
+    void forget(const Uuid& node);
+    Duration interval() const;
+
+    /// Records a heartbeat. Returns the interval that the node should keep, or zero.
+    Duration heard(const Uuid& node, Instant now);
+    /// The node's connection has ended. Before a silence, that shows that its machine is alive, as
+    /// when its agent restarts.
+    void closed(const Uuid& node);
+
+    /// Returns the nodes that have just become silent. `ready_nodes` counts the cluster's nodes.
+    std::vector<Uuid> take_silent(std::size_t ready_nodes, Instant now);
+    /// Returns the silent nodes that were heard again.
+    std::vector<Uuid> take_returned();
+    bool is_silent(const Uuid& node) const;
+    Instant next_deadline() const { return nodes_.empty() ? Instant::max() : due_; }
+
+private:
+    enum class Phase : std::uint8_t {
+        /// The node has yet to show that it sends probes. Older agents never do.
+        Unproven,
+        Probing,
+        Silent,
+    };
+    struct Watch {
+        Phase phase{Phase::Unproven};
+        /// Zero until the first heartbeat of a session.
+        Instant heard;
+    };
+    struct Backoff {
+        Duration pause;
+        Instant until;
+    };
+
+    std::map<Uuid, Watch> nodes_;
+    /// This outlasts the watch, which ends when the node's instances have moved.
+    std::map<Uuid, Backoff> backoffs_;
+    std::vector<Uuid> returned_;
+    Instant due_;
+};
+
+}  // namespace nl::server

@@ -1,0 +1,105 @@
+#include "server/updates/drain_waits.h"
+
+#include "sched/reconcile/availability.h"
+#include "sched/reconcile/group_capacity.h"
+#include "server/updates/replacements.h"
+
+#include <fmt/ranges.h>
+
+#include <algorithm>
+#include <ranges>
+#include <set>
+#include <tuple>
+#include <vector>
+
+namespace nl::server {
+namespace {
+
+constexpr std::size_t kDrainWaitsNamed = 5;
+
+/// Returns true if another allocation of the group is starting, and so may end the wait.
+bool has_starting_instance(
+    const state::Snapshot& snapshot, const state::AllocView& own, WallTime wall
+) {
+    return std::ranges::any_of(
+        snapshot.allocs_of_job(own.namespace_(), own.job_id()),
+        [&](const state::AllocView other) {
+            return other.task_group() == own.task_group() && !other.terminal() &&
+                   other.client_status() != model::AllocClientStatus::Unknown &&
+                   other.node_id() != own.node_id() && other.healthy().value_or(true) &&
+                   !sched::is_available_alloc(snapshot, other, other.group(), wall);
+        }
+    );
+}
+
+/// Returns what the allocations of this one's group wait for, or "".
+std::string wait_of_group(
+    const state::Snapshot& snapshot, const state::AllocView& alloc, WallTime wall
+) {
+    const std::string group = fmt::format("{}.{}", alloc.job_id(), alloc.task_group());
+    if (alloc.job().type == "batch") {
+        return fmt::format("the batch work of {} to finish", group);
+    }
+    if (alloc.job().type != "service") {
+        return "";
+    }
+    if (lacks_room(snapshot, alloc)) {
+        return fmt::format("room for {} on another node", group);
+    }
+    if (const model::AllocReplacement* failed = failed_replacement(alloc);
+        failed != nullptr &&
+        failed->failed_at >= snapshot.node(alloc.node_id())->drain_strategy->started_at) {
+        return fmt::format("a healthy successor of {} (the last one: {})", group, failed->failure);
+    }
+    const bool is_held = sched::room_to_stop(snapshot, alloc, wall) == 0;
+    if (is_held && !has_starting_instance(snapshot, alloc, wall)) {
+        return fmt::format("the unavailable instances of {} to recover", group);
+    }
+    return "";
+}
+
+}  // namespace
+
+std::string drain_wait(const state::Snapshot& snapshot, const model::Node& node, WallTime wall) {
+    std::set<std::tuple<std::string, std::string, std::string>> groups;
+    std::set<std::string> waits;
+    for (const state::AllocView alloc : snapshot.allocs_of_node(node.id)) {
+        if (!alloc.terminal() &&
+            groups.emplace(alloc.namespace_(), alloc.job_id(), alloc.task_group()).second) {
+            waits.insert(wait_of_group(snapshot, alloc, wall));
+        }
+    }
+    waits.erase("");
+    std::vector<std::string> named(waits.begin(), waits.end());
+    if (named.size() > kDrainWaitsNamed) {
+        named.resize(kDrainWaitsNamed);
+        named.push_back(fmt::format("{} more groups", waits.size() - kDrainWaitsNamed));
+    }
+    return fmt::to_string(fmt::join(named, "; "));
+}
+
+std::optional<model::NodeEvent> new_drain_wait_event(
+    const state::Snapshot& snapshot, const model::Node& node, WallTime wall
+) {
+    std::string waits_for = drain_wait(snapshot, node, wall);
+    if (waits_for.empty()) {
+        return std::nullopt;
+    }
+    for (const model::NodeEvent& event : node.events | std::views::reverse) {
+        if (event.subsystem != "Drain") {
+            continue;
+        }
+        const auto known = event.details.find("waits_for");
+        if (known != event.details.end() && known->second == waits_for) {
+            return std::nullopt;
+        }
+        break;
+    }
+    model::NodeEvent event{
+        .message = "Node drain waits for " + waits_for, .subsystem = "Drain", .timestamp = wall
+    };
+    event.details.emplace("waits_for", std::move(waits_for));
+    return event;
+}
+
+}  // namespace nl::server

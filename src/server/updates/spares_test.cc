@@ -1,0 +1,148 @@
+// Spare instances for the groups on a node that has fallen silent.
+#include "server/nodes/node_probes.h"
+#include "server/testing/operator.h"
+#include "state/commands/settings.h"
+#include "state/features.h"
+
+#include <gmock/gmock.h>
+#include <gtest/gtest.h>
+
+#include <string>
+
+namespace nl::server {
+namespace {
+
+using ::testing::ElementsAre;
+
+class SpareInstances : public ::testing::Test {
+protected:
+    void SetUp() override {
+        cluster.lead();
+        ASSERT_TRUE(
+            cluster.command(state::commands::ClusterMetaSet{.feature_level = state::kFeatureLevel})
+        );
+        for (std::uint64_t n = 1; n <= 3; ++n) {
+            cluster.add_node(
+                sched::testing::make_node(Uuid::derived(Uuid{}, n), std::to_string(n), 8000, 8192)
+            );
+        }
+        group().tasks[0].resources->cpu = 3000;
+        group().disconnect = model::DisconnectStrategy{.spare = true};
+        group().migrate = model::MigrateStrategy{
+            .max_parallel = 1, .min_healthy_time = seconds(10), .healthy_deadline = minutes(1)
+        };
+    }
+    model::TaskGroup& group() { return job.task_groups[0]; }
+    Uuid deploy() {
+        cluster.run_job(job);
+        cluster.advance(minutes(1));
+        return cluster.live("web").at(0);
+    }
+    std::ptrdiff_t allocations() {
+        const state::Snapshot snapshot = cluster.snapshot();
+        return std::ranges::distance(snapshot.allocs_of_job("default", "web"));
+    }
+
+    testing::Cluster cluster;
+    model::Job job = sched::testing::make_job("web", "service", 1);
+};
+
+TEST_F(SpareInstances, StartsWithinThreeSecondsAndTakesOver) {
+    const Uuid first = deploy();
+    cluster.silence(cluster.node_of(first));
+    cluster.advance(seconds(3));
+    EXPECT_EQ(cluster.live("web").size(), 2U);
+    EXPECT_EQ(
+        cluster.snapshot().node(cluster.node_of(first).node.id)->status, model::NodeStatus::Ready
+    );
+    cluster.advance(minutes(2));
+    EXPECT_THAT(cluster.live("web"), ElementsAre(::testing::Ne(first)));
+    EXPECT_EQ(allocations(), 2);
+}
+
+TEST_F(SpareInstances, AGroupWithoutTheSettingWaitsUntilItsNodeIsDown) {
+    group().disconnect.reset();
+    const Uuid first = deploy();
+    cluster.silence(cluster.node_of(first));
+    cluster.advance(seconds(10));
+    EXPECT_EQ(allocations(), 1);
+}
+
+TEST_F(SpareInstances, OneOfTheTwoStopsWhenTheNodeReturns) {
+    const Uuid first = deploy();
+    cluster.silence(cluster.node_of(first));
+    cluster.advance(seconds(4));
+    cluster.wake(cluster.node_of(first));
+    cluster.advance(seconds(15));
+    EXPECT_EQ(cluster.live("web").size(), 1U);
+}
+
+TEST_F(SpareInstances, WithoutRoomNothingIsEvictedAndTheRequestIsWithdrawn) {
+    group().tasks[0].resources->cpu = 5000;
+    const Uuid first = deploy();
+    model::Job filler = sched::testing::make_job("filler", "service", 2);
+    filler.task_groups[0].tasks[0].resources->cpu = 5000;
+    filler.priority = 10;
+    state::commands::SchedulerConfigSet preemption;
+    preemption.config.preemption_config.ensure().service_scheduler_enabled = true;
+    ASSERT_TRUE(cluster.command(preemption));
+    cluster.run_job(filler);
+    cluster.silence(cluster.node_of(first));
+    cluster.advance(seconds(8));
+    cluster.wake(cluster.node_of(first));
+    cluster.advance(seconds(5));
+    EXPECT_EQ(cluster.live("filler").size(), 2U);
+    EXPECT_THAT(cluster.live("web"), ElementsAre(first));
+    EXPECT_FALSE(cluster.snapshot().alloc(first)->details().replacement);
+}
+
+TEST_F(SpareInstances, AnAgentThatRestartsGetsNone) {
+    testing::FakeNode& node = cluster.node_of(deploy());
+    cluster.silence(node);
+    cluster.post(NodeClosed{node.session});
+    cluster.advance(seconds(8));
+    cluster.wake(node);
+    cluster.advance(minutes(1));
+    EXPECT_EQ(allocations(), 1);
+}
+
+TEST_F(SpareInstances, AnElectionOrAStalledLeaderStartsNone) {
+    deploy();
+    cluster.lose_leader();
+    cluster.advance(seconds(8));
+    cluster.fail_over();
+    cluster.advance(seconds(10));
+    cluster.now = cluster.now + seconds(5);
+    cluster.post(Tick{});
+    cluster.advance(minutes(1));
+    EXPECT_EQ(allocations(), 1);
+}
+
+TEST_F(SpareInstances, TheSilenceOfMostNodesStartsNone) {
+    group().count = 3;
+    deploy();
+    for (const std::uint64_t n : {1U, 2U}) {
+        cluster.silence(cluster.nodes().at(Uuid::derived(Uuid{}, n)));
+    }
+    cluster.advance(seconds(8));
+    EXPECT_EQ(allocations(), 3);
+}
+
+TEST_F(SpareInstances, AFlappingNodeBacksOff) {
+    NodeProbes probes;
+    const Uuid node = Uuid::derived(Uuid{}, 1);
+    Instant now{1};
+    probes.watch({node}, now);
+    std::size_t reports = 0;
+    // It is silent for four of every ten seconds, for ten minutes.
+    for (std::int64_t tick = 0; tick < 2400; ++tick, now = now + milliseconds(250)) {
+        if (tick % 40 < 24) {
+            probes.heard(node, now);
+        }
+        reports += probes.take_silent(3, now).size();
+    }
+    EXPECT_EQ(reports, 4U);
+}
+
+}  // namespace
+}  // namespace nl::server

@@ -1,0 +1,67 @@
+"""What commands print and return when no node has room for a successor. server/updates/full_cluster_test.cc covers the rules themselves."""
+import pytest
+from harness import Cluster
+
+S = 1_000_000_000
+FAILS_ON_BAD_WORD = '[ "$WORD" != bad ] && exec sleep 600'
+
+
+def service(name, memory=600, task=None, **group):
+    task = {"Name": "t", "Driver": "raw_exec", "Config": {"command": "/bin/sh", "args": ["-c", FAILS_ON_BAD_WORD]},
+            "Resources": {"CPU": 20, "MemoryMB": memory}, **(task or {})}
+    return {"ID": name, "TaskGroups": [{
+        "Name": "g", "Tasks": [task], "RestartPolicy": {"Attempts": 0, "Mode": "fail"}, "Migrate": {"MinHealthyTime": S},
+        "Update": {"MinHealthyTime": S, "Canary": 1, "AutoPromote": True}, **group}]}
+
+
+def running(allocs):
+    return [a for a in allocs if (a["DesiredStatus"], a["ClientStatus"]) == ("run", "running")]
+
+
+def deploy(api, job):
+    api.put("/v1/jobs", {"Job": job})
+    api.wait("the deployment", f"/v1/job/{job['ID']}/deployment", lambda d: d and d["Status"] == "successful")
+    return running(api.get(f"/v1/job/{job['ID']}/allocations"))[0]
+
+
+@pytest.fixture
+def two_nodes():
+    with Cluster() as cluster:
+        server = cluster.start_servers(1)[0]
+        cluster.start_clients(2, client="memory_total_mb = 1000\n")
+        server.api().wait_leader()
+        server.api().wait("two nodes", "/v1/nodes", lambda nodes: [n["Status"] for n in nodes] == ["ready"] * 2)
+        yield server
+
+
+def test_a_bad_secret_and_a_restart_end_with_the_way_back():
+    with Cluster() as cluster:
+        agent = cluster.ready(client="memory_total_mb = 1000\n")
+        agent.cli("var", "put", "nomad/jobs/web", "WORD=good")
+        template = {"EmbeddedTmpl": 'WORD={{ with nomadVar "nomad/jobs/web" }}{{ .WORD }}{{ end }}', "DestPath": "secrets/env",
+                    "Envvars": True, "ChangeMode": "rollout"}
+        deploy(agent.api(), service("web", task={"Templates": [template]}))
+        assert "stops first" in agent.cli("job", "restart", "-rolling", "web").stderr
+        refused = agent.cli("var", "set", "nomad/jobs/web", "WORD=bad", check=False)
+        assert refused.returncode == 1
+        assert "had to stop first" in refused.stderr and "job eval -force-reschedule web" in refused.stderr
+        agent.cli("var", "set", "nomad/jobs/web", "WORD=good")
+        agent.cli("job", "eval", "-detach", "-force-reschedule", "web")
+        agent.api().wait_allocs("web", running)
+
+
+def test_a_drain_names_what_it_waits_for(two_nodes):
+    deploy(two_nodes.api(), service("other"))
+    alloc = deploy(two_nodes.api(), service("web"))
+    said = two_nodes.cli("node", "drain", "-enable", "-yes", "-deadline", "8s", alloc["NodeID"]).stderr
+    assert "waits until its deadline for room for web.g" in said and "node drain -enable -force" in said
+
+
+def test_the_status_names_the_command_that_gives_up_a_sticky_disk(two_nodes):
+    api = two_nodes.api()
+    alloc = deploy(api, service("db", EphemeralDisk={"Sticky": True}, Update={"MinHealthyTime": S}))
+    two_nodes.cli("node", "eligibility", "-disable", alloc["NodeID"])
+    two_nodes.cli("alloc", "stop", "-detach", alloc["ID"])
+    api.wait("the advice", "/v1/job/db/verdict", lambda verdict: f"alloc stop -abandon-disk {alloc['ID']}" in verdict["Help"])
+    two_nodes.cli("alloc", "stop", "-detach", "-abandon-disk", alloc["ID"])
+    api.wait_allocs("db", lambda allocs: [a for a in running(allocs) if a["NodeID"] != alloc["NodeID"]])
