@@ -105,9 +105,13 @@ int replay(std::vector<TraceJob> jobs, std::int64_t processors, std::string_view
     double wide_sum = 0;
     double wide = 0;
     double longest = 0;
+    double processor_hours = 0;
+    WallTime last_end;
     for (const TraceJob& job : jobs) {
         sum += in_hours(job.waited);
         longest = std::max(longest, in_hours(job.waited));
+        processor_hours += in_hours(job.run) * static_cast<double>(job.processors);
+        last_end = std::max(last_end, job.submitted + job.waited + job.run);
         if (2 * job.processors > processors) {
             wide_sum += in_hours(job.waited);
             ++wide;
@@ -116,14 +120,18 @@ int replay(std::vector<TraceJob> jobs, std::int64_t processors, std::string_view
     const auto ran_once = std::ranges::count(jobs, 1, &TraceJob::starts);
     fmt::print(
         "{{\"estimates\": \"{}\", \"jobs\": {}, \"ran_once\": {}, \"mean_wait_h\": {:.2f}, "
-        "\"wide_mean_wait_h\": {:.1f}, \"max_wait_h\": {:.1f}, \"passes\": {}}}\n",
+        "\"wide_mean_wait_h\": {:.1f}, \"max_wait_h\": {:.1f}, \"utilization\": {:.3f}, "
+        "\"passes\": {}, \"placed_by_retry\": {}}}\n",
         estimates,
         jobs.size(),
         ran_once,
         sum / static_cast<double>(jobs.size()),
         wide_sum / std::max(wide, 1.0),
         longest,
-        cluster.scheduled
+        processor_hours / static_cast<double>(processors) /
+            in_hours(last_end - jobs.front().submitted),
+        cluster.scheduled,
+        cluster.status().placed_by_retry
     );
     return ran_once == std::ssize(jobs) ? 0 : 1;
 }

@@ -151,6 +151,9 @@ public:
                 near.example = node.name;
             }
         }
+        if (waits_in_queue()) {
+            out.nodes_withheld = std::exchange(out.nodes_fitting, 0);
+        }
         for (const Condition& condition : conditions_) {
             if (condition.shown.nodes_removed > 0) {
                 out.conditions.push_back(condition.shown);
@@ -174,6 +177,18 @@ private:
         std::string example;
     };
     using NearestNodes = std::map<std::vector<std::size_t>, Near>;
+
+    /// The queue places a batch job as soon as it may, so room that it leaves is not the job's.
+    /// A gang may also lack the room for its other members.
+    bool waits_in_queue() const {
+        return job_.type == "batch" && !job_.gang &&
+               std::ranges::any_of(
+                   snapshot_.evals_of_job(job_.namespace_, job_.id),
+                   [](const model::Evaluation& eval) {
+                       return eval.status == model::EvalStatus::Blocked;
+                   }
+               );
+    }
 
     /// The smallest changes that would make a node fit.
     static void propose_changes(NearestNodes& by_failures, ExplainedGroup& out) {
@@ -702,6 +717,14 @@ std::vector<std::string> ExplainedGroup::sentences() const {
             alone = " (the only reason)";
         }
         out.push_back(ruled_out(c) + alone + ".");
+    }
+    if (nodes_withheld > 0) {
+        out.push_back(fmt::format(
+            "{} room, but the queue keeps it for a job that is ahead, or the job is paused. To see "
+            "which: nomad-lite queue jobs",
+            plural(nodes_withheld, "node has", "nodes have")
+        ));
+        return out;
     }
     if (nodes_fitting > 0) {
         out.push_back("It can be placed as soon as it is evaluated again.");

@@ -52,6 +52,8 @@ struct ExplainedGroup {
     std::int64_t nodes_total{0};
     /// Nodes that would take one more right now.
     std::int64_t nodes_fitting{0};
+    /// Nodes that have room for one, which the queue does not let the job use.
+    std::int64_t nodes_withheld{0};
     std::vector<ExplainedCondition> conditions;
     /// Smallest first.
     std::vector<ExplainedChange> changes;

@@ -11,6 +11,7 @@
 #include "sched/system.h"
 #include "sched/turn.h"
 #include "state/features.h"
+#include "state/queries/items.h"
 #include "state/queries/region_jobs.h"
 
 #include <fmt/format.h>
@@ -167,7 +168,9 @@ CountPass run_count_pass(
          .step_of = has_run ? decltype(ReconcileInput::step_of)(step_of) : nullptr,
          .in_turn = job != nullptr && in.proposed == nullptr &&
                     state::has_multiregion_deployment(in.snapshot, *job),
-         .history = read_history(in.snapshot, job.get())}
+         .history = read_history(in.snapshot, job.get()),
+         .reused_items = [&](std::string_view group, const model::RunStep* step
+                         ) { return state::reused_items(in.snapshot.tables(), *job, group, step); }}
     );
     if (const auto older = older_versions_placed(changes, job.get()); !older.empty()) {
         placer.emplace(in, *job, rng, older);

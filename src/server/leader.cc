@@ -727,6 +727,7 @@ LeaderStatus Leader::status() const {
     s.term = duties_->term;
     s.broker = duties_->broker.status();
     s.blocked = duties_->queue.size();
+    s.placed_by_retry = duties_->queue.placed_by_retry();
     s.plans_waiting = duties_->applier.waiting();
     s.plans_in_flight = duties_->applier.in_flight();
     s.plans_accepted = duties_->applier.plans_accepted();

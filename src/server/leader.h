@@ -198,6 +198,8 @@ struct LeaderStatus {
     Term term;
     Broker::Status broker;
     std::size_t blocked{0};
+    /// JobQueue::placed_by_retry().
+    std::uint64_t placed_by_retry{0};
     std::size_t plans_waiting{0};
     std::size_t plans_in_flight{0};
     std::uint64_t plans_accepted{0};

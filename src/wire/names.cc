@@ -246,6 +246,7 @@ constexpr auto kEmptyNotNull = std::to_array<Field>({
     {"NodeMetaResponse", "dynamic"},
     {"JobCounts", ""},
     {"JobRun", ""},
+    {"JobItems", ""},
     {"NodeUsage", ""},
     {"NodeUsageSums", ""},
     {"VariableRights", ""},

@@ -128,6 +128,7 @@ void add_leader_metrics(const HostMetrics& out, ServerHost& server) {
     out.gauge("nomad.nomad.heartbeat.active", duties.heartbeats);
     out.gauge("nomad.nomad.client.sessions", duties.sessions);
     out.gauge("nomad.nomad.state.watches", server.consensus().figures().watches);
+    out.counter("nomad.nomad.blocked_evals.placed_by_retry", duties.placed_by_retry);
     out.counter("nomad.nomad.plan.accepted", duties.plans_accepted);
     out.counter("nomad.nomad.plan.node_rejected", duties.placements_rejected);
 }

@@ -12,6 +12,7 @@
 #include "model/csi.h"
 #include "model/host_volume.h"
 #include "server/verdicts/verdict_table.h"
+#include "server/evals/queue_answers.h"
 #include "server/verdicts/verdicts.h"
 #include "state/queries/csi.h"
 #include "wire/value_json.h"
@@ -408,7 +409,7 @@ private:
     void job(const model::Job& job) {
         const std::string& ns = job.namespace_;
         const bool has_verdict = is_verdict_ && server::has_own_verdict(c_.state, job) &&
-                                 server::job_verdict(c_.state, job, c_.wall).word == text_;
+                                 server::job_verdict(c_.state, job, c_.wall, &queue_).word == text_;
         consider("jobs", job.name, {ns, job.id}, has_verdict);
         for (const model::TaskGroup& group : job.task_groups) {
             consider("groups", group.name, {ns, job.id});
@@ -452,6 +453,7 @@ private:
     bool is_verdict_;
     std::string ns_;
     const Context& c_;
+    server::QueueAnswers queue_;
     std::map<std::string, std::vector<FuzzyMatch>> matches_;
     std::map<std::string, bool> truncations_;
 };

@@ -60,7 +60,7 @@ bool compares_with_verdict(std::string_view rest, StatusOf noun) {
 }  // namespace
 
 model::Verdict VisibleVerdicts::of_job(const model::Job& job) {
-    return shown(server::job_verdict(context_.state, job, context_.wall), job.namespace_);
+    return shown(server::job_verdict(context_.state, job, context_.wall, &queue_), job.namespace_);
 }
 
 model::Verdict VisibleVerdicts::shown(model::Verdict verdict, std::string_view ns) {

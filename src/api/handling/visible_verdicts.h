@@ -5,6 +5,7 @@
 #include "api/context.h"
 #include "api/handling/reading.h"
 #include "model/answers/verdict.h"
+#include "server/evals/queue_answers.h"
 #include "wire/json.h"
 
 #include <string>
@@ -18,6 +19,8 @@ public:
     explicit VisibleVerdicts(const Context& context) : context_(context) {}
 
     model::Verdict of_job(const model::Job& job);
+    /// For other statuses of the same response.
+    server::QueueAnswers* queue() { return &queue_; }
     /// Removes the details that the caller may not read in the namespace.
     model::Verdict shown(model::Verdict verdict, std::string_view ns);
 
@@ -29,6 +32,7 @@ public:
 private:
     const Context& context_;
     WallTime until_;
+    server::QueueAnswers queue_;
 };
 
 enum class StatusOf : unsigned char { Job, Node, Run };

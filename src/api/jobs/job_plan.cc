@@ -1,5 +1,6 @@
 // The dry run of a registration: what the scheduler would do.
 #include "api/handling/sentinel_admission.h"
+#include "api/handling/access.h"
 #include "api/handling/body.h"
 #include "api/handling/reading.h"
 #include "api/handling/writing.h"
@@ -11,7 +12,9 @@
 #include "api/volumes/job_volumes.h"
 #include "jobspec/diff/diff.h"
 #include "model/answers/job_answers.h"
-#include "sched/scheduler.h"
+#include "sched/turn.h"
+#include "server/evals/queue_report.h"
+#include "state/commands/array_changes.h"
 #include "state/commands/job.h"
 #include "state/commands/job_amendment.h"
 #include "state/features.h"
@@ -29,9 +32,12 @@ std::shared_ptr<const model::Job> proposed(
     }
     const Index next = context.state.index().next();
     job.create_index = old != nullptr ? old->create_index : next;
+    const auto allocs = context.state.allocs_of_job(job.namespace_, job.id);
     const bool amends =
-        old != nullptr && state::has_queue_controls(context.state) &&
-        state::commands::only_steers(*old, context.state.allocs_of_job(old->namespace_, old->id), job);
+        old != nullptr &&
+        ((state::has_queue_controls(context.state) && state::commands::only_steers(*old, allocs, job)) ||
+         (state::has_item_records(context.state) &&
+          state::commands::resizes_open_steps(context.state.tables(), *old, allocs, job)));
     job.version = old != nullptr ? old->version + (amends ? 0 : 1) : 0;
     job.modify_index = next;
     job.job_modify_index = next;
@@ -85,13 +91,33 @@ struct DryRun {
     Rng rng;
     std::shared_ptr<const model::Job> proposed;
     model::Plan made;
+    /// What the queue requires of a batch job. May be null.
+    std::shared_ptr<const sched::Turn> turn{};
 
     void work() {
         made = sched::schedule(
-            {.eval = eval, .snapshot = snapshot, .now = now, .rng = rng, .proposed = proposed}
+            {.eval = eval, .snapshot = snapshot, .now = now, .rng = rng, .proposed = proposed, .turn = turn.get()}
         );
     }
 };
+
+/// Names the job whose reservation has made the plan fail.
+std::vector<std::string> reservation_warnings(const model::Plan& made, const server::QueueReport* queue) {
+    if (queue == nullptr || queue->jobs.empty() || queue->jobs.front().held_by.empty() || !made.eval) {
+        return {};
+    }
+    const server::QueuedJob& job = queue->jobs.front();
+    for (const auto& [group, reason] : made.eval->failed_tg_allocs) {
+        if (reason.dimension_exhausted.contains(sched::kReservedDimension)) {
+            return {fmt::format(
+                "the free capacity is reserved for the waiting job \"{}\" in namespace \"{}\"",
+                job.held_by,
+                job.held_by_namespace
+            )};
+        }
+    }
+    return {};
+}
 
 Outcome plan(const Request& request, const PathValues& path, const Context& context) {
     NL_TRY(const auto& body, read_body<JobRequest>(request));
@@ -137,15 +163,38 @@ Outcome plan(const Request& request, const PathValues& path, const Context& cont
         .proposed = as_child(fresh != nullptr ? fresh : old),
         .made = {}
     });
-    return ask_servers(
-        {RunAside{[run] { run->work(); }}},
-        [run, old, job = std::move(job), wants_diff = body.diff, out = std::move(out)](
-            const Context&, const ServerAnswered& answered
-        ) mutable -> Outcome {
-            if (!answered.result) {
-                return text_response(500, answered.result.error().message);
+    auto schedule = [run, old, job = std::move(job), wants_diff = body.diff, out = std::move(out)](
+                        const std::shared_ptr<const server::QueueReport>& queue
+                    ) {
+        run->turn = queue != nullptr ? queue->turn : nullptr;
+        return ask_servers(
+            {RunAside{[run] { run->work(); }}},
+            [run, old, job, wants_diff, out, queue](const Context&, const ServerAnswered& answered) -> Outcome {
+                if (!answered.result) {
+                    return text_response(500, answered.result.error().message);
+                }
+                model::JobPlanResponse response = out;
+                response.warnings =
+                    with_warnings(response.warnings, reservation_warnings(run->made, queue.get()));
+                return planned(run->made, old.get(), job, wants_diff, std::move(response));
             }
-            return planned(run->made, old.get(), job, wants_diff, std::move(out));
+        );
+    };
+    // Only the leader has the queue.
+    if (run->proposed->type != "batch" || run->proposed->stop || !context.cluster.is_leader()) {
+        return schedule(nullptr);
+    }
+    auto query = std::make_shared<server::QueueQuery>();
+    query->proposed = server::ProposedJob{run->proposed, run->eval, context.now, context.wall};
+    for (const model::Namespace& ns : context.state.namespaces()) {
+        if (may(context, ns.name, policy::Capability::ReadJob)) {
+            query->readable.insert(ns.name);
+        }
+    }
+    return ask_servers(
+        {ReadQueue{std::move(query)}},
+        [schedule = std::move(schedule)](const Context&, const ServerAnswered& answered) {
+            return schedule(answered.queue);
         }
     );
 }

@@ -20,6 +20,7 @@
 #include "state/commands/alloc.h"
 #include "state/commands/eval.h"
 #include "state/commands/job.h"
+#include "state/queries/items.h"
 #include "wire/json.h"
 
 #include <algorithm>
@@ -451,7 +452,7 @@ Outcome evaluate(const Request& request, const PathValues& path, const Context& 
     }
     commands::AllocDesiredTransition command;
     for (const state::AllocView alloc : context.state.allocs_of_job(job->namespace_, job->id)) {
-        const bool failed = alloc.client_status() == model::AllocClientStatus::Failed &&
+        const bool failed = state::has_failed_its_work(alloc) &&
                             alloc.details().next_allocation.is_nil() && !alloc.server_terminal();
         if (failed) {
             commands::TransitionItem item;

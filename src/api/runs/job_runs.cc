@@ -9,11 +9,13 @@
 #include "api/handling/sorted_list.h"
 #include "api/handling/visible_verdicts.h"
 #include "api/routes.h"
+#include "api/runs/recorded_runs.h"
 #include "api/runs/run_info.h"
 #include "api/status.h"
 #include "model/allocation/task_event_words.h"
 #include "model/answers/overview.h"
 #include "model/runs/steps.h"
+#include "server/runs/job_items.h"
 #include "server/verdicts/verdicts.h"
 #include "wire/json.h"
 #include "wire/value_json.h"
@@ -22,6 +24,8 @@
 #include <charconv>
 #include <map>
 #include <optional>
+#include <set>
+#include <tuple>
 
 namespace nl::api {
 namespace {
@@ -32,12 +36,16 @@ constexpr std::string_view kPeriodicMark = "/periodic-";
 /// Maximum number of allocations examined for a run's start time. Those placed together start
 /// together.
 constexpr std::size_t kTimedMax = 1000;
+/// Without `since`, at most so many runs are described from their records.
+constexpr std::size_t kRecordedRunsMax = 1000;
 
 /// One submitted version of a job. A child job has only one.
 struct Launch {
     std::shared_ptr<const model::Job> job;
     /// True for the newest version, to which the job's status applies.
     bool newest = true;
+    /// Set instead of `job` if only the run's records are used.
+    const model::ItemRecord* record = nullptr;
 };
 
 /// Stopping a job creates a version that runs nothing, so use the last version that is not stopped.
@@ -56,6 +64,12 @@ Launch launch_of(const Context& c, std::shared_ptr<const model::Job> job) {
 
 bool makes_children(const model::Job& job) {
     return job.periodic || (job.parameterized_job && !job.dispatched);
+}
+
+std::string recorded_trigger(const model::ItemGroup& group) {
+    return group.parent_id.empty()                ? "submitted"
+           : group.job_id.contains(kPeriodicMark) ? "schedule"
+                                                  : "dispatch";
 }
 
 std::string trigger_of(const Context& c, const model::Job& job) {
@@ -95,7 +109,7 @@ void add_allocs(const Context& c, const Launch& launch, model::JobRun& run) {
         if (later(newest)) {
             newest = alloc;
         }
-        if (alloc.client_status() == model::AllocClientStatus::Failed) {
+        if (state::has_failed_its_work(alloc)) {
             ++run.failed_allocs;
             if (alloc.details().next_allocation.is_nil() && later(failed)) {
                 failed = alloc;
@@ -121,6 +135,9 @@ void add_allocs(const Context& c, const Launch& launch, model::JobRun& run) {
         const Map<model::TaskState> tasks = shown->task_states();
         run.exit_code = model::exit_code(tasks);
         run.reason = failed ? model::failure_reason(tasks) : "";
+        if (state::is_complete_by_timeout(*shown)) {
+            run.reason = model::kOutOfTime;
+        }
     }
     run.end_time = is_over ? run.end_time : 0;
 }
@@ -129,11 +146,19 @@ void add_allocs(const Context& c, const Launch& launch, model::JobRun& run) {
 void add_outcome(const model::Run& own, model::JobRun& run) {
     run.start_time = own.began.unix_ns;
     run.end_time = own.ended.unix_ns;
-    run.exit_code = exit_code_of(own.state);
+    // The exit code of an array's failed item says more than that of its run.
+    const bool keeps_code =
+        own.steps == 1 && own.state == model::RunState::Failed && run.exit_code.value_or(0) != 0;
+    run.exit_code = keeps_code ? run.exit_code : exit_code_of(own.state);
     run.reason = own.why.empty() ? run.reason : own.why;
 }
 
 model::JobRun run_of(const Context& c, const Launch& launch, VisibleVerdicts& verdicts) {
+    if (launch.record != nullptr) {
+        model::JobRun recorded = recorded_run(c, *launch.record->group);
+        recorded.trigger = recorded_trigger(*launch.record->group);
+        return recorded;
+    }
     const model::Job& job = *launch.job;
     model::JobRun run;
     run.id = job.id;
@@ -152,9 +177,11 @@ model::JobRun run_of(const Context& c, const Launch& launch, VisibleVerdicts& ve
     if (const model::Run* own = model::is_workflow(job) ? c.state.run_of_version(job) : nullptr) {
         add_outcome(*own, run);
     }
-    auto [verdict, status] = server::run_verdict(c.state, job, c.wall, launch.newest);
+    auto [verdict, status] =
+        server::run_verdict(c.state, job, c.wall, launch.newest, verdicts.queue());
     run.verdict = verdicts.shown(std::move(verdict), job.namespace_);
     run.status = !status.empty() ? status : run.start_time > 0 ? "running" : "pending";
+    add_recorded_usage(c, state::version_of_job(job), run);
     return run;
 }
 
@@ -182,7 +209,9 @@ Value steps_of(const Context& c, const model::Job& job) {
 
 constexpr SortColumn<Launch> kNewestLaunch[] = {
     {"submitted",
-     [](const Launch& launch) { return launch.job->job_modify_index.value; },
+     [](const Launch& launch) {
+         return (launch.job ? launch.job->job_modify_index : launch.record->placed).value;
+     },
      nullptr,
      true},
 };
@@ -218,7 +247,13 @@ Result<Look> list_runs(
             std::move(launches),
             kNewestLaunch[0],
             options,
-            [](const Launch& launch) { return RowName(launch.job->namespace_, launch.job->id); }
+            [](const Launch& launch) {
+                return launch.job
+                           ? RowName(launch.job->namespace_, launch.job->id)
+                           : RowName(
+                                 launch.record->group->namespace_, launch.record->group->job_id
+                             );
+            }
         )
     );
     std::string json = "[";
@@ -226,7 +261,7 @@ Result<Look> list_runs(
         json += json.size() > 1 ? "," : "";
         if (with_steps) {
             Value run = wire::to_value(run_of(c, launch, verdicts));
-            run.as_map()->emplace("Steps", steps_of(c, *launch.job));
+            run.as_map()->emplace("Steps", launch.job ? steps_of(c, *launch.job) : Value::List());
             json += wire::write_json(run);
         } else {
             wire::append_json(json, run_of(c, launch, verdicts));
@@ -241,23 +276,73 @@ Result<Look> list_runs(
     return look;
 }
 
+/// Which runs to list, by their age.
+struct RunHistory {
+    /// Includes the runs of which only the records are left, and those of earlier versions.
+    bool is_wanted = false;
+    WallTime since;
+};
+
+Result<RunHistory> history_of(const Request& request) {
+    RunHistory out{flag(request, "history").value_or(false), {}};
+    if (const std::string text = text_param(request, "since"); !text.empty()) {
+        const auto since = parse_rfc3339(text);
+        if (!since) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "since must be a time in RFC 3339 format, not \"{}\"",
+                text
+            );
+        }
+        out.since = *since;
+    }
+    return out;
+}
+
+void apply_history(
+    const Context& c,
+    const RunHistory& history,
+    const std::function<bool(const model::ItemGroup&)>& is_meant,
+    std::vector<Launch>& launches
+) {
+    std::erase_if(launches, [&](const Launch& launch) {
+        return WallTime{launch.job->submit_time} < history.since;
+    });
+    if (!history.is_wanted) {
+        return;
+    }
+    std::set<std::tuple<std::string_view, std::string_view, state::VersionOfJob>> listed;
+    for (const Launch& launch : launches) {
+        listed.emplace(launch.job->namespace_, launch.job->id, state::version_of_job(*launch.job));
+    }
+    auto records = recorded_versions(c, [&](const model::ItemGroup& group) {
+        return group.submitted >= history.since && is_meant(group) &&
+               !listed.contains({group.namespace_, group.job_id, state::version_of_job(group)});
+    });
+    if (history.since.is_zero()) {
+        records.resize(std::min(records.size(), kRecordedRunsMax));
+    }
+    for (const model::ItemRecord* record : records) {
+        launches.push_back({nullptr, false, record});
+    }
+}
+
 Outcome job_runs(const Request& request, const PathValues& path, const Context& context) {
+    NL_TRY(const RunHistory history, history_of(request));
     const bool with_steps = flag(request, "steps").value_or(false);
     return read(
         request,
         context,
-        [ns = namespace_of(request),
-         id = path[0],
-         with_steps](const Context& c, const ReadOptions& options) -> Result<Look> {
+        [ns = namespace_of(request), id = path[0], history, with_steps](
+            const Context& c, const ReadOptions& options
+        ) -> Result<Look> {
             const auto job = c.state.job(ns, id);
             const auto children = c.state.jobs_of_parent(ns, id);
             std::vector<Launch> launches;
             for (const auto& child : children) {
                 launches.push_back(launch_of(c, child.job));
             }
-            if (job == nullptr && launches.empty()) {
-                return missing(c, TableId::Jobs, "job not found");
-            }
+            const bool is_known = job != nullptr || !launches.empty();
             if (job != nullptr && !makes_children(*job)) {
                 for (const auto& version : c.state.job_versions(ns, id)) {
                     if (version.job->stop) {
@@ -266,6 +351,13 @@ Outcome job_runs(const Request& request, const PathValues& path, const Context& 
                     const bool newest = version.job->version == job->version;
                     launches.push_back({newest ? job : version.job, newest});
                 }
+            }
+            const auto is_meant = [&](const model::ItemGroup& group) {
+                return group.namespace_ == ns && (group.job_id == id || group.parent_id == id);
+            };
+            apply_history(c, history, is_meant, launches);
+            if (!is_known && launches.empty()) {
+                return missing(c, TableId::Jobs, "job not found");
             }
             NL_TRY(Look look, list_runs(c, std::move(launches), options, with_steps));
             look.keys = {watch_list(TableId::Jobs, ns), watch_list(TableId::Allocs, ns)};
@@ -323,8 +415,19 @@ std::vector<Launch> all_launches(
 
 /// Checks the job summary first, and reads allocations only if it shows a failure.
 bool has_failed(const Context& c, const Launch& launch) {
+    if (launch.record != nullptr) {
+        const std::string recorded = recorded_run(c, *launch.record->group).status;
+        return recorded == "failed" || recorded == "lost";
+    }
     const model::Job& job = *launch.job;
-    if (!model::is_workflow(job)) {
+    // The summary counts a timeout as complete.
+    const bool may_time_out = std::ranges::any_of(job.task_groups, [](const auto& group) {
+        return group.max_run_duration.has_value();
+    });
+    if (launch.newest && job.status != "dead" && !model::is_workflow(job)) {
+        return false;
+    }
+    if (!model::is_workflow(job) && !may_time_out) {
         const model::JobSummary* counts = c.state.job_summary(job.namespace_, job.id);
         if (counts == nullptr || std::ranges::none_of(counts->summary, [](const auto& group) {
                 return group.second.failed > 0 || group.second.lost > 0;
@@ -339,14 +442,21 @@ bool has_failed(const Context& c, const Launch& launch) {
 Outcome all_runs(const Request& request, const PathValues&, const Context& context) {
     const bool latest = flag(request, "latest").value_or(false);
     const bool failed = flag(request, "failed").value_or(false);
+    NL_TRY(const RunHistory history, history_of(request));
     return read(
         request,
         context,
-        [ns = namespace_of(request),
-         latest,
-         failed](const Context& c, const ReadOptions& options) -> Result<Look> {
+        [ns = namespace_of(request), latest, history, failed](
+            const Context& c, const ReadOptions& options
+        ) -> Result<Look> {
             std::vector<Launch> launches = latest ? latest_launches(c, ns, options.prefix)
                                                   : all_launches(c, ns, options.prefix);
+            const auto is_meant = [&](const model::ItemGroup& group) {
+                return !latest && (ns == kAllNamespaces || group.namespace_ == ns) &&
+                       group.job_id.starts_with(options.prefix) &&
+                       visible(c, ns, {policy::ObjectKind::Job, group.namespace_});
+            };
+            apply_history(c, history, is_meant, launches);
             if (failed) {
                 std::erase_if(launches, [&](const Launch& one) { return !has_failed(c, one); });
             }
@@ -363,15 +473,65 @@ Outcome runs(const Request& request, const PathValues&, const Context& context) 
     return job.empty() ? all_runs(request, {}, context) : job_runs(request, {{job}}, context);
 }
 
+Result<Look> find_items(
+    const Context& c, const std::string& ns, const std::string& id, server::ListedItems listed
+) {
+    server::JobItems items;
+    if (const auto job = c.state.job(ns, id)) {
+        if (makes_children(*job) || (job->type != "batch" && !model::is_workflow(*job))) {
+            return fail(
+                ErrorCode::InvalidArgument,
+                "job \"{}\" has no items; name a batch job or one of its child jobs",
+                id
+            );
+        }
+        const Launch launch = launch_of(c, job);
+        items = server::job_items(c.state, *launch.job, job->stop || job->status == "dead", listed);
+    } else {
+        std::optional<state::VersionOfJob> newest;
+        for (const model::ItemRecord& record : state::item_records(c.state.tables(), ns, id)) {
+            newest = state::version_of_job(*record.group);
+        }
+        if (!newest) {
+            return missing(c, TableId::Jobs, "job not found");
+        }
+        items = server::recorded_items(c.state, ns, id, *newest, listed);
+    }
+    Look look;
+    look.response = json_response(wire::to_json(items));
+    look.index = c.state.table_index({TableId::Jobs, TableId::Allocs, TableId::Runs});
+    for (const TableId table : {TableId::Jobs, TableId::Allocs, TableId::Runs}) {
+        look.keys.push_back(state::watch_of_job(table, ns, id));
+    }
+    return look;
+}
+
+Outcome list_items(const Request& request, const PathValues& path, const Context& context) {
+    using server::ListedItems;
+    const ListedItems listed = flag(request, "summary").value_or(false)  ? ListedItems::None
+                               : flag(request, "failed").value_or(false) ? ListedItems::Failed
+                                                                         : ListedItems::All;
+    return read(
+        request,
+        context,
+        [ns = namespace_of(request), id = path[0], listed](const Context& c, const ReadOptions&) {
+            return find_items(c, ns, id, listed);
+        }
+    );
+}
+
 constexpr Route kJobRunRoutes[] = {
-    {{kGet, "/v1/runs", Where::Server, "ns:read-job", "job steps latest failed"},
+    {{kGet, "/v1/job/{id*}/items", Where::Server, "ns:read-job", "failed summary"},
+     "List the items of a batch job's latest run, with their inputs, outcomes and usage.",
+     list_items},
+    {{kGet, "/v1/runs", Where::Server, "ns:read-job", "job steps latest failed history since"},
      "List batch and workflow runs with their results, newest first.",
      runs},
-    {{kGet, "/v1/jobs/runs", Where::Server, "ns:read-job", "latest failed"},
+    {{kGet, "/v1/jobs/runs", Where::Server, "ns:read-job", "latest failed history since"},
      "List batch job launches with their results, newest first.",
      all_runs,
      {.answer = "[]JobRun"}},
-    {{kGet, "/v1/job/{id*}/runs", Where::Server, "ns:read-job", "steps"},
+    {{kGet, "/v1/job/{id*}/runs", Where::Server, "ns:read-job", "steps history since"},
      "List a job's launches with their results, newest first.",
      job_runs,
      {.answer = "[]JobRun"}},

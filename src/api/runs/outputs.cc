@@ -14,6 +14,7 @@
 #include "crypto/aws_signature.h"
 #include "crypto/hash.h"
 #include "model/runs/output.h"
+#include "model/runs/reused_outputs.h"
 #include "policy/variable_items.h"
 #include "state/commands/settings.h"
 #include "wire/value_json.h"
@@ -34,6 +35,8 @@ struct OutputsOf {
     /// A job version or the suffix of a child job's ID; empty for the latest run.
     std::string run;
     bool all = false;
+    /// The run's record, if the job has one. It names the items that earlier runs have produced.
+    Uuid record;
 };
 
 OutputsOf outputs_of(const Request& request, const std::string& id, const Context& c) {
@@ -54,10 +57,31 @@ OutputsOf outputs_of(const Request& request, const std::string& id, const Contex
         out.run = version;
     }
     out.all = parse_bool(text_param(request, "all")).value_or(false);
+    const model::Run* newest = nullptr;
+    for (const model::Run& run : c.state.runs_of_job(ns, id)) {
+        const bool is_meant = out.run.empty() || out.run == fmt::to_string(run.job_version);
+        if (is_meant && (newest == nullptr || newest->create_index < run.create_index)) {
+            newest = &run;
+        }
+    }
+    out.record = newest != nullptr && !out.all ? newest->id : Uuid{};
     return out;
 }
 
 using Entries = std::vector<model::OutputEntry>;
+
+/// Returns the files of the items that a resumed run did not run again.
+Entries outputs_reused_by(const Uuid& run, const Entries& all, const Context& c) {
+    Entries out;
+    for (const model::RunStep& step : c.state.run_steps(run)) {
+        if (!step.reused.empty()) {
+            const Entries own =
+                model::reused_outputs(all, step.name, model::reused_attempts(step.reused));
+            out.insert(out.end(), own.begin(), own.end());
+        }
+    }
+    return out;
+}
 
 /// Lists the outputs of the requested run, and passes them to `then`.
 Outcome with_entries(
@@ -91,6 +115,7 @@ Outcome with_entries(
                     )
                 });
             }
+            Entries reused = outputs_reused_by(requested.record, entries, c);
             if (!requested.run.empty()) {
                 std::erase_if(entries, [&](const model::OutputEntry& one) {
                     return !model::output_run_is(one.run, requested.run);
@@ -103,6 +128,10 @@ Outcome with_entries(
                     return one.run != newest;
                 });
             }
+            std::erase_if(reused, [&](const model::OutputEntry& one) {
+                return !entries.empty() && one.run == entries.back().run;
+            });
+            entries.insert(entries.begin(), reused.begin(), reused.end());
             return then(c, requested.prefix, std::move(entries));
         },
         std::move(location)

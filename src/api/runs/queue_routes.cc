@@ -2,6 +2,7 @@
 #include "api/handling/access.h"
 #include "api/handling/body.h"
 #include "api/handling/params.h"
+#include "api/handling/reading.h"
 #include "api/handling/writing.h"
 #include "api/request_bodies.h"
 #include "api/routes.h"
@@ -9,15 +10,18 @@
 #include "jobspec/step_graph.h"
 #include "model/runs/steps.h"
 #include "server/evals/parent_gates.h"
+#include "server/evals/queue_answers.h"
 #include "server/evals/queue_report.h"
 #include "state/commands/children.h"
 #include "state/features.h"
 #include "state/queries/attempts.h"
+#include "state/queries/items.h"
 #include "wire/json.h"
 
 #include <fmt/format.h>
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <tuple>
 
@@ -33,24 +37,44 @@ Outcome read_queue(
     const Request& request,
     const Context& context,
     server::QueueQuery query,
-    Response (*respond)(const server::QueueReport&)
+    Response (*respond)(const server::QueueReport&, const Context&)
 ) {
     const std::string wanted = namespace_of(request);
     for (const model::Namespace& ns : context.state.namespaces()) {
-        if ((wanted == kAllNamespaces || wanted == ns.name) &&
-            may(context, ns.name, policy::Capability::ReadJob)) {
+        if (!may(context, ns.name, policy::Capability::ReadJob)) {
+            continue;
+        }
+        query.readable.insert(ns.name);
+        if (wanted == kAllNamespaces || wanted == ns.name) {
             query.namespaces.insert(ns.name);
         }
     }
     return ask_servers(
         {ReadQueue{std::make_shared<const server::QueueQuery>(std::move(query))}},
-        [respond](const Context&, const ServerAnswered& reply) -> Outcome {
+        [respond](const Context& now, const ServerAnswered& reply) -> Outcome {
             if (!reply.result) {
                 return error_response(reply.result.error());
             }
-            return respond(reply.queue != nullptr ? *reply.queue : server::QueueReport{});
+            return respond(reply.queue != nullptr ? *reply.queue : server::QueueReport{}, now);
         }
     );
+}
+
+std::string_view standing_of(
+    const server::QueuedJob& queued, server::QueueAnswers& answers, const Context& context
+) {
+    const auto job = context.state.job(queued.namespace_, queued.job_id);
+    server::QueueStanding standing = server::QueueStanding::Moving;
+    for (const model::Evaluation& eval :
+         context.state.evals_of_job(queued.namespace_, queued.job_id)) {
+        if (job != nullptr && eval.status == model::EvalStatus::Blocked &&
+            !eval.failed_tg_allocs.empty()) {
+            standing = answers.of(context.state, *job, eval, context.wall).standing;
+        }
+    }
+    const bool is_held =
+        standing == server::QueueStanding::Held || queued.waits_for == server::kWaitsForReserved;
+    return standing == server::QueueStanding::Unfit ? "unfit" : is_held ? "held" : "moving";
 }
 
 Outcome list_queued_jobs(
@@ -68,8 +92,13 @@ Outcome list_queued_jobs(
         {.namespaces = {},
          .job_id = text_param(request, "job"),
          .limit = options.per_page == 0 ? kQueueJobsDefault : options.per_page},
-        [](const server::QueueReport& report) {
-            Response out = json_response(wire::to_json(report.jobs));
+        [](const server::QueueReport& report, const Context& now) {
+            std::vector<server::QueuedJob> jobs = report.jobs;
+            server::QueueAnswers answers;
+            for (server::QueuedJob& job : jobs) {
+                job.standing = standing_of(job, answers, now);
+            }
+            Response out = json_response(wire::to_json(jobs));
             out.headers.push_back({"X-Nomad-Total", fmt::format("{}", report.total)});
             return out;
         }
@@ -79,9 +108,70 @@ Outcome list_queued_jobs(
 Outcome list_queue_tenants(
     const Request& request, const PathValues& /*path*/, const Context& context
 ) {
-    return read_queue(request, context, {}, [](const server::QueueReport& report) {
+    return read_queue(request, context, {}, [](const server::QueueReport& report, const Context&) {
         return json_response(wire::to_json(report.tenants));
     });
+}
+
+/// A job's running batch allocations, and what they hold together, in MHz and MiB.
+struct RunningJob {
+    std::string namespace_{};
+    std::string job_id{};
+    std::string submitter_name{};
+    std::int64_t allocations{};
+    std::int64_t cpu{};
+    std::int64_t memory_mb{};
+    /// When the oldest of them was placed, in nanoseconds since the epoch.
+    std::int64_t start_time{};
+
+    NL_FIELDS(
+        RunningJob,
+        (1, namespace_),
+        (2, job_id),
+        (3, submitter_name),
+        (4, allocations),
+        (5, cpu),
+        (6, memory_mb),
+        (7, start_time)
+    )
+};
+
+Result<Look> running_jobs(const Context& c, const Query& query) {
+    std::map<std::pair<std::string_view, std::string_view>, RunningJob> by_job;
+    for (const state::AllocView alloc : c.state.allocs()) {
+        const model::Job& job = alloc.job();
+        if (!alloc.holds_resources() || !model::runs_to_completion(job, alloc.group()) ||
+            (query.ns != kAllNamespaces && query.ns != job.namespace_) ||
+            !may(c, job.namespace_, policy::Capability::ReadJob)) {
+            continue;
+        }
+        RunningJob& running = by_job[{job.namespace_, job.id}];
+        if (running.allocations++ == 0) {
+            const model::ACLToken* token = c.state.acl_token(job.nomad_token_id);
+            running.namespace_ = job.namespace_;
+            running.job_id = job.id;
+            running.submitter_name = token != nullptr ? token->name : "";
+            running.start_time = alloc.create_time();
+        }
+        running.cpu += alloc.takes().cpu;
+        running.memory_mb += alloc.takes().memory_mb;
+        running.start_time = std::min(running.start_time, alloc.create_time());
+    }
+    std::vector<RunningJob> jobs;
+    jobs.reserve(by_job.size());
+    for (auto& [key, running] : by_job) {
+        jobs.push_back(std::move(running));
+    }
+    std::ranges::stable_sort(jobs, {}, &RunningJob::start_time);
+    const std::uint64_t limit =
+        query.options.per_page == 0 ? kQueueJobsDefault : query.options.per_page;
+    jobs.resize(std::min<std::size_t>(jobs.size(), limit));
+    Look look;
+    look.response = json_response(wire::to_json(jobs));
+    look.response.headers.push_back({"X-Nomad-Total", fmt::format("{}", by_job.size())});
+    look.index = waitable_index(c, TableId::Allocs);
+    look.keys = {state::watch_table(TableId::Allocs)};
+    return look;
 }
 
 // ---- children
@@ -145,7 +235,7 @@ bool reschedule_failed_allocs(
 ) {
     const std::size_t before = command.retries.items.size();
     for (const state::AllocView& alloc : state::deciding_attempts(state, child)) {
-        if (alloc.client_status() == model::AllocClientStatus::Failed && !alloc.server_terminal()) {
+        if (state::has_failed_its_work(alloc) && !alloc.server_terminal()) {
             commands::TransitionItem& item = command.retries.items.emplace_back();
             item.alloc_id = alloc.id();
             item.transition.force_reschedule = true;
@@ -250,7 +340,15 @@ Outcome change_children(const Request& request, const PathValues& path, const Co
 
 Outcome pause_children(const Request& request, const PathValues& path, const Context& context) {
     const std::string ns = namespace_of(request);
-    NL_TRY_VOID(check_parent(ns, path[0], context, false));
+    // The items of an array wait in the queue like the children of a parent.
+    const auto job = context.state.job(ns, path[0]);
+    if (job == nullptr || job->type != "batch" || !is_scheduled(*job)) {
+        NL_TRY_VOID(check_parent(ns, path[0], context, false));
+    } else if (!state::has_item_records(context.state)) {
+        return text_response(
+            400, fmt::format("an array cannot be paused yet; {}", state::kRaiseLevelAdvice)
+        );
+    }
     NL_TRY(const auto& body, optional_body(request));
     return propose(
         commands::ChildrenControl{
@@ -267,11 +365,14 @@ constexpr Route kQueueRoutes[] = {
     {{kGet, "/v1/queue/jobs", Where::Leader, "ns:read-job", "job"},
      "List the waiting jobs in order, with what each waits for.",
      list_queued_jobs},
+    {{kGet, "/v1/queue/running", Where::Server, "ns:read-job", ""},
+     "List the jobs with running batch work, oldest first.",
+     reads<running_jobs>},
     {{kGet, "/v1/queue/tenants", Where::Leader, "ns:read-job", ""},
      "List the waiting and running batch work of each namespace.",
      list_queue_tenants},
     {{kPut, "/v1/job/{id*}/children/pause", Where::Leader, "ns:submit-job", ""},
-     "Keep a job's children from starting, or resume them with End.",
+     "Keep a job's children or an array's items from starting, or resume them with End.",
      pause_children,
      {.body = "?{End:boolean}"}},
     {{kPut, "/v1/job/{id*}/children/stop", Where::Leader, "ns:submit-job|ns:deregister-job", ""},

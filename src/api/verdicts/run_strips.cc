@@ -2,6 +2,7 @@
 
 #include "api/handling/listing.h"
 #include "api/runs/job_runs.h"
+#include "server/evals/queue_answers.h"
 #include "server/verdicts/verdicts.h"
 
 #include <algorithm>
@@ -57,12 +58,13 @@ model::RunStrip strip_of(const Context& c, Gathered& gathered) {
 
 std::vector<model::RunStrip> run_strips(const Context& c, std::string_view ns, WallTime since) {
     std::map<std::pair<std::string_view, std::string_view>, Gathered> by_job;
+    server::QueueAnswers queue;
     for (const auto& row : ns == kAllNamespaces ? c.state.jobs() : c.state.jobs(ns)) {
         const model::Job& job = *row.job;
         if (!is_a_run(job) || !visible(c, ns, {policy::ObjectKind::Job, job.namespace_})) {
             continue;
         }
-        const model::Verdict verdict = server::job_verdict(c.state, job, c.wall);
+        const model::Verdict verdict = server::job_verdict(c.state, job, c.wall, &queue);
         if (job.status == "dead" && std::max(job.submit_time, verdict.since) < since.unix_ns) {
             continue;
         }

@@ -406,12 +406,17 @@ private:
         };
         context_.line("");
         context_.line("Task Events:");
-        context_.ui().line(key_values({
+        Pairs facts{
             {"Started At", time_or("StartedAt")},
             {"Finished At", time_or("FinishedAt")},
             {"Total Restarts", state["Restarts"].integer_text()},
             {"Last Restart", time_or("LastRestart")},
-        }));
+        };
+        if (const std::int64_t peak = state["PeakMemoryBytes"].integer(); peak > 0) {
+            facts.emplace_back("CPU Time", short_duration(Duration{state["CPUTime"].integer()}));
+            facts.emplace_back("Peak Memory", binary_size(static_cast<std::uint64_t>(peak)));
+        }
+        context_.ui().line(key_values(facts));
         std::vector<Row> rows{{"Time", "Type", "Description"}};
         const Value::List& events = state["Events"].list();
         for (auto event = events.rbegin(); event != events.rend(); ++event) {

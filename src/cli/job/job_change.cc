@@ -92,9 +92,17 @@ Result<int> run_start(Context& context, Api& api) {
     if (source) {
         submission = std::move(*source);
     }
+    Value::Map request{{"Job", again}, {"Submission", std::move(submission)}};
+    // A batch job that was interrupted goes on where it was. One that had finished runs again.
+    if (Doc(versions[0])["Type"].text() == "batch") {
+        const auto items = api.get({"job", job.id, "items"}, {{"summary", "true"}});
+        if (items && Doc(*items)["Stopped"].integer() > 0) {
+            request.insert_or_assign("Resume", true);
+        }
+    }
     NL_TRY_OR(
         const Value answer,
-        api.put({"jobs"}, {}, Value::Map{{"Job", again}, {"Submission", std::move(submission)}}),
+        api.put({"jobs"}, {}, request),
         "Error registering job with id {}",
         job.id
     );
@@ -169,8 +177,7 @@ Result<int> run_dispatch(Context& context) {
     show_page_link_above(
         context, *api, job_page(child, api->settings().namespace_), "View this job"
     );
-    // Nomad's exit code here knows no placement failure of its own.
-    return context.exit_code(monitor_evaluation(context, *api, evaluation)) == 0 ? 0 : 1;
+    return monitor_evaluation(context, *api, evaluation);
 }
 
 Result<int> run_eval(Context& context, Api& api) {

@@ -122,7 +122,7 @@ void add_job_run_commands(Registry& registry) {
         .flag(detach_flag())
         .bool_flag(
             "resume",
-            "For a workflow, reuse the results of successful, unchanged steps, up to the first failed or changed step."
+            "Run only the items and steps that have not succeeded with the same command and input. Resources, limits and counts may differ."
         )
         .flag(verbose_flag())
         .bool_flag("output", "Print the job in the API's JSON format without submitting it.")

@@ -90,7 +90,11 @@ bool is_ours(std::string_view shape, std::string_view key) {
     std::string field;
     for (std::size_t i = 0; i < key.size(); ++i) {
         const bool capital = key[i] >= 'A' && key[i] <= 'Z';
-        if (capital && i > 0 && key[i - 1] >= 'a' && key[i - 1] <= 'z') {
+        const auto is_lower = [&](std::size_t at) {
+            return at < key.size() && key[at] >= 'a' && key[at] <= 'z';
+        };
+        // A word may follow an abbreviation, as in "CPUTime", but "IDs" is one word.
+        if (capital && i > 0 && (is_lower(i - 1) || (is_lower(i + 1) && is_lower(i + 2)))) {
             field += '_';
         }
         field += lower_case(key[i]);

@@ -2,6 +2,7 @@
 #include "base/bytes.h"
 #include "cli/context.h"
 #include "cli/requests/lookup.h"
+#include "cli/runs/since.h"
 
 #include <algorithm>
 #include <map>
@@ -17,10 +18,14 @@ constexpr std::size_t kSortedLogBytesMax = 256U << 20;
 /// Longer lines are split.
 constexpr std::size_t kJobLogLineBytesMax = 16U << 20;
 
+/// The longest input that is shown in place of an item's index.
+constexpr std::size_t kInputLabelMax = 60;
+
 /// Maps allocations to names such as "table[3]". The index is omitted for a step with one instance.
 class StepNames {
 public:
-    StepNames(Api& api, std::string job) : api_(api), job_(std::move(job)) {}
+    StepNames(Api& api, std::string job, bool only_failed)
+        : api_(api), job_(std::move(job)), only_failed_(only_failed) {}
 
     const std::string& of(const std::string& allocation) {
         if (!names_.contains(allocation)) {
@@ -68,10 +73,45 @@ private:
             }
             failed_[id] = alloc["ClientStatus"].text() == "failed";
         }
+        if (only_failed_) {
+            load_failed_items(*list);
+        }
+    }
+
+    /// Of a batch job, only the latest run counts, and its items are named by their inputs.
+    void load_failed_items(Doc allocs) {
+        // Services and servers of earlier releases have no items.
+        const auto answer = api_.get({"job", job_, "items"});
+        if (!answer) {
+            return;
+        }
+        const Doc run(*answer);
+        std::map<std::string, Doc> by_name;
+        for (const Doc item : run["Items"].list()) {
+            by_name.emplace(
+                fmt::format("{}.{}[{}]", job_, item["Group"].text(), item["Index"].integer()), item
+            );
+        }
+        for (const Doc alloc : allocs.list()) {
+            const auto item = by_name.find(alloc["Name"].text());
+            if (item == by_name.end()) {
+                continue;
+            }
+            const std::string id = alloc["ID"].text();
+            const bool has_timed_out = item->second["AllocID"].text() == id &&
+                                       item->second["Outcome"].text() == "timed out";
+            failed_[id] = (failed_[id] || has_timed_out) &&
+                          alloc["JobVersion"].integer() == run["JobVersion"].integer();
+            const std::string input = item->second["Input"].text();
+            if (!input.empty() && input.size() <= kInputLabelMax && !input.contains('\n')) {
+                names_[id] = fmt::format("{}[{}]", alloc["TaskGroup"].text(), input);
+            }
+        }
     }
 
     Api& api_;
     std::string job_;
+    bool only_failed_;
     std::map<std::string, std::string> names_;
     std::map<std::string, bool> failed_;
     std::set<std::string> with_several_tasks_;
@@ -260,31 +300,6 @@ private:
     bool has_error_ = false;
 };
 
-Result<WallTime> parse_log_since(const Context& context) {
-    const std::string text = context.text("since");
-    const WallTime now = context.env().now();
-    // Days are not a unit of durations, but they are common for logs.
-    const bool in_days = text.ends_with('d');
-    const std::int64_t factor = in_days ? 24 : 1;
-    if (const auto age = parse_duration(in_days ? text.substr(0, text.size() - 1) + "h" : text);
-        age && age->ns >= 0) {
-        return WallTime{now.unix_ns - std::min(age->ns, (now.unix_ns - 1) / factor) * factor};
-    }
-    if (const auto time = parse_rfc3339(text)) {
-        return *time;
-    }
-    for (const char* rest : {"Z", ":00Z", "T00:00:00Z"}) {
-        if (const auto local = parse_rfc3339(text + rest)) {
-            return *local - seconds(context.env().utc_offset_seconds(*local));
-        }
-    }
-    return failure(
-        "flag -since must be a duration such as 30m or 2d, or a time such as 2026-03-01T22:00, not "
-        "\"{}\"",
-        text
-    );
-}
-
 Result<Query> job_logs_query(const Context& context) {
     if (context.flags().integer("n") < 0) {
         return failure("flag -n must be a number of lines, which cannot be negative");
@@ -298,7 +313,7 @@ Result<Query> job_logs_query(const Context& context) {
         query.emplace_back("type", context.on("stdout") ? "stdout" : "stderr");
     }
     if (context.flags().given("since")) {
-        NL_TRY(const WallTime since, parse_log_since(context));
+        NL_TRY(const WallTime since, parse_since_flag(context));
         query.emplace_back("since", to_rfc3339(since));
     }
     if (needs_log_times(context)) {
@@ -319,7 +334,7 @@ Result<int> run_job_logs(Context& context, Api& api) {
     NL_TRY(const auto other, context.open_api());
     other->use_namespace(api.settings().namespace_);
     choose_run(context, api, *found);
-    StepNames names(*other, found->id);
+    StepNames names(*other, found->id, context.on("failed"));
     JobLogPrinter printer(context, names);
     std::string rest;
     const auto done =
@@ -371,7 +386,10 @@ void add_job_logs_commands(Registry& registry) {
             "terminal and with -since."
         )
         .bool_flag("f", "Follow the output as it is written.")
-        .bool_flag("failed", "Show only the logs of failed allocations.");
+        .bool_flag(
+            "failed",
+            "Show only the logs of failed allocations. For a batch job, those of its latest run."
+        );
 }
 
 }  // namespace nl::cli

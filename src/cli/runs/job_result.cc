@@ -1,5 +1,6 @@
 #include "cli/runs/job_result.h"
 
+#include "model/allocation/allocation.h"
 #include "cli/follow/failure.h"
 #include "cli/follow/monitor.h"
 #include "cli/output/tables.h"
@@ -215,7 +216,8 @@ Result<int> wait_for_result(
             const std::int64_t otherwise = Doc(state)["Failed"].flag() ? 1 : 0;
             worst = std::max(worst, std::max(exit_code(Doc(state)).value_or(otherwise), otherwise));
         }
-        if (alloc["ClientStatus"].text() != "complete") {
+        if (alloc["ClientStatus"].text() != "complete" ||
+            alloc["ClientDescription"].text() == model::kOutOfTime) {
             worst = std::max<std::int64_t>(worst, 1);
         }
     }

@@ -1,12 +1,16 @@
 // Commands that list the runs of batch jobs and workflows, and control a workflow's run.
+#include "base/byte_size.h"
 #include "cli/context.h"
 #include "cli/follow/monitor.h"
 #include "cli/job/job_source.h"
 #include "cli/requests/lookup.h"
 #include "cli/runs/queue.h"
 #include "cli/runs/run_view.h"
+#include "cli/runs/since.h"
+#include "model/allocation/allocation.h"
 
 #include <algorithm>
+#include <map>
 
 namespace nl::cli {
 
@@ -22,25 +26,68 @@ std::string seconds_between(Doc began, Doc ended) {
                : short_duration(Duration{(to - from).ns / kSecond * kSecond});
 }
 
+/// Prints what the runs have used, by namespace and user.
+void print_run_totals(Context& context, const Value::List& runs) {
+    struct Totals {
+        std::int64_t runs{0};
+        std::int64_t failed{0};
+        std::int64_t allocs{0};
+        /// In seconds, so that no sum overflows.
+        double cpu_time{0};
+        std::int64_t peak_memory_bytes{0};
+    };
+    std::map<std::pair<std::string, std::string>, Totals> by_user;
+    for (const Doc run : runs) {
+        Totals& totals = by_user[{run["Namespace"].text(), run["SubmitterName"].text()}];
+        const std::string status = run["Status"].text();
+        ++totals.runs;
+        totals.failed += status == "failed" || status == "lost" ? 1 : 0;
+        totals.allocs += run["Allocs"].integer();
+        totals.cpu_time += Duration{run["CPUTime"].integer()}.seconds();
+        totals.peak_memory_bytes =
+            std::max(totals.peak_memory_bytes, run["PeakMemoryBytes"].integer());
+    }
+    std::vector<Row> rows{
+        {"Namespace", "User", "Runs", "Failed", "Allocations", "CPU Seconds", "Peak Memory"}
+    };
+    for (const auto& [key, totals] : by_user) {
+        rows.push_back(
+            {key.first,
+             key.second,
+             fmt::to_string(totals.runs),
+             fmt::to_string(totals.failed),
+             fmt::to_string(totals.allocs),
+             fmt::format("{:.1f}", totals.cpu_time),
+             binary_size(static_cast<std::uint64_t>(totals.peak_memory_bytes))}
+        );
+    }
+    context.ui().section("Totals");
+    context.ui().line(table(rows, "-"));
+}
+
 Result<int> run_job_runs(Context& context, Api& api) {
-    Query query;
+    Query query{{"history", "true"}};
     if (const std::string job = context.argument(0); !job.empty()) {
-        NL_TRY(const FoundJob found, find_job(context, api, job));
-        query.emplace_back("job", found.id);
+        const auto found = find_job(context, api, job);
+        // The records of a job outlast it.
+        if (!found && !api.get({"runs"}, {{"job", job}, {"history", "true"}, {"per_page", "1"}})) {
+            return std::unexpected(found.error());
+        }
+        query.emplace_back("job", found ? found->id : job);
     }
     if (context.on("failed")) {
         query.emplace_back("filter", "Status == \"failed\" or Status == \"lost\"");
     }
+    WallTime since;
+    if (!context.text("since").empty()) {
+        NL_TRY(since, parse_since_flag(context));
+        query.emplace_back("since", to_rfc3339(since));
+    }
     NL_TRY_OR(const Value runs, api.get({"runs"}, std::move(query)), "Error listing runs");
     Value::List shown;
-    const std::string since = context.text("since");
-    const auto span = parse_duration(since);
-    if (!since.empty() && !span) {
-        return failure("Error parsing since value \"{}\": {}", since, span.error().message);
-    }
-    for (const Value& value : *runs.as_list()) {
-        const WallTime at = read_time(Doc(value)["SubmitTime"]);
-        if (since.empty() || at + *span >= context.env().now()) {
+    for (const Value& value : Doc(runs).list()) {
+        // Servers of earlier releases ignore the parameter.
+        if (read_time(Doc(value)["SubmitTime"]) >= since) {
             shown.push_back(value);
         }
     }
@@ -53,20 +100,32 @@ Result<int> run_job_runs(Context& context, Api& api) {
     }
     std::vector<Row> rows{{"Job", "Version", "Status", "Trigger", "Submitted", "Took", "Exit Code"}
     };
+    // Without ACLs, runs have no user.
+    const bool has_users =
+        std::ranges::any_of(shown, [](Doc run) { return !run["SubmitterName"].text().empty(); });
+    if (has_users) {
+        rows.front().emplace_back("User");
+    }
     const auto is_waiting = [](Doc run) { return run["Status"].text() == "pending"; };
-    for (const Value& value : without_long_backlog(context, std::move(shown), is_waiting, "all")) {
+    for (const Value& value : without_long_backlog(context, shown, is_waiting, "all")) {
         const Doc run(value);
         rows.push_back(
             {run["ID"].text(),
              run["JobVersion"].integer_text(),
-             run["Status"].text(),
+             run[run["Outcome"].text().empty() ? "Status" : "Outcome"].text(),
              run["Trigger"].text(),
              context.time(run["SubmitTime"]),
              seconds_between(run["StartTime"], run["EndTime"]),
              run["ExitCode"].is_null() ? "" : run["ExitCode"].integer_text()}
         );
+        if (has_users) {
+            rows.back().push_back(run["SubmitterName"].text());
+        }
     }
     context.ui().line(table(rows, "-"));
+    if (!since.is_zero()) {
+        print_run_totals(context, shown);
+    }
     return 0;
 }
 
@@ -85,8 +144,10 @@ bool selects_steps(const Context& context) {
 Result<int> retry_allocations(Context& context, Api& api, const std::string& job) {
     NL_TRY_OR(const Value allocs, api.get({"job", job, "allocations"}), "Error querying the job");
     if (std::ranges::none_of(Doc(allocs).list(), [](Doc alloc) {
-            return alloc["ClientStatus"].text() == "failed" &&
-                   alloc["DesiredStatus"].text() == "run" && alloc["NextAllocation"].text().empty();
+            const bool has_failed = alloc["ClientStatus"].text() == "failed" ||
+                                    alloc["ClientDescription"].text() == model::kOutOfTime;
+            return has_failed && alloc["DesiredStatus"].text() == "run" &&
+                   alloc["NextAllocation"].text().empty();
         })) {
         return failure("Job \"{}\" has no failed allocations to run again", job);
     }
@@ -152,6 +213,19 @@ Result<int> run_job_pause(Context& context, Api& api) {
     if (context.on("children") || (is_parent_job(found.stub) && lacks_steps(api, found.id))) {
         return pause_children(context, api, found.id, ends);
     }
+    if (Doc(found.stub)["Type"].text() == "batch" && !is_parent_job(found.stub)) {
+        if (lacks_steps(api, found.id)) {
+            return pause_array(context, api, found.id, ends);
+        }
+        // A paused array becomes a workflow when it is given max_parallel.
+        const auto summary = api.get({"job", found.id, "summary"});
+        if (ends && summary && Doc(*summary)["Paused"].flag()) {
+            NL_TRY_VOID_OR(
+                api.put({"job", found.id, "children", "pause"}, {}, Value::Map{{"End", true}}),
+                "Error resuming the job"
+            );
+        }
+    }
     choose_run(context, api, found);
     const std::string& job = found.id;
     NL_TRY_VOID_OR(
@@ -188,12 +262,16 @@ void add_job_runs_commands(Registry& registry) {
     registry.add("job runs", "List runs of batch jobs and workflows", run_job_runs)
         .usage("[options] [<job>]")
         .arguments(0, 1, "one argument at most: <job>")
-        .help("Lists the runs of batch jobs, their child jobs and workflows, newest first.")
+        .help(
+            "Lists the runs of batch jobs, their child jobs and workflows, newest first. Runs are "
+            "remembered for 30 days. With -since, it adds totals by namespace and user."
+        )
         .example("job runs -failed -since 24h")
+        .example("job runs -namespace '*' -since 7d")
         .example("job runs backup")
         .bool_flag("failed", "Show only failed runs.")
         .bool_flag("all", "List all waiting runs, and not only the newest 100.")
-        .text_flag("since", "Show only runs submitted within this duration, such as 24h.")
+        .text_flag("since", "Show only runs submitted within this duration, such as 24h or 7d.")
         .flags(object_flags());
 
     registry.add("job again", "Run failed steps, allocations or child jobs again", run_job_again)
@@ -217,12 +295,13 @@ void add_job_runs_commands(Registry& registry) {
         .bool_flag("plan", "Show which steps would run, without running them.")
         .bool_flag("detach", "Do not monitor the run.");
 
-    registry.add("job pause", "Pause a workflow's run or a job's children", run_job_pause)
+    registry.add("job pause", "Pause a workflow's run, an array or a job's children", run_job_pause)
         .argument("job")
         .usage("[-children] [-end] <job>")
         .help(
             "Pauses a run. Running steps continue, but no new step starts until `job pause "
-            "-end`.\n\n"
+            "-end`.\n"
+            "For any other batch job, no new item starts.\n\n"
             "With -children, it pauses all children of a parameterized or periodic job, including "
             "later\n"
             "ones. That is the default if the children are not workflows."

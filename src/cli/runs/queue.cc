@@ -11,6 +11,14 @@ constexpr std::size_t kWaitingRowsMax = 100;
 constexpr std::int64_t kQueueRowsDefault = 25;
 
 std::string reservation_text(const Context& context, Doc job) {
+    if (job["Standing"].text() == "unfit") {
+        return " (it cannot fit, even when the running batch jobs end)";
+    }
+    if (const std::string holder = job["HeldBy"].text(); !holder.empty()) {
+        const std::string ns = job["HeldByNamespace"].text();
+        return ns == job["Namespace"].text() ? fmt::format(" ({})", holder)
+                                             : fmt::format(" ({} in namespace {})", holder, ns);
+    }
     if (!job["Reserved"].flag()) {
         return "";
     }
@@ -70,7 +78,12 @@ Result<int> run_queue_tenants(Context& context, Api& api) {
         return context.print_object(tenants);
     }
     std::vector<Row> rows{
-        {"Namespace", "Waiting Jobs", "Waiting Allocations", "Running Allocations", "Share"}
+        {"Namespace",
+         "Waiting Jobs",
+         "Waiting Allocations",
+         "Running Allocations",
+         "Share",
+         "Recent Share"}
     };
     for (const Doc tenant : Doc(tenants).list()) {
         if (tenant["WaitingJobs"].integer() + tenant["Running"].integer() > 0) {
@@ -79,7 +92,8 @@ Result<int> run_queue_tenants(Context& context, Api& api) {
                  tenant["WaitingJobs"].integer_text(),
                  tenant["Waiting"].integer_text(),
                  tenant["Running"].integer_text(),
-                 fmt::format("{}%", std::lround(100 * tenant["Share"].number()))}
+                 fmt::format("{}%", std::lround(100 * tenant["Share"].number())),
+                 fmt::format("{}%", std::lround(100 * tenant["RecentShare"].number()))}
             );
         }
     }
@@ -152,6 +166,20 @@ Result<int> pause_children(Context& context, Api& api, const std::string& parent
     return 0;
 }
 
+Result<int> pause_array(Context& context, Api& api, const std::string& job, bool ends) {
+    NL_TRY_VOID_OR(
+        api.put({"job", job, "children", "pause"}, {}, Value::Map{{"End", ends}}),
+        "Error {} the job",
+        ends ? "resuming" : "pausing"
+    );
+    context.line(
+        "{}",
+        ends ? "The job has resumed"
+             : "No further item starts until `job pause -end`; running items continue"
+    );
+    return 0;
+}
+
 Result<int> stop_children(Context& context, Api& api, const std::string& parent) {
     NL_TRY_OR(
         const Value response,
@@ -195,7 +223,7 @@ void add_queue_commands(Registry& registry) {
     registry.add("queue tenants", "Show each namespace's batch work", run_queue_tenants)
         .help(
             "Shows how much batch work is waiting and running in each namespace. Among jobs of\n"
-            "equal priority, the namespace with the smallest share goes first."
+            "equal priority, the namespace with the smallest sum of both shares goes first."
         )
         .example("queue tenants -namespace '*'")
         .flags(object_flags());

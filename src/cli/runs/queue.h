@@ -25,6 +25,9 @@ Value::List without_long_backlog(
     const char* flag
 );
 
+/// Pauses or resumes the items of a batch job that is not a workflow.
+Result<int> pause_array(Context& context, Api& api, const std::string& job, bool ends);
+
 // Each changes all children of the parent, and reports the result.
 Result<int> pause_children(Context& context, Api& api, const std::string& parent, bool ends);
 Result<int> stop_children(Context& context, Api& api, const std::string& parent);

@@ -2,6 +2,7 @@
 
 #include "base/size_text.h"
 #include "model/runs/output.h"
+#include "model/runs/reused_outputs.h"
 #include "model/runs/steps.h"
 #include "wire/value_json.h"
 
@@ -39,6 +40,8 @@ std::string summary_of(
                 {"Signal", signal},
                 {"Failed", state.failed},
                 {"Restarts", state.restarts},
+                {"CPUTime", state.cpu_time.ns},
+                {"PeakMemoryBytes", state.peak_memory_bytes},
                 {"StartedAt", to_rfc3339(state.started_at)},
                 {"FinishedAt", to_rfc3339(state.finished_at)},
             }
@@ -106,6 +109,11 @@ void point_to_outputs(env::FetchArtifact& artifact, const model::Allocation& all
     const std::string step = artifact.source.substr(model::kOutputSource.size());
     const auto result = alloc.run_outputs.find(step.substr(0, step.find('/')));
     artifact.options["result"] = result == alloc.run_outputs.end() ? "" : result->second;
+    for (const auto& [key, attempts] : alloc.run_outputs) {
+        if ((std::string(model::kReusedOutputsKey) + step + "/").starts_with(key + "/")) {
+            artifact.options["reused"] = attempts;
+        }
+    }
 }
 
 bool OutputUploader::is_wanted(const model::Allocation& alloc, const model::TaskGroup& group) {

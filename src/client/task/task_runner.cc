@@ -385,6 +385,8 @@ void TaskRunner::on_exit(RunnerContext& c, const Exited& exited) {
             // Told twice; the first time it was handled.
             return;
     }
+    state_.cpu_time = state_.cpu_time + result.cpu_time;
+    state_.peak_memory_bytes = std::max(state_.peak_memory_bytes, result.peak_memory_bytes);
     const bool stopping = phase_ == Phase::Stopping || phase_ == Phase::ShutdownDelay;
     deadline_ = Instant::max();
     leaves_network_ = false;

@@ -4,6 +4,7 @@
 #include "drivers/outputs/output_files.h"
 #include "io/files.h"
 #include "io/unique_fd.h"
+#include "model/runs/reused_outputs.h"
 #include "wire/value_json.h"
 
 #include <fcntl.h>
@@ -356,13 +357,17 @@ Result<void> Outputs::fetch(
     options.given_up = [&stop] { return stop().has_value(); };
     NL_TRY(const auto store, open_output_store(options, requester));
     const std::string job = fmt::format("{}/{}/", option_of(work, "namespace"), source.job);
-    NL_TRY(auto found, list_outputs(*store, job, source.result.empty() ? source.run : ""));
+    const std::string attempts = option_of(work, "reused");
+    const bool is_one_run = source.result.empty() && attempts.empty();
+    NL_TRY(auto found, list_outputs(*store, job, is_one_run ? source.run : ""));
     found = model::readable_outputs(std::move(found), true);
+    const auto reused = model::reused_outputs(found, source.step, attempts);
     std::erase_if(found, [&](const model::OutputEntry& one) {
         // A job that was purged and registered again may have had a run of that name before.
         const bool is_of_run =
-            source.result.empty() ||
-            (model::output_run_is(one.run, source.result) && one.run < source.run);
+            source.result.empty()
+                ? source.run.empty() || one.run == source.run
+                : model::output_run_is(one.run, source.result) && one.run < source.run;
         return one.step != source.step || one.name == model::kOutputSummary || !is_of_run;
     });
     if (!found.empty()) {
@@ -370,6 +375,10 @@ Result<void> Outputs::fetch(
         const std::string newest = found.back().run;
         std::erase_if(found, [&](const model::OutputEntry& one) { return one.run != newest; });
     }
+    const std::string own_run = found.empty() ? "" : found.back().run;
+    std::ranges::copy_if(reused, std::back_inserter(found), [&](const model::OutputEntry& one) {
+        return one.run != own_run && one.name != model::kOutputSummary;
+    });
     std::erase_if(found, [&](const model::OutputEntry& one) {
         return !source.pattern.empty() && !model::output_matches(source.pattern, one.name) &&
                !model::output_matches(source.pattern, model::output_short_name(one.name));

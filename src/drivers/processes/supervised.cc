@@ -41,6 +41,8 @@ client::ExitResult result_of(const supervisor::ExitInfo& exit) {
     result.exit_code = exit.exit_code;
     result.signal = exit.signal;
     result.finished_at = {exit.at_unix_ns};
+    result.cpu_time = {exit.user_ns + exit.system_ns};
+    result.peak_memory_bytes = exit.max_rss_kb * 1024;
     if (exit.unknown) {
         result.error =
             "the exit status is unknown because the machine or the supervisor's guardian process was down when the task exited";

@@ -9,6 +9,7 @@
 #include "state/queries/attempts.h"
 #include "state/queries/instances.h"
 #include "state/queries/replacements.h"
+#include "state/queries/items.h"
 
 #include <algorithm>
 #include <map>
@@ -95,6 +96,11 @@ void fill(
     a.stops_at_once = move.kind == state::MoveKind::Immediate;
     a.move_owner = move.owner;
     a.reschedule = wish.force_reschedule.value_or(false);
+    // As in Nomad, a timeout is final, unless an operator retries it.
+    if (a.reschedule && !a.migrate && state::is_complete_by_timeout(view)) {
+        a.client = model::AllocClientStatus::Failed;
+        a.has_done_its_work = false;
+    }
     // A deployment's wish is about what becomes of it when it fails: only `alloc stop`, which
     // says of `migrate` that it is not meant, wants to be rid of one that runs.
     a.may_reschedule =

@@ -195,6 +195,9 @@ struct ReconcileInput {
     /// This version is deployed in turn with other regions (state/queries/region_jobs.h).
     bool in_turn{false};
     JobHistory history{};
+    /// The items of a group that succeeded before the job was resumed. The step may be null.
+    std::function<std::span<const model::ReusedItem>(std::string_view, const model::RunStep*)>
+        reused_items{};
 };
 
 Changes reconcile(const ReconcileInput& input);

@@ -58,6 +58,11 @@ void Reconciler::keep_places(GroupPass& pass) {
     const std::int64_t count = from_run ? step_->count : pass.versions.count();
     pass.places.count = static_cast<std::size_t>(std::max<std::int64_t>(count, 0));
     pass.parallel = parallel_room(pass.group, sorted, pass.places.count);
+    if (batch_ && in_.reused_items) {
+        for (const model::ReusedItem& item : in_.reused_items(pass.group.name, step_)) {
+            static_cast<void>(item.index < pass.places.count && pass.places.claim(item.index));
+        }
+    }
     drop_superseded_failures(sorted);
     const std::vector<Pair> pairs = take_pairs(sorted, pass.changes);
     keep_best(pass, sorted.keep);

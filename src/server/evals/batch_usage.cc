@@ -3,9 +3,11 @@
 #include "model/allocation/device_share.h"
 #include "model/runs/steps.h"
 #include "sched/feasible/candidates.h"
+#include "state/queries/items.h"
 #include "state/queries/quotas.h"
 
 #include <algorithm>
+#include <cmath>
 #include <tuple>
 
 namespace nl::server {
@@ -13,6 +15,22 @@ namespace {
 
 /// The number of runs that the typical duration is averaged over.
 constexpr std::int64_t kTypicalRuns = 256;
+/// Recent usage fades by a factor of e in this time.
+constexpr Duration kUsageMemory = hours(1);
+/// Work of which nothing is known is trusted to end for this long.
+constexpr Duration kUnknownWorkGrace = seconds(30);
+constexpr std::size_t kLongestRunsMax = 256;
+/// Keeps sums of times from overflowing.
+constexpr Duration kRunTimeMax = hours(24) * 3650;
+
+/// Returns the part of recent usage that remains after this time.
+double fading(Duration time) {
+    return std::exp(-std::max(time, Duration{}).seconds() / kUsageMemory.seconds());
+}
+
+double part_of(double used, std::int64_t total) {
+    return total > 0 ? used / static_cast<double>(total) : 0.0;
+}
 
 bool is_batch_work(const state::AllocView& alloc) {
     return model::runs_to_completion(alloc.job(), alloc.group());
@@ -23,7 +41,11 @@ JobKey duration_key(const model::Job& job) {
 }
 
 std::optional<Duration> declared_limit(const model::Job& job, const model::TaskGroup& group) {
-    const auto limit = group.max_run_duration ? group.max_run_duration : job.max_run_duration;
+    auto limit = group.max_run_duration ? group.max_run_duration : job.max_run_duration;
+    // A task that reaches its own limit is not restarted, and fails its group.
+    if (group.tasks.size() == 1 && group.tasks.front().max_run_duration) {
+        limit = std::min(limit.value_or(kRunTimeMax), *group.tasks.front().max_run_duration);
+    }
     return limit && limit->ns > 0 ? limit : std::nullopt;
 }
 
@@ -47,6 +69,44 @@ BatchUsage::BatchUsage(const state::Snapshot& snapshot) : snapshot_(snapshot) {
             learn(alloc, WallTime{alloc.modify_time()});
         }
     }
+    for (const model::ItemRecord& item : state::item_records_since(snapshot_, WallTime{})) {
+        const model::ItemGroup& group = *item.group;
+        if (!item.started.is_zero()) {
+            add_recent(
+                group.namespace_,
+                {.cpu = group.cpu, .memory_mb = group.memory_mb, .devices = group.devices},
+                {item.ended, item.ended - item.started}
+            );
+        }
+    }
+}
+
+void BatchUsage::add_recent(const std::string& ns, const Amounts& held, Finished run) {
+    RecentUsage& recent = recent_[ns];
+    const double kept = fading(run.at - recent.at);
+    const double weight = 1 - fading(run.took);
+    recent.at = std::max(recent.at, run.at);
+    recent.cpu = (recent.cpu * kept) + (static_cast<double>(held.cpu) * weight);
+    recent.memory_mb = (recent.memory_mb * kept) + (static_cast<double>(held.memory_mb) * weight);
+    recent.devices = (recent.devices * kept) + (static_cast<double>(held.devices) * weight);
+}
+
+void BatchUsage::add_unlimited_run(Finished run) {
+    if (run.took <= longest_run_since(run.at)) {
+        return;
+    }
+    const auto at = longest_runs_.insert_or_assign(run.at, run.took).first;
+    while (at != longest_runs_.begin() && std::prev(at)->second <= run.took) {
+        longest_runs_.erase(std::prev(at));
+    }
+    if (longest_runs_.size() > kLongestRunsMax) {
+        longest_runs_.erase(longest_runs_.begin());
+    }
+}
+
+Duration BatchUsage::longest_run_since(WallTime since) const {
+    const auto at = longest_runs_.lower_bound(since);
+    return at == longest_runs_.end() ? Duration{} : at->second;
 }
 
 void BatchUsage::add(const state::AllocView& alloc) {
@@ -63,8 +123,13 @@ void BatchUsage::add(const state::AllocView& alloc) {
 
 void BatchUsage::learn(const state::AllocView& alloc, WallTime ended) {
     const Duration took = ended - WallTime{alloc.create_time()};
-    if (alloc.client_status() != model::AllocClientStatus::Complete || alloc.server_terminal() ||
-        took.ns <= 0) {
+    if (alloc.server_terminal() || took.ns <= 0) {
+        return;
+    }
+    if (!declared_limit(alloc.job(), alloc.group())) {
+        add_unlimited_run({ended, std::min(took, kRunTimeMax)});
+    }
+    if (alloc.client_status() != model::AllocClientStatus::Complete) {
         return;
     }
     finished_ = std::min(finished_ + 1, kTypicalRuns);
@@ -101,6 +166,7 @@ bool BatchUsage::alloc_changed(const state::AllocChange& change, WallTime wall) 
     }
     if (const auto alloc = snapshot_.alloc(change.id)) {
         learn(*alloc, wall);
+        add_recent(alloc->namespace_(), ended.takes, {wall, wall - WallTime{alloc->create_time()}});
     }
     return true;
 }
@@ -131,14 +197,26 @@ double BatchUsage::share(const std::string& ns, const Amounts& more) const {
         held.add(known->second, 1);
     }
     const Amounts& all = capacity();
-    const auto part = [](std::int64_t used, std::int64_t total) {
-        return total > 0 ? static_cast<double>(used) / static_cast<double>(total) : 0.0;
-    };
     return std::max(
-        {part(held.cpu, all.cpu),
-         part(held.memory_mb, all.memory_mb),
-         part(held.devices, all.devices)}
+        {part_of(static_cast<double>(held.cpu), all.cpu),
+         part_of(static_cast<double>(held.memory_mb), all.memory_mb),
+         part_of(static_cast<double>(held.devices), all.devices)}
     );
+}
+
+double BatchUsage::recent_share(const std::string& ns) const {
+    const auto known = recent_.find(ns);
+    if (known == recent_.end()) {
+        return 0;
+    }
+    const RecentUsage& recent = known->second;
+    const Amounts& all = capacity();
+    const double share_then = std::max(
+        {part_of(recent.cpu, all.cpu),
+         part_of(recent.memory_mb, all.memory_mb),
+         part_of(recent.devices, all.devices)}
+    );
+    return share_then * fading(time_ - recent.at);
 }
 
 std::optional<Duration> BatchUsage::estimate(const model::Job& job, const model::TaskGroup& group)
@@ -170,13 +248,25 @@ bool BatchUsage::ends_in_time(const Uuid& id, WallTime wall) const {
     return limit && wall - WallTime{alloc->create_time()} <= *limit;
 }
 
-std::vector<sched::EndingAlloc> BatchUsage::ending_for(const model::Job& job, WallTime wall) const {
+WallTime BatchUsage::credible_until(const Uuid& id, Duration longest_run, WallTime wall) const {
+    const auto alloc = snapshot_.alloc(id);
+    if (!alloc || alloc->terminal()) {
+        return wall + kRunTimeMax;
+    }
+    const Duration expected = estimate(alloc->job(), alloc->group()).value_or(Duration{});
+    const Duration longest = std::min(std::max(expected, longest_run), kRunTimeMax);
+    return WallTime{alloc->create_time()} + std::max(longest * 2, kUnknownWorkGrace);
+}
+
+std::vector<sched::EndingAlloc> BatchUsage::ending_for(
+    const model::Job& job, Duration longest_run, WallTime wall
+) const {
     const std::string_view quota = state::quota_of_namespace(snapshot_, job.namespace_);
     std::vector<sched::EndingAlloc> out;
     for (const auto& [id, running] : running_) {
         const auto alloc = snapshot_.alloc(id);
         const model::Node* node = alloc ? snapshot_.node(alloc->node_id()) : nullptr;
-        if (node == nullptr) {
+        if (node == nullptr || credible_until(id, longest_run, wall) <= wall) {
             continue;
         }
         const bool shares_nodes =
@@ -190,9 +280,7 @@ std::vector<sched::EndingAlloc> BatchUsage::ending_for(const model::Job& job, Wa
             alloc->server_terminal() ? std::optional(age) : estimate(alloc->job(), alloc->group());
         // Work that has no estimate, or has outlived it, is expected to run as long again.
         const Duration left = expected && *expected >= age ? *expected - age : age;
-        // The bound keeps the sum from overflowing.
-        out.push_back({id, node->id, wall + std::min(left, hours(24) * 3650), expected.has_value()}
-        );
+        out.push_back({id, node->id, wall + std::min(left, kRunTimeMax), expected.has_value()});
     }
     std::ranges::sort(out, {}, [](const sched::EndingAlloc& one) {
         return std::tie(one.expected_end, one.id);

@@ -27,6 +27,8 @@ constexpr Duration kPausePerFailure = microseconds(100);
 constexpr int kConflictsMax = 3;
 /// A new evaluation is compared with the lines of at most so many of its job's groups.
 constexpr std::size_t kGroupsComparedMax = 16;
+/// With at most so many lines, the invariants are checked after every change.
+constexpr std::size_t kLinesAlwaysChecked = 8;
 
 /// Returns true if the stored evaluation still tells users what the new one would.
 bool has_same_reasons(const model::Evaluation& stored, const model::Evaluation& fresh) {
@@ -92,9 +94,7 @@ JobQueue::JobQueue(const state::Snapshot& snapshot, NodeReachability& reach)
     : snapshot_(snapshot), reach_(reach), usage_(snapshot), gates_(snapshot) {
     for (const state::JobRow& row : snapshot_.jobs()) {
         const model::Job& job = *row.job;
-        if (job.periodic || (job.parameterized_job && !job.dispatched)) {
-            follow_pause({job.namespace_, job.id});
-        }
+        follow_pause({job.namespace_, job.id}, Instant{});
     }
 }
 
@@ -111,7 +111,9 @@ JobQueue::Line& JobQueue::line_for(
     }
     const auto [at, is_new] = lines_.try_emplace(std::move(key));
     Line& line = at->second;
+    const bool is_fresh = job->type == "batch" && !has_live_allocs(snapshot_, *job);
     if (!is_new) {
+        set_fresh(line, is_fresh);
         return line;
     }
     line.key = &at->first;
@@ -121,12 +123,19 @@ JobQueue::Line& JobQueue::line_for(
     line.least = least_request(line.groups);
     line.node_set = node_set_key(*job, line.groups);
     line.is_shared = is_shared;
-    line.is_paused = paused_.contains({job->namespace_, job->parent_id});
+    line.is_paused = is_paused(*job);
+    set_fresh(line, is_fresh);
     note_reasons(line, *job, eval);
     for (std::size_t i = 0; i < requests_.size(); ++i) {
         requests_.at(i).insert(dimensions_of(line.least).at(i));
     }
     return line;
+}
+
+void JobQueue::set_fresh(Line& line, bool is_fresh) {
+    fresh_lines_ -= line.is_fresh ? 1 : 0;
+    fresh_lines_ += is_fresh ? 1 : 0;
+    line.is_fresh = is_fresh;
 }
 
 void JobQueue::note_reasons(Line& line, const model::Job& job, const model::Evaluation& eval) {
@@ -201,7 +210,7 @@ void JobQueue::block(const model::Evaluation& eval, Instant now) {
     Line& line = line_for(job, eval);
     Waiter waiter{
         .line = &line,
-        .rank = queue_rank(*job, eval),
+        .rank = queue_rank(snapshot_, *job, eval),
         .job = &by_job_.emplace(key, eval.id).first->first,
         .eval_index = eval.create_index,
         .job_index = job->job_modify_index
@@ -213,6 +222,7 @@ void JobQueue::block(const model::Evaluation& eval, Instant now) {
     ++line.tenant->jobs;
     line.tenant->allocs += waiter.allocs;
     needs_sample_ = true;
+    retry_round_at_ = std::min(retry_round_at_, now + kQueueRetryInterval);
     set_waiting(line, waiter.rank, true);
     if (attempt) {
         note_reasons(line, *job, eval);
@@ -253,6 +263,7 @@ void JobQueue::erase_if_empty(Line& line) {
         requests_.at(i).erase(requests_.at(i).find(dimensions_of(line.least).at(i)));
     }
     held_lines_ -= line.is_held ? 1 : 0;
+    set_fresh(line, false);
     if (line.tenant->jobs == 0) {
         tenants_.erase(line.job->namespace_);
     }
@@ -287,6 +298,8 @@ void JobQueue::close(Line& line, const Attempt& attempt) {
     line.is_forced = false;
     line.seen = attempt.stamp;
     line.conflicts = 0;
+    line.closed_at = attempt.since;
+    line.retried_at.reset();
     ++failures_;
     if (std::exchange(line.has_placed, false)) {
         successes_ = 0;
@@ -314,6 +327,8 @@ void JobQueue::note_placed(Line& line, const JobKey& job) {
     ++successes_;
     line.has_placed = true;
     line.conflicts = 0;
+    line.retry_wait = kQueueRetryInterval;
+    line.first_reserved_at.reset();
     drop_holder(job);
 }
 
@@ -344,16 +359,36 @@ void JobQueue::quota_changed(std::string_view quota) {
     }
 }
 
-void JobQueue::follow_pause(const JobKey& parent) {
-    const model::JobSummary* summary = snapshot_.job_summary(parent.first, parent.second);
-    const bool is_paused = summary != nullptr && summary->paused;
-    if (is_paused ? !paused_.insert(parent).second : paused_.erase(parent) == 0) {
+void JobQueue::requeue(const JobKey& job, Instant now) {
+    const auto known = by_job_.find(job);
+    if (known == by_job_.end()) {
         return;
     }
-    gates_.job_changed(parent);
-    for (auto& [key, line] : lines_) {
-        if (line.job->parent_id == parent.second && line.job->namespace_ == parent.first) {
-            line.is_paused = is_paused;
+    const Uuid id = known->second;
+    forget(id);
+    const model::Evaluation* eval = snapshot_.eval(id);
+    if (eval != nullptr && eval->status == model::EvalStatus::Blocked) {
+        block(*eval, now);
+    }
+}
+
+bool JobQueue::is_paused(const model::Job& job) const {
+    return !paused_.empty() && (paused_.contains({job.namespace_, job.parent_id}) ||
+                                paused_.contains({job.namespace_, job.id}));
+}
+
+void JobQueue::follow_pause(const JobKey& key, Instant now) {
+    const model::JobSummary* summary = snapshot_.job_summary(key.first, key.second);
+    const bool has_pause = summary != nullptr && summary->paused;
+    if (has_pause ? !paused_.insert(key).second : paused_.erase(key) == 0) {
+        return;
+    }
+    gates_.job_changed(key);
+    // A paused job has a line of its own.
+    requeue(key, now);
+    for (auto& [shape, line] : lines_) {
+        if (line.job->parent_id == key.second && line.job->namespace_ == key.first) {
+            line.is_paused = is_paused(*line.job);
             line.cannot_reserve_until = {};
         }
     }
@@ -371,7 +406,9 @@ void JobQueue::job_changed(const state::Change& change, Instant now) {
     needs_sample_ = needs_sample_ || !gates_.gates().empty();
     if (change.kind == state::Change::Kind::Delete) {
         usage_.job_removed(key);
-        follow_pause(key);
+    }
+    if (paused_.contains(key)) {
+        follow_pause(key, now);
     }
     const auto known = by_job_.find(key);
     if (known == by_job_.end()) {
@@ -381,17 +418,12 @@ void JobQueue::job_changed(const state::Change& change, Instant now) {
     if (job == nullptr || job->stop) {
         forget_job(key);
     } else if (waiters_.at(known->second).job_index != job->job_modify_index) {
-        // The job may no longer belong in its line.
-        const Uuid id = known->second;
-        forget(id);
-        const model::Evaluation* eval = snapshot_.eval(id);
-        if (eval != nullptr && eval->status == model::EvalStatus::Blocked) {
-            block(*eval, now);
-        }
+        requeue(key, now);
     }
 }
 
 void JobQueue::applied(const state::Effects& effects, Instant now, WallTime wall) {
+    usage_.set_time(wall);
     for (const auto& eval : effects.evals) {
         gates_.eval_changed(*eval);
     }
@@ -426,7 +458,7 @@ void JobQueue::applied(const state::Effects& effects, Instant now, WallTime wall
             job_changed(change, now);
         } else if (change.table == state::TableId::JobSummaries &&
                    effects.command == state::CommandType::ChildrenControl) {
-            follow_pause({change.namespace_, change.key});
+            follow_pause({change.namespace_, change.key}, now);
         } else if (change.table == state::TableId::Evals &&
                    change.kind == state::Change::Kind::Delete) {
             forget(change.id);
@@ -448,19 +480,19 @@ JobQueue::FairRank JobQueue::fair_rank(const std::string& ns, const QueueRank& r
     const auto tenant = tenants_.find(ns);
     const BatchUsage::Amounts promised =
         tenant == tenants_.end() ? BatchUsage::Amounts{} : tenant->second.promised;
-    return {rank.urgency, rank.is_batch, rank.is_batch ? usage_.share(ns, promised) : 0.0, rank};
+    const double share = rank.is_batch ? usage_.fair_share(ns, promised) : 0.0;
+    return {rank.urgency, rank.is_batch, share, rank};
 }
 
 bool JobQueue::may_evict(const model::Job& job) const {
     const auto& config = snapshot_.scheduler_config().preemption_config;
-    return config && (job.type == "service" ? config->service_scheduler_enabled
-                                            : config->batch_scheduler_enabled);
+    return config && job.type == "batch" && config->batch_scheduler_enabled;
 }
 
 JobQueue::Scan JobQueue::begin_scan() {
     const auto& evicts = snapshot_.scheduler_config().preemption_config;
     const bool needs_room =
-        !evicts || (!evicts->batch_scheduler_enabled && !evicts->service_scheduler_enabled);
+        fresh_lines_ == lines_.size() && (!evicts || !evicts->batch_scheduler_enabled);
     const NodeRoom least{*requests_[0].begin(), *requests_[1].begin(), *requests_[2].begin()};
     Scan scan;
     std::erase_if(freed_nodes_, [&](const auto& entry) {
@@ -489,15 +521,17 @@ JobQueue::Scan JobQueue::begin_scan() {
 
 bool JobQueue::may_use(const Line& line, const FreedNode& freed) const {
     const model::Job& job = *line.job;
-    if (freed.stamp <= line.seen || (!freed.room.holds(line.least) && !may_evict(job))) {
+    // Other work may replace an allocation, or place an older version of another size.
+    const bool lacks_room = line.is_fresh && !freed.room.holds(line.least) && !may_evict(job);
+    if (freed.stamp <= line.seen || lacks_room) {
         return false;
     }
     if (const auto known = line.eligibility.find(freed.node->computed_class);
         known != line.eligibility.end()) {
         return known->second;
     }
-    // A service may be waiting to place an older version, which can name other nodes.
-    return (job.type != "batch" && job.version > 0) ||
+    // An older version can also name other nodes.
+    return (!line.is_fresh && job.version > 0) ||
            (sched::in_pool(job, freed.node->node_pool) &&
             sched::in_datacenters(job, freed.node->datacenter));
 }
@@ -601,6 +635,11 @@ std::vector<JobQueue::EvalPtr> JobQueue::take_ready(Instant now) {
         retry_held_at_ = Instant::max();
         holds_changed();
     }
+    if (retry_round_at_ <= now) {
+        retry_closed_lines(now);
+    } else if (needs_scan_ && lines_.size() <= kLinesAlwaysChecked) {
+        check_invariants();
+    }
     if (lines_.empty() || snapshot_.scheduler_config().pause_eval_broker) {
         // Resuming the broker is a change of the settings.
         needs_scan_ = false;
@@ -677,7 +716,7 @@ void JobQueue::note_lines_ahead(
     if (job.task_groups.size() > kGroupsComparedMax) {
         return;
     }
-    const QueueRank rank = queue_rank(job, eval);
+    const QueueRank rank = queue_rank(snapshot_, job, eval);
     const auto compare = [&](GroupList groups) {
         const auto at = lines_.find(shape_key(job, eval.priority, groups));
         if (at != lines_.end() && !at->second.waiting.empty() &&
@@ -709,24 +748,40 @@ std::shared_ptr<const sched::Turn> JobQueue::begin_pass(
     if (job == nullptr || job->stop) {
         return nullptr;
     }
-    sched::Turn turn;
-    if (paused_.contains({job->namespace_, job->parent_id})) {
-        model::AllocMetric& reason = turn.behind[""];
-        reason.nodes_evaluated = std::max<std::int64_t>(snapshot_.columns().slot_end(), 1);
-        reason.nodes_filtered = reason.nodes_evaluated;
-        reason.constraint_filtered[std::string(sched::kPausedConstraint)] = reason.nodes_filtered;
-        return std::make_shared<const sched::Turn>(std::move(turn));
-    }
-    if (eval.status != model::EvalStatus::Blocked) {
-        note_lines_ahead(*job, eval, turn);
-    }
-    if (turn.behind.size() < job->task_groups.size()) {
-        add_reservations(*job, eval, turn, now, wall);
-    }
+    std::optional<JobKey> held_by;
+    auto turn = turn_for(*job, eval, held_by, now, wall);
     if (attempt != attempts_.end()) {
         // Choosing the reservations may itself have changed them.
         attempt->second.stamp = stamp_;
-        attempt->second.is_held = !turn.reservations.empty();
+        attempt->second.is_held = held_by.has_value();
+        waiters_.at(eval.id).line->held_by = std::move(held_by);
+    }
+    return turn;
+}
+
+std::shared_ptr<const sched::Turn> JobQueue::turn_for(
+    const model::Job& job,
+    const model::Evaluation& eval,
+    std::optional<JobKey>& held_by,
+    Instant now,
+    WallTime wall
+) {
+    sched::Turn turn;
+    if (is_paused(job)) {
+        const std::string_view constraint = paused_.contains({job.namespace_, job.id})
+                                                ? kOwnPauseConstraint
+                                                : sched::kPausedConstraint;
+        model::AllocMetric& reason = turn.behind[""];
+        reason.nodes_evaluated = std::max<std::int64_t>(snapshot_.columns().slot_end(), 1);
+        reason.nodes_filtered = reason.nodes_evaluated;
+        reason.constraint_filtered[std::string(constraint)] = reason.nodes_filtered;
+        return std::make_shared<const sched::Turn>(std::move(turn));
+    }
+    if (eval.status != model::EvalStatus::Blocked) {
+        note_lines_ahead(job, eval, turn);
+    }
+    if (turn.behind.size() < job.task_groups.size()) {
+        held_by = add_reservations(job, eval, turn, now, wall);
     }
     if (turn.behind.empty() && turn.reservations.empty()) {
         return nullptr;
@@ -739,7 +794,10 @@ bool JobQueue::end_pass(const model::Evaluation& eval, const model::Plan& plan) 
     if (attempt == attempts_.end()) {
         return false;
     }
-    attempt->second.has_placed = attempt->second.has_placed || !plan.placements.empty();
+    if (!plan.placements.empty()) {
+        attempt->second.has_placed = true;
+        count_retried_placement(*waiters_.at(eval.id).line, eval);
+    }
     attempt->second.is_held = attempt->second.is_held && may_have_met_reservation(plan);
     const model::Evaluation* stored = snapshot_.eval(eval.id);
     if (attempt->second.has_placed || !plan.is_no_op() || !plan.follow_ups.empty() ||
@@ -774,6 +832,7 @@ bool JobQueue::lost_conflict(const Uuid& eval_id, Instant now) {
 }
 
 std::vector<state::Command> JobQueue::tick(Instant now, WallTime wall, Rng& rng) {
+    usage_.set_time(wall);
     record_samples(now, wall);
     return gates_.tick(now, wall, rng);
 }
@@ -783,6 +842,7 @@ Instant JobQueue::next_deadline() const {
         {needs_scan_ ? scan_at_ : Instant::max(),
          needs_sample_ ? sample_at_ : Instant::max(),
          retry_held_at_,
+         retry_round_at_,
          gates_.next_deadline()}
     );
 }

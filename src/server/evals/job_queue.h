@@ -5,8 +5,9 @@
 // A change that may help opens a line. The queue then has the scheduler try the first job of the
 // best open line: by priority, services first, then the namespace with the smallest share, then the
 // oldest. If that job is placed, the next is tried. If not, its whole line closes, and nothing is
-// written. The queue therefore never has to predict the scheduler. It only skips lines whose CPU,
-// memory, disk or quota is plainly missing.
+// written. The queue therefore never has to predict the scheduler. It only skips fresh batch jobs,
+// which have no allocation to replace, if their CPU, memory, disk or quota is plainly missing.
+// Closed lines are also retried at a slow rate (job_queue_checks.cc).
 //
 // A job that does not fit reserves the capacity that it will fit in (job_queue_reservations.cc).
 //
@@ -42,6 +43,8 @@ namespace nl::server {
 
 /// How long a job waits after its plans have kept losing to others, unless capacity is freed.
 inline constexpr Duration kConflictRetryWait = seconds(5);
+/// How often some of the closed lines are retried although nothing has changed.
+inline constexpr Duration kQueueRetryInterval = minutes(1);
 
 class JobQueue {
 public:
@@ -84,7 +87,10 @@ public:
 
     /// The number of blocked evaluations.
     std::size_t size() const { return waiters_.size(); }
-    QueueReport report(const QueueQuery& query) const;
+    /// The number of passes that placed something only because of such a retry. Each is a bug.
+    std::uint64_t placed_by_retry() const { return placed_by_retry_; }
+    /// A query about a proposed job chooses reservations as that job's pass would.
+    QueueReport report(const QueueQuery& query);
 
 private:
     /// Counts the changes that may help a waiting job.
@@ -109,6 +115,8 @@ private:
         NodeRoom least;
         std::string node_set;
         bool is_shared{false};
+        /// Its jobs are batch jobs without live allocations, so they need at least `least`.
+        bool is_fresh{false};
         bool is_paused{false};
         std::set<QueueRank> waiting;
         /// The jobs that are being scheduled.
@@ -122,6 +130,13 @@ private:
         bool is_held{false};
         bool has_placed{false};
         int conflicts{0};
+        /// The job whose reservation its last pass had to respect, if any.
+        std::optional<JobKey> held_by;
+
+        Instant closed_at;
+        Duration retry_wait{kQueueRetryInterval};
+        /// Set if only a retry has opened it: the latest change at that time.
+        std::optional<Stamp> retried_at;
 
         /// The results of the last failed pass. There is one reason for each group, or none.
         std::vector<model::AllocMetric> reasons;
@@ -131,6 +146,8 @@ private:
         /// It is known to fit once the running batch work has ended.
         bool can_reserve{false};
         Instant cannot_reserve_until;
+        /// When its first job first had the right to reserve, if it has lost that right since.
+        std::optional<Instant> first_reserved_at;
 
         const QueueRank& first() const;
         /// Returns false if its last pass found no node that it could use, however empty.
@@ -169,6 +186,8 @@ private:
         std::optional<sched::Forecast> forecast{};
         Stamp forecast_stamp{0};
         Instant refresh_at{};
+        /// Until then, each allocation in its way is credibly going to end.
+        WallTime credible_until{};
         /// Until then, an uncertain reservation neither moves nor is postponed.
         Instant moves_at{};
         Duration term{};
@@ -181,6 +200,8 @@ private:
 
     // job_queue.cc
     Line& line_for(const std::shared_ptr<const model::Job>& job, const model::Evaluation& eval);
+    /// Decides whether the line's requests may be compared with the capacity that is free.
+    void set_fresh(Line& line, bool is_fresh);
     static void note_reasons(Line& line, const model::Job& job, const model::Evaluation& eval);
     /// Moves a rank into or out of the line's waiting jobs.
     void set_waiting(Line& line, const QueueRank& rank, bool is_waiting);
@@ -195,7 +216,10 @@ private:
     void note_placed(Line& line, const JobKey& job);
     void cancel(const Uuid& eval_id);
     void job_changed(const state::Change& change, Instant now);
-    void follow_pause(const JobKey& parent);
+    /// Puts the job back into the queue, because it may no longer belong in its line.
+    void requeue(const JobKey& job, Instant now);
+    void follow_pause(const JobKey& key, Instant now);
+    bool is_paused(const model::Job& job) const;
     void quota_changed(std::string_view quota);
     /// Records a change that may open any line, and returns its stamp.
     Stamp note_change(bool is_of_node);
@@ -210,8 +234,24 @@ private:
     void note_lines_ahead(const model::Job& job, const model::Evaluation& eval, sched::Turn& turn)
         const;
 
+    /// Returns what a pass for the batch job must respect, or null. Sets `held_by` to the first job
+    /// whose reservation is among that.
+    std::shared_ptr<const sched::Turn> turn_for(
+        const model::Job& job,
+        const model::Evaluation& eval,
+        std::optional<JobKey>& held_by,
+        Instant now,
+        WallTime wall
+    );
+
+    // job_queue_checks.cc
+    void retry_closed_lines(Instant now);
+    void count_retried_placement(Line& line, const model::Evaluation& eval);
+    void check_invariants() const;
+
     // job_queue_reservations.cc
-    void add_reservations(
+    /// Returns the first job whose reservation it has added, if any.
+    std::optional<JobKey> add_reservations(
         const model::Job& job,
         const model::Evaluation& eval,
         sched::Turn& turn,
@@ -229,6 +269,10 @@ private:
     bool is_in_force(Holder& holder, Instant now, WallTime wall);
     std::optional<Duration> expected_duration(const model::Job& job, const Line* line) const;
     Duration patience() const;
+    /// Returns true if work of this duration, which may be unknown, can use the reserved capacity.
+    bool may_backfill(const Holder& holder, std::optional<Duration> duration, WallTime wall) const;
+    /// Returns the longest run without a time limit that has ended while the job has waited.
+    Duration longest_run_while_waiting(const Waiter& waiter) const;
     void note_progress(const Uuid& alloc, Instant now);
     void drop_holder(const JobKey& job);
 
@@ -237,7 +281,7 @@ private:
     void record_samples(Instant now, WallTime wall);
     void list_lines(const QueueQuery& query, QueueReport& report) const;
     void list_gates(const QueueQuery& query, QueueReport& report) const;
-    QueuedJob describe(const Waiter& waiter) const;
+    QueuedJob describe(const Waiter& waiter, const QueueQuery& query) const;
 
     const state::Snapshot& snapshot_;
     NodeReachability& reach_;
@@ -261,6 +305,7 @@ private:
     Stamp settings_changed_{0};
     Stamp usage_changed_{0};
     std::size_t held_lines_{0};
+    std::size_t fresh_lines_{0};
 
     // A sweep lasts from a change until no line is open.
     bool needs_scan_{false};
@@ -273,6 +318,9 @@ private:
     Instant scan_at_;
     Instant retry_held_at_ = Instant::max();
     std::map<Uuid, Attempt> attempts_;
+
+    Instant retry_round_at_ = Instant::max();
+    std::uint64_t placed_by_retry_{0};
 
     std::vector<Holder> holders_;
     bool needs_holders_{false};

@@ -18,7 +18,10 @@ constexpr std::size_t kQueueSamplesMax = 720;
 /// A node pool, a negated priority, and whether the work is batch work.
 using PoolClass = std::tuple<std::string_view, std::int64_t, bool>;
 
-QueuedJob queued_job(const model::Job& job) {
+QueuedJob queued_job(
+    const state::Snapshot& snapshot, const model::Job& job, const NodeRoom& least
+) {
+    const model::ACLToken* token = snapshot.acl_token(job.nomad_token_id);
     return {
         .namespace_ = job.namespace_,
         .job_id = job.id,
@@ -26,8 +29,18 @@ QueuedJob queued_job(const model::Job& job) {
         .type = job.type,
         .node_pool = job.node_pool,
         .priority = job.priority,
-        .submit_time = job.submit_time
+        .submit_time = job.submit_time,
+        .submitter_name = token != nullptr ? token->name : "",
+        .cpu = least.cpu,
+        .memory_mb = least.memory_mb
     };
+}
+
+void name_holder(QueuedJob& job, const std::optional<JobKey>& holder, const QueueQuery& query) {
+    if (holder && query.readable.contains(holder->first)) {
+        job.held_by_namespace = holder->first;
+        job.held_by = holder->second;
+    }
 }
 
 }  // namespace
@@ -40,7 +53,7 @@ std::string describe_wait(const model::AllocMetric& reason) {
         return "its namespace's quota";
     }
     if (reason.dimension_exhausted.contains(sched::kReservedDimension)) {
-        return "capacity that is reserved for another job";
+        return std::string(kWaitsForReserved);
     }
     if (reason.dimension_exhausted.empty()) {
         return "a suitable node";
@@ -104,14 +117,24 @@ void JobQueue::record_samples(Instant now, WallTime wall) {
     }
 }
 
-QueuedJob JobQueue::describe(const Waiter& waiter) const {
+QueuedJob JobQueue::describe(const Waiter& waiter, const QueueQuery& query) const {
     const Line& line = *waiter.line;
     const auto job = snapshot_.job(waiter.job->first, waiter.job->second);
-    QueuedJob out = queued_job(job != nullptr ? *job : *line.job);
+    QueuedJob out = queued_job(snapshot_, job != nullptr ? *job : *line.job, line.least);
     out.allocations = waiter.allocs;
-    out.waits_for = line.is_paused         ? std::string(kWaitsForResume)
-                    : line.reasons.empty() ? "its turn"
-                                           : describe_wait(line.reasons.front());
+    if (line.is_paused) {
+        out.waits_for = paused_.contains(*waiter.job) ? kWaitsForOwnResume : kWaitsForResume;
+        out.counted_among = fmt::format(
+            "the paused jobs of priority {} in namespace {} and pool {}",
+            out.priority,
+            out.namespace_,
+            out.node_pool
+        );
+    } else {
+        out.counted_among = "the jobs of pool " + out.node_pool;
+        out.waits_for = line.reasons.empty() ? "its turn" : describe_wait(line.reasons.front());
+        name_holder(out, line.is_held ? line.held_by : std::nullopt, query);
+    }
     const auto holder = std::ranges::find(holders_, *waiter.job, &Holder::job);
     if (holder != holders_.end() && holder->progress_at && holder->forecast) {
         out.reserved = true;
@@ -140,8 +163,8 @@ void JobQueue::list_lines(const QueueQuery& query, QueueReport& report) const {
             }
         }
         for (const auto& [name, count] : own->second) {
-            const bool is_first = std::pair(usage_.share(std::string(name), {}), name) <
-                                  std::pair(usage_.share(ns, {}), std::string_view(ns));
+            const bool is_first = std::pair(usage_.fair_share(std::string(name), {}), name) <
+                                  std::pair(usage_.fair_share(ns, {}), std::string_view(ns));
             ahead += name == ns ? 0 : std::min(count, index + (is_first ? 1 : 0));
         }
         return ahead + 1;
@@ -179,7 +202,7 @@ void JobQueue::list_lines(const QueueQuery& query, QueueReport& report) const {
             const PoolClass of = class_of_line(*next.line);
             const std::int64_t index = passed[{of, next.line->is_paused}]++;
             if (is_listed(*next.line) || next.at->eval == named_eval) {
-                report.jobs.push_back(describe(waiters_.at(next.at->eval)));
+                report.jobs.push_back(describe(waiters_.at(next.at->eval), query));
                 report.jobs.back().position =
                     next.line->is_paused ? index + 1 : position_of(of, ns, index);
                 --left;
@@ -211,8 +234,14 @@ void JobQueue::list_gates(const QueueQuery& query, QueueReport& report) const {
             if (job == nullptr) {
                 continue;
             }
-            QueuedJob& out = report.jobs.emplace_back(queued_job(*job));
+            const NodeRoom least = least_request(waiting_groups(*job, {}));
+            QueuedJob& out = report.jobs.emplace_back(queued_job(snapshot_, *job, least));
             out.position = static_cast<std::int64_t>(position);
+            out.counted_among = fmt::format(
+                "the children of {}{}",
+                parent.second,
+                parent.first == "default" ? "" : "@" + parent.first
+            );
             for (const model::TaskGroup& group : job->task_groups) {
                 out.allocations += group.count;
             }
@@ -223,8 +252,16 @@ void JobQueue::list_gates(const QueueQuery& query, QueueReport& report) const {
     }
 }
 
-QueueReport JobQueue::report(const QueueQuery& query) const {
+QueueReport JobQueue::report(const QueueQuery& query) {
     QueueReport out;
+    if (const auto& proposed = query.proposed) {
+        std::optional<JobKey> held_by;
+        out.turn = turn_for(*proposed->job, proposed->eval, held_by, proposed->now, proposed->wall);
+        name_holder(
+            out.jobs.emplace_back(queued_job(snapshot_, *proposed->job, {})), held_by, query
+        );
+        return out;
+    }
     list_lines(query, out);
     list_gates(query, out);
     std::ranges::stable_sort(out.jobs, {}, &QueuedJob::position);
@@ -235,6 +272,7 @@ QueueReport JobQueue::report(const QueueQuery& query) const {
         }
         tenant.namespace_ = name;
         tenant.share = usage_.share(name, {});
+        tenant.recent_share = usage_.recent_share(name);
         if (const auto samples = samples_.find(name); samples != samples_.end()) {
             tenant.history.assign(samples->second.begin(), samples->second.end());
         }

@@ -1,7 +1,10 @@
 // Reservation and backfill. The best job that does not fit keeps other batch work out of the
 // capacity that it will fit in first, unless that work is expected to end in time. Forecasts are
 // only made when some job is about to overtake another, so a uniform backlog costs nothing here.
+// A forecast counts only on allocations whose end is credible (batch_usage.h), so a job that needs
+// the capacity of endless work reserves nothing.
 
+#include "base/check.h"
 #include "model/volume_backup.h"
 #include "sched/feasible/candidates.h"
 #include "sched/pass_cost.h"
@@ -36,6 +39,8 @@ constexpr Duration kFirstTerm = minutes(1);
 /// reservation that has not come closer for this long is suspended for as long, and the time
 /// doubles.
 constexpr Duration kFirstStallLimit = hours(1);
+/// Jobs that take at most this long pass a reservation whose start is unknown.
+constexpr Duration kShortJobMax = hours(1);
 constexpr Duration kDoublingMax = hours(24) * 365;
 
 std::pair<std::int64_t, bool> class_of(const QueueRank& rank) {
@@ -62,6 +67,15 @@ std::vector<Uuid> reserved_nodes(const sched::Forecast& forecast) {
     return out;
 }
 
+/// Returns the allocations that must end before the reservation can start.
+std::vector<Uuid> blockers_of(const sched::Forecast& forecast) {
+    std::vector<Uuid> out = forecast.reservation.quota_ending;
+    for (const sched::NodeReservation& here : forecast.reservation.nodes) {
+        out.insert(out.end(), here.ending.begin(), here.ending.end());
+    }
+    return out;
+}
+
 }  // namespace
 
 const JobQueue::Waiter& JobQueue::waiter_of(const Holder& holder) const {
@@ -84,6 +98,25 @@ Duration JobQueue::patience() const {
                : kPatienceMax;
 }
 
+Duration JobQueue::longest_run_while_waiting(const Waiter& waiter) const {
+    const model::Evaluation* eval = snapshot_.eval(waiter.rank.eval);
+    return eval == nullptr ? Duration{} : usage_.longest_run_since(WallTime{eval->create_time});
+}
+
+bool JobQueue::may_backfill(const Holder& holder, std::optional<Duration> duration, WallTime wall)
+    const {
+    NL_ASSERT(holder.forecast.has_value());
+    const sched::Forecast& forecast = *holder.forecast;
+    if (duration) {
+        return *duration <= forecast.start - wall ||
+               (!forecast.is_estimated && *duration <= kShortJobMax);
+    }
+    // A blocker with a distant time limit may be waiting for this very job. Each job that overruns
+    // the guess raises it, so the holder cannot starve.
+    const Duration guess = std::max(patience(), longest_run_while_waiting(waiter_of(holder)) * 2);
+    return forecast.is_estimated && usage_.typical_duration() && guess <= forecast.start - wall;
+}
+
 void JobQueue::note_progress(const Uuid& alloc, Instant now) {
     for (Holder& holder : holders_) {
         if (!holder.forecast || !holder.progress_at) {
@@ -100,26 +133,22 @@ void JobQueue::note_progress(const Uuid& alloc, Instant now) {
 }
 
 bool JobQueue::is_certain(const sched::Forecast& forecast, WallTime wall) const {
-    const auto all_end_in_time = [&](const std::vector<Uuid>& ids) {
-        return std::ranges::all_of(ids, [&](const Uuid& id) {
-            return usage_.ends_in_time(id, wall);
-        });
-    };
-    const sched::Reservation& reservation = forecast.reservation;
-    return all_end_in_time(reservation.quota_ending) &&
-           std::ranges::all_of(reservation.nodes, all_end_in_time, &sched::NodeReservation::ending);
+    return std::ranges::all_of(blockers_of(forecast), [&](const Uuid& id) {
+        return usage_.ends_in_time(id, wall);
+    });
 }
 
 bool JobQueue::refresh(Holder& holder, Instant now, WallTime wall) {
     const bool is_term_over = now >= holder.moves_at;
-    if (holder.forecast &&
+    if (holder.forecast && wall < holder.credible_until &&
         (now < holder.refresh_at || (holder.forecast_stamp >= usage_changed_ && !is_term_over))) {
         return true;
     }
     const Waiter& waiter = waiter_of(holder);
     Line& line = *waiter.line;
     const model::Evaluation* eval = snapshot_.eval(waiter.rank.eval);
-    std::vector<sched::EndingAlloc> ending = usage_.ending_for(*line.job, wall);
+    const Duration longest_run = longest_run_while_waiting(waiter);
+    std::vector<sched::EndingAlloc> ending = usage_.ending_for(*line.job, longest_run, wall);
     const std::optional<sched::Forecast> before = std::exchange(holder.forecast, std::nullopt);
     const std::vector<Uuid> nodes = before ? reserved_nodes(*before) : std::vector<Uuid>();
     const bool is_fixed = before && !is_term_over && !is_certain(*before, wall);
@@ -143,11 +172,17 @@ bool JobQueue::refresh(Holder& holder, Instant now, WallTime wall) {
     line.can_reserve = holder.forecast.has_value();
     if (eval == nullptr || !holder.forecast) {
         line.cannot_reserve_until = now + kHopelessWait;
+        line.first_reserved_at = holder.since;
         return false;
     }
     sched::Forecast& forecast = *holder.forecast;
     if (is_fixed) {
         forecast.start = std::min(forecast.start, before->start);
+    }
+    holder.credible_until = wall + kDoublingMax;
+    for (const Uuid& id : blockers_of(forecast)) {
+        holder.credible_until =
+            std::min(holder.credible_until, usage_.credible_until(id, longest_run, wall));
     }
     if (is_term_over) {
         holder.term = std::clamp(holder.term * 2, kFirstTerm, kDoublingMax);
@@ -181,7 +216,8 @@ bool JobQueue::is_in_force(Holder& holder, Instant now, WallTime wall) {
     retry_held_at_ = std::min(
         {retry_held_at_,
          std::max(holder.moves_at, holder.refresh_at),
-         *holder.progress_at + holder.stall_limit}
+         *holder.progress_at + holder.stall_limit,
+         now + (holder.credible_until - wall)}
     );
     if (holder.forecast_stamp < usage_changed_) {
         retry_held_at_ = std::min(retry_held_at_, holder.refresh_at);
@@ -260,7 +296,7 @@ void JobQueue::choose_holders(const Line* passing, Instant now, WallTime wall) {
             needs_holders_ = true;
             continue;
         }
-        Holder holder{.job = *first.job, .since = now};
+        Holder holder{.job = *first.job, .since = line->first_reserved_at.value_or(now)};
         if (!line->can_reserve && !refresh(holder, now, wall)) {
             continue;
         }
@@ -286,7 +322,7 @@ std::optional<Duration> JobQueue::expected_duration(const model::Job& job, const
     return longest;
 }
 
-void JobQueue::add_reservations(
+std::optional<JobKey> JobQueue::add_reservations(
     const model::Job& job,
     const model::Evaluation& eval,
     sched::Turn& turn,
@@ -296,15 +332,16 @@ void JobQueue::add_reservations(
     const auto known = waiters_.find(eval.id);
     const Line* own = known == waiters_.end() ? nullptr : known->second.line;
     if (lines_.size() <= (own == nullptr ? 0U : 1U) || is_exempt_from_reservations(job)) {
-        return;
+        return std::nullopt;
     }
     const JobKey key{job.namespace_, job.id};
-    const QueueRank rank = queue_rank(job, eval);
+    const QueueRank rank = queue_rank(snapshot_, job, eval);
     const auto duration = expected_duration(job, own);
     const std::string_view quota = state::quota_of_namespace(snapshot_, job.namespace_);
     choose_holders(own, now, wall);
     const bool is_holder = std::ranges::count(holders_, key, &Holder::job) > 0;
     std::vector<JobKey> hopeless;
+    std::optional<JobKey> held_by;
     for (Holder& holder : holders_) {
         const Waiter& ahead = waiter_of(holder);
         const Line& line = *ahead.line;
@@ -329,11 +366,11 @@ void JobQueue::add_reservations(
             continue;
         }
         const sched::Forecast& forecast = *holder.forecast;
-        const bool ends_in_time = duration && *duration <= forecast.start - wall;
-        if (ends_in_time || (needs_estimates && !forecast.is_estimated) ||
+        if (may_backfill(holder, duration, wall) || (needs_estimates && !forecast.is_estimated) ||
             !is_in_force(holder, now, wall)) {
             continue;
         }
+        held_by = held_by.value_or(holder.job);
         turn.reservations.push_back(forecast.reservation);
         if (!shares_nodes) {
             turn.reservations.back().nodes.clear();
@@ -342,6 +379,7 @@ void JobQueue::add_reservations(
     for (const JobKey& other : hopeless) {
         drop_holder(other);
     }
+    return held_by;
 }
 
 }  // namespace nl::server

@@ -48,6 +48,9 @@ protected:
         apply(state::commands::NamespaceUpsert{{other}});
     }
 
+    /// The queue must see by itself every change that lets a job start.
+    void TearDown() override { EXPECT_EQ(cluster.status().placed_by_retry, 0U); }
+
     template <class Body>
     void apply(const Body& body) {
         EXPECT_TRUE(cluster.command(body).has_value());
@@ -108,6 +111,11 @@ protected:
     void run_limited(model::Job what, Duration time) {
         what.task_groups[0].max_run_duration = time;
         run(std::move(what), time);
+    }
+    static model::Job service(std::string id, std::int64_t slots) {
+        model::Job out = job(std::move(id), slots);
+        out.type = "service";
+        return out;
     }
     void add_parent(std::int64_t limit) {
         model::Job parent = job("parent");
@@ -425,15 +433,209 @@ TEST_F(Queueing, AReservationBlocksNoServiceAndAHopelessJobHasNone) {
 
 TEST_F(Queueing, AReservationThatDoesNotComeCloserIsSuspended) {
     cluster.add_node(node(2));
-    run(job("typical"), seconds(1));
-    cluster.advance(seconds(2));
+    // Many short runs keep the typical time short. One long run makes the end of the next credible.
+    run(job("typical", 1, 100), seconds(1));
+    cluster.advance(minutes(2));
+    run(job("long", 2), hours(2));
+    cluster.run_job(with_priority(job("endless"), 95));
+    cluster.run_job(with_priority(job("large", 2), 90));
+    cluster.run_job(job("small"));
+    cluster.advance(hours(2) + minutes(29));
+    EXPECT_FALSE(verdict("small").problem);
+    cluster.advance(minutes(30));
+    EXPECT_EQ(starts("small"), 0);
+    EXPECT_EQ(verdict("small").cause, "queue-stalled");
+    EXPECT_FALSE(verdict("large").problem);
+    cluster.advance(minutes(2));
+    EXPECT_EQ(starts("small"), 1);
+}
+
+TEST_F(Queueing, NothingIsReservedBehindWorkWithoutACredibleEnd) {
+    cluster.add_node(node(2));
     cluster.run_job(job("endless"));
     cluster.run_job(with_priority(job("large", 2), 90));
     cluster.run_job(job("small"));
-    cluster.advance(minutes(59));
     EXPECT_EQ(starts("small"), 0);
-    cluster.advance(minutes(2));
+    cluster.advance(seconds(31));
     EXPECT_EQ(starts("small"), 1);
+    EXPECT_FALSE(listed("large").at(0).reserved);
+}
+
+TEST_F(Queueing, AShortJobPassesBlockersWithoutEstimates) {
+    cluster.add_node(node(16));
+    cluster.run_job(job("long", 9));
+    cluster.run_job(service("web", 8));
+    run_limited(job("dump"), minutes(10));
+    EXPECT_EQ(started, (Names{"long", "dump"}));
+}
+
+TEST_F(Queueing, ThePipelineOfAControllerRunsPastAJobThatWaitsForIt) {
+    cluster.add_node(node(16));
+    for (const bool has_limit : {false, true}) {
+        const std::string name = has_limit ? "limited" : "unlimited";
+        model::Job controller = job(name);
+        controller.task_groups[0].max_run_duration =
+            has_limit ? std::optional(hours(24)) : std::nullopt;
+        cluster.run_job(controller);
+        run(job(name + "-large", 16), seconds(1));
+        for (int i = 0; i < 50; ++i) {
+            const std::string step = fmt::format("{}-step{}", name, i);
+            run(job(step), seconds(5));
+            ASSERT_EQ(starts(step), 1) << step;
+            cluster.advance(seconds(7));
+        }
+        end(name);
+        cluster.advance(seconds(5));
+        EXPECT_EQ(starts(name + "-large"), 1);
+    }
+}
+
+TEST_F(Queueing, ALargeJobOutlastsAStreamOfLongJobsWithoutEstimates) {
+    cluster.add_node(node(4));
+    for (int i = 0; i < 100; ++i) {
+        run(job(fmt::format("small{}", i)), minutes(20 + ((i * 7) % 40)));
+    }
+    cluster.advance(minutes(10));
+    run(with_priority(job("large", 4), 90), seconds(1));
+    cluster.advance(hours(2));
+    EXPECT_EQ(starts("large"), 1);
+}
+
+TEST_F(Queueing, AProposedJobMeetsTheReservationAndLearnsWhoseItIs) {
+    cluster.add_node(node(8));
+    run_limited(job("long", 3), minutes(10));
+    cluster.run_job(with_priority(job("big", 8), 60));
+    model::Job small = job("small");
+    small.task_groups[0].max_run_duration = hours(1);
+    small.create_index = cluster.snapshot().index().next();
+    Rng rng(1);
+    QueueQuery query;
+    query.proposed = ProposedJob{
+        std::make_shared<const model::Job>(small),
+        job_evaluation(small, "job-register", cluster.wall, rng),
+        cluster.now,
+        cluster.wall
+    };
+    const auto hidden = cluster.queue(query);
+    ASSERT_NE(hidden->turn, nullptr);
+    EXPECT_EQ(hidden->turn->reservations.size(), 1U);
+    EXPECT_EQ(hidden->jobs.at(0).held_by, "");
+    query.readable = {"default"};
+    EXPECT_EQ(cluster.queue(query)->jobs.at(0).held_by, "big");
+}
+
+TEST_F(Queueing, AnUpdateIsPlacedWhenItFitsInPlaceOfItsPredecessor) {
+    cluster.add_node(node(20));
+    cluster.run_job(service("web", 10));
+    cluster.run_job(service("filler", 8));
+    cluster.run_job(service("web", 14));
+    EXPECT_EQ(starts("web"), 1);
+    server::testing::Operator(cluster).stop("filler");
+    cluster.advance(seconds(1));
+    EXPECT_EQ(starts("web"), 2);
+}
+
+TEST_F(Queueing, AMissedChangeIsMadeUpForByTheRetryAndCounted) {
+    cluster.add_node(node(1));
+    cluster.run_job(job("a"));
+    cluster.run_job(job("b"));
+    // The pass after the change fails, as if the queue had not looked.
+    const state::Snapshot before = cluster.snapshot();
+    const auto evals_of_b = before.evals_of_job("default", "b");
+    const model::Evaluation blocked =
+        *std::ranges::find(evals_of_b, model::EvalStatus::Blocked, &model::Evaluation::status);
+    cluster.tamper = [&](model::Plan& plan) {
+        model::Plan failed;
+        failed.eval_id = plan.eval_id;
+        failed.job = plan.job;
+        failed.eval = blocked;
+        plan = std::move(failed);
+    };
+    end("a");
+    cluster.tamper = nullptr;
+    EXPECT_EQ(starts("b"), 0);
+    cluster.advance(kQueueRetryInterval * 2);
+    EXPECT_EQ(starts("b"), 1);
+    EXPECT_EQ(cluster.status().placed_by_retry, 1U);
+    cluster.fail_over();
+}
+
+TEST_F(Queueing, RetriesOfAJobThatNeverFitsBecomeRare) {
+    cluster.add_node(node(1));
+    cluster.run_job(service("huge", 2));
+    const std::size_t passes = cluster.scheduled;
+    const Index evals_before = cluster.snapshot().table_index(state::TableId::Evals);
+    cluster.advance(minutes(59));
+    EXPECT_GE(cluster.scheduled - passes, 4U);
+    EXPECT_LE(cluster.scheduled - passes, 6U);
+    EXPECT_EQ(cluster.snapshot().table_index(state::TableId::Evals), evals_before);
+}
+
+TEST_F(Queueing, NamespacesTakeTurnsOnOneDeviceAlsoAfterALeaderChange) {
+    cluster.add_node(gpu_node(1));
+    for (int i = 0; i < 5; ++i) {
+        run(with_gpus(job(fmt::format("a{}", i)), 1), seconds(10));
+    }
+    run(in_other(with_gpus(job("b0"), 1)), seconds(4));
+    run(in_other(with_gpus(job("b1"), 1)), seconds(4));
+    cluster.advance(seconds(11));
+    cluster.fail_over();
+    cluster.advance(seconds(10));
+    EXPECT_EQ(started, (Names{"a0", "b0", "b1", "a1"}));
+}
+
+TEST_F(Queueing, AJobThatCannotFitBesideTheServicesStaysAProblem) {
+    cluster.add_node(node(8));
+    cluster.run_job(service("web", 5));
+    cluster.run_job(job("nightly", 4));
+    cluster.run_job(job("other"));
+    EXPECT_TRUE(verdict("nightly").problem);
+    end("other");
+    EXPECT_TRUE(verdict("nightly").problem);
+}
+
+TEST_F(Queueing, AScheduledRunThatWaitsPastItsNextLaunchIsAProblem) {
+    cluster.add_node(node(1));
+    cluster.run_job(job("endless"));
+    model::Job parent = job("parent");
+    parent.periodic = model::PeriodicConfig{.spec = "*/10 * * * *"};
+    cluster.run_job(parent);
+    model::Job launch = job("parent/periodic-1");
+    launch.parent_id = "parent";
+    cluster.run_job(launch);
+    cluster.advance(minutes(9));
+    EXPECT_FALSE(verdict(launch.id).problem);
+    cluster.advance(minutes(2));
+    EXPECT_EQ(verdict(launch.id).cause, "queue-stalled");
+}
+
+TEST_F(Queueing, APausedArrayStartsNoItemsAndHoldsNobodyUp) {
+    cluster.add_node(node(1));
+    run(job("array", 1, 3), seconds(10));
+    state::commands::ChildrenControl pause{
+        .namespace_ = "default", .parent_id = "array", .pause = true
+    };
+    apply(pause);
+    cluster.advance(seconds(15));
+    cluster.fail_over();
+    run(job("alike"), seconds(1));
+    cluster.advance(seconds(30));
+    EXPECT_EQ(started, (Names{"array", "alike"}));
+    EXPECT_EQ(listed("array").at(0).waits_for, kWaitsForOwnResume);
+    pause.pause = false;
+    apply(pause);
+    cluster.advance(seconds(30));
+    EXPECT_EQ(starts("array"), 3);
+}
+
+TEST_F(Queueing, AnAmendedArrayKeepsItsPlace) {
+    cluster.add_node(node(1));
+    run(job("array", 2, 3), seconds(10));
+    run(job("array", 1, 3), seconds(10));
+    run(job("later"), seconds(10));
+    run(job("array", 1, 4), seconds(10));
+    cluster.advance(minutes(1));
+    EXPECT_EQ(started, (Names{"array", "array", "array", "array", "later"}));
 }
 
 TEST_F(Queueing, StoppingTheHolderFreesItsReservation) {

@@ -5,15 +5,30 @@
 #include "base/time.h"
 #include "base/uuid.h"
 #include "model/allocation/alloc_metric.h"
+#include "model/allocation/evaluation.h"
+#include "model/job/job.h"
 
 #include <cstdint>
+#include <memory>
 #include <optional>
 #include <set>
 #include <string>
 #include <string_view>
 #include <vector>
 
+namespace nl::sched {
+struct Turn;
+}
+
 namespace nl::server {
+
+/// A batch job that has not been registered, with the evaluation that it would get.
+struct ProposedJob {
+    std::shared_ptr<const model::Job> job;
+    model::Evaluation eval;
+    Instant now;
+    WallTime wall;
+};
 
 struct QueueQuery {
     /// The namespaces to report. Positions also count the jobs of the others.
@@ -22,6 +37,10 @@ struct QueueQuery {
     std::string job_id;
     /// The most jobs to list.
     std::size_t limit{0};
+    /// The namespaces whose jobs may be named as holding others back.
+    std::set<std::string> readable{};
+    /// If set, the report only tells what a pass for this job would have to respect.
+    std::optional<ProposedJob> proposed{};
 };
 
 struct QueuedJob {
@@ -43,6 +62,19 @@ struct QueuedJob {
     bool reserved{};
     /// When that capacity is expected to be free, in nanoseconds since the epoch; 0 if unknown.
     std::int64_t expected_start{};
+    /// The job whose reservation holds this one back, if there is one and the caller may read it.
+    std::string held_by{};
+    std::string held_by_namespace{};
+    /// The name of the token that submitted the job; "" without ACLs.
+    std::string submitter_name{};
+    /// What one allocation requests, in MHz and MiB.
+    std::int64_t cpu{};
+    std::int64_t memory_mb{};
+    /// "moving", "held" by a reservation, or "unfit" even without the running batch work
+    /// (queue_answers.h).
+    std::string standing{};
+    /// The jobs among which the position counts, such as "the jobs of pool default".
+    std::string counted_among{};
 
     NL_FIELDS(
         QueuedJob,
@@ -57,7 +89,14 @@ struct QueuedJob {
         (9, allocations),
         (10, waits_for),
         (11, reserved),
-        (12, expected_start)
+        (12, expected_start),
+        (13, held_by),
+        (14, held_by_namespace),
+        (15, submitter_name),
+        (16, cpu),
+        (17, memory_mb),
+        (18, standing),
+        (19, counted_among)
     )
 };
 
@@ -81,6 +120,8 @@ struct QueueTenant {
     double share{};
     /// The oldest sample comes first. A new leader starts without samples.
     std::vector<QueueSample> history{};
+    /// The same for its finished work, as a moving average over about an hour.
+    double recent_share{};
 
     NL_FIELDS(
         QueueTenant,
@@ -89,7 +130,8 @@ struct QueueTenant {
         (3, waiting),
         (4, running),
         (5, share),
-        (6, history)
+        (6, history),
+        (7, recent_share)
     )
 };
 
@@ -98,9 +140,15 @@ struct QueueReport {
     /// The number of jobs that match the query, whatever its limit.
     std::int64_t total{};
     std::vector<QueueTenant> tenants;
+    /// For a proposed job: what its pass must respect, or null. `jobs` then has that job alone.
+    std::shared_ptr<const sched::Turn> turn{};
 };
 
 inline constexpr std::string_view kWaitsForResume = "its parent to be resumed";
+inline constexpr std::string_view kWaitsForReserved = "capacity that is reserved for another job";
+inline constexpr std::string_view kWaitsForOwnResume = "the end of its pause";
+/// The constraint that holds back the items of a paused array.
+inline constexpr std::string_view kOwnPauseConstraint = "job is paused";
 
 /// Returns what a failed placement waits for, as a noun phrase.
 std::string describe_wait(const model::AllocMetric& reason);

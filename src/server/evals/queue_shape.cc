@@ -4,6 +4,7 @@
 #include "model/allocation/instance_data.h"
 #include "sched/feasible/docker_volume_nodes.h"
 #include "state/alloc_row.h"
+#include "state/queries/items.h"
 
 #include <fmt/format.h>
 
@@ -34,12 +35,13 @@ bool has_distinct_rule(const std::vector<model::Constraint>& constraints) {
 
 }  // namespace
 
-QueueRank queue_rank(const model::Job& job, const model::Evaluation& eval) {
+QueueRank queue_rank(
+    const state::Snapshot& snapshot, const model::Job& job, const model::Evaluation& eval
+) {
     return {
         .urgency = -eval.priority,
         .is_batch = job.type == "batch",
-        // A change to a running array keeps its version, but not its modify index.
-        .submitted = job.version == 0 ? job.create_index : job.job_modify_index,
+        .submitted = state::submit_index(snapshot, job),
         .submit_time = job.submit_time,
         .eval = eval.id
     };
@@ -48,7 +50,7 @@ QueueRank queue_rank(const model::Job& job, const model::Evaluation& eval) {
 QueueRank broker_rank(const state::Snapshot& snapshot, const model::Evaluation& eval) {
     const bool is_batch = eval.type == "batch";
     if (const auto job = is_batch ? snapshot.job(eval.namespace_, eval.job_id) : nullptr) {
-        return queue_rank(*job, eval);
+        return queue_rank(snapshot, *job, eval);
     }
     return {
         .urgency = -eval.priority,
@@ -84,14 +86,19 @@ NodeRoom least_request(GroupList groups) {
     return least;
 }
 
+bool has_live_allocs(const state::Snapshot& snapshot, const model::Job& job) {
+    const model::JobSummary* summary = snapshot.job_summary(job.namespace_, job.id);
+    return summary != nullptr && std::ranges::any_of(summary->summary, [](const auto& entry) {
+               return entry.second.starting + entry.second.running + entry.second.unknown > 0;
+           });
+}
+
 bool needs_own_line(const state::Snapshot& snapshot, const model::Job& job, GroupList groups) {
     if (job.type != "batch" || has_distinct_rule(job.constraints)) {
         return true;
     }
     const model::JobSummary* summary = snapshot.job_summary(job.namespace_, job.id);
-    if (summary != nullptr && std::ranges::any_of(summary->summary, [](const auto& entry) {
-            return entry.second.starting + entry.second.running + entry.second.unknown > 0;
-        })) {
+    if ((summary != nullptr && summary->paused) || has_live_allocs(snapshot, job)) {
         return true;
     }
     return std::ranges::any_of(groups, [&](const model::TaskGroup* group) {
@@ -137,6 +144,7 @@ std::string shape_key(const model::Job& job, std::int64_t priority, GroupList gr
         add_key_list(key, group->networks);
         for (const model::Task& task : group->tasks) {
             add_key_part(key, task.driver);
+            add_key_part(key, fmt::to_string(task.max_run_duration.value_or(Duration{}).ns));
             add_key_part(key, task.resources ? encode(*task.resources) : "");
             add_key_part(key, task.lifecycle ? encode(*task.lifecycle) : "");
         }

@@ -28,7 +28,9 @@ struct NodeRoom {
 using GroupList = std::span<const model::TaskGroup* const>;
 
 /// Returns the job's place in the queue, for one of its evaluations.
-QueueRank queue_rank(const model::Job& job, const model::Evaluation& eval);
+QueueRank queue_rank(
+    const state::Snapshot& snapshot, const model::Job& job, const model::Evaluation& eval
+);
 /// Returns the evaluation's place in the broker. Only batch jobs keep the age of their run there,
 /// because an old service with many evaluations would otherwise hold up newer ones.
 QueueRank broker_rank(const state::Snapshot& snapshot, const model::Evaluation& eval);
@@ -40,6 +42,8 @@ std::vector<const model::TaskGroup*> waiting_groups(
 /// Returns the smallest request of the groups in each dimension.
 NodeRoom least_request(GroupList groups);
 
+/// Returns true if an allocation of any version of the job has not ended.
+bool has_live_allocs(const state::Snapshot& snapshot, const model::Job& job);
 /// Returns true if the job's placement depends on its own allocations or data.
 bool needs_own_line(const state::Snapshot& snapshot, const model::Job& job, GroupList groups);
 /// Returns a key that is equal for jobs whose `groups` the queue and the scheduler treat alike.

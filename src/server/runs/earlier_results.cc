@@ -1,9 +1,12 @@
 #include "server/runs/earlier_results.h"
 
 #include "model/runs/output.h"
+#include "state/features.h"
+#include "state/queries/items.h"
 #include "state/queries/run_values.h"
 
 #include <algorithm>
+#include <map>
 #include <memory>
 #include <set>
 #include <string>
@@ -39,8 +42,18 @@ const model::RunStep* earlier_result(
     const model::RunStep* result = nullptr;
     // Prefer an older result of a step that ran over one that was skipped.
     const auto ran = [](const model::RunStep& step) { return step.state != StepState::Skipped; };
+    const auto is_earlier = [&](const model::Run& run) {
+        return run.job_create_index == job.create_index && run.job_version < job.version;
+    };
+    // A run that started afresh may have had new data, so the results before it do not count.
+    std::uint64_t first_version = 0;
     for (const model::Run& run : snapshot.runs_of_job(job.namespace_, job.id)) {
-        if (run.job_create_index != job.create_index || run.job_version >= job.version) {
+        if (is_earlier(run) && !run.resumes) {
+            first_version = std::max(first_version, run.job_version);
+        }
+    }
+    for (const model::Run& run : snapshot.runs_of_job(job.namespace_, job.id)) {
+        if (!is_earlier(run) || run.job_version < first_version) {
             continue;
         }
         const model::RunStep* step = snapshot.run_step(run.id, group.name);
@@ -62,7 +75,17 @@ const model::RunStep* earlier_result(
         return nullptr;
     }
     const auto same = std::ranges::find(before->task_groups, group.name, &model::TaskGroup::name);
-    return same != before->task_groups.end() && may_be_same(*same, group) ? result : nullptr;
+    if (same == before->task_groups.end()) {
+        return nullptr;
+    }
+    if (job.type != "batch" || !state::has_item_records(snapshot)) {
+        return may_be_same(*same, group) ? result : nullptr;
+    }
+    // With another count or other inputs, only single items keep their results.
+    const bool has_same_items = same->count == group.count && same->each == group.each;
+    const bool has_same_work = may_be_same(*same, group) ||
+                               state::work_hash(*before, *same) == state::work_hash(job, group);
+    return has_same_items && has_same_work ? result : nullptr;
 }
 
 namespace {
@@ -185,6 +208,44 @@ bool outputs_are_retained(
 }
 
 }  // namespace
+
+std::vector<model::ReusedItem> resumable_items(
+    const state::Snapshot& snapshot,
+    const model::Job& job,
+    const model::TaskGroup& group,
+    const Value::List* inputs,
+    bool needs_values,
+    WallTime now
+) {
+    if (group.output.empty() && !needs_values) {
+        return state::reusable_items(snapshot.tables(), job, group, inputs);
+    }
+    const std::vector<OtherRun> all = sibling_runs(snapshot, job);
+    const auto is_usable = [&](const state::VersionOfJob& version) {
+        const model::Run* run =
+            state::run_of_items(snapshot.tables(), job.namespace_, job.id, version);
+        const model::RunStep* step =
+            run == nullptr ? nullptr : snapshot.run_step(run->id, group.name);
+        if (step == nullptr || group.output.empty()) {
+            return step != nullptr;
+        }
+        // The files of a single copy are stored without its number.
+        const bool has_same_names = !group.each.is_null() || (step->count > 1) == (group.count > 1);
+        return has_same_names && outputs_are_retained(job, all, *run, now);
+    };
+    std::map<state::VersionOfJob, bool> known;
+    return state::reusable_items(
+        snapshot.tables(),
+        job,
+        group,
+        inputs,
+        [&](const model::ItemRecord& record) {
+            const auto [at, is_new] = known.try_emplace(state::version_of_job(*record.group));
+            at->second = is_new ? is_usable(at->first) : at->second;
+            return at->second;
+        }
+    );
+}
 
 const model::RunStep* reusable_result(const ReadyStep& of, WallTime now) {
     const model::TaskGroup& group = of.job.task_groups[of.step];

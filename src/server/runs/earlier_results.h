@@ -9,6 +9,7 @@
 
 #include <cstdint>
 #include <functional>
+#include <vector>
 
 namespace nl::server {
 
@@ -16,6 +17,17 @@ namespace nl::server {
 /// that a migration, for example, runs only once. Returns null if the step must run.
 const model::RunStep* earlier_result(
     const state::Snapshot& snapshot, const model::Job& job, const model::TaskGroup& group
+);
+
+/// Returns the items of a resumed step that need not run, because they have succeeded and their
+/// files are retained. With `needs_values`, their output values must be stored too.
+std::vector<model::ReusedItem> resumable_items(
+    const state::Snapshot& snapshot,
+    const model::Job& job,
+    const model::TaskGroup& group,
+    const Value::List* inputs,
+    bool needs_values,
+    WallTime now
 );
 
 /// A step that is ready to start.

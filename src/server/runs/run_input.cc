@@ -1,6 +1,7 @@
 #include "server/runs/run_input.h"
 
 #include "model/runs/output.h"
+#include "model/runs/reused_outputs.h"
 #include "model/runs/steps.h"
 #include "server/runs/empty_lists.h"
 #include "state/queries/run_values.h"
@@ -36,6 +37,32 @@ ValueMap addresses_of(
     return out;
 }
 
+/// Adds the items that the step which `source` names has taken from earlier runs. It is a step of
+/// this run, or of another job's latest run.
+void add_reused_attempts(
+    const state::Snapshot& snapshot, const model::Run& own, std::string_view source, StringMap& out
+) {
+    constexpr std::string_view kOtherJob = "job.";
+    const model::Run* run = &own;
+    std::size_t begin = 0;
+    if (source.starts_with(kOtherJob) && source.contains('/')) {
+        begin = source.find('/') + 1;
+        const std::string id =
+            model::output_text(source.substr(kOtherJob.size(), begin - 1 - kOtherJob.size()));
+        const auto other = snapshot.job(own.namespace_, id);
+        run = other == nullptr ? nullptr : snapshot.latest_run(*other);
+    }
+    const std::string_view path = source.substr(0, source.find('/', begin));
+    const model::RunStep* step =
+        run == nullptr ? nullptr : snapshot.run_step(run->id, path.substr(begin));
+    if (step != nullptr && !step->reused.empty()) {
+        out.insert_or_assign(
+            fmt::format("{}{}", model::kReusedOutputsKey, path),
+            model::reused_attempts(step->reused)
+        );
+    }
+}
+
 /// Returns the location of the input files that come from steps reused from an earlier run.
 StringMap results_of(
     const state::Snapshot& snapshot,
@@ -52,6 +79,7 @@ StringMap results_of(
             }
             source.remove_prefix(model::kOutputSource.size());
             const std::string name(source.substr(0, source.find('/')));
+            add_reused_attempts(snapshot, run, source, out);
             const model::RunStep* step = snapshot.run_step(run.id, name);
             const model::Run* earlier = step == nullptr || step->taken_from.is_nil()
                                             ? nullptr

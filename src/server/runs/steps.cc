@@ -6,6 +6,7 @@
 #include "server/evals/parent_gates.h"
 #include "server/nodes/node_evals.h"
 #include "state/queries/attempts.h"
+#include "state/queries/items.h"
 #include "state/queries/run_values.h"
 
 #include <fmt/format.h>
@@ -100,6 +101,8 @@ void Steps::track_run(const model::Run& row, const state::Snapshot& snapshot) {
         run.steps[i].exit_code = step->exit_code;
         run.steps[i].taken_from = step->taken_from;
         run.steps[i].items = step->items;
+        run.steps[i].reused = step->reused;
+        count_reused(run, i);
         run.walk.set(i, step->state, false);
         if (is_running(step->state)) {
             run.dirty_steps.insert(i);
@@ -181,7 +184,12 @@ void Steps::follow_job(Run& run, const state::Snapshot& snapshot) {
 }
 
 void Steps::applied(const state::Effects& effects, const state::Snapshot& snapshot) {
-    const bool by_operator = effects.command == state::CommandType::RunControl;
+    // A registration changes an active run only to amend the counts of its steps.
+    using state::CommandType;
+    const bool by_operator = effects.command == CommandType::RunControl ||
+                             effects.command == CommandType::JobRegister ||
+                             effects.command == CommandType::JobBatchRegister ||
+                             effects.command == CommandType::JobScale;
     for (const state::Change& change : effects.changes) {
         if (change.table == state::TableId::Services) {
             outside_changed(change.namespace_, "");
@@ -249,6 +257,9 @@ Steps::Outcome Steps::outcome_of(const Run& run, const state::AllocView& alloc) 
         case AllocClientStatus::Unknown:
             return run.superseded && is_between_tries(alloc) ? Outcome::Failed : Outcome::Live;
         case AllocClientStatus::Complete:
+            if (state::is_complete_by_timeout(alloc)) {
+                return Outcome::Failed;
+            }
             return state::has_done_its_work(alloc) ? Outcome::Done : retry;
         case AllocClientStatus::Lost:
             return retry;
@@ -420,7 +431,7 @@ std::optional<state::commands::RunSteps> Steps::advance_run(
         check_external_dependencies(run, snapshot);
     }
     if (run.fresh && !run.held && !run.waits_outside && !run.superseded && !run.job_gone) {
-        take_results(run, snapshot);
+        take_results(run, snapshot, wall);
     }
     run.walk.set_busy(!run.alive_before_all.empty() && !run.job_gone);
     bool places = std::exchange(run.wants_placing, false);
@@ -466,6 +477,10 @@ std::optional<state::commands::RunSteps> Steps::advance_run(
              .taken_from = step.taken_from,
              .seen = step.seen}
         );
+        if (const auto* stored = snapshot.run_step(run.id, (*run.graph)[number].name);
+            stored != nullptr && stored->reused.empty()) {
+            command.steps.back().reused = step.reused;
+        }
     }
     if (over) {
         command.state = run.walk.outcome();

@@ -82,6 +82,8 @@ private:
         Uuid taken_from;
         /// The fan-out items, if an earlier step produced them.
         Value items;
+        /// The copies that succeeded before the run was resumed.
+        std::vector<model::ReusedItem> reused;
     };
     struct Run {
         Run(const model::Run& row, std::shared_ptr<const model::Job> of);
@@ -144,11 +146,15 @@ private:
     ValueMap values_for(const Run& run, std::uint32_t step, const state::Snapshot& snapshot) const;
     model::RunStep row_of(const Run& run, std::uint32_t step, const state::Snapshot& snapshot)
         const;
+    /// Finds the copies of a step that a resumed run need not run.
+    void reuse_items(Run& run, std::uint32_t step, const state::Snapshot& snapshot, WallTime wall);
+    /// Counts the step's reused copies as done.
+    void count_reused(Run& run, std::uint32_t step);
     void take_result(Run& run, std::uint32_t step, const model::RunStep& result);
     void evaluate_step(Run& run, std::uint32_t step, const state::Snapshot& snapshot);
     void evaluate_deployed_step(Run& run, std::uint32_t step, const state::Snapshot& snapshot);
     void set(Run& run, std::uint32_t step, model::StepState state, bool healthy, std::string why);
-    void take_results(Run& run, const state::Snapshot& snapshot);
+    void take_results(Run& run, const state::Snapshot& snapshot, WallTime wall);
     std::optional<state::commands::RunSteps> advance_run(
         Run& run, const state::Snapshot& snapshot, WallTime wall, Rng& rng
     );

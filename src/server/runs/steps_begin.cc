@@ -4,6 +4,8 @@
 #include "server/runs/earlier_results.h"
 #include "server/runs/empty_lists.h"
 #include "server/runs/steps.h"
+#include "state/features.h"
+#include "state/queries/items.h"
 #include "state/queries/run_values.h"
 
 #include <fmt/format.h>
@@ -66,6 +68,7 @@ void Steps::begin(Run& run, std::uint32_t number, const state::Snapshot& snapsho
             return;
         }
     }
+    reuse_items(run, number, snapshot, wall);
     const model::Run* row = snapshot.run(run.id);
     // An explicit retry never reuses a result.
     if (group.reuse.ns <= 0 || row == nullptr || run.steps[number].since != Index{}) {
@@ -158,6 +161,37 @@ bool Steps::find_items(Run& run, std::uint32_t number, const ValueMap& values) {
     return false;
 }
 
+void Steps::reuse_items(
+    Run& run, std::uint32_t number, const state::Snapshot& snapshot, WallTime wall
+) {
+    const model::Run* row = snapshot.run(run.id);
+    const jobspec::StepGraph::Step& of = (*run.graph)[number];
+    Step& step = run.steps[number];
+    const bool has_same_inputs =
+        !of.after_all && std::ranges::all_of(of.after, [&](const jobspec::StepGraph::Edge& edge) {
+            return (*run.graph)[edge.step].serves || !run.steps[edge.step].taken_from.is_nil();
+        });
+    if (row == nullptr || !row->resumes || step.since != Index{} || !step.reused.empty() ||
+        !has_same_inputs || !state::has_item_records(snapshot)) {
+        return;
+    }
+    const model::TaskGroup& group = run.job->task_groups[number];
+    const Value::List* inputs = (step.items.is_null() ? group.each : step.items).as_list();
+    step.reused = resumable_items(snapshot, *run.job, group, inputs, !of.next.empty(), wall);
+    count_reused(run, number);
+}
+
+void Steps::count_reused(Run& run, std::uint32_t number) {
+    Step& step = run.steps[number];
+    for (const model::ReusedItem& item : step.reused) {
+        step.copies.resize(std::max(step.copies.size(), item.index + std::size_t{1}));
+        Copy& copy = step.copies[item.index];
+        count_copy(step, copy, -1);
+        copy = {.alloc = item.alloc_id, .made = Index(UINT64_MAX), .outcome = Outcome::Done};
+        count_copy(step, copy, 1);
+    }
+}
+
 void Steps::take_result(Run& run, std::uint32_t number, const model::RunStep& result) {
     Step& step = run.steps[number];
     step.taken_from = result.taken_from.is_nil() ? result.run_id : result.taken_from;
@@ -169,7 +203,7 @@ void Steps::take_result(Run& run, std::uint32_t number, const model::RunStep& re
     set(run, number, StepState::Succeeded, false, "unchanged since an earlier run");
 }
 
-void Steps::take_results(Run& run, const state::Snapshot& snapshot) {
+void Steps::take_results(Run& run, const state::Snapshot& snapshot, WallTime wall) {
     run.fresh = false;
     const model::Run* row = snapshot.run(run.id);
     if (row == nullptr || !row->resumes) {
@@ -197,6 +231,13 @@ void Steps::take_results(Run& run, const state::Snapshot& snapshot) {
             continue;
         }
         take_result(run, i, *result);
+        if (state::has_item_records(snapshot)) {
+            // The list tells readers where the results and files of the step's items are.
+            const model::TaskGroup& group = run.job->task_groups[i];
+            run.steps[i].reused = resumable_items(
+                snapshot, *run.job, group, state::inputs_of(group, result), false, wall
+            );
+        }
     }
 }
 

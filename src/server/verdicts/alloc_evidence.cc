@@ -6,6 +6,7 @@
 #include "server/verdicts/failure_causes.h"
 #include "server/verdicts/hints.h"
 #include "server/verdicts/template_waits.h"
+#include "state/queries/items.h"
 
 #include <fmt/format.h>
 
@@ -325,6 +326,16 @@ std::optional<TaskObservation> tasks_of(
 }
 
 Evidence failure_of(const state::Snapshot& state, const AllocView& alloc) {
+    if (state::is_complete_by_timeout(alloc)) {
+        const Duration limit = alloc.group().max_run_duration.value_or(Duration{});
+        Evidence out{
+            .what = fmt::format("max_run_duration of {} exceeded", to_string(limit)),
+            .since = WallTime{alloc.modify_time()},
+            .alloc = alloc.id()
+        };
+        out.hint = hint_for_failure(FailureCause::RunDuration, out);
+        return out;
+    }
     const Map<TaskState> tasks = alloc.task_states();
     // Prefer the task that failed over the siblings that were stopped with it.
     const auto blame = [](const auto& entry) {

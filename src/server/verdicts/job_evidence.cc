@@ -16,6 +16,7 @@
 #include "server/verdicts/verdicts.h"
 #include "server/volumes/volume_location.h"
 #include "state/queries/attempts.h"
+#include "state/queries/items.h"
 #include "state/queries/sticky_disks.h"
 
 #include <fmt/format.h>
@@ -52,9 +53,18 @@ bool has_services(const model::Job& job) {
 class JobInspector {
 public:
     JobInspector(
-        const state::Snapshot& state, const model::Job& job, WallTime now, JobObservation& seen
+        const state::Snapshot& state,
+        const model::Job& job,
+        WallTime now,
+        JobObservation& seen,
+        QueueAnswers& queue
     )
-        : state_(state), job_(job), now_(now), seen_(seen), is_workflow_(model::is_workflow(job)) {
+        : state_(state),
+          job_(job),
+          now_(now),
+          seen_(seen),
+          queue_(queue),
+          is_workflow_(model::is_workflow(job)) {
         for (const model::TaskGroup& group : job.task_groups) {
             wanted_ += group.count;
         }
@@ -104,7 +114,7 @@ private:
         if (alloc.client_terminal()) {
             ended_ = std::max(ended_, WallTime{alloc.modify_time()});
             const bool is_replaced = !alloc.details().next_allocation.is_nil();
-            if (status == AllocClientStatus::Complete) {
+            if (status == AllocClientStatus::Complete && !state::is_complete_by_timeout(alloc)) {
                 // A service's allocation is also complete when its node has stopped it.
                 const bool may_finish = model::runs_to_completion(alloc.job(), alloc.group()) ||
                                         model::runs_until_success(alloc.group());
@@ -340,7 +350,8 @@ private:
             return;
         }
         const bool has_none = job_.type == "system" && live_.empty() && away_.empty();
-        const PlacementProblem problem = placement_problem(state_, job_, has_none);
+        const PlacementProblem problem = placement_problem(state_, job_, has_none, queue_, now_);
+        seen_.until = earlier(seen_.until, problem.until);
         seen_.room.what = problem.message;
         if (problem.is_queued) {
             // An array whose first items run is shown as running.
@@ -348,10 +359,16 @@ private:
         } else if (!seen_.room.what.empty()) {
             seen_.states.room = Room::Lacking;
             seen_.room.hint = hint_for_placement(problem.cause);
-            if (std::string advice = problem.cause == FailureCause::VolumeMissing
-                                         ? advice_for_unusable_volume(state_, job_)
-                                         : "";
-                !advice.empty()) {
+            if (problem.is_overdue) {
+                seen_.room.hint = {
+                    "queue-stalled",
+                    "Stop or limit the jobs that are ahead of it, or add capacity. To list them: "
+                    "nomad-lite queue jobs -namespace '*'."
+                };
+            } else if (std::string advice = problem.cause == FailureCause::VolumeMissing
+                                                ? advice_for_unusable_volume(state_, job_)
+                                                : "";
+                       !advice.empty()) {
                 seen_.room.hint.help = "{argument}";
                 seen_.room.hint.argument = std::move(advice);
             } else if (problem.cause == FailureCause::DataOnNode) {
@@ -501,7 +518,7 @@ private:
             seen_.run.what = "its allocations failed and have been garbage-collected";
             seen_.run.hint.help = "Use the retain block to keep runs and their logs longer.";
         } else if (complete == 0 && is_per_node()) {
-            const PlacementProblem problem = placement_problem(state_, job_, true);
+            const PlacementProblem problem = placement_problem(state_, job_, true, queue_, now_);
             seen_.run.what = problem.message;
             seen_.run.hint = hint_for_placement(problem.cause);
         }
@@ -546,6 +563,7 @@ private:
     const model::Job& job_;
     WallTime now_;
     JobObservation& seen_;
+    QueueAnswers& queue_;
     bool is_workflow_;
     std::int64_t wanted_ = 0;
     /// The deployment and run of the job's version, or null.
@@ -567,9 +585,13 @@ private:
 
 /// Copies a child job's problem to its parent. Returns false if the child has none.
 bool blame_child(
-    const state::Snapshot& state, const model::Job& child, WallTime now, JobObservation& parent
+    const state::Snapshot& state,
+    const model::Job& child,
+    WallTime now,
+    JobObservation& parent,
+    QueueAnswers& queue
 ) {
-    const JobObservation seen = inspect_job(state, child, now, true);
+    const JobObservation seen = inspect_job(state, child, now, true, &queue);
     const StatusRule* status_rule = matching_rule(seen.states);
     NL_ASSERT(status_rule != nullptr);
     parent.until = earlier(parent.until, seen.until);
@@ -593,7 +615,11 @@ bool blame_child(
 
 /// A failure counts until a later run succeeds, not just until the next one starts.
 void inspect_children(
-    const state::Snapshot& state, const model::Job& job, WallTime now, JobObservation& seen
+    const state::Snapshot& state,
+    const model::Job& job,
+    WallTime now,
+    JobObservation& seen,
+    QueueAnswers& queue
 ) {
     const model::Job* last_ended = nullptr;
     std::vector<const model::Job*> live;
@@ -610,13 +636,13 @@ void inspect_children(
             last_ended = &child;
         }
     }
-    if (last_ended != nullptr && blame_child(state, *last_ended, now, seen)) {
+    if (last_ended != nullptr && blame_child(state, *last_ended, now, seen, queue)) {
         return;
     }
     const auto end = live.begin() + std::min<std::ptrdiff_t>(std::ssize(live), kLiveRunsMax);
     std::ranges::partial_sort(live, end, {}, &model::Job::create_index);
     for (auto child = live.begin(); child != end; ++child) {
-        if (blame_child(state, **child, now, seen)) {
+        if (blame_child(state, **child, now, seen, queue)) {
             return;
         }
     }
@@ -653,8 +679,14 @@ const Evidence& JobObservation::from(Source source) const {
 }
 
 JobObservation inspect_job(
-    const state::Snapshot& state, const model::Job& job, WallTime now, bool is_current
+    const state::Snapshot& state,
+    const model::Job& job,
+    WallTime now,
+    bool is_current,
+    QueueAnswers* queue
 ) {
+    QueueAnswers own;
+    QueueAnswers& answers = queue != nullptr ? *queue : own;
     JobObservation seen;
     seen.states.kind = kind_of(job);
     seen.job.since = WallTime{job.submit_time};
@@ -662,9 +694,9 @@ JobObservation inspect_job(
         seen.states.life = Life::Stopped;
     } else if (seen.states.kind == Kind::Periodic || seen.states.kind == Kind::Parameterized) {
         seen.states.life = job.periodic && !job.periodic->enabled ? Life::Off : Life::Live;
-        inspect_children(state, job, now, seen);
+        inspect_children(state, job, now, seen, answers);
     } else {
-        JobInspector(state, job, now, seen).look(is_current);
+        JobInspector(state, job, now, seen, answers).look(is_current);
     }
     return seen;
 }

@@ -3,6 +3,7 @@
 // server/verdicts.
 
 #include "model/job/job.h"
+#include "server/evals/queue_answers.h"
 #include "server/verdicts/evidence.h"
 #include "state/snapshot.h"
 
@@ -24,7 +25,11 @@ struct JobObservation {
 
 /// Inspects a job. A version that is not current is treated as finished.
 JobObservation inspect_job(
-    const state::Snapshot& state, const model::Job& job, WallTime now, bool is_current
+    const state::Snapshot& state,
+    const model::Job& job,
+    WallTime now,
+    bool is_current,
+    QueueAnswers* queue = nullptr
 );
 
 }  // namespace nl::server::verdicts

@@ -1,8 +1,10 @@
 #include "server/verdicts/placement_problem.h"
 
+#include "expr/cron.h"
 #include "server/evals/queue_report.h"
+#include "server/evals/queue_shape.h"
+#include "server/verdicts/evidence.h"
 #include "server/verdicts/failure_causes.h"
-#include "server/verdicts/moving_queue.h"
 
 #include <fmt/format.h>
 
@@ -14,6 +16,8 @@ namespace {
 
 /// Maximum number of reasons listed in one line.
 constexpr std::size_t kObstaclesMax = 3;
+/// A run of a frequent schedule may wait this long before that is a problem.
+constexpr Duration kScheduledWaitMin = minutes(1);
 
 std::string some_nodes(std::int64_t count) {
     return fmt::format("{} node{}", count, count == 1 ? "" : "s");
@@ -46,10 +50,75 @@ std::string obstacles(const model::AllocMetric& metric) {
     return fmt::format("{}", fmt::join(out, ", "));
 }
 
+/// Returns when a scheduled run has waited for a whole interval of its schedule, or zero for any
+/// other job. The time zone shifts the launches, but hardly their interval.
+WallTime next_launch_after(const state::Snapshot& state, const model::Job& run) {
+    const auto parent = state.job(run.namespace_, run.parent_id);
+    if (parent == nullptr || !parent->periodic || run.backfill_parallel > 0) {
+        return {};
+    }
+    std::vector<std::string> specs = parent->periodic->specs;
+    specs.push_back(parent->periodic->spec);
+    const WallTime submitted{run.submit_time};
+    WallTime out;
+    for (const std::string& spec : specs) {
+        const auto cron = expr::Cron::parse(spec);
+        const auto first = cron ? cron->next(submitted) : std::nullopt;
+        if (const auto second = first ? cron->next(*first) : std::nullopt) {
+            out = earlier(out, submitted + std::max(*second - *first, kScheduledWaitMin));
+        }
+    }
+    return out;
+}
+
+/// Describes a batch job that will fit when other batch work ends.
+PlacementProblem wait_in_queue(
+    const state::Snapshot& state,
+    const model::Job& job,
+    const model::AllocMetric& reason,
+    const QueueAnswer& answer,
+    WallTime now
+) {
+    if (is_paused_in_queue(state, job)) {
+        const model::JobSummary* own = state.job_summary(job.namespace_, job.id);
+        const auto what = own != nullptr && own->paused ? kWaitsForOwnResume : kWaitsForResume;
+        return {.message = fmt::format("queued, waiting for {}", what), .is_queued = true};
+    }
+    if (answer.standing == QueueStanding::Held) {
+        return {
+            .message = fmt::format(
+                "there is room for it, which has been kept idle for another job for over {} "
+                "minutes",
+                kIdleReservationLimit.ns / minutes(1).ns
+            ),
+            .is_overdue = true
+        };
+    }
+    // The stored reason may be from before a pause ended, or before the first node joined.
+    const bool lacks_resources = reason.nodes_exhausted > 0 || !reason.quota_exhausted.empty();
+    const std::string what = lacks_resources ? describe_wait(reason) : "its turn";
+    const WallTime due = has_live_allocs(state, job) ? WallTime{} : next_launch_after(state, job);
+    if (!due.is_zero() && due <= now) {
+        return {
+            .message = "still queued when its next launch was due, waiting for " + what,
+            .is_overdue = true
+        };
+    }
+    return {
+        .message = "queued, waiting for " + what,
+        .is_queued = true,
+        .until = earlier(answer.until, due)
+    };
+}
+
 }  // namespace
 
 PlacementProblem placement_problem(
-    const state::Snapshot& state, const model::Job& job, bool has_none
+    const state::Snapshot& state,
+    const model::Job& job,
+    bool has_none,
+    QueueAnswers& queue,
+    WallTime now
 ) {
     const model::JobSummary* summary = state.job_summary(job.namespace_, job.id);
     if (summary == nullptr) {
@@ -82,15 +151,11 @@ PlacementProblem placement_problem(
         };
     }
     const auto& [group, metric] = *newest->failed_tg_allocs.begin();
-    if (is_in_moving_queue(state, job, *newest)) {
-        const model::JobSummary* parent = state.job_summary(job.namespace_, job.parent_id);
-        const bool is_paused = parent != nullptr && parent->paused;
-        // The stored reason may be from before the parent was paused or resumed.
-        const std::string what = is_paused ? std::string(kWaitsForResume)
-                                 : metric.nodes_exhausted > 0 || !metric.quota_exhausted.empty()
-                                     ? describe_wait(metric)
-                                     : "its turn";
-        return {.message = "queued, waiting for " + what, .is_queued = true};
+    if (job.type == "batch") {
+        const QueueAnswer answer = queue.of(state, job, *newest, now);
+        if (answer.standing != QueueStanding::Unfit) {
+            return wait_in_queue(state, job, metric, answer, now);
+        }
     }
     std::string message = fmt::format(
         "cannot place {}{}: {}",

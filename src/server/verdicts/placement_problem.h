@@ -4,6 +4,7 @@
 
 #include "base/failure_cause.h"
 #include "model/job/job.h"
+#include "server/evals/queue_answers.h"
 #include "state/snapshot.h"
 
 #include <string>
@@ -17,12 +18,20 @@ struct PlacementProblem {
     FailureCause cause{FailureCause::Unknown};
     /// The job only waits for its turn, which needs no attention.
     bool is_queued{false};
+    /// The job only waits for its turn, but has done so for too long.
+    bool is_overdue{false};
+    /// When the result may change through time alone. Zero means never.
+    WallTime until{};
 };
 
 /// Summarizes why the job's allocations cannot be placed. `has_none` means that the job should run
 /// on every node but runs on none.
 PlacementProblem placement_problem(
-    const state::Snapshot& state, const model::Job& job, bool has_none
+    const state::Snapshot& state,
+    const model::Job& job,
+    bool has_none,
+    QueueAnswers& queue,
+    WallTime now
 );
 
 }  // namespace nl::server::verdicts

@@ -2,6 +2,7 @@
 
 #include "base/strings.h"
 #include "model/node_problems.h"
+#include "server/evals/queue_answers.h"
 #include "server/verdicts/outages.h"
 #include "server/verdicts/verdicts.h"
 
@@ -121,13 +122,14 @@ std::vector<Condition> state_conditions(
     const ConditionQuery& query
 ) {
     std::vector<Condition> out;
+    QueueAnswers queue;
     for (const auto& row : query.ns == "*" ? snapshot.jobs() : snapshot.jobs(query.ns, "")) {
         const model::Job& job = *row.job;
         if (!has_own_verdict(snapshot, job)) {
             continue;
         }
         model::Subject subject{
-            "job", job.namespace_, job.id, job.name, job_verdict(snapshot, job, now)
+            "job", job.namespace_, job.id, job.name, job_verdict(snapshot, job, now, &queue)
         };
         if (query.on_status) {
             query.on_status(subject);

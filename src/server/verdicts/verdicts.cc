@@ -173,10 +173,12 @@ model::Verdict contained_verdict(const Uuid& id, const Compute& compute) {
 
 }  // namespace
 
-model::Verdict job_verdict(const state::Snapshot& state, const model::Job& job, WallTime now) {
+model::Verdict job_verdict(
+    const state::Snapshot& state, const model::Job& job, WallTime now, QueueAnswers* queue
+) {
     return contained_verdict(status_id(state, job.namespace_, job.id), [&] {
         fault_point("status", job.id);
-        const verdicts::JobObservation seen = verdicts::inspect_job(state, job, now, true);
+        const verdicts::JobObservation seen = verdicts::inspect_job(state, job, now, true, queue);
         if (auto verdict = backup_job_verdict(state, job, seen, now)) {
             return std::move(*verdict);
         }
@@ -185,11 +187,16 @@ model::Verdict job_verdict(const state::Snapshot& state, const model::Job& job, 
 }
 
 RunVerdict run_verdict(
-    const state::Snapshot& state, const model::Job& job, WallTime now, bool is_current
+    const state::Snapshot& state,
+    const model::Job& job,
+    WallTime now,
+    bool is_current,
+    QueueAnswers* queue
 ) {
     RunVerdict out{};
     out.verdict = contained_verdict(status_id(state, job.namespace_, job.id), [&] {
-        const verdicts::JobObservation seen = verdicts::inspect_job(state, job, now, is_current);
+        const verdicts::JobObservation seen =
+            verdicts::inspect_job(state, job, now, is_current, queue);
         out.status = run_status_of(seen, job);
         return verdict_from_observation(seen, job);
     });

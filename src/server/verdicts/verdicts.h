@@ -13,12 +13,16 @@
 
 namespace nl::server {
 
+class QueueAnswers;
+
 /// How long a job has the status "rolled back", unless a new version is registered.
 inline constexpr Duration kRollbackStatusDuration = hours(24);
 
 /// Returns the health status of a job's current version. Also accepts the children of periodic and
-/// parameterized jobs.
-model::Verdict job_verdict(const state::Snapshot& state, const model::Job& job, WallTime now);
+/// parameterized jobs. Callers that ask about many jobs pass the same `queue` each time.
+model::Verdict job_verdict(
+    const state::Snapshot& state, const model::Job& job, WallTime now, QueueAnswers* queue = nullptr
+);
 
 struct RunVerdict {
     model::Verdict verdict;
@@ -28,7 +32,11 @@ struct RunVerdict {
 /// Returns the status of a job as a run. Pass false for `is_current` if `job` is an earlier
 /// version.
 RunVerdict run_verdict(
-    const state::Snapshot& state, const model::Job& job, WallTime now, bool is_current
+    const state::Snapshot& state,
+    const model::Job& job,
+    WallTime now,
+    bool is_current,
+    QueueAnswers* queue = nullptr
 );
 
 /// Returns true if status lists and counts include the job. A child job is represented by its

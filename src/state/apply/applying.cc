@@ -1,6 +1,7 @@
 #include "state/apply/applying.h"
 
 #include "state/apply/disk_records.h"
+#include "state/apply/item_records.h"
 #include "state/apply/stop_proofs.h"
 #include "state/containers/row_of.h"
 #include "state/service_watch.h"
@@ -280,6 +281,7 @@ void Applying::remove_services_of_node(const Uuid& node) {
 // ---- the end
 
 void Applying::finish() {
+    expire_item_records(*this);
     for (const Uuid& alloc : sticky_allocs_) {
         record_surviving_disk(*this, alloc);
     }

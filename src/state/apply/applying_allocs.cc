@@ -3,6 +3,7 @@
 #include "model/allocation/instance_data.h"
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
+#include "state/apply/item_records.h"
 
 #include <algorithm>
 #include <utility>
@@ -111,6 +112,7 @@ void Applying::put_alloc(AllocRow row, bool server_side) {
         record_disk_of(*this, old, view);
         sticky_allocs_.push_back(row.id);
     }
+    record_item(*this, old, view);
     tables_.allocs.put(heap_, known, std::move(row));
 }
 

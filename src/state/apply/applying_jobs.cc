@@ -2,6 +2,7 @@
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
+#include "state/apply/item_records.h"
 #include "state/command.h"
 #include "state/containers/row_of.h"
 
@@ -157,6 +158,14 @@ void Applying::put_job_version(std::shared_ptr<const model::Job> job) {
     }
     const JobKey key{job->namespace_, job->id, job->version};
     const Slot known = tables_.job_versions.slot_of<VersionById>(key);
+    if (known != kNoSlot) {
+        const JobVersionRow& old = *tables_.job_versions.at(known);
+        row.reused = old.reused;
+        const bool is_first_amendment = old.submitted == Index{} &&
+                                        old.job->job_modify_index != job->job_modify_index &&
+                                        feature_level(tables_) >= kItemRecordsLevel;
+        row.submitted = is_first_amendment ? old.job->job_modify_index : old.submitted;
+    }
     Change& change =
         note(TableId::JobVersions, known == kNoSlot ? Change::Kind::Create : Change::Kind::Update);
     change.namespace_ = job->namespace_;

@@ -2,6 +2,7 @@
 #include "model/runs/steps.h"
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/queries/items.h"
 
 #include <utility>
 #include <vector>
@@ -46,6 +47,9 @@ void Applying::begin_run(const model::Job& job, bool resumes) {
         step.name = group.name;
         step.number = number++;
         step.count = group.count;
+        // An array that an amendment has made a workflow keeps its reused items.
+        const auto reused = reused_items(tables_, job, group.name, nullptr);
+        step.reused.assign(reused.begin(), reused.end());
         put_run_step(std::move(step));
     }
     put_run(std::move(run));

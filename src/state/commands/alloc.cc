@@ -4,6 +4,7 @@
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
 #include "state/apply/disk_records.h"
+#include "state/apply/item_records.h"
 #include "state/apply/stop_proofs.h"
 #include "state/queries/replacements.h"
 
@@ -110,6 +111,19 @@ void cancel_unused_follow_up(Applying& a, const Uuid& id) {
     a.put_eval(std::move(canceled));
 }
 
+/// Servers of earlier releases drop the usage, and all must store the same.
+PackedStates packed_for_level(const Applying& a, const Map<model::TaskState>& reported) {
+    if (feature_level(a.tables()) >= kItemRecordsLevel) {
+        return PackedStates(reported);
+    }
+    Map<model::TaskState> tasks = reported;
+    for (auto& [name, task] : tasks) {
+        task.cpu_time = {};
+        task.peak_memory_bytes = 0;
+    }
+    return PackedStates(tasks);
+}
+
 /// Adds the follow-up evaluation that the allocation no longer needs to `released`.
 void take_report(
     Applying& a, const model::AllocStatus& report, const AllocRow& old, std::set<Uuid>& released
@@ -130,7 +144,7 @@ void take_report(
     row.client = report.client_status;
     prove_by_report(row, report);
     set_client_description(row, details, report.client_description);
-    row.task_states = PackedStates(report.task_states);
+    row.task_states = packed_for_level(a, report.task_states);
     if (report.network_status) {
         details.network_status = report.network_status;
     }

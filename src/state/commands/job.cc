@@ -2,8 +2,10 @@
 
 #include "state/apply/applied_level.h"
 #include "state/apply/applying.h"
+#include "state/apply/item_records.h"
 #include "state/apply/scaling_policies.h"
 #include "state/commands/apply_job.h"
+#include "state/commands/array_changes.h"
 #include "state/commands/job_amendment.h"
 
 #include <algorithm>
@@ -182,16 +184,44 @@ Index store_version(Applying& a, const std::shared_ptr<const Job>& known, JobReg
         parent != nullptr && parent->task_groups == job.task_groups) {
         job.task_groups = parent->task_groups;
     }
-    a.make_summary(job);
+    // An array's pause belongs to its run, while a parent's also holds for later versions.
+    const bool is_parent = job.periodic || (job.parameterized_job && !job.dispatched);
+    model::JobSummary& summary = a.make_summary(job);
+    summary.paused = summary.paused && (is_parent || feature_level(a.tables()) < kItemRecordsLevel);
     const std::shared_ptr<const Job> stored = a.put_job(std::move(job));
     a.put_job_version(stored);
     put_submission(a, command.submission, *stored);
     put_scaling_policies(a, *stored);
     a.begin_run(*stored, command.resume);
+    if (command.resume) {
+        resume_items(a, *stored);
+    }
     if (known != nullptr) {
         prune_versions(a, stored->namespace_, stored->id, kept_versions(command.keep_versions));
     }
     return a.index();
+}
+
+/// Gives the steps of the version's run the counts that an amendment has set.
+void resize_steps(Applying& a, const Job& known, const Job& amended, const model::Run& run) {
+    if (feature_level(a.tables()) < kItemRecordsLevel) {
+        return;
+    }
+    bool has_changed = false;
+    for (std::size_t i = 0; i < amended.task_groups.size(); ++i) {
+        const model::TaskGroup& group = amended.task_groups[i];
+        const model::RunStep* row = a.tables().run_steps.find<StepByName>({run.id, group.name});
+        if (row != nullptr && group.count != known.task_groups[i].count) {
+            model::RunStep step = *row;
+            step.count = group.count;
+            std::erase_if(step.reused, [&](const auto& item) { return item.index >= group.count; });
+            a.put_run_step(std::move(step));
+            has_changed = true;
+        }
+    }
+    if (has_changed) {
+        a.put_run(run);
+    }
 }
 
 /// Replaces the job's current version, so that its run goes on (job_amendment.h).
@@ -202,6 +232,11 @@ Index amend_version(Applying& a, const Job& known, JobRegister&& command) {
     job.stable = known.stable;
     job.version_tag = known.version_tag;
     job.dispatch_idempotency_token = known.dispatch_idempotency_token;
+    // Output files are stored under the submit time of their run.
+    if (feature_level(a.tables()) >= kItemRecordsLevel &&
+        !std::ranges::all_of(job.task_groups, [](const auto& group) { return group.output.empty(); })) {
+        job.submit_time = known.submit_time;
+    }
     if (job.submit_time == 0) {
         job.submit_time = a.time().unix_ns;
     }
@@ -209,14 +244,10 @@ Index amend_version(Applying& a, const Job& known, JobRegister&& command) {
     a.put_job_version(stored);
     put_submission(a, command.submission, *stored);
     put_scaling_policies(a, *stored);
-    const auto low = JobOwnedKey::of(known.namespace_, known.id, Uuid{});
-    const auto high = JobOwnedKey::of(known.namespace_, known.id, kLastUuid);
-    const auto is_own_run = [&](const model::Run& run) {
-        return run.job_id == known.id && run.namespace_ == known.namespace_ &&
-               run.job_create_index == known.create_index && run.job_version == known.version;
-    };
-    // A first max_parallel makes the job a workflow, whose run takes over the existing items.
-    if (a.tables().runs.owned<RunByJob>(low, high, is_own_run).empty()) {
+    if (const auto* run = run_of_items(a.tables(), known.namespace_, known.id, version_of_job(known))) {
+        resize_steps(a, known, *stored, *run);
+    } else {
+        // A first max_parallel makes the job a workflow, whose run takes over the existing items.
         a.begin_run(*stored, false);
     }
     std::vector<AllocRow> live;
@@ -237,6 +268,13 @@ Index amend_version(Applying& a, const Job& known, JobRegister&& command) {
         }
     }
     return a.index();
+}
+
+bool amends(Applying& a, const Job& known, const Job& fresh) {
+    const std::uint64_t level = feature_level(a.tables());
+    const Range<AllocRow> allocs = allocs_of(a, known);
+    return (level >= kLevelOfAmendments && only_steers(known, allocs, fresh)) ||
+           (level >= kItemRecordsLevel && resizes_open_steps(a.tables(), known, allocs, fresh));
 }
 
 }  // namespace
@@ -281,12 +319,16 @@ Result<void> apply(Applying& a, JobRegister&& command) {
     }
     Box<model::Evaluation> eval = std::move(command.eval);
     Index job_modify_index;
-    if (known != nullptr && !spec_changed(*known, *command.job)) {
+    const bool keeps_items = known != nullptr && feature_level(a.tables()) >= kItemRecordsLevel;
+    const bool reopens = keeps_items && command.resume &&
+                         has_items_to_resume(a.tables(), *known, allocs_of(a, *known));
+    if (known != nullptr && !reopens && !spec_changed(*known, *command.job)) {
         job_modify_index = known->job_modify_index;
-    } else if (known != nullptr && feature_level(a.tables()) >= kLevelOfAmendments &&
-               only_steers(*known, allocs_of(a, *known), *command.job)) {
+    } else if (known != nullptr && amends(a, *known, *command.job)) {
         job_modify_index = amend_version(a, *known, std::move(command));
     } else {
+        // A count that drops started items needs a new version, which keeps the finished ones.
+        command.resume = command.resume || (keeps_items && only_resizes(*known, *command.job));
         job_modify_index = store_version(a, known, std::move(command));
     }
     put_eval(a, std::move(eval), job_modify_index);

@@ -1,6 +1,7 @@
 #include "state/commands/run.h"
 
 #include "state/apply/applying.h"
+#include "state/apply/item_records.h"
 
 #include <algorithm>
 #include <utility>
@@ -31,7 +32,11 @@ void change_step(Applying& a, Run& run, const StepChange& change) {
     }
     const bool ends = model::is_over(change.state) && !model::is_over(known->state);
     run.steps_over += ends ? 1 : 0;
-    a.put_run_step(changed_step(*known, change, a.time()));
+    RunStep step = changed_step(*known, change, a.time());
+    if (known->reused.empty() && step.taken_from.is_nil()) {
+        copy_reused_values(a, run, step);
+    }
+    a.put_run_step(std::move(step));
 }
 
 void begin_again(Applying& a, Run& run, const StepAgain& again) {
@@ -60,6 +65,9 @@ void begin_again(Applying& a, Run& run, const StepAgain& again) {
     step.exit_code.reset();
     step.since = a.index();
     step.keeps_results = !again.whole;
+    if (again.whole || !step.taken_from.is_nil()) {
+        step.reused.clear();
+    }
     step.taken_from = {};
     step.items = {};
     step.done = 0;
@@ -108,6 +116,9 @@ RunStep changed_step(RunStep step, const StepChange& change, WallTime now) {
         step.items = change.items;
     }
     step.taken_from = change.taken_from;
+    if (!change.reused.empty()) {
+        step.reused = change.reused;
+    }
     return step;
 }
 

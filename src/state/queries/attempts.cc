@@ -1,5 +1,7 @@
 #include "state/queries/attempts.h"
 
+#include "state/queries/items.h"
+
 #include <algorithm>
 #include <cstdint>
 #include <map>
@@ -49,8 +51,8 @@ bool has_done_its_work(const AllocView& alloc) {
 
 std::vector<AllocView> deciding_attempts(const Snapshot& snapshot, const model::Job& job) {
     const auto rank = [](const AllocView& alloc) {
-        const bool has_succeeded =
-            alloc.client_status() == model::AllocClientStatus::Complete && !alloc.server_terminal();
+        const bool has_succeeded = alloc.client_status() == model::AllocClientStatus::Complete &&
+                                   !alloc.server_terminal() && !is_complete_by_timeout(alloc);
         return std::pair(has_succeeded, alloc.create_index());
     };
     const bool is_per_node = job.type == "sysbatch" || job.type == "system";

@@ -313,7 +313,7 @@ WANTED = {
     "docs/tutorials/first-day.md": ["exited with 1", "The first failure was of task", r"https://\S+/ui/"],
     "docs/tutorials/web-app.md": [r"(?s)visits: 1\n.*visits: 2\n"],
     "docs/tutorials/nightly.md": ["exporting users", "exporting orders", r"report +all tables are exported"],
-    "docs/guides/queue.md": ["limit on parallel runs", "Stopped 5 child jobs", r"rank [01] of 2, with \S+:\d+,\S+:\d+"],
+    "docs/guides/queue.md": ["limit on parallel runs", "Stopped 5 child jobs", "CPU Seconds", r"rank [01] of 2, with \S+:\d+,\S+:\d+"],
     "docs/guides/jobs.md": ["Job validation successful"],
     "docs/guides/monitoring.md": ["nomad_raft_is_leader"],
     "docs/guides/web-interface.md": [r"https://\S+\?ott="],

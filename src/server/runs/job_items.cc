@@ -1,0 +1,320 @@
+#include "server/runs/job_items.h"
+
+#include "base/check.h"
+#include "model/runs/steps.h"
+#include "sched/reconcile/reschedule.h"
+
+#include <algorithm>
+#include <deque>
+#include <map>
+#include <set>
+#include <utility>
+
+namespace nl::server {
+namespace {
+
+using model::ItemOutcome;
+using model::ItemRecord;
+
+/// What is known of one item.
+struct ItemAttempts {
+    /// The finished attempt that decides the outcome, or null.
+    const ItemRecord* record{nullptr};
+    std::optional<state::AllocView> live{};
+    std::int64_t count{0};
+    bool is_reused{false};
+
+    /// A duplicate that was stopped or lost does not undo a success.
+    void add(const ItemRecord& next) {
+        ++count;
+        const bool is_void = record != nullptr && record->outcome == ItemOutcome::Succeeded &&
+                             next.outcome != ItemOutcome::Succeeded &&
+                             !model::is_failure(next.outcome);
+        if (record == nullptr || (record->placed <= next.placed && !is_void)) {
+            record = &next;
+        }
+    }
+};
+
+/// Counts the items, and lists those that were asked for.
+class ItemList {
+public:
+    ItemList(std::string_view ns, std::string_view id, std::uint64_t version, ListedItems listed)
+        : listed_(listed),
+          out_{.job_id = std::string(id), .namespace_ = std::string(ns), .job_version = version} {}
+
+    /// `outcome` is unset for an item that waits or runs. Returns the entry to fill in, or null.
+    JobItem* add(std::optional<ItemOutcome> outcome, const ItemAttempts& known) {
+        const bool has_failed = outcome && model::is_failure(*outcome);
+        const bool has_succeeded = outcome == ItemOutcome::Succeeded;
+        ++out_.total;
+        ++(has_failed      ? out_.failed
+           : has_succeeded ? out_.succeeded
+           : outcome       ? out_.stopped
+           : known.live    ? out_.running
+                           : out_.waiting);
+        out_.reused += known.is_reused ? 1 : 0;
+        has_lost_ = has_lost_ || outcome == ItemOutcome::Lost;
+        has_started_ = has_started_ || known.count > 0;
+        if (listed_ == ListedItems::None || (listed_ == ListedItems::Failed && !has_failed)) {
+            return nullptr;
+        }
+        JobItem& item = out_.items.emplace_back();
+        item.outcome = outcome ? state::outcome_name(*outcome) : known.live ? "running" : "waiting";
+        item.job_version = out_.job_version;
+        item.reused = known.is_reused;
+        item.attempts = known.count;
+        if (outcome && known.record != nullptr) {
+            fill(item, *known.record);
+        } else if (!outcome && known.live) {
+            item.alloc_id = known.live->id();
+            for (const auto& [name, task] : known.live->task_states()) {
+                item.start_time = std::max(item.start_time, task.started_at.unix_ns);
+            }
+        }
+        return &item;
+    }
+
+    /// Counts items of which nothing else is known.
+    void add_unlisted(std::int64_t stopped, std::int64_t reused) {
+        out_.total += stopped + reused;
+        out_.stopped += stopped;
+        out_.succeeded += reused;
+        out_.reused += reused;
+    }
+
+    /// `run` is the workflow's run, or null.
+    JobItems finish(const model::Run* run, bool is_over) {
+        NL_ASSERT(
+            out_.total == out_.waiting + out_.running + out_.succeeded + out_.failed + out_.stopped
+        );
+        if (run != nullptr ? run->state == model::RunState::Running
+                           : !is_over || out_.running > 0) {
+            out_.status = has_started_ ? "running" : "pending";
+        } else if (run != nullptr) {
+            out_.status = run->state == model::RunState::Succeeded ? "complete"
+                                                                   : model::to_string(run->state);
+        } else {
+            out_.status = out_.failed > 0    ? "failed"
+                          : has_lost_        ? "lost"
+                          : out_.stopped > 0 ? "stopped"
+                                             : "complete";
+        }
+        return std::move(out_);
+    }
+
+private:
+    static void fill(JobItem& item, const ItemRecord& record) {
+        item.exit_code = record.exit_code;
+        item.alloc_id = record.alloc_id;
+        item.start_time = record.started.unix_ns;
+        item.end_time = record.ended.unix_ns;
+        item.cpu_time = record.cpu_time;
+        item.peak_memory_bytes = record.peak_memory_bytes;
+        if (record.group != nullptr) {
+            item.job_version = record.group->job_version;
+            item.memory_mb = record.group->memory_mb;
+        }
+    }
+
+    ListedItems listed_;
+    JobItems out_;
+    bool has_lost_{false};
+    bool has_started_{false};
+};
+
+/// Returns true if a job that goes on will run the item again after this attempt.
+bool will_run_again(
+    const state::Snapshot& snapshot, const ItemRecord& record, const model::RunStep* step
+) {
+    const bool has_succeeded = record.outcome == ItemOutcome::Succeeded;
+    if (step != nullptr && record.placed < step->since) {
+        return !has_succeeded || !step->keeps_results;
+    }
+    const auto alloc =
+        model::is_failure(record.outcome) ? snapshot.alloc(record.alloc_id) : std::nullopt;
+    if (!alloc) {
+        return !has_succeeded && !model::is_failure(record.outcome);
+    }
+    const state::AllocDetails& details = alloc->details();
+    const auto& policy = alloc->group().reschedule_policy;
+    return alloc->server_terminal() ||
+           details.desired_transition.force_reschedule.value_or(false) ||
+           (policy && alloc->client_status() == model::AllocClientStatus::Failed &&
+            sched::next_reschedule_time(*policy, details.reschedule_tracker.get(), record.ended));
+}
+
+/// The attempts of a stored version's items.
+class VersionAttempts {
+public:
+    VersionAttempts(const state::Snapshot& snapshot, const model::Job& job, const model::Run* run)
+        : snapshot_(snapshot), job_(job), run_(run) {
+        for (const model::TaskGroup& group : job.task_groups) {
+            const model::RunStep* step = step_of(group);
+            const std::int64_t count = step != nullptr ? step->count : group.count;
+            if (model::runs_to_completion(job, group) && count > 0) {
+                items_[group.name].resize(static_cast<std::size_t>(count));
+                add_reused(group.name, step);
+            }
+        }
+        const state::VersionOfJob version = state::version_of_job(job);
+        for (const ItemRecord& record : records_of(version)) {
+            if (ItemAttempts* item = find(record.group->name, record.index)) {
+                item->add(record);
+            }
+        }
+        for (const state::AllocView alloc : snapshot.allocs_of_job(job.namespace_, job.id)) {
+            if (state::version_of_job(alloc.job()) == version) {
+                add_alloc(alloc);
+            }
+        }
+    }
+
+    const model::RunStep* step_of(const model::TaskGroup& group) const {
+        return run_ == nullptr ? nullptr : snapshot_.run_step(run_->id, group.name);
+    }
+    ItemAttempts* find(std::string_view group, std::uint32_t index) {
+        const auto at = items_.find(group);
+        return at == items_.end() || index >= at->second.size() ? nullptr : &at->second[index];
+    }
+
+private:
+    state::Range<ItemRecord> records_of(const state::VersionOfJob& version) const {
+        return state::item_records(snapshot_.tables(), job_.namespace_, job_.id, version);
+    }
+
+    void add_reused(std::string_view group, const model::RunStep* step) {
+        std::map<Uuid, ItemAttempts*> by_alloc;
+        std::set<state::VersionOfJob> versions;
+        for (const model::ReusedItem& reused :
+             state::reused_items(snapshot_.tables(), job_, group, step)) {
+            if (ItemAttempts* item = find(group, reused.index)) {
+                item->is_reused = true;
+                by_alloc.emplace(reused.alloc_id, item);
+                versions.insert({reused.job_create_index, reused.job_version});
+            }
+        }
+        for (const state::VersionOfJob& version : versions) {
+            for (const ItemRecord& record : records_of(version)) {
+                if (const auto at = by_alloc.find(record.alloc_id); at != by_alloc.end()) {
+                    at->second->add(record);
+                }
+            }
+        }
+    }
+
+    void add_alloc(const state::AllocView& alloc) {
+        ItemAttempts* item = find(alloc.task_group(), alloc.name_index());
+        if (item == nullptr) {
+            return;
+        }
+        if (!alloc.client_terminal()) {
+            item->live = alloc;
+            ++item->count;
+        } else if (item->record == nullptr || (item->record->placed < alloc.create_index() &&
+                                               item->record->outcome != ItemOutcome::Succeeded)) {
+            // It ended before the servers kept records, or its record has expired.
+            item->add(derived_.emplace_back(
+                state::record_of_attempt(alloc, WallTime{alloc.modify_time()})
+            ));
+        }
+    }
+
+    const state::Snapshot& snapshot_;
+    const model::Job& job_;
+    const model::Run* run_;
+    std::map<std::string_view, std::vector<ItemAttempts>> items_;
+    std::deque<ItemRecord> derived_;
+};
+
+/// Returns nullopt for an item that waits or runs.
+std::optional<ItemOutcome> current_outcome(
+    const state::Snapshot& snapshot,
+    const ItemAttempts& item,
+    const model::RunStep* step,
+    bool is_over
+) {
+    if (item.is_reused) {
+        return ItemOutcome::Succeeded;
+    }
+    if (step != nullptr && !step->taken_from.is_nil()) {
+        // The step's result was taken as a whole, with the failures that it tolerated.
+        return step->failed > 0 ? ItemOutcome::Failed : ItemOutcome::Succeeded;
+    }
+    if (item.live) {
+        return std::nullopt;
+    }
+    if (step != nullptr ? model::is_over(step->state) : is_over) {
+        return item.record != nullptr ? item.record->outcome : ItemOutcome::Stopped;
+    }
+    if (item.record == nullptr || will_run_again(snapshot, *item.record, step)) {
+        return std::nullopt;
+    }
+    return item.record->outcome;
+}
+
+}  // namespace
+
+JobItems job_items(
+    const state::Snapshot& snapshot, const model::Job& job, bool is_over, ListedItems listed
+) {
+    const model::Run* run = model::is_workflow(job) ? snapshot.run_of_version(job) : nullptr;
+    VersionAttempts attempts(snapshot, job, run);
+    ItemList list(job.namespace_, job.id, job.version, listed);
+    for (const model::TaskGroup& group : job.task_groups) {
+        const model::RunStep* step = attempts.step_of(group);
+        const std::int64_t memory_mb = state::sum_of(group).memory_mb;
+        for (std::uint32_t index = 0; const ItemAttempts* known = attempts.find(group.name, index);
+             ++index) {
+            if (JobItem* item =
+                    list.add(current_outcome(snapshot, *known, step, is_over), *known)) {
+                item->group = group.name;
+                item->index = index;
+                item->input = state::input_text(state::inputs_of(group, step), index);
+                item->memory_mb = item->memory_mb > 0 ? item->memory_mb : memory_mb;
+            }
+        }
+    }
+    return list.finish(run, is_over);
+}
+
+JobItems recorded_items(
+    const state::Snapshot& snapshot,
+    std::string_view ns,
+    std::string_view job_id,
+    const state::VersionOfJob& version,
+    ListedItems listed
+) {
+    std::map<std::pair<std::string_view, std::uint32_t>, ItemAttempts> items;
+    std::map<std::string_view, std::int64_t> without_record;
+    for (const ItemRecord& record : state::item_records(snapshot.tables(), ns, job_id, version)) {
+        items[{record.group->name, record.index}].add(record);
+    }
+    // An amendment changes the count, so the newest record knows it best.
+    std::map<std::string_view, WallTime> newest;
+    for (const auto& [key, known] : items) {
+        if (WallTime& ended = newest[key.first]; ended <= known.record->ended) {
+            ended = known.record->ended;
+            without_record[key.first] = known.record->group->count;
+        }
+    }
+    ItemList list(ns, job_id, version.version, listed);
+    for (const auto& [key, known] : items) {
+        --without_record[key.first];
+        if (JobItem* item = list.add(known.record->outcome, known)) {
+            item->group = key.first;
+            item->index = key.second;
+            item->input = known.record->input;
+        }
+    }
+    const model::Run* run = state::run_of_items(snapshot.tables(), ns, job_id, version);
+    for (const auto& [group, count] : without_record) {
+        const model::RunStep* step = run == nullptr ? nullptr : snapshot.run_step(run->id, group);
+        list.add_unlisted(
+            std::max<std::int64_t>(count, 0), step == nullptr ? 0 : std::ssize(step->reused)
+        );
+    }
+    return list.finish(run, true);
+}
+
+}  // namespace nl::server

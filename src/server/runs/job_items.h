@@ -1,0 +1,108 @@
+#pragma once
+// Lists the items of one run of a batch job, from their records and their live allocations.
+
+#include "base/codec.h"
+#include "base/time.h"
+#include "base/uuid.h"
+#include "state/queries/items.h"
+#include "state/snapshot.h"
+
+#include <cstdint>
+#include <optional>
+#include <string>
+#include <string_view>
+#include <vector>
+
+namespace nl::server {
+
+/// An item, as of its latest attempt. Times are nanoseconds since the epoch, or 0 if unset.
+struct JobItem {
+    std::string group{};
+    std::int64_t index{};
+    std::string input{};
+    /// "waiting", "running", or a state::outcome_name(). An item that will run again is waiting.
+    std::string outcome{};
+    std::optional<std::int64_t> exit_code{};
+    Uuid alloc_id{};
+    std::uint64_t job_version{};
+    /// True if it succeeded in an earlier run, which this one has resumed.
+    bool reused{};
+    std::int64_t attempts{};
+    std::int64_t start_time{};
+    std::int64_t end_time{};
+    Duration cpu_time{};
+    std::int64_t peak_memory_bytes{};
+    /// The memory that the attempt requested.
+    std::int64_t memory_mb{};
+
+    NL_FIELDS(
+        JobItem,
+        (1, group),
+        (2, index),
+        (3, input),
+        (4, outcome),
+        (5, exit_code),
+        (6, alloc_id),
+        (7, job_version),
+        (8, reused),
+        (9, attempts),
+        (10, start_time),
+        (11, end_time),
+        (12, cpu_time),
+        (13, peak_memory_bytes),
+        (14, memory_mb)
+    )
+};
+
+struct JobItems {
+    std::string job_id{};
+    std::string namespace_{};
+    std::uint64_t job_version{};
+    /// As model::JobRun::status.
+    std::string status{};
+    /// The total is the sum of the next five. Failures include timeouts and lack of memory, and
+    /// stopped items include lost ones.
+    std::int64_t total{};
+    std::int64_t waiting{};
+    std::int64_t running{};
+    std::int64_t succeeded{};
+    std::int64_t failed{};
+    std::int64_t stopped{};
+    /// The part of the successes that come from earlier runs.
+    std::int64_t reused{};
+    std::vector<JobItem> items{};
+
+    NL_FIELDS(
+        JobItems,
+        (1, job_id),
+        (2, namespace_),
+        (3, job_version),
+        (4, status),
+        (5, total),
+        (6, waiting),
+        (7, running),
+        (8, succeeded),
+        (9, failed),
+        (10, stopped),
+        (11, reused),
+        (12, items)
+    )
+};
+
+enum class ListedItems : unsigned char { All, Failed, None };
+
+/// Describes a stored version of a batch job. `is_over` is true if it will start nothing more.
+JobItems job_items(
+    const state::Snapshot& snapshot, const model::Job& job, bool is_over, ListedItems listed
+);
+
+/// Describes a version that is no longer stored. Only items with a record are listed.
+JobItems recorded_items(
+    const state::Snapshot& snapshot,
+    std::string_view ns,
+    std::string_view job_id,
+    const state::VersionOfJob& version,
+    ListedItems listed
+);
+
+}  // namespace nl::server

@@ -1,0 +1,140 @@
+#include "state/apply/item_records.h"
+
+#include "base/check.h"
+#include "model/runs/steps.h"
+#include "state/apply/applied_level.h"
+#include "state/queries/items.h"
+
+#include <memory>
+#include <utility>
+
+namespace nl::state {
+namespace {
+
+/// Bounds the work that expiry adds to one command, beyond what the limit on the count requires.
+constexpr int kExpiredPerCommand = 256;
+
+/// Returns the shared part of the allocation's record. Hashing a group's work is slow, so it is
+/// taken from an earlier record if possible.
+std::shared_ptr<const model::ItemGroup> shared_item_group(
+    const Tables& tables, const AllocView& alloc, std::int64_t count
+) {
+    const model::Job& job = alloc.job();
+    ItemByJob::Key first{
+        pair_hash(job.namespace_, job.id),
+        job.namespace_,
+        job.id,
+        job.create_index,
+        job.version,
+        alloc.task_group()
+    };
+    ItemByJob::Key last = first;
+    last.index = UINT32_MAX;
+    // After an amendment, the first items have another count than the next ones.
+    for (const std::uint32_t from : {alloc.name_index() - std::min(alloc.name_index(), 1U), 0U}) {
+        first.index = from;
+        const auto earlier = tables.items.range<ItemByJob>(first, last);
+        if (!earlier.empty() && (*earlier.begin()).group->count == count) {
+            return (*earlier.begin()).group;
+        }
+    }
+    const HeldResources held = held_by(alloc);
+    const auto* token = tables.acl_tokens.find<TokenByAccessor>({job.nomad_token_id, {}, {}});
+    model::ItemGroup group{
+        .namespace_ = job.namespace_,
+        .job_id = job.id,
+        .parent_id = job.parent_id,
+        .job_create_index = job.create_index,
+        .job_version = job.version,
+        .name = alloc.task_group(),
+        .submitter = job.nomad_token_id,
+        .submitter_name = token != nullptr ? token->name : "",
+        .submitted = WallTime{job.submit_time},
+        .count = count,
+        .work = work_hash(job, alloc.group()),
+        .cpu = held.sum.cpu,
+        .memory_mb = held.sum.memory_mb
+    };
+    for (const auto& [name, percent] : held.devices) {
+        group.devices += percent;
+    }
+    return std::make_shared<const model::ItemGroup>(std::move(group));
+}
+
+bool has_new_result(const AllocRow* old, const AllocView& alloc) {
+    return old == nullptr || old->client != alloc.client_status() ||
+           old->task_states.bytes() != alloc.row().task_states.bytes();
+}
+
+}  // namespace
+
+void record_item(Applying& a, const AllocRow* old, const AllocView& alloc) {
+    const model::Job& job = alloc.job();
+    Tables& tables = a.tables();
+    if (!alloc.client_terminal() || !model::runs_to_completion(job, alloc.group()) ||
+        !has_new_result(old, alloc) || feature_level(tables) < kItemRecordsLevel) {
+        return;
+    }
+    const model::Run* run = run_of_items(tables, job.namespace_, job.id, version_of_job(job));
+    const model::RunStep* step =
+        run == nullptr ? nullptr : tables.run_steps.find<StepByName>({run->id, alloc.task_group()});
+    const std::int64_t count = step != nullptr ? step->count : alloc.group().count;
+    model::ItemRecord record = record_of_attempt(alloc, a.time());
+    record.input = input_text(inputs_of(alloc.group(), step), alloc.name_index());
+    record.group = shared_item_group(
+        tables, alloc, count - std::ssize(reused_items(tables, job, alloc.task_group(), step))
+    );
+    const Slot known = tables.items.slot_of_row(record);
+    tables.items.put(a.heap(), known, std::move(record));
+}
+
+void expire_item_records(Applying& a) {
+    ItemTable& table = a.tables().items;
+    for (int expired = 0; table.size() > 0; ++expired) {
+        const auto by_end = table.all<ItemByEnd>();
+        const auto oldest = by_end.begin();
+        const bool is_old = (*oldest).ended + kItemRecordAge <= a.time();
+        if (table.size() <= kItemRecordsMax && (!is_old || expired >= kExpiredPerCommand)) {
+            break;
+        }
+        table.erase(a.heap(), oldest.slot());
+    }
+}
+
+void resume_items(Applying& a, const model::Job& job) {
+    Tables& tables = a.tables();
+    if (job.stop || model::is_workflow(job) || feature_level(tables) < kItemRecordsLevel) {
+        return;
+    }
+    const Slot slot =
+        tables.job_versions.slot_of<VersionById>({job.namespace_, job.id, job.version});
+    NL_ASSERT(slot != kNoSlot);
+    JobVersionRow row = *tables.job_versions.at(slot);
+    for (const model::TaskGroup& group : job.task_groups) {
+        if (auto reused = reusable_items(tables, job, group, nullptr); !reused.empty()) {
+            row.reused.emplace(group.name, std::move(reused));
+        }
+    }
+    tables.job_versions.put(a.heap(), slot, std::move(row));
+}
+
+void copy_reused_values(Applying& a, const model::Run& run, const model::RunStep& step) {
+    const Tables& tables = a.tables();
+    for (const model::ReusedItem& item : step.reused) {
+        const model::Run* earlier = run_of_items(
+            tables, run.namespace_, run.job_id, {item.job_create_index, item.job_version}
+        );
+        const model::StepValues* values =
+            earlier == nullptr
+                ? nullptr
+                : tables.step_values.find<ValuesByCopy>({earlier->id, step.name, item.earlier_index}
+                  );
+        if (values != nullptr) {
+            a.put_step_values(
+                {.run_id = run.id, .step = step.name, .copy = item.index, .values = values->values}
+            );
+        }
+    }
+}
+
+}  // namespace nl::state

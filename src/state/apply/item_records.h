@@ -1,0 +1,25 @@
+#pragma once
+// Writes and expires the records of batch items (model/runs/item_record.h), and decides which
+// results a new version keeps. Internal to state.
+
+#include "state/apply/applying.h"
+
+#include <cstdint>
+
+namespace nl::state {
+
+/// The feature level from which items are recorded (state/features.h).
+inline constexpr std::uint64_t kItemRecordsLevel = 10;
+
+/// Records the allocation if it is a batch item that has ended. `old` is its previous row, or null.
+void record_item(Applying& a, const AllocRow* old, const AllocView& alloc);
+/// Removes some of the records that are too old or too many.
+void expire_item_records(Applying& a);
+
+/// Notes the items that a newly stored version does not run. A workflow's run decides that itself,
+/// when each step begins.
+void resume_items(Applying& a, const model::Job& job);
+/// Gives the run the output values of the items that its step has taken over.
+void copy_reused_values(Applying& a, const model::Run& run, const model::RunStep& step);
+
+}  // namespace nl::state

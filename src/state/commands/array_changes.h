@@ -1,0 +1,29 @@
+#pragma once
+// Changes to an array that keep its finished items, beyond those of job_amendment.h. They require
+// has_item_records() (state/features.h).
+
+#include "model/job/job.h"
+#include "state/queries/items.h"
+#include "state/snapshot.h"
+
+namespace nl::state::commands {
+
+/// Returns true if `fresh` differs from the unfinished batch job `known` only in its priority and
+/// in the counts and parallel limits of its groups.
+bool only_resizes(const model::Job& known, const model::Job& fresh);
+
+/// Returns true if such a change can amend a workflow's version: each step with another count has
+/// not ended, and loses no item that has started.
+bool resizes_open_steps(
+    const Tables& tables,
+    const model::Job& known,
+    const Range<AllocRow>& allocs,
+    const model::Job& fresh
+);
+
+/// Returns true if the job is an array that has ended with an item that did not succeed.
+bool has_items_to_resume(
+    const Tables& tables, const model::Job& job, const Range<AllocRow>& allocs
+);
+
+}  // namespace nl::state::commands

@@ -1,0 +1,401 @@
+#include "state/queries/items.h"
+
+#include "base/check.h"
+#include "base/codec.h"
+#include "model/allocation/event_cause.h"
+#include "model/allocation/task_event_words.h"
+#include "model/runs/steps.h"
+#include "state/queries/attempts.h"
+#include "state/tables.h"
+
+#include <fmt/format.h>
+
+#include <algorithm>
+#include <map>
+#include <optional>
+#include <ranges>
+#include <set>
+#include <utility>
+
+namespace nl::state {
+namespace {
+
+using model::ItemOutcome;
+using model::ItemRecord;
+
+constexpr std::size_t kInputBytesMax = 1024;
+constexpr std::uint64_t kFnvOffset = 14695981039346656037ULL;
+constexpr std::uint64_t kFnvPrime = 1099511628211ULL;
+
+/// FNV-1a. Hashes are stored, so it must not change.
+std::uint64_t stable_hash(std::string_view bytes, std::uint64_t hash = kFnvOffset) {
+    for (const char c : bytes) {
+        hash = (hash ^ static_cast<std::uint8_t>(c)) * kFnvPrime;
+    }
+    return hash;
+}
+
+void append_quoted_input(std::string& out, std::string_view text) {
+    out += '"';
+    for (const char c : text) {
+        if (static_cast<unsigned char>(c) < ' ') {
+            out += fmt::format("\\u{:04x}", static_cast<unsigned>(c));
+        } else {
+            out += c == '"' || c == '\\' ? "\\" : "";
+            out += c;
+        }
+    }
+    out += '"';
+}
+
+/// Writes JSON. The decoders that produced the value have bounded its depth.
+// NOLINTNEXTLINE(misc-no-recursion)
+void append_input(std::string& out, const Value& value) {
+    if (const std::string* text = value.as_string()) {
+        append_quoted_input(out, *text);
+    } else if (const Value::List* list = value.as_list()) {
+        out += '[';
+        for (const Value& one : *list) {
+            out += &one == list->data() ? "" : ",";
+            append_input(out, one);
+        }
+        out += ']';
+    } else if (const Value::Map* map = value.as_map()) {
+        out += '{';
+        for (const auto& [key, one] : *map) {
+            out += key == map->begin()->first ? "" : ",";
+            append_quoted_input(out, key);
+            out += ':';
+            append_input(out, one);
+        }
+        out += '}';
+    } else if (const std::int64_t* whole = value.as_int()) {
+        out += fmt::to_string(*whole);
+    } else if (const double* number = value.as_double()) {
+        out += fmt::to_string(*number);
+    } else if (const bool* flag = value.as_bool()) {
+        out += *flag ? "true" : "false";
+    } else {
+        out += "null";
+    }
+}
+
+/// Returns the limit that ended the task's last attempt, if one did.
+std::optional<ItemOutcome> exceeded_limit(const model::TaskState& task) {
+    std::optional<ItemOutcome> out;
+    for (const model::TaskEvent& event : task.events | std::views::reverse) {
+        if (event.type == "Started" || event.type == "Restarting") {
+            break;
+        }
+        if (model::recorded_failure_cause(event) == FailureCause::RunDuration) {
+            return ItemOutcome::TimedOut;
+        }
+        if (const auto oom = event.details.find("oom_killed");
+            oom != event.details.end() && oom->second == "true") {
+            out = ItemOutcome::OutOfMemory;
+        }
+    }
+    return out;
+}
+
+ItemOutcome outcome_of_attempt(const AllocView& alloc, const Map<model::TaskState>& tasks) {
+    if (alloc.client_status() == model::AllocClientStatus::Lost) {
+        return ItemOutcome::Lost;
+    }
+    if (is_complete_by_timeout(alloc)) {
+        return ItemOutcome::TimedOut;
+    }
+    if (alloc.client_status() == model::AllocClientStatus::Complete) {
+        return has_done_its_work(alloc) ? ItemOutcome::Succeeded : ItemOutcome::Stopped;
+    }
+    for (const auto& [name, task] : tasks) {
+        if (const auto limit = task.failed ? exceeded_limit(task) : std::nullopt) {
+            return *limit;
+        }
+    }
+    return ItemOutcome::Failed;
+}
+
+ItemByJob::Key first_item_key(Text ns, Text job_id, const VersionOfJob& version) {
+    return {pair_hash(ns, job_id), ns, job_id, version.job_create_index, version.version};
+}
+
+Range<model::Run> runs_with_job_id(const Tables& tables, Text ns, Text job_id) {
+    return tables.runs.owned<RunByJob>(
+        JobOwnedKey::of(ns, job_id, Uuid{}),
+        JobOwnedKey::of(ns, job_id, kLastUuid),
+        [&](const model::Run& run) { return run.job_id == job_id && run.namespace_ == ns; }
+    );
+}
+
+/// Returns the version that ran before `job` and those that it resumed, the newest first. A run
+/// that started afresh may have had new data, so the results before it do not count.
+std::vector<VersionOfJob> resumed_versions(const Tables& tables, const model::Job& job) {
+    const std::string& ns = job.namespace_;
+    std::map<VersionOfJob, bool, std::greater<>> has_resumed;
+    for (const ItemRecord& record : item_records(tables, ns, job.id)) {
+        has_resumed.try_emplace(version_of_job(*record.group), false);
+    }
+    for (const JobVersionRow& row :
+         tables.job_versions.range<VersionById>({ns, job.id, 0}, {ns, job.id, UINT64_MAX})) {
+        if (!row.job->stop) {
+            has_resumed[version_of_job(*row.job)] = !row.reused.empty();
+        }
+    }
+    for (const model::Run& run : runs_with_job_id(tables, ns, job.id)) {
+        has_resumed[{run.job_create_index, run.job_version}] |= run.resumes;
+    }
+    std::vector<VersionOfJob> out;
+    for (auto at = has_resumed.upper_bound(version_of_job(job)); at != has_resumed.end(); ++at) {
+        out.push_back(at->first);
+        if (!at->second) {
+            break;
+        }
+    }
+    return out;
+}
+
+/// Identifies an item of one version by its input and its index.
+using InputAndIndex = std::pair<std::string_view, std::uint32_t>;
+
+/// Returns the successes of the group's work that no later failure has overturned.
+std::map<InputAndIndex, const ItemRecord*> earlier_successes(
+    const Tables& tables, const model::Job& job, const model::TaskGroup& group
+) {
+    const std::uint64_t work = work_hash(job, group);
+    const std::vector<VersionOfJob> versions = resumed_versions(tables, job);
+    std::map<InputAndIndex, const ItemRecord*> out;
+    for (const VersionOfJob& version : versions | std::views::reverse) {
+        for (const ItemRecord& record : item_records(tables, job.namespace_, job.id, version)) {
+            if (record.group->name != group.name) {
+                continue;
+            }
+            const InputAndIndex key{record.input, record.index};
+            // Other work may have overwritten the result.
+            if (record.group->work != work || model::is_failure(record.outcome)) {
+                out.erase(key);
+            } else if (record.outcome == ItemOutcome::Succeeded) {
+                out.insert_or_assign(key, &record);
+            }
+        }
+    }
+    return out;
+}
+
+}  // namespace
+
+std::string_view outcome_name(ItemOutcome outcome) {
+    switch (outcome) {
+        case ItemOutcome::Succeeded:
+            return "succeeded";
+        case ItemOutcome::Failed:
+            return "failed";
+        case ItemOutcome::TimedOut:
+            return "timed out";
+        case ItemOutcome::OutOfMemory:
+            return "out of memory";
+        case ItemOutcome::Lost:
+            return "lost";
+        case ItemOutcome::Stopped:
+            return "stopped";
+    }
+    return "";
+}
+
+bool is_complete_by_timeout(const AllocView& alloc) {
+    return alloc.client_status() == model::AllocClientStatus::Complete &&
+           alloc.client_description() == model::kOutOfTime;
+}
+
+bool has_failed_its_work(const AllocView& alloc) {
+    return alloc.client_status() == model::AllocClientStatus::Failed ||
+           is_complete_by_timeout(alloc);
+}
+
+ItemRecord record_of_attempt(const AllocView& alloc, WallTime now) {
+    NL_ASSERT(alloc.client_terminal());
+    const Map<model::TaskState> tasks = alloc.task_states();
+    ItemRecord out{
+        .index = alloc.name_index(),
+        .outcome = outcome_of_attempt(alloc, tasks),
+        .alloc_id = alloc.id(),
+        .placed = alloc.create_index(),
+        .exit_code = model::exit_code(tasks)
+    };
+    for (const auto& [name, task] : tasks) {
+        if (task.started_at.unix_ns > 0 &&
+            (out.started.is_zero() || task.started_at < out.started)) {
+            out.started = task.started_at;
+        }
+        out.ended = std::max(out.ended, task.finished_at);
+        // A node's report must not overflow the sums.
+        out.cpu_time.ns +=
+            std::clamp<std::int64_t>(task.cpu_time.ns, 0, INT64_MAX / 2 - out.cpu_time.ns);
+        out.peak_memory_bytes = std::max(out.peak_memory_bytes, task.peak_memory_bytes);
+    }
+    // The node's clock must not decide when the record expires.
+    if (out.ended.unix_ns < alloc.create_time() || out.ended > now) {
+        const Duration took = out.ended.is_zero() ? now - out.started : out.ended - out.started;
+        out.started = out.started.is_zero() ? WallTime{} : now - took;
+        out.ended = now;
+    }
+    out.started = std::min(out.started, out.ended);
+    return out;
+}
+
+const Value::List* inputs_of(const model::TaskGroup& group, const model::RunStep* step) {
+    return (step != nullptr && !step->items.is_null() ? step->items : group.each).as_list();
+}
+
+std::string input_text(const Value::List* inputs, std::uint32_t index) {
+    if (inputs == nullptr || index >= inputs->size()) {
+        return "";
+    }
+    std::string out;
+    if (const std::string* text = inputs->at(index).as_string()) {
+        out = *text;
+    } else {
+        append_input(out, inputs->at(index));
+    }
+    if (out.size() <= kInputBytesMax) {
+        return out;
+    }
+    std::size_t end = kInputBytesMax;
+    // Continuation bytes of UTF-8 begin with the bits 10.
+    while (end > 0 && (static_cast<std::uint8_t>(out[end]) & 0xc0U) == 0x80U) {
+        --end;
+    }
+    return fmt::format("{}...{:016x}", std::string_view(out).substr(0, end), stable_hash(out));
+}
+
+std::uint64_t work_hash(const model::Job& job, const model::TaskGroup& group) {
+    model::Job of_job;
+    of_job.meta = job.meta;
+    of_job.payload = job.payload;
+    model::TaskGroup work;
+    work.meta = group.meta;
+    work.volumes = group.volumes;
+    work.output = group.output;
+    work.tasks = group.tasks;
+    for (model::Task& task : work.tasks) {
+        task.resources.reset();
+        task.max_run_duration.reset();
+        task.restart_policy.reset();
+        task.log_config.reset();
+        task.constraints.clear();
+        task.affinities.clear();
+        task.scaling_policies.clear();
+        task.kill_timeout = {};
+        task.shutdown_delay = {};
+    }
+    return stable_hash(encode(work), stable_hash(encode(of_job)));
+}
+
+Range<ItemRecord> item_records(const Snapshot& snapshot) {
+    return snapshot.tables().items.ordered();
+}
+
+Range<ItemRecord> item_records(const Tables& tables, Text ns, Text job_id) {
+    return tables.items.range<ItemByJob>(
+        first_item_key(ns, job_id, {}), first_item_key(ns, job_id, {Index(UINT64_MAX), 0})
+    );
+}
+
+Range<ItemRecord> item_records(
+    const Tables& tables, Text ns, Text job_id, const VersionOfJob& version
+) {
+    ItemByJob::Key last = first_item_key(ns, job_id, version);
+    last.group = kLastText;
+    return tables.items.range<ItemByJob>(first_item_key(ns, job_id, version), last);
+}
+
+Range<ItemRecord> item_records_since(const Snapshot& snapshot, WallTime since) {
+    const auto first = static_cast<std::uint64_t>(std::max<std::int64_t>(since.unix_ns, 0));
+    return snapshot.tables().items.range<ItemByEnd>({first, Uuid{}}, {UINT64_MAX, kLastUuid});
+}
+
+const model::Run* run_of_items(
+    const Tables& tables, Text ns, Text job_id, const VersionOfJob& version
+) {
+    for (const model::Run& run : runs_with_job_id(tables, ns, job_id)) {
+        if (version == VersionOfJob{run.job_create_index, run.job_version}) {
+            return &run;
+        }
+    }
+    return nullptr;
+}
+
+std::vector<model::ReusedItem> reusable_items(
+    const Tables& tables,
+    const model::Job& job,
+    const model::TaskGroup& group,
+    const Value::List* inputs,
+    const std::function<bool(const ItemRecord&)>& is_usable
+) {
+    std::vector<model::ReusedItem> out;
+    // The members of a gang need each other.
+    if (job.type != "batch" || job.gang || !model::runs_to_completion(job, group)) {
+        return out;
+    }
+    auto successes = earlier_successes(tables, job, group);
+    std::erase_if(successes, [&](const auto& entry) {
+        return is_usable && !is_usable(*entry.second);
+    });
+    const auto reuse = [&](std::uint32_t index, auto success) {
+        const ItemRecord& record = *success->second;
+        out.push_back(
+            {.index = index,
+             .alloc_id = record.alloc_id,
+             .job_create_index = record.group->job_create_index,
+             .job_version = record.group->job_version,
+             .earlier_index = record.index}
+        );
+        successes.erase(success);
+    };
+    const std::int64_t count = inputs != nullptr ? std::ssize(*inputs) : group.count;
+    std::vector<std::uint32_t> others;
+    for (std::uint32_t index = 0; index < count; ++index) {
+        if (const auto same = successes.find({input_text(inputs, index), index});
+            same != successes.end()) {
+            reuse(index, same);
+        } else {
+            others.push_back(index);
+        }
+    }
+    // An input keeps its result when it moves in the list, but output files are stored by index.
+    for (std::size_t i = 0; inputs != nullptr && group.output.empty() && i < others.size(); ++i) {
+        const std::string input = input_text(inputs, others[i]);
+        if (const auto moved = successes.lower_bound({input, 0});
+            moved != successes.end() && moved->first.first == input) {
+            reuse(others[i], moved);
+        }
+    }
+    std::ranges::sort(out, {}, &model::ReusedItem::index);
+    return out;
+}
+
+std::span<const model::ReusedItem> reused_items(
+    const Tables& tables, const model::Job& job, std::string_view group, const model::RunStep* step
+) {
+    if (step != nullptr) {
+        return step->reused;
+    }
+    const JobVersionRow* row =
+        tables.job_versions.find<VersionById>({job.namespace_, job.id, job.version});
+    if (row == nullptr || row->job->create_index != job.create_index) {
+        return {};
+    }
+    const auto found = row->reused.find(group);
+    return found == row->reused.end() ? std::span<const model::ReusedItem>() : found->second;
+}
+
+Index submit_index(const Snapshot& snapshot, const model::Job& job) {
+    if (job.version == 0) {
+        return job.create_index;
+    }
+    const JobVersionRow* row =
+        snapshot.tables().job_versions.find<VersionById>({job.namespace_, job.id, job.version});
+    return row != nullptr && row->submitted != Index{} ? row->submitted : job.job_modify_index;
+}
+
+}  // namespace nl::state
