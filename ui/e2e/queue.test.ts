@@ -30,6 +30,8 @@ test('the queue shows positions and charts, and a parent pauses and stops its ch
   const { page, check } = await visit(`${agent.url}/ui/queue`);
   await page.getByRole('img', { name: /^Waiting allocations: 4/ }).waitFor();
   await page.getByRole('img', { name: /^Running allocations: 2/ }).waitFor();
+  await page.getByRole('heading', { name: 'Waiting among the children of render' }).waitFor();
+  await page.getByRole('link', { name: children[0] ?? '' }).waitFor();
   await page.getByRole('link', { name: children[3] ?? '' }).click();
   await page.getByText('position 2 in the').waitFor();
 
@@ -43,5 +45,16 @@ test('the queue shows positions and charts, and a parent pauses and stops its ch
   await expect.poll(() => agent.call<object[]>('GET', '/v1/queue/jobs')).toEqual([]);
   await page.goto(`${agent.url}/ui/queue`);
   await page.getByText('No jobs are waiting').waitFor();
+  await check();
+});
+
+test('an array plots its items against the request', async () => {
+  const script = 'sleep 0.$NOMAD_ALLOC_INDEX';
+  await agent.run(shellJob('array', { type: 'batch', script, count: 3, job: 'max_run_duration = "1m"' }));
+  await shots(agent, [['items', '/ui/jobs/array@default/items', '3 succeeded']]);
+  const { page, check } = await visit(`${agent.url}/ui/jobs/array@default/items`);
+  await page.getByText('3 items: 3 succeeded').waitFor();
+  await page.getByRole('img', { name: /^Finished items by run time/ }).waitFor();
+  await page.getByText('time limit').waitFor();
   await check();
 });

@@ -7,6 +7,7 @@ const tenant: Tenant = {
   Waiting: 1,
   Running: 2,
   Share: 0.5,
+  RecentShare: 0,
   History: [
     { Time: 100_000e6, Waiting: 9, Running: 4 },
     { Time: 300_000e6, Waiting: 5, Running: 4 },

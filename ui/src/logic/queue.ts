@@ -12,6 +12,23 @@ export interface QueuedJob {
   WaitsFor: string;
   Reserved: boolean;
   ExpectedStart: number;
+  CountedAmong: string;
+  Standing: string;
+  HeldBy: string;
+  SubmitterName: string;
+  CPU: number;
+  MemoryMB: number;
+}
+
+/** An entry in the response of `queue/running`. */
+export interface RunningJob {
+  Namespace: string;
+  JobID: string;
+  SubmitterName: string;
+  Allocations: number;
+  CPU: number;
+  MemoryMB: number;
+  StartTime: number;
 }
 
 export interface Sample {
@@ -27,6 +44,7 @@ export interface Tenant {
   Waiting: number;
   Running: number;
   Share: number;
+  RecentShare: number;
   History: Sample[] | null;
 }
 

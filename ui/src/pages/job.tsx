@@ -44,6 +44,7 @@ const TABS: { name: string; text: string; Body: Tab; when?: (job: Job) => boolea
     Body: lazyPart(() => import('./job/workflow_runs')),
     when: (job) => isWorkflow(job) && !isParent(job),
   },
+  { name: 'items', text: 'Items', Body: lazyPart(() => import('./job/items')), when: isArray },
   { name: 'outputs', text: 'Output files', Body: lazyPart(() => import('./job/outputs')), when: hasOutputs },
   {
     name: 'dispatch',
@@ -69,6 +70,10 @@ const TABS: { name: string; text: string; Body: Tab; when?: (job: Job) => boolea
   { name: 'evaluations', text: 'Evaluations', Body: lazyPart(() => import('./job/evaluations')) },
   { name: 'variables', text: 'Variables', Body: lazyPart(() => import('./job/variables')) },
 ];
+
+function isArray(job: Job): boolean {
+  return job.Type === 'batch' && !isParent(job) && (job.TaskGroups ?? []).some((one) => one.Count > 1 || !!one.Each);
+}
 
 /** Returns true if the job has natively registered services. Consul services are not shown here. */
 function hasServices(job: Job): boolean {

@@ -1,9 +1,9 @@
-// The waiting jobs in order, and each namespace's waiting and running work over time.
+// The waiting jobs in order, the running batch jobs, and each namespace's waiting and running work over time.
 import { useRead } from '../data/read';
 import { Age } from '../frame';
 import { href, namespace } from '../location';
-import { time } from '../logic/format';
-import { chartTimes, type QueuedJob, series, type Tenant } from '../logic/queue';
+import { megabytes, megahertz, time } from '../logic/format';
+import { chartTimes, type QueuedJob, type RunningJob, series, type Tenant } from '../logic/queue';
 import { Page, Problem, Section } from '../parts/page';
 import { Empty, Time } from '../parts/small';
 import { Chart } from '../parts/spark';
@@ -14,38 +14,59 @@ const READ_MS = 3000;
 const JOBS_MAX = 100;
 
 const count = (value: number): string => value.toLocaleString('en');
-const linkOf = (one: QueuedJob): string => to.job(one.JobID, one.Namespace);
+const linkOf = (one: QueuedJob | RunningJob): string => to.job(one.JobID, one.Namespace);
+const keyOf = (one: QueuedJob | RunningJob): string => `${one.JobID}@${one.Namespace}`;
+const percent = (part: number): string => `${Math.round(100 * part)}%`;
+const resources = (one: QueuedJob | RunningJob): string => `${megahertz(one.CPU)}, ${megabytes(one.MemoryMB)}`;
 
-const COLUMNS: Column<QueuedJob>[] = [
-  { id: 'job', title: 'Job', width: '32%', cell: (one) => <a href={href(linkOf(one))}>{one.JobID}</a> },
-  { id: 'position', title: 'Position', width: '90px', sort: (one) => one.Position, cell: (one) => count(one.Position) },
+function waitsFor(one: QueuedJob): string {
+  if (one.Standing === 'unfit') return `${one.WaitsFor} (cannot fit)`;
+  if (one.HeldBy) return `capacity reserved for ${one.HeldBy}`;
+  return one.Reserved ? `${one.WaitsFor} (reserved)` : one.WaitsFor;
+}
+
+const SHARED_COLUMNS: Column<QueuedJob | RunningJob>[] = [
+  { id: 'job', title: 'Job', cell: (one) => <a href={href(linkOf(one))}>{one.JobID}</a> },
+  { id: 'namespace', title: 'Namespace', width: '100px', cell: (one) => one.Namespace },
+  { id: 'user', title: 'User', width: '90px', cell: (one) => one.SubmitterName },
+];
+
+const WAITING_COLUMNS: Column<QueuedJob>[] = [
+  ...SHARED_COLUMNS,
+  { id: 'position', title: 'Position', width: '80px', sort: (one) => one.Position, cell: (one) => count(one.Position) },
+  { id: 'waits', title: 'Waiting for', cell: (one) => <span title={waitsFor(one)}>{waitsFor(one)}</span> },
+  { id: 'request', title: 'Request', width: '170px', cell: (one) => `${count(one.Allocations)} × ${resources(one)}` },
   {
-    id: 'waits',
-    title: 'Waiting for',
-    cell: (one) => (
-      <>
-        {one.WaitsFor}
-        {one.Reserved && <span class="dim"> (capacity is reserved)</span>}
-      </>
-    ),
+    id: 'start',
+    title: 'Expected start',
+    width: '120px',
+    cell: (one) => one.ExpectedStart > 0 && <Time at={time(one.ExpectedStart)} />,
   },
-  { id: 'namespace', title: 'Namespace', width: '120px', cell: (one) => one.Namespace },
-  { id: 'pool', title: 'Pool', width: '100px', cell: (one) => one.NodePool, extra: true },
-  { id: 'priority', title: 'Priority', width: '80px', cell: (one) => one.Priority, wideOnly: true },
-  { id: 'allocations', title: 'Allocations', width: '100px', cell: (one) => count(one.Allocations), wideOnly: true },
+  { id: 'priority', title: 'Priority', width: '70px', cell: (one) => one.Priority, wideOnly: true },
   {
     id: 'submitted',
     title: 'Submitted',
-    width: '110px',
-    align: 'right',
+    width: '100px',
     cell: (one) => <Time at={time(one.SubmitTime)} />,
+    wideOnly: true,
   },
+];
+
+const RUNNING_COLUMNS: Column<RunningJob>[] = [
+  ...SHARED_COLUMNS,
+  { id: 'allocations', title: 'Allocations', width: '100px', cell: (one) => count(one.Allocations) },
+  { id: 'holds', title: 'Holds', width: '170px', cell: resources },
+  { id: 'started', title: 'Started', width: '100px', cell: (one) => <Time at={time(one.StartTime)} /> },
 ];
 
 export default function QueuePage() {
   const query = { namespace: namespace.value };
   const jobs = useRead<QueuedJob[]>('/v1/queue/jobs', { ...query, per_page: JOBS_MAX }, { every: READ_MS });
   const tenants = useRead<Tenant[]>('/v1/queue/tenants', query, { every: READ_MS });
+  const running = useRead<RunningJob[]>('/v1/queue/running', { ...query, per_page: JOBS_MAX }, { every: READ_MS });
+  const runningTotal = running.response?.total ?? 0;
+  // Positions are counted separately in each of these.
+  const scopes = [...new Set(jobs.data?.map((one) => one.CountedAmong))].sort();
   const times = chartTimes(tenants.data ?? [], Date.now());
   const total = jobs.response?.total ?? 0;
   return (
@@ -54,7 +75,7 @@ export default function QueuePage() {
       {tenants.data?.map((one) => (
         <Section
           key={one.Namespace}
-          title={`Namespace ${one.Namespace}: ${Math.round(100 * one.Share)}% of the cluster`}
+          title={`Namespace ${one.Namespace}: ${percent(one.Share)} of the cluster now, ${percent(one.RecentShare)} recently`}
         >
           <div class="charts">
             {(['Waiting', 'Running'] as const).map((field) => (
@@ -65,6 +86,7 @@ export default function QueuePage() {
                 times={times}
                 limit={0}
                 format={count}
+                axes
               />
             ))}
           </div>
@@ -77,15 +99,38 @@ export default function QueuePage() {
           <p>Jobs are listed here while they wait for capacity, a quota or their parent's limit.</p>
         </Empty>
       ) : (
-        <Section title={total > JOBS_MAX ? `The first ${JOBS_MAX} of ${count(total)} waiting jobs` : 'Waiting jobs'}>
+        <>
+          {total > JOBS_MAX && <p class="dim">{`These are the first ${JOBS_MAX} of ${count(total)} waiting jobs.`}</p>}
+          {scopes.map((scope) => (
+            <Section key={scope} title={`Waiting among ${scope}`}>
+              <Table
+                plain
+                name="queue"
+                label={`Waiting among ${scope}`}
+                columns={WAITING_COLUMNS}
+                rows={jobs.data?.filter((one) => one.CountedAmong === scope) ?? []}
+                keyOf={keyOf}
+                linkOf={linkOf}
+                sort="position"
+              />
+            </Section>
+          ))}
+        </>
+      )}
+      {running.data && running.data.length > 0 && (
+        <Section
+          title={
+            runningTotal > JOBS_MAX ? `The oldest ${JOBS_MAX} of ${count(runningTotal)} running jobs` : 'Running jobs'
+          }
+        >
           <Table
-            name="queue"
-            label="Waiting jobs"
-            columns={COLUMNS}
-            rows={jobs.data}
-            keyOf={(one) => `${one.JobID}@${one.Namespace}`}
+            plain
+            name="running"
+            label="Running jobs"
+            columns={RUNNING_COLUMNS}
+            rows={running.data}
+            keyOf={keyOf}
             linkOf={linkOf}
-            sort="position"
           />
         </Section>
       )}

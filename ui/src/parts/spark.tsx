@@ -41,21 +41,24 @@ interface ChartProps {
   /** The reservation, which is drawn as a line, or 0 for none. */
   limit: number;
   format: (value: number) => string;
+  /** Labels the range of values and of times. */
+  axes?: boolean;
 }
 
 const CHART_W = 600;
 const CHART_H = 90;
 
 /** A chart that shows the latest value, or the one selected with the pointer or arrow keys. */
-export function Chart({ name, values, times, limit, format }: ChartProps) {
+export function Chart({ name, values, times, limit, format, axes }: ChartProps) {
   const [chosen, setChosen] = useState<number | undefined>();
-  const top = Math.max(limit, ...values, 1) * 1.08;
+  const most = Math.max(limit, ...values, 1);
+  const top = most * 1.08;
   const at = chosen === undefined ? values.length - 1 : Math.min(chosen, values.length - 1);
   const value = values[at];
   const step = CHART_W / Math.max(1, values.length - 1);
   const moment = times[at] ? new Date(times[at]).toLocaleTimeString() : '';
   return (
-    <figure class="chart">
+    <figure class={axes ? 'chart with-axes' : 'chart'}>
       <figcaption>
         <b>{name}</b>{' '}
         <span class="number">
@@ -64,6 +67,12 @@ export function Chart({ name, values, times, limit, format }: ChartProps) {
         </span>
         {chosen !== undefined && <span class="dim chart-time">{moment}</span>}
       </figcaption>
+      {axes && (
+        <div class="dim chart-values">
+          <span>{format(most)}</span>
+          <span>{format(0)}</span>
+        </div>
+      )}
       <svg
         viewBox={`0 0 ${CHART_W} ${CHART_H}`}
         preserveAspectRatio="none"
@@ -91,6 +100,12 @@ export function Chart({ name, values, times, limit, format }: ChartProps) {
         )}
         {chosen !== undefined && <path class="moment" d={`M${at * step} 0V${CHART_H}`} />}
       </svg>
+      {axes && (
+        <div class="dim chart-times">
+          <span>{new Date(times[0] ?? 0).toLocaleTimeString()}</span>
+          <span>now</span>
+        </div>
+      )}
     </figure>
   );
 }
