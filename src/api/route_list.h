@@ -29,6 +29,7 @@
     ROWS(job_routes)              \
     ROWS(namespace_routes)        \
     ROWS(image_routes)            \
+    ROWS(engine_query_routes)     \
     ROWS(node_routes)             \
     ROWS(node_usage_routes)       \
     ROWS(allocation_routes)       \

@@ -4,6 +4,7 @@
 #include "model/allocation/task_event_words.h"
 #include "model/answers/node_answers.h"
 #include "protocol/access_log_calls.h"
+#include "protocol/engine_calls.h"
 #include "protocol/node_session.h"
 #include "protocol/output_calls.h"
 #include "protocol/volume_calls.h"
@@ -39,7 +40,7 @@ void Node::answer(std::uint64_t call, Bytes item, Effects& out) {
 
 Result<void> Node::check_call(const protocol::CallRequest& request) {
     if (protocol::is_output_store_call(request.method) || request.method == protocol::kVolumeCall ||
-        request.method == protocol::kAccessLog) {
+        request.method == protocol::kAccessLog || request.method == protocol::kEngineCall) {
         return {};
     }
     using enum protocol::CallMethod;

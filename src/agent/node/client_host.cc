@@ -78,7 +78,7 @@ private:
     NodeDrivers drivers_{setup_, loop_, names_};
     TaskPrograms programs_{loop_, tasks_, drivers_};
     TaskUsage usage_{tasks_, drivers_};
-    SessionCalls calls_{{&setup_, &loop_, &session_, &tasks_, &storage_, &usage_, &programs_}};
+    SessionCalls calls_{{&setup_, &loop_, &session_, &tasks_, &storage_, &usage_, &programs_, &drivers_}};
     mutable NodeMetrics metrics_{{&setup_, &loop_, &tasks_, &session_, &drivers_, &names_}};
     /// Null unless client { publish } says where.
     std::unique_ptr<Publisher> publisher_;

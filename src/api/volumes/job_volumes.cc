@@ -1,14 +1,19 @@
 #include "api/volumes/job_volumes.h"
 
 #include "api/status.h"
+#include "api/volumes/engine_queries.h"
 #include "api/volumes/host_volumes.h"
 #include "api/volumes/volume_nodes.h"
+#include "base/value_access.h"
+#include "model/anonymous_volumes.h"
 #include "model/docker_volumes.h"
 #include "sched/feasible/docker_volume_nodes.h"
 #include "server/volumes/volume_location.h"
 #include "state/features.h"
 
 #include <algorithm>
+#include <optional>
+#include <set>
 #include <utility>
 
 namespace nl::api {
@@ -47,38 +52,112 @@ bool runs_docker(const model::TaskGroup& group) {
     return std::ranges::count(group.tasks, "docker", &model::Task::driver) > 0;
 }
 
-/// The node whose Docker volume `name` holds the job's data; null if there is none.
-Result<const model::Node*> docker_volume_source(
+/// A directory of Docker that holds a volume's data.
+struct DockerData {
+    std::string node_id;
+    std::string path;
+    /// True if the job's own container has written it.
+    bool is_own{};
+};
+
+/// Returns the anonymous volumes that containers have where a task mounts the volume `label`.
+std::vector<DockerData> anonymous_data(
+    const model::TaskGroup& group, const std::string& label, const Value::List& engines
+) {
+    std::set<std::pair<std::string, std::string>> places;
+    for (const model::Task& task : group.tasks) {
+        for (const model::VolumeMount& mount : task.volume_mounts) {
+            if (mount.volume == label) {
+                places.emplace(task.name, mount.destination);
+            }
+        }
+    }
+    std::vector<DockerData> out;
+    for (const Value& engine : engines) {
+        for (const Value& container : list_at(engine, {"Containers"})) {
+            for (const Value& mount : list_at(container, {"Mounts"})) {
+                if (!flag_at(mount, {"Anonymous"}) ||
+                    !places.contains({text_at(container, {"Service"}), text_at(mount, {"Target"})}
+                    )) {
+                    continue;
+                }
+                const DockerData data{
+                    text_at(engine, {"NodeID"}),
+                    text_at(mount, {"Source"}),
+                    flag_at(container, {"InCluster"})
+                };
+                if (data.is_own) {
+                    return {data};
+                }
+                if (std::ranges::count(out, data.node_id, &DockerData::node_id) == 0) {
+                    out.push_back(data);
+                }
+            }
+        }
+    }
+    return out;
+}
+
+/// Returns every place that may have the data. The engines' answers are newer than the attributes
+/// of their nodes.
+std::vector<DockerData> docker_data_candidates(
     const model::Job& job,
     const model::TaskGroup& group,
-    const std::string& name,
+    const std::string& label,
+    const Value::List& engines,
     const Context& context
 ) {
-    std::vector<const model::Node*> nodes;
+    if (label.starts_with(model::kAnonymousVolumeLabel)) {
+        return anonymous_data(group, label, engines);
+    }
+    const std::string& name = group.volumes.at(label).source;
+    std::vector<DockerData> out;
     for (const Uuid& id : sched::docker_volume_holders(context.state, job, name)) {
         const model::Node* node = context.state.node(id);
+        out.push_back({id.str(), node == nullptr ? "" : model::docker_volume_path(*node, name)});
+    }
+    const bool is_known = !out.empty();
+    for (const Value& engine : engines) {
+        const DockerData data{text_at(engine, {"NodeID"}), text_at(engine, {"Volumes", name})};
+        const auto reported = std::ranges::find(out, data.node_id, &DockerData::node_id);
+        if (!data.path.empty() && reported != out.end()) {
+            *reported = data;
+        } else if (!data.path.empty() && !is_known) {
+            out.push_back(data);
+        }
+    }
+    return out;
+}
+
+/// Returns the directory of Docker that the group's volume `label` takes over, if there is one.
+Result<std::optional<DockerData>> docker_volume_source(
+    const model::Job& job,
+    const model::TaskGroup& group,
+    const std::string& label,
+    const Value::List& engines,
+    const Context& context
+) {
+    std::vector<DockerData> found;
+    std::vector<std::string> names;
+    for (const DockerData& data : docker_data_candidates(job, group, label, engines, context)) {
+        const model::Node* node = node_by_id(context, data.node_id);
         if (node == nullptr) {
             return fail(
                 ErrorCode::InvalidArgument,
                 "its data is in Docker's volume on node {}, which has left the cluster. Restore "
                 "the volume, or create an empty one with `volume create`",
-                id
+                data.node_id
             );
         }
         // If a host volume has the name there, the data belongs to another namespace.
-        const auto offered = node->host_volumes.find(name);
-        if (offered == node->host_volumes.end() &&
+        if (!node->host_volumes.contains(group.volumes.at(label).source) &&
             unmet_constraint(*node, job.constraints) == nullptr &&
             unmet_constraint(*node, group.constraints) == nullptr) {
-            nodes.push_back(node);
-        }
-    }
-    if (nodes.size() > 1) {
-        std::vector<std::string> names;
-        names.reserve(nodes.size());
-        for (const model::Node* node : nodes) {
+            found.push_back(data);
             names.push_back(node->name);
         }
+    }
+    if (found.size() > 1) {
         return fail(
             ErrorCode::InvalidArgument,
             "the nodes {} each have a Docker volume of this name. Choose the one with the right "
@@ -86,16 +165,16 @@ Result<const model::Node*> docker_volume_source(
             fmt::join(names, ", ")
         );
     }
-    if (nodes.empty()) {
-        return nullptr;
+    if (found.empty()) {
+        return std::nullopt;
     }
-    const model::Node& node = *nodes.front();
+    const DockerData& data = found.front();
+    const model::Node& node = *node_by_id(context, data.node_id);
     const char* problem =
         node.status != model::NodeStatus::Ready                     ? "is not ready"
         : !node.attributes.contains(model::kDockerVolumesAttribute) ? "needs its agent upgraded"
-        : model::docker_volume_path(node, name).empty()
-            ? "does not report it (nodes report new volumes within a minute)"
-        : !node.attributes.contains("driver.docker.volumes.enabled")
+        : data.path.empty() ? "does not report it (nodes report new volumes within a minute)"
+        : !data.is_own && !node.attributes.contains("driver.docker.volumes.enabled")
             ? "needs volumes { enabled = true } in its docker plugin to hand it over"
             : nullptr;
     if (problem != nullptr) {
@@ -107,17 +186,46 @@ Result<const model::Node*> docker_volume_source(
             problem
         );
     }
-    return &node;
+    return data;
 }
 
-/// The nodes on which the group would have all its existing data; empty if it has none yet.
-Result<std::vector<std::string>> nodes_with_group_data(
-    const model::Job& job, const model::TaskGroup& group, const Context& context
+/// Returns the group and all that are connected to it by created volumes, and so share its node.
+std::vector<const model::TaskGroup*> groups_sharing_volumes(
+    const model::Job& job, const model::TaskGroup& group
 ) {
-    std::vector<std::string> out;
-    const auto bound = sched::docker_volume_nodes(context.state, job, group);
-    for (const Uuid& id : bound.value_or(std::vector<Uuid>())) {
-        out.push_back(id.str());
+    std::vector<const model::TaskGroup*> out{&group};
+    std::set<std::string> sources;
+    for (std::size_t i = 0; i < out.size(); ++i) {
+        for (const auto& [label, request] : out[i]->volumes) {
+            if (request.create) {
+                sources.insert(request.source);
+            }
+        }
+        for (const model::TaskGroup& other : job.task_groups) {
+            const bool shares = std::ranges::any_of(other.volumes, [&](const auto& entry) {
+                return entry.second.create && sources.contains(entry.second.source);
+            });
+            if (shares && std::ranges::count(out, &other) == 0) {
+                out.push_back(&other);
+            }
+        }
+    }
+    return out;
+}
+
+/// Narrows `out`, where empty means any node, to those that have all of the group's existing data.
+Result<std::vector<std::string>> nodes_with_group_data(
+    const model::Job& job,
+    const model::TaskGroup& group,
+    std::vector<std::string> out,
+    const Value::List& engines,
+    const Context& context
+) {
+    if (const auto bound = sched::docker_volume_nodes(context.state, job, group);
+        bound && out.empty()) {
+        for (const Uuid& id : *bound) {
+            out.push_back(id.str());
+        }
     }
     for (const auto& [label, request] : group.volumes) {
         std::vector<std::string> nodes;
@@ -125,7 +233,7 @@ Result<std::vector<std::string>> nodes_with_group_data(
             nodes.push_back(volume->node_id);
         }
         if (nodes.empty() && request.create && runs_docker(group)) {
-            const auto source = docker_volume_source(job, group, request.source, context);
+            const auto source = docker_volume_source(job, group, label, engines, context);
             if (!source) {
                 return fail(
                     ErrorCode::InvalidArgument,
@@ -134,8 +242,8 @@ Result<std::vector<std::string>> nodes_with_group_data(
                     source.error().message
                 );
             }
-            if (*source != nullptr) {
-                nodes.push_back((*source)->id.str());
+            if (const std::optional<DockerData>& data = *source) {
+                nodes.push_back(data->node_id);
             }
         }
         if (request.type != "host" || nodes.empty()) {
@@ -248,20 +356,28 @@ std::vector<model::Job> trials_for_new_volume(
 Outcome create_group_volume(
     const model::Job& job,
     const model::TaskGroup& group,
-    const std::string& name,
+    const std::string& label,
+    const Value::List& engines,
     const Context& context,
     const AfterVolumeCreation& resume
 ) {
     NextVolumeStep next = [resume](const Context& c) { return resume(c, ""); };
+    const std::string& name = group.volumes.at(label).source;
+    if (!volumes_named(context, job.namespace_, name).empty()) {
+        return next(context);
+    }
     NL_TRY_VOID(check_no_orphan(name, context));
-    NL_TRY(const std::vector<std::string> allowed, nodes_with_group_data(job, group, context));
+    std::vector<std::string> allowed;
+    for (const model::TaskGroup* one : groups_sharing_volumes(job, group)) {
+        NL_TRY(allowed, nodes_with_group_data(job, *one, allowed, engines, context));
+    }
     model::HostVolume volume = new_job_volume(job, group, name);
     if (allowed.size() == 1) {
         volume.node_id = allowed.front();
-        const model::Node* source =
-            runs_docker(group) ? docker_volume_source(job, group, name, context).value_or(nullptr)
-                               : nullptr;
-        volume.host_path = source == nullptr ? "" : model::docker_volume_path(*source, name);
+        if (runs_docker(group)) {
+            NL_TRY(const auto source, docker_volume_source(job, group, label, engines, context));
+            volume.host_path = source ? source->path : "";
+        }
         return create_volume_of_job(std::move(volume), context, std::move(next));
     }
     return run_placement_trials(
@@ -290,6 +406,59 @@ Outcome create_group_volume(
             model::HostVolume placed = volume;
             placed.node_id = (*found)->str();
             return create_volume_of_job(std::move(placed), c, next);
+        }
+    );
+}
+
+/// Asks the engines first, because an empty volume would hide data that they have.
+Outcome take_over_or_create(
+    const model::Job& job,
+    std::size_t group,
+    const std::string& label,
+    const Context& context,
+    const AfterVolumeCreation& next
+) {
+    const model::TaskGroup& wanted = job.task_groups.at(group);
+    if (!runs_docker(wanted)) {
+        return create_group_volume(job, wanted, label, {}, context, next);
+    }
+    Value::List names;
+    for (const model::TaskGroup* one : groups_sharing_volumes(job, wanted)) {
+        for (const auto& entry : one->volumes) {
+            names.emplace_back(entry.second.source);
+        }
+    }
+    Value::List kept;
+    for (const model::Task& task : wanted.tasks) {
+        for (const model::VolumeMount& mount : task.volume_mounts) {
+            if (mount.volume == label && label.starts_with(model::kAnonymousVolumeLabel)) {
+                kept.emplace_back(mount.destination);
+            }
+        }
+    }
+    return query_engines(
+        context,
+        job.namespace_,
+        job.id,
+        {{"Volumes", std::move(names)}, {"Keep", std::move(kept)}},
+        [job, group, label, next](const Context& now, const Value::List& engines) -> Outcome {
+            for (const Value& engine : engines) {
+                // Only named volumes are also known from the nodes' attributes.
+                if (const std::string error = text_at(engine, {"Error"});
+                    !error.empty() && label.starts_with(model::kAnonymousVolumeLabel)) {
+                    return text_response(
+                        503,
+                        fmt::format(
+                            "cannot find out whether node \"{}\" has data for the volume \"{}\": "
+                            "{}",
+                            text_at(engine, {"NodeName"}),
+                            label,
+                            error
+                        )
+                    );
+                }
+            }
+            return create_group_volume(job, job.task_groups.at(group), label, engines, now, next);
         }
     );
 }
@@ -363,10 +532,10 @@ bool has_missing_volumes(const model::Job& job, const Context& context) {
 Outcome create_missing_volume(
     const model::Job& job, const Context& context, const AfterVolumeCreation& next
 ) {
-    for (const model::TaskGroup& group : job.task_groups) {
-        for (const auto& [label, request] : group.volumes) {
+    for (std::size_t group = 0; group < job.task_groups.size(); ++group) {
+        for (const auto& [label, request] : job.task_groups[group].volumes) {
             if (is_missing_volume(job, request, context)) {
-                return create_group_volume(job, group, request.source, context, next);
+                return take_over_or_create(job, group, label, context, next);
             }
         }
     }
@@ -402,8 +571,10 @@ std::vector<std::string> created_volume_warnings(
         }
         if (volume.plugin_id.empty()) {
             out.push_back(fmt::format(
-                "Volume \"{}\" uses the data of Docker's volume of that name on node \"{}\".",
+                "Volume \"{}\" uses the data of {} on node \"{}\".",
                 volume.name,
+                volume.host_path.contains("/" + volume.name + "/") ? "Docker's volume of that name"
+                                                                   : "an anonymous Docker volume",
                 node->name
             ));
         } else if (creates_volume(old, volume.name)) {

@@ -1,7 +1,8 @@
 #pragma once
 // Volumes that a job requests with `create = true`. Registering the job creates those that are
 // missing, on a node where their group can run. If a node has a Docker volume of the same name, the
-// new host volume takes it over in place.
+// new host volume takes it over in place. One that stands for an anonymous volume takes over that
+// of the job's or its Compose project's container.
 
 #include "api/volumes/volume_users.h"
 #include "model/job/job.h"

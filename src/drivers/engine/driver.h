@@ -8,6 +8,7 @@
 #include "drivers/connection/http.h"
 #include "drivers/engine/containers.h"
 #include "drivers/engine/images.h"
+#include "drivers/engine/inspector.h"
 #include "drivers/engine/options/create.h"
 #include "drivers/engine/sandboxes.h"
 #include "drivers/engine/task_networks.h"
@@ -60,6 +61,7 @@ public:
     /// handle.
     static std::string socket_of(const client::TaskHandle& handle);
 
+    EngineInspector& inspector() { return inspector_; }
     /// Containers that hold the networks of allocations.
     Sandboxes& sandboxes() { return sandboxes_; }
     /// Says which allocations still need theirs; before the first call of `fingerprint`.
@@ -108,6 +110,7 @@ private:
     EngineClient engine_;
     EngineCancel stop_;
     Images images_;
+    EngineInspector inspector_{engine_, policy_, images_, stop_};
     Containers containers_;
     Sandboxes sandboxes_;
     TaskNetworks task_networks_;

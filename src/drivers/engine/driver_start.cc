@@ -1,7 +1,9 @@
 // Implements starting and recovering tasks for EngineDriver.
 
+#include "base/percent_encoding.h"
 #include "base/value_access.h"
 #include "drivers/engine/advice.h"
+#include "drivers/engine/container_data.h"
 #include "drivers/engine/driver_task.h"
 #include "drivers/engine/named_volumes.h"
 #include "drivers/engine/options/container_network.h"
@@ -85,14 +87,35 @@ Result<std::shared_ptr<EngineDriver::Task>> EngineDriver::make(const client::Tas
     const auto notify = [this, id = spec.id](const std::string& message) {
         tell({{}, id, client::DriverMessage{message}});
     };
+    // The tag may have moved since this version was deployed. A node that lacks the image of that
+    // time has its own copy under the tag.
+    const auto pinned = plan.config.labels.find(kImageIdLabel);
+    const bool is_pinned = pinned != plan.config.labels.end() &&
+                           pinned->second.starts_with("sha256:") &&
+                           engine_
+                               .call(
+                                   "GET",
+                                   "/images/" + percent_encode(pinned->second) + "/json",
+                                   {},
+                                   policy_.call_timeout,
+                                   &stop_
+                               )
+                               .has_value();
+    if (is_pinned) {
+        plan.image = pinned->second;
+        plan.force_pull = false;
+    }
     NL_TRY(const std::string image, images_.acquire(plan, spec.id.str(), notify, stop_));
-    if (policy_.engine == Engine::Podman) {
+    if (policy_.engine == Engine::Podman || is_pinned) {
         // Podman's Docker-compatible API may resolve the name to a different image.
         Value::Map body = *plan.create.as_map();
         body["Image"] = image;
         plan.create = std::move(body);
     }
-    const CreatedVolumeSetup volumes{engine_, containers_, policy, stop_, notify};
+    NL_TRY_VOID(check_no_outside_writer(engine_, policy.call_timeout, stop_, spec, plan));
+    const CreatedVolumeSetup volumes{
+        engine_, containers_, policy, stop_, notify, directory_ + "/volume_manifests"
+    };
     NL_TRY_VOID(prepare_created_volumes(volumes, spec, plan));
     const bool in_tasks_network = plan.config.network_mode == kTasksNetwork &&
                                   !joins_allocation(policy.engine, spec, plan.config);

@@ -3,6 +3,7 @@
 #include "base/value_access.h"
 #include "drivers/engine/advice.h"
 #include "drivers/engine/named_volumes.h"
+#include "protocol/engine_calls.h"
 
 #include <unistd.h>
 
@@ -107,6 +108,7 @@ model::DriverInfo fingerprint_engine(
         engine.learn_version(*version);
         attributes[prefix + ".version"] = text_at(*version, {"Version"});
         attributes[prefix + ".os_type"] = text_at(*version, {"Os"});
+        attributes[std::string(protocol::kServesEngineCalls)] = "true";
         add_docker_volume_attributes(engine, stop, attributes);
     }
     if (policy.allow_privileged) {

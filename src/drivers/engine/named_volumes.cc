@@ -3,7 +3,10 @@
 #include "base/bytes.h"
 #include "base/percent_encoding.h"
 #include "base/value_access.h"
+#include "crypto/hash.h"
+#include "drivers/engine/container_data.h"
 #include "drivers/files/memory_tar.h"
+#include "drivers/oci/directory_volumes.h"
 #include "drivers/oci/file_volumes.h"
 #include "drivers/oci/image_accounts.h"
 #include "drivers/oci/new_volumes.h"
@@ -23,17 +26,10 @@ constexpr std::size_t kReportedVolumesMax = 2000;
 /// A task that shares a volume must not start while it is being filled.
 std::mutex volume_filling_mutex;
 
-bool is_anonymous_volume(std::string_view name) {
-    constexpr std::size_t kAnonymousNameLength = 64;
-    return name.size() == kAnonymousNameLength &&
-           name.find_first_not_of("0123456789abcdef") == std::string_view::npos;
-}
-
-/// With options, the directory holds the data only while a container uses the volume.
-bool is_plain_local_volume(const Value& volume) {
-    const Value* options = value_at(volume, {"Options"});
-    return text_at(volume, {"Driver"}) == "local" &&
-           (options == nullptr || options->as_map() == nullptr || options->as_map()->empty());
+/// Docker's name for a volume, which differs from the host volume's if it was an anonymous one.
+std::string docker_name_of(const client::TaskMount& mount) {
+    const std::string name = std::filesystem::path(mount.host_path).parent_path().filename();
+    return is_anonymous_volume(name) ? name : mount.created_volume;
 }
 
 void mount_by_name(ContainerPlan& plan, const client::TaskMount& mount) {
@@ -46,7 +42,7 @@ void mount_by_name(ContainerPlan& plan, const client::TaskMount& mount) {
         if (text_at(one, {"Target"}) == mount.task_path) {
             one = Value::Map{
                 {"Type", "volume"},
-                {"Source", mount.created_volume},
+                {"Source", docker_name_of(mount)},
                 {"Target", mount.task_path},
                 {"ReadOnly", mount.read_only}
             };
@@ -149,6 +145,36 @@ Result<TaskUser> user_of_container(const CreatedVolumeSetup& setup, const std::s
                : resolve_image_user(user, read_file("/etc/passwd"), read_file("/etc/group"));
 }
 
+Result<void> follow_directory(
+    const CreatedVolumeSetup& setup,
+    const client::TaskSpec& task,
+    const client::TaskMount& mount,
+    const std::string& source,
+    TaskUser user
+) {
+    const std::string record = setup.records + "/" + hex_encode(crypto::sha256(mount.host_path));
+    const auto kept =
+        update_directory_volume({mount.host_path, task.task_dir, source, record, std::move(user)});
+    if (!kept) {
+        return fail(
+            kept.error().code,
+            "cannot populate the volume {} from {}: {}",
+            mount.created_volume,
+            source,
+            kept.error().message
+        );
+    }
+    if (!kept->empty()) {
+        setup.notify(fmt::format(
+            "{}/{} keeps what the container wrote, instead of the new contents in {}",
+            mount.task_path,
+            kept->front(),
+            source
+        ));
+    }
+    return {};
+}
+
 Result<void> check_populated_volumes(const client::TaskSpec& task, const ContainerPlan& plan) {
     for (const auto& entry : plan.config.populate_volumes) {
         if (std::ranges::none_of(task.mounts, [&](const client::TaskMount& mount) {
@@ -166,6 +192,13 @@ Result<void> check_populated_volumes(const client::TaskSpec& task, const Contain
 }
 
 }  // namespace
+
+/// With options, the directory holds the data only while a container uses the volume.
+bool is_plain_local_volume(const Value& volume) {
+    const Value* options = value_at(volume, {"Options"});
+    return text_at(volume, {"Driver"}) == "local" &&
+           (options == nullptr || options->as_map() == nullptr || options->as_map()->empty());
+}
 
 void add_docker_volume_attributes(
     const EngineClient& engine, const EngineCancel& stop, StringMap& out
@@ -205,7 +238,7 @@ Result<void> prepare_created_volumes(
         }
         const auto named = setup.engine.call(
             "GET",
-            "/volumes/" + percent_encode(mount.created_volume),
+            "/volumes/" + percent_encode(docker_name_of(mount)),
             {},
             setup.policy.call_timeout,
             &setup.stop
@@ -243,6 +276,15 @@ Result<void> finish_created_volumes(
         if (mount.created_volume.empty()) {
             continue;
         }
+        if (const std::string name = docker_name_of(mount); name != mount.created_volume) {
+            static_cast<void>(setup.engine.call(
+                "DELETE",
+                "/containers/" + volume_holder_name(name),
+                {},
+                setup.policy.call_timeout,
+                &setup.stop
+            ));
+        }
         const std::scoped_lock lock(volume_filling_mutex);
         const auto source = plan.config.populate_volumes.find(mount.task_path);
         const bool has_source = source != plan.config.populate_volumes.end();
@@ -259,18 +301,9 @@ Result<void> finish_created_volumes(
                     source->second
                 ));
             }
-        } else if (has_source && volume_needs_files(mount.host_path)) {
-            NL_TRY(const TaskUser user, user_of_container(setup, container));
-            if (auto copied = populate_volume(mount.host_path, task.task_dir, source->second, user);
-                !copied) {
-                return fail(
-                    copied.error().code,
-                    "cannot populate the volume {} from {}: {}",
-                    mount.created_volume,
-                    source->second,
-                    copied.error().message
-                );
-            }
+        } else if (has_source) {
+            NL_TRY(TaskUser user, user_of_container(setup, container));
+            NL_TRY_VOID(follow_directory(setup, task, mount, source->second, std::move(user)));
         } else if (!mount.read_only && volume_needs_owner(mount.host_path)) {
             // The engine reports an unknown user when it starts the container.
             give_volume_to(

@@ -9,6 +9,9 @@
 
 namespace nl::drivers {
 
+/// Returns true if the directory in the engine's description of a volume always holds its data.
+bool is_plain_local_volume(const Value& volume);
+
 /// Adds node attributes for Docker's named volumes. Adds nothing if they cannot be listed.
 void add_docker_volume_attributes(
     const EngineClient& engine, const EngineCancel& stop, StringMap& out
@@ -21,6 +24,8 @@ struct CreatedVolumeSetup {
     const EngineCancel& stop;
     /// Adds an event to the task.
     std::function<void(const std::string&)> notify;
+    /// The directory for the records of directory_volumes.h.
+    std::string records;
 };
 
 /// Fills each of the task's created volumes that is empty with what the image has at the mount

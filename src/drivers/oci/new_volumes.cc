@@ -59,7 +59,8 @@ Result<void> populate_volume(
     const std::string& volume,
     const std::string& task_dir,
     const std::string& source,
-    const TaskUser& owner
+    const TaskUser& owner,
+    const std::function<Result<void>()>& finish
 ) {
     NL_TRY(const int opened, open_beneath(task_dir, source, O_RDONLY | O_DIRECTORY, 0));
     const io::UniqueFd tree(opened);
@@ -81,6 +82,7 @@ Result<void> populate_volume(
     }
     NL_TRY_VOID(copy_tree(tree, volume, "", options));
     give_volume_to(volume, owner);
+    NL_TRY_VOID(finish());
     NL_TRY_VOID(flush());
     NL_TRY_VOID(io::remove_file(volume + "/" + kPopulatingMarker));
     // If a crash brought the marker back, the next start would overwrite the task's changes.

@@ -4,6 +4,7 @@
 #include "base/error.h"
 #include "drivers/users.h"
 
+#include <functional>
 #include <string>
 
 namespace nl::drivers {
@@ -17,12 +18,14 @@ void give_volume_to(const std::string& volume, const TaskUser& user);
 /// Returns true if the volume is empty, or if populate_volume() did not finish.
 bool volume_needs_files(const std::string& volume);
 /// Durably copies the directory `source`, which is relative to `task_dir`, into the volume. Follows
-/// no symlink out of either. Errors: NotFound, InvalidArgument, Unavailable.
+/// no symlink out of either. The volume counts as populated only after `finish` has succeeded.
+/// Errors: NotFound, InvalidArgument, Unavailable.
 Result<void> populate_volume(
     const std::string& volume,
     const std::string& task_dir,
     const std::string& source,
-    const TaskUser& owner
+    const TaskUser& owner,
+    const std::function<Result<void>()>& finish
 );
 
 }  // namespace nl::drivers

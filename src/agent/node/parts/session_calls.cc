@@ -2,7 +2,10 @@
 
 #include "agent/publishing/access_log.h"
 #include "agent/publishing/balancer_process.h"
+#include "drivers/engine/driver.h"
 #include "io/clock.h"
+#include "protocol/engine_calls.h"
+#include "wire/value_json.h"
 
 #include <utility>
 
@@ -80,6 +83,10 @@ void SessionCalls::serve(const client::ReadCall& read) {
         end_call(read.call, {});
         return;
     }
+    if (read.request.method == protocol::kEngineCall) {
+        serve_engine(read);
+        return;
+    }
     if (!serve_volume(read) && !agent_calls_->serve(read.call, read.request)) {
         reads_->open(read.call, read.request);
     }
@@ -140,6 +147,23 @@ bool SessionCalls::serve_volume(const client::ReadCall& read) {
         volumes.remove(std::move(*volume), done);
     }
     return true;
+}
+
+void SessionCalls::serve_engine(const client::ReadCall& read) {
+    auto* docker = dynamic_cast<drivers::EngineDriver*>(needs_.drivers->registry().find("docker"));
+    if (docker == nullptr) {
+        end_call(read.call, fail(ErrorCode::NotFound, "the node has no docker driver"));
+        return;
+    }
+    docker->inspector().inspect(
+        wire::parse_json(read.request.path).value_or(Value()),
+        [this, call = read.call](const Result<Value>& answer) {
+            if (answer) {
+                send_item(call, wire::write_json(*answer));
+            }
+            end_call(call, answer ? Result<void>{} : std::unexpected(answer.error()));
+        }
+    );
 }
 
 Result<void> SessionCalls::serve_outputs(

@@ -31,6 +31,7 @@ public:
         NodeStorage* storage;
         const TaskUsage* usage;
         const TaskPrograms* programs;
+        const NodeDrivers* drivers;
     };
 
     explicit SessionCalls(const Needs& needs) : needs_(needs) {}
@@ -55,6 +56,7 @@ public:
 private:
     /// Returns true if this was a volume call.
     bool serve_volume(const client::ReadCall& read);
+    void serve_engine(const client::ReadCall& read);
     Result<void> serve_outputs(
         const protocol::CallRequest& request, const std::function<bool(Bytes)>& send
     ) const;

@@ -1,0 +1,28 @@
+#pragma once
+// Asks the Docker engines of the nodes about a job's images and existing data
+// (protocol/engine_calls.h).
+
+#include "api/context.h"
+#include "api/outcome.h"
+#include "base/value.h"
+
+#include <functional>
+#include <string>
+
+namespace nl::api {
+
+/// Receives one object for each node that was asked: its answer or an `Error`, and `NodeID`,
+/// `NodeName` and `AllowsVolumes`. The nodes that run the job or have its volumes come first.
+using AfterEngineQuery = std::function<Outcome(const Context&, const Value::List& answers)>;
+
+/// Adds the job's name and allocations to `query`, and asks the ready nodes that support it. In a
+/// large cluster, it asks only the first few.
+Outcome query_engines(
+    const Context& context,
+    const std::string& namespace_,
+    const std::string& job,
+    Value::Map query,
+    AfterEngineQuery next
+);
+
+}  // namespace nl::api

@@ -1,0 +1,12 @@
+#pragma once
+// Docker's anonymous volumes, which Compose keeps for a service from one container to the next.
+
+#include <string_view>
+
+namespace nl::model {
+
+/// Starts the label of a group's created volume that stands for an anonymous volume. When it is
+/// created, it takes over what the task's or the Compose service's container has at that path.
+inline constexpr std::string_view kAnonymousVolumeLabel = "anonymous-";
+
+}  // namespace nl::model
